@@ -1,5 +1,7 @@
 package segment
 
+import "github.com/foci-store/foci/internal/device/vfs"
+
 // copyLimit is the longest payload that is copied behind its head and written with
 // it; longer payloads are written from the caller's memory.
 const copyLimit = 16 << 10
@@ -13,11 +15,13 @@ type Batch struct {
 	pos     uint32 // where the next record goes
 	buf     []byte
 	foreign []foreign
+	parts   [][]byte // of buf and foreign, while they are written
 }
 
 // foreign is a payload that is written after the first `after` bytes of buf.
 type foreign struct {
 	after   int
+	at      uint32 // in the segment
 	payload []byte
 }
 
@@ -41,14 +45,14 @@ func (b *Batch) reset(h Header, pos, synced uint32) {
 }
 
 // Append encodes a record and says where it will be. A payload of more than
-// 64 KiB must stay as it is until the batch is written.
+// 16 KiB must stay as it is until the batch is written.
 func (b *Batch) Append(r *Record) Loc {
 	before := len(b.buf)
 	b.buf = appendHead(b.buf, r, b.header.Salt, b.pos, b.synced)
 	n := uint32(len(r.Payload))
 	loc := Loc{Segment: b.header.Number, Offset: b.pos, Head: uint32(len(b.buf) - before), Length: n}
 	if n > copyLimit {
-		b.foreign = append(b.foreign, foreign{after: len(b.buf), payload: r.Payload})
+		b.foreign = append(b.foreign, foreign{after: len(b.buf), at: loc.Offset + loc.Head, payload: r.Payload})
 		b.buf = appendZeros(b.buf, pad8(n)-n)
 	} else {
 		b.buf = append(b.buf, r.Payload...)
@@ -69,22 +73,20 @@ func (b *Batch) End() Pos { return Pos{Segment: b.header.Number, Offset: b.pos} 
 // Empty reports whether nothing has been appended.
 func (b *Batch) Empty() bool { return b.pos == b.start }
 
-// write hands the batch over in the order of the file: payloads that were not copied to
-// payload, and what is between them to put.
-func (b *Batch) write(put, payload func([]byte) error) error {
+// write writes the batch to f, and notes where the payloads are that were not copied.
+func (b *Batch) write(f vfs.File, c *cached) error {
+	b.parts = b.parts[:0]
 	from := 0
-	for _, f := range b.foreign {
-		if err := put(b.buf[from:f.after]); err != nil {
-			return err
-		}
-		if err := payload(f.payload); err != nil {
-			return err
-		}
-		from = f.after
+	for _, p := range b.foreign {
+		b.parts = append(b.parts, b.buf[from:p.after], p.payload)
+		c.add(p.at, p.at+uint32(len(p.payload)))
+		from = p.after
 	}
+	if from < len(b.buf) {
+		b.parts = append(b.parts, b.buf[from:])
+	}
+	err := vfs.WriteAll(f, b.parts)
 	clear(b.foreign) // drops the references to the callers' payloads
-	if from == len(b.buf) {
-		return nil
-	}
-	return put(b.buf[from:])
+	clear(b.parts)
+	return err
 }

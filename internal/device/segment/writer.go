@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"io"
 	"os"
 
 	"github.com/foci-store/foci"
@@ -66,7 +65,7 @@ func name(fs vfs.FS, tmp, name string) error {
 }
 
 func (w *Writer) begin(first *Batch) error {
-	if err := w.put(w.header.append(nil)); err != nil {
+	if err := w.advance(HeaderSize, vfs.WriteAll(w.file, [][]byte{w.header.append(nil)})); err != nil {
 		return err
 	}
 	if err := w.Write(first); err != nil {
@@ -84,27 +83,15 @@ func (w *Writer) Write(b *Batch) error {
 	if b.start != w.pos || b.header.Number != w.header.Number {
 		return foci.Errorf(foci.Internal, "batch for %d of segment %d, the end is %d of %d", b.start, b.header.Number, w.pos, w.header.Number)
 	}
-	return b.write(w.put, w.payload)
+	return w.advance(b.pos, b.write(w.file, &w.cached))
 }
 
-func (w *Writer) payload(p []byte) error {
-	from := w.pos
-	if err := w.put(p); err != nil {
-		return err
-	}
-	w.cached.add(from, w.pos)
-	return nil
-}
-
-func (w *Writer) put(p []byte) error {
-	n, err := w.file.Write(p)
-	if err == nil && n < len(p) {
-		err = io.ErrShortWrite
-	}
+// advance moves the end to pos, unless the write up to there has failed with err.
+func (w *Writer) advance(pos uint32, err error) error {
 	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "write segment %d: %w", w.header.Number, err)
 	}
-	w.pos += uint32(len(p))
+	w.pos = pos
 	return nil
 }
 

@@ -50,6 +50,28 @@ func CreatePrivate(fs FS, name string) (File, error) {
 	return f, nil
 }
 
+// WriteAll writes the parts, none of which is empty, one after the other, and uses them up.
+// To a file on a disk it writes with one system call, past what wraps f: the page cache then
+// takes long runs of memory, which the disk writes faster than single pages.
+func WriteAll(f File, parts [][]byte) error {
+	for len(parts) > 0 {
+		n, err := writeSome(f, parts)
+		if err != nil {
+			return err
+		}
+		if n == 0 {
+			return io.ErrShortWrite
+		}
+		for len(parts) > 0 && n >= len(parts[0]) {
+			n, parts = n-len(parts[0]), parts[1:]
+		}
+		if n > 0 {
+			parts[0] = parts[0][n:]
+		}
+	}
+	return nil
+}
+
 // ReadFile is the content of a small file, at most limit bytes of it.
 func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 	f, err := fs.Open(name)

@@ -1,0 +1,25 @@
+package vfs
+
+import (
+	"os"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
+)
+
+// maxParts is how many parts one system call takes: IOV_MAX.
+const maxParts = 1024
+
+// writeSome writes the beginning of parts, and returns how many bytes that was.
+func writeSome(f File, parts [][]byte) (int, error) {
+	fd := f.Fd()
+	if fd == pebblevfs.InvalidFd || len(parts) == 1 {
+		return f.Write(parts[0])
+	}
+	for {
+		n, err := unix.Writev(int(fd), parts[:min(len(parts), maxParts)])
+		if err != unix.EINTR {
+			return max(n, 0), os.NewSyscallError("writev", err)
+		}
+	}
+}
