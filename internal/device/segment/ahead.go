@@ -7,22 +7,24 @@ import (
 )
 
 const (
-	// zerosAhead is how many bytes of zeros are written at a time behind short batches.
-	zerosAhead = 256 << 10
+	// So many bytes of zeros are written at a time behind short batches: as many as the segment
+	// has, within these bounds. Each time costs one slow sync.
+	leastZeros = 256 << 10
+	mostZeros  = 1 << 20
 
 	// shortBatch is the longest batch for which that is done: for longer ones it costs more
 	// to write everything twice than to change the length of the file.
 	shortBatch = 128 << 10
 )
 
-var zeros [zerosAhead]byte
+var zeros [mostZeros]byte
 
 // Ahead writes zeros to where the next short batches will be, up to limit. They then
 // overwrite blocks that the file has, and a sync writes these alone, not the file system's
 // journal, too. Call it before [Writer.Write]. It does nothing where a batch is long, and
 // where there is no space: the batch itself finds out.
 func (w *Writer) Ahead(b *Batch, limit int64) {
-	n := min(limit-int64(b.pos), zerosAhead)
+	n := min(limit-int64(b.pos), max(int64(b.pos), leastZeros), mostZeros)
 	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.foreign) > 0 || n <= 0 {
 		return
 	}
@@ -46,7 +48,7 @@ func (c *Chain) CutZeros(t Tail) {
 	if n := len(t.Whole); n > 0 {
 		end = t.Whole[n-1].end()
 	}
-	if l == nil || l.size <= end || l.size-end > zerosAhead {
+	if l == nil || l.size <= end || l.size-end > mostZeros {
 		return
 	}
 	f, err := c.fs.OpenReadWrite(c.fs.PathJoin(c.dir, fileName(c.Newest())), "")
