@@ -183,6 +183,7 @@ var rows = []row{
 	{mutant.WorkIsSilence, "internal/core/txn", "TestStories"},
 	{mutant.EndlessWork, "internal/core/txn", "TestStories"},
 	{mutant.EndlessLinger, "internal/peer", "TestHintForASilentReplica"},
+	{mutant.NoSendWindow, "internal/core/txn", "TestStories"},
 	{mutant.SlowIsMissed, "internal/core/operation", "TestStories"},
 	{mutant.HintsAtClose, "internal/peer", "TestHintOutlivesClose"},
 	{mutant.LateDoubts, "internal/node", "TestInquiryAfterTheEnd"},

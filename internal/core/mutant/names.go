@@ -290,6 +290,8 @@ const (
 	// EndlessWork: a replica that says without end that it is storing a change
 	// keeps its leg until the deadline.
 	EndlessWork Name = "endless-work"
+	// NoSendWindow: all long payloads are sent at once, however many the peer has not answered.
+	NoSendWindow Name = "no-send-window"
 	// EndlessLinger: a replica that never answers keeps the leg of a write until
 	// its deadline although the caller was answered, and gets its hint only then.
 	EndlessLinger Name = "endless-linger"

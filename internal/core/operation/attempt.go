@@ -60,6 +60,9 @@ func (m *Machine) send(l *leg, e *txn.Effect) {
 	l.open = append(l.open, a)
 	l.op.out++
 	if l.long {
+		if l.op.answered && a.Number == 1 { // its turn has come late
+			l.op.progress = true
+		}
 		a.last = m.now
 		m.long.add(a)
 	}

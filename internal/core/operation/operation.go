@@ -122,7 +122,7 @@ func (m *Machine) expire(o *Operation) {
 // operation.
 func (m *Machine) woken(o *Operation) {
 	if o.answered {
-		if o.progress && m.now < o.lingers && !m.closing && !mutant.On(mutant.SlowIsMissed) {
+		if (o.progress || m.Queued(o)) && m.now < o.lingers && !m.closing && !mutant.On(mutant.SlowIsMissed) {
 			o.progress = false
 			m.wakes.set(o, m.now+m.cfg.Linger)
 			return
@@ -148,11 +148,12 @@ func (m *Machine) woken(o *Operation) {
 }
 
 // settle ends the legs that an answered operation does not need: queries, and
-// records for an unreachable node, which gets a hint instead (hinted handoff); with
-// all, every leg. Legs that store hints have a deadline of their own and stay.
+// records for a node that is unreachable or far behind, which gets a hint instead
+// (hinted handoff); with all, every leg. Legs that store hints have
+// a deadline of their own and stay.
 func (m *Machine) settle(o *Operation, all bool) {
 	for _, l := range o.legs {
-		if !l.hint && (all || !l.mutation || m.txns.Parked(l.id)) {
+		if !l.hint && (all || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id)) {
 			m.work = m.txns.Cancel(m.work, m.now, l.id)
 		}
 	}
@@ -178,6 +179,12 @@ func (o *Operation) forget(l *leg) {
 		o.legs[last] = nil
 		o.legs = o.legs[:last]
 	}
+}
+
+// Queued reports whether a leg of the operation waits for its turn to be sent, and so
+// still needs the payload.
+func (m *Machine) Queued(o *Operation) bool {
+	return slices.ContainsFunc(o.legs, func(l *leg) bool { return m.txns.Queued(l.id) })
 }
 
 // Answered reports whether the Answer effect of the operation was emitted.

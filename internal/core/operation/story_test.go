@@ -61,6 +61,8 @@ func (s *player) event(words []string) []string {
 			switch name {
 			case "stall":
 				s.cfg.Txn.Stall = s.Duration(value)
+			case "window":
+				s.cfg.Txn.Window = int64(s.Number(value))
 			case "resends":
 				s.cfg.Txn.Resends = s.Number(value)
 			}

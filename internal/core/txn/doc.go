@@ -10,6 +10,9 @@
 // version with the same content acknowledges it again. So a resend may take any path,
 // and replicas keep no window of recent requests.
 //
+// Long payloads take turns in a send window for each peer and class. A leg that waits
+// for its turn does not stall.
+//
 // The [Machine] is pure: no goroutine, lock or clock. It takes events and the time, and
 // appends effects to a slice. The shell calls it under one lock, carries out the
 // effects in any order, and calls Tick at the time of NextWake.

@@ -163,7 +163,7 @@ func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// Tick runs the timers that are due: stalls, delays after Busy, and deadlines.
+// Tick runs the timers that are due: stalls, delays after Busy, turns in send windows, and deadlines.
 func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	m.advance(now)
 	for len(m.timers) > 0 && m.timers[0].due <= m.now {
@@ -171,7 +171,7 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 		switch {
 		case m.now >= p.deadline:
 			out = m.expire(out, p)
-		case p.state == backoff:
+		case p.state == backoff, p.state == queued:
 			out = m.send(out, p, p.asked)
 		default:
 			out = m.stalled(out, p)

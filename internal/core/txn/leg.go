@@ -104,6 +104,7 @@ type Config struct {
 	Resends  int           // 0 = 5; < 0 = none
 	Growth   int           // how often the stall time of a leg doubles at most; 0 = 3; < 0 = never
 	AskAbove int           // bytes of payload above which Have is asked first; 0 = 16 KiB
+	Window   int64         // bytes of long payloads of one class that a peer has not answered; 0 = 32 MiB
 }
 
 // The defaults of [Config], and the bounds of waiting after Busy.
@@ -114,6 +115,7 @@ const (
 	DefaultResends  = 5
 	DefaultGrowth   = 3
 	DefaultAskAbove = 16 << 10
+	DefaultWindow   = 32 << 20 // half of what a node holds for one principal, and a backend for its fsync
 
 	minStall      = time.Millisecond
 	firstBackoff  = 10 * time.Millisecond
@@ -145,6 +147,9 @@ func (c Config) withDefaults() Config {
 	c.Growth = min(c.Growth, maxGrowth)
 	if c.AskAbove <= 0 {
 		c.AskAbove = DefaultAskAbove
+	}
+	if c.Window <= 0 {
+		c.Window = DefaultWindow
 	}
 	return c
 }

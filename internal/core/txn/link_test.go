@@ -23,6 +23,13 @@ func TestFaultyLink(t *testing.T) {
 		w := newWorld(t)
 		w.run()
 		w.judge(&seen)
+		for _, q := range w.m.peers {
+			for _, left := range q.windows {
+				if left.used != 0 || len(left.queue) > 0 {
+					t.Errorf("a send window keeps %d bytes and %d legs", left.used, len(left.queue))
+				}
+			}
+		}
 	})
 	for i, what := range []string{"success", "certain failure", "unknown outcome"} {
 		if seen[i] == 0 {
@@ -71,7 +78,7 @@ func newWorld(t *rapid.T) *world {
 	for i := range w.peers {
 		w.peers[i][0] = byte(i + 1)
 	}
-	w.m = New(Config{Route: w.route, Stall: 200 * time.Millisecond, Resends: 3, MaxLegs: 12, MaxBytes: 1 << 20})
+	w.m = New(Config{Route: w.route, Stall: 200 * time.Millisecond, Resends: 3, MaxLegs: 12, MaxBytes: 1 << 20, Window: 150_000})
 	for range rapid.IntRange(1, 20).Draw(t, "legs") {
 		w.after(w.delay(3000), w.submit)
 	}

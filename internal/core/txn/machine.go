@@ -143,6 +143,7 @@ func (m *Machine) find(id LegID) *pending {
 func (m *Machine) free(p *pending) {
 	m.remove(p)
 	m.unlink(p)
+	m.leaveWindow(p)
 	at := uint32(p.id & slotMask)
 	m.slots[at].leg = nil
 	m.vacant = append(m.vacant, at)

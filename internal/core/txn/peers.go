@@ -24,6 +24,8 @@ type peer struct {
 	// scout is the leg that asks the router again after a delay; the others wait for
 	// its result.
 	scout *pending
+
+	windows [foci.NumClasses]window // of the legs that it serves
 }
 
 // intern is a node's index in peers; false if there are too many.
@@ -164,6 +166,7 @@ func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []
 			p.log.end(p.attempt, foci.Unreachable)
 		}
 		p.cause = foci.Unreachable
+		m.leaveWindow(p)
 		out = m.send(out, p, false)
 	}
 	return out

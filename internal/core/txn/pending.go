@@ -15,9 +15,10 @@ const (
 	asking                // Have was sent, no answer yet
 	storing               // Have said that the replica is storing it
 	backoff               // will be sent again when its timer says so
+	queued                // waits for its turn in a send window
 )
 
-var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backoff"}
+var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backoff", "queued"}
 
 // pending is a leg that has not ended. There may be many, so it is smaller than 512 bytes
 // and refers to peers by index.
@@ -43,6 +44,7 @@ type pending struct {
 	bodyAt     uint16 // the peer that was last sent the request
 	class      foci.Class
 	state      state
+	room       room
 	cause      foci.Kind // what kept it last
 	backoffs   uint8
 	losses     uint8 // channels lost

@@ -40,6 +40,7 @@ func (m *Machine) another(out []Effect, p *pending) []Effect {
 // noPath handles an error of the router.
 func (m *Machine) noPath(out []Effect, p *pending, path Path, err error) []Effect {
 	p.cause = foci.KindOf(err)
+	m.leaveWindow(p)
 	switch {
 	case p.cause == foci.Unreachable:
 		return m.awaitRoute(out, p, path, retryAfter(err))
@@ -84,6 +85,9 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	if relay != noPeer {
 		next = relay
 	}
+	if p.state != queued || p.peer != to { // else its turn has come
+		m.leaveWindow(p)
+	}
 	p.peer = to
 	if !m.peers[next].up {
 		p.cause = foci.Unreachable
@@ -92,8 +96,11 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	}
 	invariant.Check(m.now < p.deadline, "nothing is sent after its deadline")
 	m.assign(p, next)
-	p.attempt++
 	p.asked = ask && p.canAsk && p.mutation && p.bodyAt == to && p.mayApply()
+	if !p.asked && !m.enterWindow(p) {
+		return out
+	}
+	p.attempt++
 	p.log.begin(m.now-p.submitted, to, relay, p.asked)
 	e := Effect{
 		Do: Transmit, Class: p.class, Attempt: p.attempt, Leg: p.id, Ref: p.ref,
@@ -115,6 +122,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 
 // park makes a leg wait for a peer, or for routes; only its deadline runs.
 func (m *Machine) park(p *pending, at uint16) {
+	m.leaveWindow(p)
 	m.assign(p, at)
 	p.state, p.asked = parked, false
 	p.backoffs, p.grown = 0, 0 // it begins anew when its peer is back
@@ -124,6 +132,7 @@ func (m *Machine) park(p *pending, at uint16) {
 
 // retryLater delays a leg for the given time and longer each time, with jitter.
 func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Effect {
+	m.leaveWindow(p)
 	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)
 	wait = max(wait, min(after, maxRetryAfter))
 	spread := uint64(p.id) * 0x9e3779b97f4a7c15 >> 54 // 0..1023

@@ -241,6 +241,8 @@ func (s *player) option(w string) {
 		s.cfg.Resends = s.Number(value)
 	case "legs":
 		s.cfg.MaxLegs = s.Number(value)
+	case "window":
+		s.cfg.Window = int64(s.Number(value))
 	case "bytes":
 		s.cfg.MaxBytes = int64(s.Number(value))
 	default:

@@ -71,6 +71,9 @@ func (r *Runner) prepare(out []core.Effect) {
 			}
 			room[0].init(r, e.Attempt)
 			room = room[1:]
+		case e.Do == core.Answer && e.Op.Reread > 0 && r.machine.Queued(e.Op):
+			e.Op.Ref.(*Running).Payload.expect()
+			continue
 		case e.Do != core.Cancel:
 			continue
 		}

@@ -23,8 +23,9 @@ type Payload struct {
 	reads   atomic.Int32 // attempts that may still read it
 	again   bool         // it is read for each attempt
 
-	limits   *limits // that have admitted the operation; nil: the maker knows of none
-	admitted int64   // bytes
+	limits   *limits        // that have admitted the operation; nil: the maker knows of none
+	admitted int64          // bytes
+	memory   *buffer.Buffer // of the bytes in the record; nil: the collector's
 
 	mu    sync.RWMutex // held for reading while r is read
 	r     io.ReaderAt  // guarded by mu; nil: detached, released, or in the record
@@ -52,6 +53,13 @@ func (p *Payload) Reread(r io.ReaderAt, size int64) { p.r, p.size, p.again = r, 
 
 func (p *Payload) hold() { p.holders.Add(1) }
 
+// expect announces an attempt that has not begun, so that Detach keeps a copy for it.
+func (p *Payload) expect() { p.reads.Add(1) }
+
+// Own makes the last release free the memory that the record's bytes are in. The maker
+// calls it before the payload is sent.
+func (p *Payload) Own(memory *buffer.Buffer) { p.memory = memory }
+
 // Release drops a reference.
 func (p *Payload) Release() {
 	if p.holders.Add(-1) > 0 {
@@ -64,6 +72,7 @@ func (p *Payload) Release() {
 	for _, free := range freed {
 		free()
 	}
+	p.memory.Free()
 	if p.limits != nil {
 		p.limits.give(p.admitted)
 	}

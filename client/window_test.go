@@ -1,0 +1,43 @@
+package client_test
+
+import (
+	"bytes"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// TestLongPutsAreSentOnce: a client puts more at a time than a link and a node hold. No
+// body is refused, so none is sent twice.
+func TestLongPutsAreSentOnce(t *testing.T) {
+	conn := newCluster(t, 1, 1).dialWith(client.Config{})
+	s := conn.Session(client.SessionOptions{Timeout: time.Minute, Stall: time.Minute})
+	resent := func() (n uint64) {
+		all, err := conn.Txns(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range all {
+			n += p.Is.Counters.Resent
+		}
+		return n
+	}
+	content := random(foci.MaxPayload, 1)
+	put(t, s, "first", content)
+	before := resent()
+	var puts []*client.Future[client.Result]
+	for i := range 48 {
+		puts = append(puts, s.PutAsync(t.Context(), name(strconv.Itoa(i)), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil))
+	}
+	for _, f := range puts {
+		if _, err := f.Wait(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := resent() - before; n > 0 {
+		t.Errorf("%d requests were sent again, want none", n)
+	}
+}

@@ -1,0 +1,118 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// window is the send window of one class to one peer: it bounds the long payloads that the
+// peer has not answered (backpressure). A peer refuses what exceeds its memory only after
+// the bytes have arrived, so without a window most of a link carries bodies that are refused.
+type window struct {
+	used  int64      // bytes of the legs that have room
+	queue []*pending // legs that wait for room, oldest first
+}
+
+// room is the relation of a leg to the window of its replica's node, by whichever path. A leg
+// has room for one attempt: one that stalls or is refused must not hold up the legs for the
+// node's other backends.
+type room uint8
+
+const (
+	noRoom room = iota
+	awaitsRoom
+	hasRoom
+)
+
+const (
+	// longPayload is the length in bytes above which a payload needs room. Shorter ones
+	// never wait behind long ones.
+	longPayload = 64 << 10
+
+	// farBehind is how many windows of payload wait before a leg that is [Machine.Behind].
+	farBehind = 2
+)
+
+func (m *Machine) windowOf(p *pending) *window { return &m.peers[p.peer].windows[p.class] }
+
+// fits reports whether a window has room for a leg. An empty one takes any.
+func (m *Machine) fits(w *window, p *pending) bool {
+	return w.used == 0 || w.used+p.size <= m.cfg.Window
+}
+
+// enterWindow reports whether a leg may be sent now. If not, the leg is queued, and only
+// its deadline runs.
+func (m *Machine) enterWindow(p *pending) bool {
+	invariant.Check(p.room != awaitsRoom, "a leg is not routed while it is queued")
+	if p.size <= longPayload || p.room == hasRoom || mutant.On(mutant.NoSendWindow) {
+		return true
+	}
+	w := m.windowOf(p)
+	if len(w.queue) == 0 && m.fits(w, p) {
+		w.used += p.size
+		p.room = hasRoom
+		return true
+	}
+	w.queue = append(w.queue, p)
+	p.room, p.state, p.cause = awaitsRoom, queued, foci.Busy
+	m.schedule(p, p.deadline)
+	return false
+}
+
+// leaveWindow gives back the room of a leg, or its place in the queue. Legs that fit now
+// get their room, and the next Tick sends them.
+func (m *Machine) leaveWindow(p *pending) {
+	if p.room == noRoom {
+		return
+	}
+	w := m.windowOf(p)
+	if p.room == hasRoom {
+		w.used -= p.size
+	} else {
+		w.remove(slices.Index(w.queue, p))
+	}
+	p.room = noRoom
+	for len(w.queue) > 0 && m.fits(w, w.queue[0]) {
+		next := w.queue[0]
+		w.remove(0)
+		w.used += next.size
+		next.room = hasRoom
+		m.schedule(next, m.now)
+	}
+}
+
+// remove takes a leg out of the queue. It moves the older ones, of which there are mostly none.
+func (w *window) remove(at int) {
+	copy(w.queue[1:], w.queue[:at])
+	w.queue[0] = nil
+	if w.queue = w.queue[1:]; len(w.queue) == 0 {
+		w.queue = nil
+	}
+}
+
+// Queued reports whether a leg waits for its turn in a send window.
+func (m *Machine) Queued(id LegID) bool {
+	p := m.find(id)
+	return p != nil && p.state == queued
+}
+
+// Behind reports whether a leg is queued behind at least two windows of payload.
+func (m *Machine) Behind(id LegID) bool {
+	p := m.find(id)
+	if p == nil || p.room != awaitsRoom {
+		return false
+	}
+	before := int64(0)
+	for _, older := range m.windowOf(p).queue {
+		if older == p {
+			break
+		}
+		if before += older.size; before >= farBehind*m.cfg.Window {
+			return true
+		}
+	}
+	return false
+}
