@@ -143,21 +143,46 @@ func TestLongGetsAllocateLittle(t *testing.T) {
 			}
 			_ = r.Close()
 		}
-		const times = 100
-		least := uint64(1 << 62) // of some tries: other things run in the process
-		for range 5 {
-			var before, after runtime.MemStats
-			read()
-			runtime.ReadMemStats(&before)
-			for range times {
-				read()
-			}
-			runtime.ReadMemStats(&after)
-			least = min(least, (after.TotalAlloc-before.TotalAlloc)/times)
-		}
+		least := allocated(100, read)
 		t.Logf("a get of %d bytes allocates %d", size, least)
 		if most := uint64(size/8 + 16<<10); least > most {
 			t.Errorf("a get of %d bytes allocates %d, want at most %d", size, least, most)
 		}
 	}
+}
+
+// TestLongPutsAllocateLittle: content that can be read only once, as that of an S3 request, is
+// buffered in memory that is used again, in one record and in chunks.
+func TestLongPutsAllocateLittle(t *testing.T) {
+	if buffer.Poisoned {
+		t.Skip("measures the binary without poison")
+	}
+	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
+	for _, size := range []int{foci.MaxPayload, 2 * foci.MaxPayload} {
+		content := random(size, 1)
+		least := allocated(1, func() {
+			if _, err := s.Put(t.Context(), name("key"), bytes.NewBuffer(content), int64(size), client.PutOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if most := uint64(size / 4); least > most {
+			t.Errorf("a put of %d bytes allocates %d, want at most %d", size, least, most)
+		}
+	}
+}
+
+// allocated returns the bytes that a call of do allocates, on average over so many times.
+func allocated(times uint64, do func()) uint64 {
+	least := uint64(1 << 62) // of some tries: other things run in the process
+	for range 5 {
+		var before, after runtime.MemStats
+		do()
+		runtime.ReadMemStats(&before)
+		for range times {
+			do()
+		}
+		runtime.ReadMemStats(&after)
+		least = min(least, (after.TotalAlloc-before.TotalAlloc)/times)
+	}
+	return least
 }

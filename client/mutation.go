@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buffer"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/record"
@@ -22,7 +24,7 @@ type mutation struct {
 	rec      record.Record
 	target   foci.Version // of a void: what it takes away
 	when     paxos.Condition
-	again    io.ReaderAt  // the payload, if it is not in rec
+	from     source
 	payload  peer.Payload // held until the callback has returned
 	verb     string       // for errors
 	deadline time.Duration
@@ -40,13 +42,19 @@ type mutation struct {
 	running  *peer.Running // set while it runs
 }
 
+// source says where the payload of a mutation is. The zero value says: in the record, in
+// memory of the collector.
+type source struct {
+	again  io.ReaderAt    // each attempt reads the payload from it; nil: it is in the record
+	memory *buffer.Buffer // of the record's payload; used again when the mutation has ended
+}
+
 // begin starts the transaction of a record without a version; a record with one repeats
-// a transaction of unknown outcome. The payload is in the record or, if again is not
-// nil, each attempt reads it from there; with a condition it must be in the record. Without
-// a future the caller must call await.
-func (s *Session) begin(ctx context.Context, verb string, rec record.Record, when paxos.Condition, again io.ReaderAt, f *Future[Result]) *mutation {
-	m := &mutation{s: s, rec: rec, when: when, again: again, verb: verb, future: f, trace: traceOf(ctx)}
-	m.begin(ctx, int64(len(rec.Payload)), again)
+// a transaction of unknown outcome. With a condition from must be zero. Without a future
+// the caller must call await.
+func (s *Session) begin(ctx context.Context, verb string, rec record.Record, when paxos.Condition, from source, f *Future[Result]) *mutation {
+	m := &mutation{s: s, rec: rec, when: when, from: from, verb: verb, future: f, trace: traceOf(ctx)}
+	m.begin(ctx, int64(len(rec.Payload)))
 	return m
 }
 
@@ -62,7 +70,7 @@ func (m *mutation) await(ctx context.Context) (Result, error) {
 }
 
 // begin admits the bytes that the mutation holds and queues it.
-func (m *mutation) begin(ctx context.Context, held int64, again io.ReaderAt) {
+func (m *mutation) begin(ctx context.Context, held int64) {
 	s, rec := m.s, &m.rec
 	if m.future == nil {
 		m.future = &m.own
@@ -77,8 +85,9 @@ func (m *mutation) begin(ctx context.Context, held int64, again io.ReaderAt) {
 		return
 	}
 	m.future.payload = &m.payload
-	if again != nil {
-		m.payload.Reread(again, int64(rec.Length))
+	m.payload.Own(m.from.memory)
+	if m.from.again != nil {
+		m.payload.Reread(m.from.again, int64(rec.Length))
 	}
 	m.rec.ID = foci.ObjectID(rec.Name)
 	m.deadline, m.asked = s.deadline(ctx), s.client.peer.Now()
@@ -192,9 +201,10 @@ func (m *mutation) run(w writing, payload *peer.Payload, deadline time.Duration)
 // finds out whether it took effect, and makes it if not. It reports whether it could begin.
 func (m *mutation) settle(tried foci.Version) bool {
 	rec := m.rec
-	if m.again != nil {
+	rec.Payload = bytes.Clone(rec.Payload) // its legs may outlive m.payload
+	if m.from.again != nil {
 		rec.Payload = make([]byte, rec.Length)
-		if _, err := m.again.ReadAt(rec.Payload, 0); err != nil && !errors.Is(err, io.EOF) {
+		if _, err := m.from.again.ReadAt(rec.Payload, 0); err != nil && !errors.Is(err, io.EOF) {
 			return false
 		}
 	}

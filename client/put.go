@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buffer"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/record"
 )
@@ -105,7 +106,7 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 		return foci.Version{}, about("void", n, foci.Errorf(foci.Invalid, "no version is named"))
 	}
 	m := &mutation{s: s, rec: record.Record{Entry: record.Entry{Op: record.OpVoid}, Name: n}, target: v, verb: "void", trace: traceOf(ctx)}
-	m.begin(ctx, foci.MaxPayload, nil) // what becomes current is in memory
+	m.begin(ctx, foci.MaxPayload) // what becomes current is in memory
 	res, err := m.await(ctx)
 	return res.Version, err
 }
@@ -149,11 +150,11 @@ func (s *Session) write(ctx context.Context, c *change) (Result, error) {
 		return s.large(ctx, c)
 	}
 	rec := c.transaction()
-	again, err := c.read(&rec)
+	from, err := c.read(&rec)
 	if err != nil {
 		return Result{}, about(c.op.String(), c.name, err)
 	}
-	return s.begin(ctx, c.op.String(), rec, c.when, again, nil).await(ctx)
+	return s.begin(ctx, c.op.String(), rec, c.when, from, nil).await(ctx)
 }
 
 // writeAsync begins a change.
@@ -234,47 +235,47 @@ const rereadFrom = 16 << 10
 // small begins a change of one record and completes f when it has ended.
 func (s *Session) small(ctx context.Context, c *change, f *Future[Result]) {
 	rec := c.transaction()
-	again, err := c.read(&rec)
+	from, err := c.read(&rec)
 	if err != nil {
 		f.complete(Result{}, about(c.op.String(), c.name, err))
 		return
 	}
-	s.begin(ctx, c.op.String(), rec, c.when, again, f)
+	s.begin(ctx, c.op.String(), rec, c.when, from, f)
 }
 
 // read completes the record with content and metadata. Content that can be re-read is
-// not buffered: each attempt reads it from again.
-func (c *change) read(rec *record.Record) (again io.ReaderAt, err error) {
+// not buffered: each attempt reads it.
+func (c *change) read(rec *record.Record) (from source, err error) {
 	rec.Size = uint64(c.size)
-	var at io.ReaderAt
 	if c.size >= rereadFrom && c.when == (paxos.Condition{}) {
-		at = rereadable(c.from, c.size)
+		if from.again = rereadable(c.from, c.size); from.again == nil {
+			from.memory = buffer.Tight(int(c.size))
+			rec.Payload = from.memory.B
+		}
+	} else if c.from != nil {
+		rec.Payload = make([]byte, c.size)
 	}
 	switch {
 	case c.from == nil:
-	case at == nil:
-		rec.Payload = make([]byte, c.size)
-		if _, err := io.ReadFull(c.from, rec.Payload); err != nil {
-			return nil, shortRead(err, c.size)
-		}
+	case from.again == nil:
+		_, err = io.ReadFull(c.from, rec.Payload)
 	case c.meta != nil:
 		// The hash begins with the metadata, which is known after the last byte only.
-		if _, err := io.CopyN(io.Discard, c.from, c.size); err != nil {
-			return nil, shortRead(err, c.size)
-		}
-		c.from = io.NewSectionReader(at, 0, c.size)
+		_, err = io.CopyN(io.Discard, c.from, c.size)
+		c.from = io.NewSectionReader(from.again, 0, c.size)
+	}
+	if err != nil {
+		return source{}, shortRead(err, c.size)
 	}
 	if rec.Meta, err = metadata(c.meta); err != nil {
-		return nil, err
+		return source{}, err
 	}
-	if at == nil {
+	if from.again == nil {
 		rec.Seal()
-		return nil, nil
+	} else if err := rec.SealFrom(c.from, c.size); err != nil {
+		return source{}, shortRead(err, c.size)
 	}
-	if err := rec.SealFrom(c.from, c.size); err != nil {
-		return nil, shortRead(err, c.size)
-	}
-	return at, nil
+	return from, nil
 }
 
 // large runs a change of several records and waits for its end.
@@ -334,5 +335,5 @@ func (s *Session) commit(ctx context.Context, rec record.Record, when paxos.Cond
 		return Result{}, err
 	}
 	rec.Seal()
-	return s.begin(ctx, "", rec, when, nil, nil).await(ctx)
+	return s.begin(ctx, "", rec, when, source{}, nil).await(ctx)
 }

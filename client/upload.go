@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buffer"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
@@ -35,11 +36,11 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	if at := rereadable(c.from, c.size); at != nil {
 		err = u.allFrom(at, c.size)
 	} else {
-		var first []byte
+		var first *buffer.Buffer
 		var more bool
 		first, more, err = u.first(c.from, c.size)
 		if err == nil && !more {
-			rec.Payload, rec.Size = first, uint64(len(first))
+			rec.Payload, rec.Size = first.B, uint64(len(first.B))
 			return s.commit(ctx, rec, c.when, c.meta)
 		}
 		if err == nil {
@@ -66,9 +67,9 @@ func (s *Session) commitHead(ctx context.Context, rec record.Record, head record
 
 // chunkWriter begins to write chunks under a new upload id.
 func (s *Session) chunkWriter(ctx context.Context, n foci.Name) (*chunkWriter, error) {
-	u := &chunkWriter{Session: s, ctx: ctx, name: n, open: map[uint32]func(){}, read: map[uint32]*peer.Payload{}, slots: make(chan []byte, chunkWindow), failed: make(chan error, 1)}
+	u := &chunkWriter{Session: s, ctx: ctx, name: n, open: map[uint32]func(){}, read: map[uint32]*peer.Payload{}, slots: make(chan struct{}, chunkWindow), failed: make(chan error, 1)}
 	for range chunkWindow {
-		u.slots <- nil
+		u.slots <- struct{}{}
 	}
 	u.manifest.Chunk = foci.MaxPayload
 	_, err := rand.Read(u.manifest.Upload[:])
@@ -81,10 +82,10 @@ type chunkWriter struct {
 	ctx      context.Context
 	name     foci.Name
 	manifest record.Manifest
-	slots    chan []byte // buffers that may be used; nil = not yet made
-	failed   chan error  // the first error
-	over     byte        // read to see whether there is a second chunk
-	peeked   bool        // over is to go before what is read next
+	slots    chan struct{} // one for each further chunk that may be under way
+	failed   chan error    // the first error
+	over     byte          // read to see whether there is a second chunk
+	peeked   bool          // over is to go before what is read next
 
 	mu   sync.Mutex
 	open map[uint32]func()        // chunks under way, and how to give each up
@@ -93,7 +94,7 @@ type chunkWriter struct {
 
 // first reads the first chunk; more reports whether content follows. Content of
 // unknown size is mostly short, so its buffer grows as needed.
-func (u *chunkWriter) first(r io.Reader, size int64) (chunk []byte, more bool, err error) {
+func (u *chunkWriter) first(r io.Reader, size int64) (chunk *buffer.Buffer, more bool, err error) {
 	if size >= 0 {
 		return u.next(r, size)
 	}
@@ -102,14 +103,14 @@ func (u *chunkWriter) first(r io.Reader, size int64) (chunk []byte, more bool, e
 		return nil, false, shortRead(err, size)
 	}
 	if len(b) > 0 {
-		<-u.slots // whose buffer this one is
+		<-u.slots
 	}
 	if len(b) <= foci.MaxPayload {
-		return b, false, nil
+		return buffer.Of(b), false, nil
 	}
 	u.over = b[foci.MaxPayload]
 	u.peeked = true
-	return b[:foci.MaxPayload], true, nil
+	return buffer.Of(b[:foci.MaxPayload]), true, nil
 }
 
 // stamp sets the chunks' version by the replicas' clocks, because replicas refuse
@@ -135,24 +136,24 @@ func (u *chunkWriter) stamp() error {
 
 // all stores all chunks, at most chunkWindow at a time, and waits for their ends. more
 // reports whether content follows the first one.
-func (u *chunkWriter) all(chunk []byte, more bool, r io.Reader, size int64) error {
+func (u *chunkWriter) all(chunk *buffer.Buffer, more bool, r io.Reader, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
 	}
-	for index := uint32(0); len(chunk) > 0; index++ {
+	for index := uint32(0); len(chunk.B) > 0; index++ {
 		if index >= foci.MaxChunks {
 			return foci.Errorf(foci.TooLarge, "over %d chunks", foci.MaxChunks)
 		}
-		u.manifest.Size += uint64(len(chunk))
+		u.manifest.Size += uint64(len(chunk.B))
 		if err := u.store(index, chunk); err != nil {
 			return err
 		}
-		chunk = nil
-		if more {
-			var err error
-			if chunk, more, err = u.next(r, size); err != nil {
-				return err
-			}
+		if !more {
+			break
+		}
+		var err error
+		if chunk, more, err = u.next(r, size); err != nil {
+			return err
 		}
 	}
 	return u.wait()
@@ -161,7 +162,7 @@ func (u *chunkWriter) all(chunk []byte, more bool, r io.Reader, size int64) erro
 // wait waits until no chunk is being stored.
 func (u *chunkWriter) wait() error {
 	for range chunkWindow { // all have come back
-		if _, err := u.slot(); err != nil {
+		if err := u.slot(); err != nil {
 			return err
 		}
 	}
@@ -179,7 +180,7 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 		return err
 	}
 	for index := uint32(0); u.manifest.Size < uint64(size); index++ {
-		if _, err := u.slot(); err != nil {
+		if err := u.slot(); err != nil {
 			return err
 		}
 		from := int64(u.manifest.Size)
@@ -192,7 +193,7 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 			u.mu.Lock()
 			delete(u.read, index)
 			u.mu.Unlock()
-			u.slots <- nil
+			u.slots <- struct{}{}
 		})
 		u.mu.Lock()
 		u.read[index] = payload
@@ -207,20 +208,16 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 
 // next reads the next chunk into a free buffer; the chunk is empty at the end. more
 // reports whether content follows.
-func (u *chunkWriter) next(r io.Reader, size int64) (chunk []byte, more bool, err error) {
+func (u *chunkWriter) next(r io.Reader, size int64) (chunk *buffer.Buffer, more bool, err error) {
 	want := int64(foci.MaxPayload)
 	if size >= 0 {
 		want = min(want, size-int64(u.manifest.Size))
 	}
-	b, err := u.slot()
-	if err != nil {
+	if err := u.slot(); err != nil {
 		return nil, false, err
 	}
-	if int64(cap(b)) < want {
-		b = make([]byte, want)
-	}
-	b = b[:want]
-	k := 0
+	chunk = buffer.Tight(int(want))
+	b, k := chunk.B, 0
 	if u.peeked {
 		b[0], k, u.peeked = u.over, 1, false
 	}
@@ -234,34 +231,38 @@ func (u *chunkWriter) next(r io.Reader, size int64) (chunk []byte, more bool, er
 		return nil, false, shortRead(err, size)
 	}
 	if k == 0 {
-		u.slots <- b
+		u.slots <- struct{}{}
 	}
-	return b[:k], more, nil
+	chunk.B = b[:k]
+	return chunk, more, nil
 }
 
-// slot waits for a free buffer or the first failure.
-func (u *chunkWriter) slot() ([]byte, error) {
+// slot waits for a free slot or the first failure.
+func (u *chunkWriter) slot() error {
 	select {
 	case err := <-u.failed:
-		return nil, err
+		return err
 	default:
 	}
 	select {
-	case b := <-u.slots:
-		return b, nil
+	case <-u.slots:
+		return nil
 	case err := <-u.failed:
-		return nil, err
+		return err
 	case <-u.ctx.Done():
-		return nil, foci.Errorf(foci.Canceled, "given up before all chunks were stored, the object is unchanged: %w", context.Cause(u.ctx))
+		return foci.Errorf(foci.Canceled, "given up before all chunks were stored, the object is unchanged: %w", context.Cause(u.ctx))
 	}
 }
 
 // store sends one chunk. Its buffer is free again when no attempt reads it.
-func (u *chunkWriter) store(index uint32, b []byte) error {
-	rec := u.chunk(index, int64(len(b)))
-	rec.Payload = b
+func (u *chunkWriter) store(index uint32, chunk *buffer.Buffer) error {
+	rec := u.chunk(index, int64(len(chunk.B)))
+	rec.Payload = chunk.B
 	rec.Seal()
-	return u.send(index, rec, peer.NewPayload(func() { u.slots <- b }))
+	return u.send(index, rec, peer.NewPayload(func() {
+		chunk.Free()
+		u.slots <- struct{}{}
+	}))
 }
 
 // chunk is the record of a chunk without content.

@@ -1,6 +1,7 @@
 package buffer
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/foci-store/foci"
@@ -19,7 +20,7 @@ var pools [firstLong]sync.Pool
 // Buffer is memory that is used again; B is the part in use.
 type Buffer struct {
 	B     []byte
-	class int // -1: too long to be used again
+	class int // -1: it is not used again
 	mark
 }
 
@@ -48,8 +49,20 @@ func New(n int) *Buffer {
 		v.B = v.B[:n]
 		return v
 	}
-	return &Buffer{B: make([]byte, n), class: -1}
+	return Of(make([]byte, n))
 }
+
+// Tight is [New] for memory that a limit counts by its length: the buffer takes at most a
+// quarter more than n bytes. If no long class is that near it is not used again.
+func Tight(n int) *Buffer {
+	if class, _ := slices.BinarySearch(sizes[:], n); class >= firstLong && class < len(sizes) && sizes[class] <= n+n/4 {
+		return New(n)
+	}
+	return Of(make([]byte, n))
+}
+
+// Of makes a buffer of memory that belongs to the collector, and is not used again.
+func Of(b []byte) *Buffer { return &Buffer{B: b, class: -1} }
 
 // take returns a free buffer of a class; nil if there is none.
 func take(class int) *Buffer {

@@ -64,3 +64,15 @@ func TestFreeBytesAreBounded(t *testing.T) {
 		t.Errorf("%d bytes are free, want about %d", long.bytes, MaxFree)
 	}
 }
+
+func TestTight(t *testing.T) {
+	for _, size := range sizes {
+		for _, n := range []int{size * 3 / 4, size, size + 1} {
+			v := Tight(n)
+			if len(v.B) != n || cap(v.B) > n+n/4 {
+				t.Errorf("a buffer for %d bytes has %d, and takes %d", n, len(v.B), cap(v.B))
+			}
+			v.Free()
+		}
+	}
+}
