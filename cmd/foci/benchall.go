@@ -27,7 +27,7 @@ func benchAllCommand(a *app) *cobra.Command {
 		Long: `Put, then get: objects of 1 KiB by 64 callers at a time, of 64 KiB by 16, of 4 MiB by 4 and by 64. Each row has
 the rate, latencies, the processor time for each operation of this command and of all nodes, the memory of the
 largest node after it, and the ratio to the limit of the machine that was measured around it: for puts the disk,
-for gets of 1 KiB an echo over TCP, for longer ones TCP one way. foci help bench tells more of limits.
+for gets of up to 64 KiB an echo over TCP, for longer ones TCP one way. foci help bench tells more.
 
 Each row has a number of operations, unless --time or --count end it sooner. One run takes one to two minutes. It
 stores 2.5 GiB for each replica and removes the objects again; the nodes give the space back by themselves some

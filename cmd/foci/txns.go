@@ -29,7 +29,8 @@ has served for others since its start, and the times within which half and 99 of
 pending transactions: node, class, table and state, how many, the oldest one's age, and the most attempts.
 EXPIRED reached their deadline; HINTS are objects that a node remembers because another group may
 have missed a change of them. A parked transaction waits for an unreachable node; it is sent again
-the moment the node is reachable. See docs/transactions.md.
+the moment the node is reachable. A queued one waits until the node has answered earlier long ones.
+See docs/transactions.md.
 
   foci txns
   foci txns --watch --every 5s

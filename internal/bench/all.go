@@ -145,12 +145,12 @@ func (t *target) remove(ctx context.Context, stored int64) error {
 }
 
 // workOf is the row of a report with one kind of operation. Puts are compared with the
-// disk; gets with the network: short ones with an echo, long ones with one-way TCP.
+// disk; gets with the network: up to 64 KiB with an echo, longer ones with one-way TCP.
 func workOf(r *Report) Work {
 	res, of, limit := &r.Results[0], "disk", &r.Disk
 	if r.Mode == "get" {
 		of, limit = "net", &r.Net
-		if r.Size >= longFrom {
+		if r.Size > longFrom {
 			of, limit = "tcp", &r.TCP
 		}
 	}
