@@ -1,9 +1,11 @@
-// Command s3 measures Foci beside MinIO, by the same S3 client, one after the other under the same
-// load: Foci with three replicas on three nodes, MinIO with erasure coding over four directories,
-// all on this machine. Both sync what they acknowledge, unless -sync=false, which is MinIO's default.
+// Command s3 measures Foci beside MinIO, Garage and SeaweedFS by the same S3 client, under the same
+// load. Each has three nodes on this machine, three copies or the nearest that it offers, and its
+// settings for fsync switched on. One system runs at a time, on new directories for each run.
 //
-//	go install github.com/minio/minio@v0.0.0-20260212201848-7aac2a2c5b7c
-//	go run . -minio $(go env GOPATH)/bin/minio -time 5s -runs 5
+// It measures the systems whose binaries are in PATH: minio, garage, weed. conda-forge has them:
+//
+//	micromamba create -p ~/peers -c conda-forge minio-server garage seaweedfs
+//	PATH=$PATH:~/peers/bin go run . -time 3s -runs 5
 //
 // It is a module of its own, so that Foci does not depend on an S3 client.
 package main

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	callers = 16
+	bucket  = "bench"
+)
+
+// sizes are those of the objects, with how many are put at most.
+var sizes = []struct {
+	bytes int
+	most  int64
+}{{1 << 10, 100_000}, {64 << 10, 10_000}, {4 << 20, 500}}
+
+// load runs an operation by all callers for some time, up to a number of times, and returns how many
+// were done, and how many each second.
+func load(d time.Duration, most int64, do func(i int64) error) (int64, float64, error) {
+	var next, done atomic.Int64
+	errs := make([]error, callers)
+	began := time.Now()
+	var all sync.WaitGroup
+	for caller := range callers {
+		all.Go(func() {
+			for errs[caller] == nil && time.Since(began) < d {
+				i := next.Add(1) - 1
+				if i >= most {
+					return
+				}
+				if errs[caller] = do(i); errs[caller] == nil {
+					done.Add(1)
+				}
+			}
+		})
+	}
+	all.Wait()
+	return done.Load(), float64(done.Load()) / time.Since(began).Seconds(), errors.Join(errs...)
+}
+
+// distinct is the content of the i-th object. It differs from the others in every 64 KiB, because
+// Garage stores equal blocks once.
+func distinct(content []byte, i int64) io.Reader {
+	mark := binary.LittleEndian.AppendUint64(nil, uint64(i))
+	var parts []io.Reader
+	for block := range slices.Chunk(content, 64<<10) {
+		parts = append(parts, bytes.NewReader(mark), bytes.NewReader(block[len(mark):]))
+	}
+	return io.MultiReader(parts...)
+}
+
+// measure puts objects of one size and gets them. It returns both rates.
+func (s *server) measure(ctx context.Context, content []byte, most int64, d time.Duration) (put, get float64, err error) {
+	key := func(i int64) string { return fmt.Sprintf("%d/%d", len(content), i) }
+	syscall.Sync() // what earlier loads have left in the page cache must not slow this one
+	stored, put, err := load(d, most, func(i int64) error {
+		_, err := s.PutObject(ctx, bucket, key(i), distinct(content, i), int64(len(content)), minio.PutObjectOptions{DisableMultipart: true})
+		return err
+	})
+	if err != nil {
+		return 0, 0, fmt.Errorf("%s, put: %w", s.name, err)
+	}
+	_, get, err = load(d, 1<<40, func(i int64) error {
+		o, err := s.GetObject(ctx, bucket, key(i%stored), minio.GetObjectOptions{})
+		if err != nil {
+			return err
+		}
+		defer o.Close()
+		n, err := io.Copy(io.Discard, o)
+		if err == nil && n != int64(len(content)) {
+			err = fmt.Errorf("%d bytes, want %d", n, len(content))
+		}
+		return err
+	})
+	if err != nil {
+		return 0, 0, fmt.Errorf("%s, get: %w", s.name, err)
+	}
+	return put, get, nil
+}
+
+// run starts a system and returns its rates: of puts and of gets for each size.
+func (y system) run(ctx context.Context, dir string, d time.Duration) (rates []float64, err error) {
+	s, err := y.open(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	defer s.stop()
+	// The first load does not count: SeaweedFS makes its volumes then, which takes seconds.
+	if _, _, err := s.measure(ctx, make([]byte, 2<<10), 1000, d/4); err != nil {
+		return nil, err
+	}
+	for _, size := range sizes {
+		content := make([]byte, size.bytes)
+		_, _ = rand.Read(content)
+		put, get, err := s.measure(ctx, content, size.most, d)
+		if err != nil {
+			return nil, err
+		}
+		rates = append(rates, put, get)
+	}
+	return rates, nil
+}

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/foci-store/foci/test/process"
+)
+
+// others are the systems beside Foci, each with the name of its binary.
+var others = []system{
+	{"MinIO", "minio", startMinIO},
+	{"MinIO-single", "minio", startSingleMinIO},
+	{"Garage", "garage", startGarage},
+	{"SeaweedFS", "weed", startSeaweedFS},
+}
+
+// startFoci returns the start of three nodes, of which the first serves S3.
+func startFoci(tls bool) func(*server) error {
+	return func(s *server) error {
+		// The commands here must not touch the contexts of the user.
+		if err := os.Setenv("XDG_CONFIG_HOME", s.path("config")); err != nil {
+			return err
+		}
+		up, err := process.Up(s.binary, s.path("foci"), s.port+1, io.Discard, patience, "--s3", s.addr(0), fmt.Sprint("--insecure=", !tls))
+		if err != nil {
+			return err
+		}
+		s.undo = append(s.undo, func() { _ = up.Stop(patience) }) // it is killed if it does not end
+		add := []string{"user", "add", "bench", "--json"}
+		if tls {
+			add = append(add, "--credential", s.path("foci/admin.credential"))
+		}
+		out, err := s.command("", add...)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal([]byte(out), &struct {
+			Access *string `json:"access_key"`
+			Secret *string `json:"secret_key"`
+		}{&s.access, &s.secret})
+	}
+}
+
+var minioEnv = []string{
+	"MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_FS_OSYNC=on",
+	"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // else it refuses directories on the system's disk
+}
+
+// startMinIO starts three nodes with two directories each: three shards of data and three of
+// parity. MinIO has no greater redundancy than these two bytes for each.
+func startMinIO(s *server) (err error) {
+	var drives []string
+	for i := range 2 * nodes {
+		drives = append(drives, "http://"+s.addr(i%nodes)+s.path("drive%d", i))
+	}
+	for i := range nodes {
+		env := append([]string{"_MINIO_SERVER_LOCAL=" + s.addr(i)}, minioEnv...) // in a container it refuses loopback else
+		err = errors.Join(err, s.spawn(env, append([]string{"server", "--quiet", "--address", s.addr(i)}, drives...)...))
+	}
+	return err
+}
+
+// startSingleMinIO starts one process with four directories. It sends nothing to other nodes,
+// and does not survive the loss of one.
+func startSingleMinIO(s *server) error {
+	return s.spawn(minioEnv, "server", "--quiet", "--address", s.addr(0), s.path("drive{1...4}"))
+}
+
+const garageConfig = `metadata_dir = %q
+data_dir = %q
+metadata_fsync = true
+data_fsync = true
+replication_factor = 3
+compression_level = "none"
+rpc_secret = %q
+rpc_bind_addr = %[4]q
+rpc_public_addr = %[4]q
+[s3_api]
+s3_region = %q
+api_bind_addr = %q
+`
+
+// startGarage starts three nodes in three zones, with three copies.
+func startGarage(s *server) error {
+	var steps []string
+	for i := range nodes {
+		file := s.path("%d.toml", i)
+		config := fmt.Appendf(nil, garageConfig, s.path("meta%d", i), s.path("data%d", i), secretKey, s.addr(nodes+i), region, s.addr(i))
+		if err := os.WriteFile(file, config, 0o600); err != nil {
+			return err
+		}
+		if err := s.spawn([]string{"RUST_LOG=warn"}, "-c", file, "server"); err != nil {
+			return err
+		}
+		node, err := s.command("", "-c", file, "node", "id", "-q")
+		if err != nil {
+			return err
+		}
+		id, _, _ := strings.Cut(node, "@")
+		steps = append(steps, "node connect "+node, fmt.Sprintf("layout assign -z zone%d -c 100G %s", i, id))
+	}
+	steps = append(steps, "layout apply --version 1", "key import --yes "+accessKey+" "+secretKey, "key allow --create-bucket "+accessKey)
+	for _, step := range steps {
+		if _, err := s.command("", append([]string{"-c", s.path("0.toml")}, strings.Fields(step)...)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startSeaweedFS starts a master, three volume servers with three copies, a gateway, and one
+// filer, which has the only copy of the names.
+func startSeaweedFS(s *server) error {
+	port := func(flag string, i int) string { return fmt.Sprintf("-%s=%d", flag, s.port+i) }
+	role := func(name string, i int, args ...string) error {
+		return s.spawn([]string{"AWS_ACCESS_KEY_ID=" + accessKey, "AWS_SECRET_ACCESS_KEY=" + secretKey},
+			append([]string{"-logdir=" + s.dir, name, "-ip.bind=127.0.0.1", port("port", i), port("port.grpc", i+1)}, args...)...)
+	}
+	master := fmt.Sprintf("-master=%s.%d", s.addr(2), s.port+3)
+	filer := fmt.Sprintf("-filer=%s.%d", s.addr(4), s.port+5)
+	const ip = "-ip=127.0.0.1"
+	err := role("master", 2, ip, "-mdir="+s.dir, "-peers=none", "-defaultReplication=002", "-volumeSizeLimitMB=1024")
+	for i := range nodes {
+		dir := s.path("volume%d", i)
+		err = errors.Join(err, os.Mkdir(dir, 0o700), role("volume", 6+2*i, ip, master, "-dir="+dir, "-max=32"))
+	}
+	err = errors.Join(err, role("filer", 4, ip, master, "-defaultStoreDir="+s.dir), role("s3", 0, filer, "-port.iceberg=0"))
+	if err != nil {
+		return err
+	}
+	return eventually(func() error {
+		out, err := s.command("fs.configure -locationPrefix=/buckets/ -fsync -apply\n", "shell", master, filer)
+		if err == nil && !strings.Contains(out, `"fsync"`) { // the shell succeeds although its command fails
+			err = fmt.Errorf("fs.configure has not switched fsync on: %s", out)
+		}
+		return err
+	})
+}
