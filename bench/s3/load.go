@@ -2,13 +2,11 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -49,18 +47,26 @@ func load(d time.Duration, most int64, do func(i int64) error) (int64, float64, 
 		})
 	}
 	all.Wait()
-	return done.Load(), float64(done.Load()) / time.Since(began).Seconds(), errors.Join(errs...)
+	return done.Load(), float64(done.Load()) / time.Since(began).Seconds(), cmp.Or(errs...)
 }
 
-// distinct is the content of the i-th object. It differs from the others in every 64 KiB, because
-// Garage stores equal blocks once.
-func distinct(content []byte, i int64) io.Reader {
-	mark := binary.LittleEndian.AppendUint64(nil, uint64(i))
-	var parts []io.Reader
-	for block := range slices.Chunk(content, 64<<10) {
-		parts = append(parts, bytes.NewReader(mark), bytes.NewReader(block[len(mark):]))
+// distinct is the content of one object. Each 64 KiB of it begin with the object's number,
+// because Garage stores equal blocks once.
+type distinct struct {
+	content []byte
+	number  int64
+}
+
+// ReadAt implements [io.ReaderAt], with which the client can repeat a put that has failed.
+func (d distinct) ReadAt(p []byte, off int64) (int, error) {
+	const block = 64 << 10
+	n, err := bytes.NewReader(d.content).ReadAt(p, off)
+	for at := -int(off % block); at < n; at += block {
+		for i := max(at, 0); i < min(at+8, n); i++ {
+			p[i] = byte(d.number >> (8 * (i - at)))
+		}
 	}
-	return io.MultiReader(parts...)
+	return n, err
 }
 
 // measure puts objects of one size and gets them. It returns both rates.
@@ -68,11 +74,12 @@ func (s *server) measure(ctx context.Context, content []byte, most int64, d time
 	key := func(i int64) string { return fmt.Sprintf("%d/%d", len(content), i) }
 	syscall.Sync() // what earlier loads have left in the page cache must not slow this one
 	stored, put, err := load(d, most, func(i int64) error {
-		_, err := s.PutObject(ctx, bucket, key(i), distinct(content, i), int64(len(content)), minio.PutObjectOptions{DisableMultipart: true})
+		body := io.NewSectionReader(distinct{content, i}, 0, int64(len(content)))
+		_, err := s.PutObject(ctx, bucket, key(i), body, body.Size(), minio.PutObjectOptions{DisableMultipart: true})
 		return err
 	})
 	if err != nil {
-		return 0, 0, fmt.Errorf("%s, put: %w", s.name, err)
+		return 0, 0, fmt.Errorf("put: %w", err)
 	}
 	_, get, err = load(d, 1<<40, func(i int64) error {
 		o, err := s.GetObject(ctx, bucket, key(i%stored), minio.GetObjectOptions{})
@@ -87,7 +94,7 @@ func (s *server) measure(ctx context.Context, content []byte, most int64, d time
 		return err
 	})
 	if err != nil {
-		return 0, 0, fmt.Errorf("%s, get: %w", s.name, err)
+		return 0, 0, fmt.Errorf("get: %w", err)
 	}
 	return put, get, nil
 }
@@ -99,16 +106,12 @@ func (y system) run(ctx context.Context, dir string, d time.Duration) (rates []f
 		return nil, err
 	}
 	defer s.stop()
-	// The first load does not count: SeaweedFS makes its volumes then, which takes seconds.
-	if _, _, err := s.measure(ctx, make([]byte, 2<<10), 1000, d/4); err != nil {
-		return nil, err
-	}
 	for _, size := range sizes {
 		content := make([]byte, size.bytes)
 		_, _ = rand.Read(content)
 		put, get, err := s.measure(ctx, content, size.most, d)
 		if err != nil {
-			return nil, err
+			return nil, s.explain(err)
 		}
 		rates = append(rates, put, get)
 	}

@@ -47,7 +47,8 @@ type server struct {
 	undo           []func()
 }
 
-// open starts the system in a new directory below dir, and waits until it stores an object.
+// open starts the system in a new directory below dir, and waits until it bears a load:
+// SeaweedFS makes its volumes then, and fails some puts meanwhile.
 func (y system) open(ctx context.Context, dir string) (_ *server, err error) {
 	s := &server{system: y, access: accessKey, secret: secretKey}
 	if s.dir, err = os.MkdirTemp(dir, "data-"); err != nil {
@@ -55,9 +56,8 @@ func (y system) open(ctx context.Context, dir string) (_ *server, err error) {
 	}
 	s.undo = append(s.undo, func() { _ = os.RemoveAll(s.dir) })
 	if err := s.begin(ctx); err != nil {
-		log, _ := os.ReadFile(s.path("log")) // there may be none
-		s.stop()
-		return nil, fmt.Errorf("starting %s: %w\n%s", y.name, err, log[max(0, len(log)-2000):])
+		defer s.stop()
+		return nil, s.explain(err)
 	}
 	return s, nil
 }
@@ -80,11 +80,17 @@ func (s *server) begin(ctx context.Context) error {
 	}
 	return eventually(func() error {
 		made := s.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}) // fails if an earlier try has made it
-		if _, err := s.PutObject(ctx, bucket, "first", strings.NewReader("x"), 1, minio.PutObjectOptions{}); err != nil {
+		if _, _, err := s.measure(ctx, make([]byte, 2<<10), 200, time.Second); err != nil {
 			return errors.Join(made, err)
 		}
 		return nil
 	})
+}
+
+// explain adds the name of the system and the end of its log to an error.
+func (s *server) explain(err error) error {
+	log, _ := os.ReadFile(s.path("log")) // there may be none
+	return fmt.Errorf("%s: %w\n%s", s.name, err, log[max(0, len(log)-2000):])
 }
 
 // stop ends the processes and removes their data.

@@ -114,7 +114,8 @@ func startGarage(s *server) error {
 }
 
 // startSeaweedFS starts a master, three volume servers with three copies, a gateway, and one
-// filer, which has the only copy of the names.
+// filer, which has the only copy of the names. Version 4.18 does not sync the volumes for puts by S3,
+// although it is told to.
 func startSeaweedFS(s *server) error {
 	port := func(flag string, i int) string { return fmt.Sprintf("-%s=%d", flag, s.port+i) }
 	role := func(name string, i int, args ...string) error {
