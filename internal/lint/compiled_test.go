@@ -13,7 +13,7 @@ import (
 func TestPebbleIsCompiledByItsUsers(t *testing.T) {
 	for pkg, want := range map[string]bool{"internal/device/store/index": true, "internal/node": false} {
 		list := exec.Command("go", "list", "-export", "-f", "{{.Export}}", "./"+pkg)
-		list.Dir, list.Env = "../..", append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
+		list.Dir, list.Env = "../..", append(os.Environ(), "CGO_ENABLED=0")
 		path, err := list.Output()
 		if err != nil {
 			t.Fatal(err)
