@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=${CGO_ENABLED:-0}
-# Half of a run is compiling. With -trimpath the builds of other commits and folders share what is
+# Much of a run is compiling. With -trimpath the builds of other commits and folders share what is
 # compiled; no step needs tables for a debugger. Results of tests are never taken from the cache.
 export GOFLAGS="${GOFLAGS:-} -trimpath -gcflags=all=-dwarf=false -ldflags=-w -count=1"
 
