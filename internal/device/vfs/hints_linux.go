@@ -1,20 +1,29 @@
 package vfs
 
 import (
+	"os"
+	"unsafe"
+
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
 )
 
 // Cached reports whether the byte of a file at a position is in the page cache, or
-// this is unknown.
+// this is unknown. It does not read: even a read that must not wait has the disk fetch the
+// page, and gets it if the disk is fast.
 func Cached(f File, off int64) bool {
 	fd := f.Fd()
 	if fd == pebblevfs.InvalidFd {
 		return true
 	}
-	var b [1]byte
-	n, err := unix.Preadv2(int(fd), [][]byte{b[:]}, off, unix.RWF_NOWAIT)
-	return n > 0 || err != unix.EAGAIN
+	page, err := unix.Mmap(int(fd), off-off%int64(os.Getpagesize()), 1, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return true
+	}
+	defer func() { _ = unix.Munmap(page) }() // fails only for what is not mapped
+	var resident byte
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&page[0])), 1, uintptr(unsafe.Pointer(&resident)))
+	return errno != 0 || resident&1 != 0
 }
 
 // DropCache drops a range of a file from the page cache, but for what is not yet
