@@ -272,10 +272,17 @@ func (c *change) read(rec *record.Record) (from source, err error) {
 	}
 	if from.again == nil {
 		rec.Seal()
-	} else if err := rec.SealFrom(c.from, c.size); err != nil {
+	} else if err := sealFrom(rec, c.from, c.size); err != nil {
 		return source{}, shortRead(err, c.size)
 	}
 	return from, nil
+}
+
+// sealFrom is [record.Record.SealFrom] with memory that is used again.
+func sealFrom(rec *record.Record, r io.Reader, size int64) error {
+	scratch := buffer.New(64 << 10)
+	defer scratch.Free()
+	return rec.SealFrom(r, size, scratch.B)
 }
 
 // large runs a change of several records and waits for its end.

@@ -186,7 +186,7 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 		from := int64(u.manifest.Size)
 		n := min(foci.MaxPayload, size-from)
 		rec := u.chunk(index, n)
-		if err := rec.SealFrom(io.NewSectionReader(at, from, n), n); err != nil {
+		if err := sealFrom(&rec, io.NewSectionReader(at, from, n), n); err != nil {
 			return shortRead(err, size)
 		}
 		payload := peer.RereadPayload(io.NewSectionReader(at, from, n), n, func() {

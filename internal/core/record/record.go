@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/zeebo/xxh3"
@@ -19,15 +20,15 @@ type Record struct {
 }
 
 // SealFrom fills Length and Hash from the metadata and size bytes that r gives;
-// the payload itself is not kept.
-func (c *Record) SealFrom(r io.Reader, size int64) error {
+// the payload itself is not kept. It reads into scratch, or into new memory if that is nil.
+func (c *Record) SealFrom(r io.Reader, size int64, scratch []byte) error {
 	h := xxh3.NewSeed(uint64(c.Op))
 	if len(c.Meta) > 0 || c.Manifest {
 		_, _ = h.Write(contentHead(c.Manifest, c.Meta))
 		_, _ = h.Write(c.Meta)
 	}
-	if _, err := io.CopyN(h, r, size); err != nil {
-		return err
+	if n, err := io.CopyBuffer(h, io.LimitReader(r, size), scratch); n < size {
+		return cmp.Or(err, io.EOF)
 	}
 	c.Length, c.Hash = uint32(size), hash128(h.Sum128())
 	return nil

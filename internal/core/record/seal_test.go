@@ -19,10 +19,10 @@ func TestSealFrom(t *testing.T) {
 				b := a
 				b.Payload = nil
 				a.Seal()
-				if err := b.SealFrom(bytes.NewReader(append(payload, 9)), int64(size)); err != nil || a.Hash != b.Hash || a.Length != b.Length {
+				if err := b.SealFrom(bytes.NewReader(append(payload, 9)), int64(size), make([]byte, 100)); err != nil || a.Hash != b.Hash || a.Length != b.Length {
 					t.Errorf("%d bytes, meta %q, manifest %v: %x and %x, %v", size, meta, manifest, a.Hash, b.Hash, err)
 				}
-				if err := b.SealFrom(bytes.NewReader(payload), int64(size)+1); err == nil {
+				if err := b.SealFrom(bytes.NewReader(payload), int64(size)+1, nil); err == nil {
 					t.Error("content that is too short was sealed")
 				}
 			}
