@@ -103,6 +103,8 @@ var rows = []row{
 	{mutant.RemovingReplayed, "internal/device/segment", "TestRemovingIsNotReplayed"},
 	{mutant.UnlistedSegment, "internal/device/store", "TestNoRecordsInAnUnlistedSegment"},
 	{mutant.NoteUnread, "internal/device/store", "TestMissingEndIsNoticed"},
+	{mutant.StaleLastPage, "internal/device/vfs", "TestDirectAppends"},
+	{mutant.PageUnpadded, "internal/device/vfs", "TestDirectAppends"},
 	{mutant.NoteAhead, "internal/device/store", "TestNoteIsNeverAhead"},
 	{mutant.ProgressAhead, "internal/device/store", "TestProgressIsNotAhead"},
 	{mutant.NoteUnsynced, "internal/device/store", "TestNoteIsSyncedInTime"},

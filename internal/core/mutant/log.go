@@ -25,4 +25,9 @@ const (
 	SealAtDoor Name = "seal-at-door"
 	// RemovedWhileRead: a segment is removed while a reader has it.
 	RemovedWhileRead Name = "removed-while-read"
+	// StaleLastPage: a direct write begins with the page that the last direct write left,
+	// although other writes have followed it.
+	StaleLastPage Name = "stale-last-page"
+	// PageUnpadded: a direct write fills its last page with old bytes of memory.
+	PageUnpadded Name = "page-unpadded"
 )

@@ -1,7 +1,5 @@
 package segment
 
-import "github.com/foci-store/foci/internal/device/vfs"
-
 // copyLimit is the longest payload that is copied behind its head and written with
 // it; longer payloads are written from the caller's memory.
 const copyLimit = 16 << 10
@@ -21,7 +19,6 @@ type Batch struct {
 // foreign is a payload that is written after the first `after` bytes of buf.
 type foreign struct {
 	after   int
-	at      uint32 // in the segment
 	payload []byte
 }
 
@@ -52,7 +49,7 @@ func (b *Batch) Append(r *Record) Loc {
 	n := uint32(len(r.Payload))
 	loc := Loc{Segment: b.header.Number, Offset: b.pos, Head: uint32(len(b.buf) - before), Length: n}
 	if n > copyLimit {
-		b.foreign = append(b.foreign, foreign{after: len(b.buf), at: loc.Offset + loc.Head, payload: r.Payload})
+		b.foreign = append(b.foreign, foreign{after: len(b.buf), payload: r.Payload})
 		b.buf = appendZeros(b.buf, pad8(n)-n)
 	} else {
 		b.buf = append(b.buf, r.Payload...)
@@ -73,20 +70,33 @@ func (b *Batch) End() Pos { return Pos{Segment: b.header.Number, Offset: b.pos} 
 // Empty reports whether nothing has been appended.
 func (b *Batch) Empty() bool { return b.pos == b.start }
 
-// write writes the batch to f, and notes where the payloads are that were not copied.
-func (b *Batch) write(f vfs.File, c *cached) error {
+// bulkBytes is the least length of the long payloads of a batch that is written past the page
+// cache. Bulk would take the place of the index and of small objects there, and to provide
+// the pages costs more than to write them.
+const bulkBytes = 128 << 10
+
+// bulk reports whether the batch is long, and consists mostly of long payloads.
+func (b *Batch) bulk() bool {
+	long := int(b.pos-b.start) - len(b.buf)
+	return long >= bulkBytes && long > len(b.buf)
+}
+
+// gather returns the bytes of the batch in order. They are valid until release.
+func (b *Batch) gather() [][]byte {
 	b.parts = b.parts[:0]
 	from := 0
 	for _, p := range b.foreign {
 		b.parts = append(b.parts, b.buf[from:p.after], p.payload)
-		c.add(p.at, p.at+uint32(len(p.payload)))
 		from = p.after
 	}
 	if from < len(b.buf) {
 		b.parts = append(b.parts, b.buf[from:])
 	}
-	err := vfs.WriteAll(f, b.parts)
-	clear(b.foreign) // drops the references to the callers' payloads
+	return b.parts
+}
+
+// release drops the references to the callers' payloads.
+func (b *Batch) release() {
+	clear(b.foreign)
 	clear(b.parts)
-	return err
 }

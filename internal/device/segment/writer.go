@@ -17,7 +17,7 @@ type Writer struct {
 	pos    uint32 // written
 	synced uint32 // fsynced
 	zeros  uint32 // the file has zeros between pos and here
-	cached cached
+	direct vfs.Direct
 }
 
 // SyncError marks a failed fsync: what reached the disk is unknown, and another fsync
@@ -83,7 +83,13 @@ func (w *Writer) Write(b *Batch) error {
 	if b.start != w.pos || b.header.Number != w.header.Number {
 		return foci.Errorf(foci.Internal, "batch for %d of segment %d, the end is %d of %d", b.start, b.header.Number, w.pos, w.header.Number)
 	}
-	return w.advance(b.pos, b.write(w.file, &w.cached))
+	defer b.release()
+	if !b.bulk() {
+		return w.advance(b.pos, vfs.WriteAll(w.file, b.gather()))
+	}
+	zeros, err := w.direct.Append(w.file, int64(w.pos), b.gather())
+	w.zeros = max(w.zeros, uint32(zeros))
+	return w.advance(b.pos, err)
 }
 
 // advance moves the end to pos, unless the write up to there has failed with err.
@@ -100,7 +106,6 @@ func (w *Writer) Sync() error {
 	if err := w.file.SyncData(); err != nil {
 		return &SyncError{err}
 	}
-	w.cached.shrink(w.file, keepWritten)
 	w.synced = w.pos
 	return nil
 }
@@ -117,7 +122,6 @@ func (w *Writer) Synced() uint32 { return w.synced }
 // Close closes the file; it does not sync.
 func (w *Writer) Close() error {
 	w.cutZeros()
-	w.cached.shrink(w.file, 0)
 	return w.file.Close()
 }
 
