@@ -31,7 +31,7 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 	}
 	in.Collect(func(err error) {
 		if err == nil {
-			m.Record.Payload = in.Body
+			m.Record.Payload, m.Sums = in.Body, in.Sums
 			err = arrived(m.Record.Check())
 			m.Checked = err == nil
 		}

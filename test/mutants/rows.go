@@ -105,6 +105,7 @@ var rows = []row{
 	{mutant.NoteUnread, "internal/device/store", "TestMissingEndIsNoticed"},
 	{mutant.StaleLastPage, "internal/device/vfs", "TestDirectAppends"},
 	{mutant.PageUnpadded, "internal/device/vfs", "TestDirectAppends"},
+	{mutant.SumOfAnyFrame, "internal/device/mesh/stream", "TestSumsOfBlocks"},
 	{mutant.NoteAhead, "internal/device/store", "TestNoteIsNeverAhead"},
 	{mutant.ProgressAhead, "internal/device/store", "TestProgressIsNotAhead"},
 	{mutant.NoteUnsynced, "internal/device/store", "TestNoteIsSyncedInTime"},

@@ -30,4 +30,6 @@ const (
 	StaleLastPage Name = "stale-last-page"
 	// PageUnpadded: a direct write fills its last page with old bytes of memory.
 	PageUnpadded Name = "page-unpadded"
+	// SumOfAnyFrame: the checksum of a frame counts for the block in which the frame begins.
+	SumOfAnyFrame Name = "sum-of-any-frame"
 )

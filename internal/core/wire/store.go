@@ -31,6 +31,9 @@ type Store struct {
 	// Checked says that this process has checked the record: see [record.Record.Check].
 	// It does not travel.
 	Checked bool
+	// Sums are the CRC32Cs of the payload's blocks of 64 KiB, as far as this process has verified
+	// them on arrival; 0 or missing: unknown. They do not travel.
+	Sums []uint32
 	// Inherited says that the backend takes the record over from an old owner of its range. It does not
 	// travel.
 	Inherited bool

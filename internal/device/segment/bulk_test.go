@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -83,5 +84,15 @@ func TestReadersBesideBulk(t *testing.T) {
 	for _, l := range all {
 		_, err := f.Read(l)
 		must(t, err)
+	}
+}
+
+// TestKnownSums: a record is the same whichever of its checksums the writer knows.
+func TestKnownSums(t *testing.T) {
+	r := object(0, 3*Block+1)
+	want := appendHead(nil, r, 1, HeaderSize, HeaderSize)
+	r.Sums = []uint32{0, checksum(r.Payload[Block : 2*Block])}
+	if got := appendHead(nil, r, 1, HeaderSize, HeaderSize); !bytes.Equal(got, want) {
+		t.Errorf("the head is %x, want %x", got, want)
 	}
 }

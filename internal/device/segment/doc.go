@@ -59,6 +59,7 @@ type Record struct {
 	Ballot    bool       // reserved for compare-and-set
 	Absolute  bool       // a Watermark that is set to its Version and, as Size, its Drops, and not raised
 	Extension []byte     // reserved for compare-and-set; at most MaxExtension bytes
+	Sums      []uint32   // checksums of the payload's blocks that the writer knows; 0 or missing: it is computed
 	record.Record
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/core/record"
 )
 
@@ -140,13 +141,23 @@ func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	b = append(b, r.Name.Key...)
 	b = append(b, r.Meta...)
 	b = append(b, r.Extension...)
-	if len(r.Payload) > Block {
-		for p := r.Payload; len(p) > 0; p = p[min(Block, len(p)):] {
-			b = le.AppendUint32(b, checksum(p[:min(Block, len(p))]))
-		}
+	for i := range int(crcs(uint32(len(r.Payload)))) {
+		b = le.AppendUint32(b, r.blockSum(i))
 	}
 	le.PutUint32(b[start+crcAt:], headChecksum(b[start:], offset))
 	return b
+}
+
+// blockSum returns the checksum of the i-th block of the payload.
+func (r *Record) blockSum(i int) uint32 {
+	block := r.Payload[i*Block : min((i+1)*Block, len(r.Payload))]
+	if i >= len(r.Sums) || r.Sums[i] == 0 {
+		return checksum(block)
+	}
+	if invariant.On {
+		invariant.Check(r.Sums[i] == checksum(block), "a known checksum is that of its block")
+	}
+	return r.Sums[i]
 }
 
 // headChecksum is the checksum of a head that stands at offset. The salt in front of it

@@ -39,7 +39,7 @@ func (i *item) record() *segment.Record {
 	if i.store == nil {
 		return i.rec
 	}
-	return &segment.Record{Kind: segment.Object, Epoch: i.store.Epoch, Record: i.store.Record}
+	return &segment.Record{Kind: segment.Object, Epoch: i.store.Epoch, Sums: i.store.Sums, Record: i.store.Record}
 }
 
 // space is what the item takes in the log and in the queue, in bytes.

@@ -21,6 +21,7 @@ type Body struct {
 	head    []byte
 	headLen int
 	in      *Incoming // the request that it belongs to, on the listening side
+	sums    []uint32  // of a request: see [Incoming.Sums]
 
 	served atomic.Bool // the head was delivered, or the request was answered before that
 	owed   int64       // consumed, not yet granted; guarded by ch.mu

@@ -24,6 +24,10 @@ type Incoming struct {
 	Head   []byte
 	Body   []byte // whole, unless BodyLen says that there is more to come
 
+	// Sums are the verified CRC32Cs of the blocks of 64 KiB of a body that was collected. The sum
+	// of a block that did not arrive as one frame is 0; nil: none did.
+	Sums []uint32
+
 	ch          *Server
 	account     *account     // the limits that it counts against: of the channel's peer, or of the asker after Rebill
 	local       func(answer) // takes the answer to a request of this process; nil on a channel
@@ -74,7 +78,7 @@ func (in *Incoming) Collect(done func(error)) {
 	}
 	b.gather(func(v *buffer.Buffer, err error) {
 		if err == nil {
-			in.stream, in.Body = nil, v.B
+			in.stream, in.Body, in.Sums = nil, v.B, b.sums
 			in.collect.Store(v)
 		}
 		done(err)

@@ -85,8 +85,24 @@ func (b *Body) receive(f *frame.Reader, h *frame.Header) error {
 		b.fail(errDamaged)
 		return nil
 	}
+	if k == 0 && b.in != nil {
+		b.keepSum(int64(rest), sum)
+	}
 	b.commit(rest, v)
 	return nil
+}
+
+// keepSum keeps the checksum of the next n bytes of the body, if they are exactly one block.
+func (b *Body) keepSum(n int64, sum uint32) {
+	at := b.arrived // only this goroutine changes it
+	block := at%frame.MaxPiece == 0 && n == min(frame.MaxPiece, b.size-at)
+	if n == 0 || !block && !mutant.On(mutant.SumOfAnyFrame) {
+		return
+	}
+	if b.sums == nil {
+		b.sums = make([]uint32, (b.size+frame.MaxPiece-1)/frame.MaxPiece)
+	}
+	b.sums[at/frame.MaxPiece] = sum
 }
 
 // receivePacked is receive for compressed contents.

@@ -1,0 +1,53 @@
+package stream
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci/internal/device/mesh/conntest"
+	"github.com/foci-store/foci/internal/device/mesh/frame"
+)
+
+// TestSumsOfBlocks cuts a request into frames in several ways. A block has a sum if it was
+// one frame, and then the sum is right.
+func TestSumsOfBlocks(t *testing.T) {
+	const block, head = frame.MaxPiece, 10
+	message := make([]byte, head+3*block+5)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(message)
+	for name, c := range map[string]struct {
+		frames []int
+		known  []int
+	}{
+		"by blocks":      {[]int{head + block, block, block, 5}, []int{1, 2, 3}},
+		"the head alone": {[]int{head, block, block, block, 5}, []int{0, 1, 2, 3}},
+		"one block cut":  {[]int{head + block, 100, block - 100, block, 2, 3}, []int{2}},
+		"across blocks":  {[]int{block, block, block, head + 5}, nil},
+		"over one block": {[]int{head + block, block, block + 5}, []int{1}},
+	} {
+		cfg, got := config(t), make(chan []uint32, 1)
+		cfg.Handler = HandlerFunc(func(in *Incoming) {
+			in.Collect(func(err error) {
+				got <- in.Sums
+				in.Reply(nil, nil)
+			})
+		})
+		a, b := conntest.Pair(t)
+		serve(t, cfg, b)
+		h, rest := frame.Header{Type: frame.Request, Method: methodSink, Stream: 1 << 16, Head: head, Body: uint32(len(message) - head)}, message
+		for _, n := range c.frames {
+			if _, err := a.Write(frame.Append(nil, &h, rest[:n], nil)); err != nil {
+				t.Fatal(err)
+			}
+			h, rest = frame.Header{Type: frame.Data, Stream: h.Stream}, rest[n:]
+		}
+		var want []uint32
+		for _, i := range c.known {
+			want = append(want, make([]uint32, 4-len(want))...)
+			want[i] = frame.Checksum(0, message[head+i*block:min(head+(i+1)*block, len(message))])
+		}
+		if sums := <-got; !slices.Equal(sums, want) {
+			t.Errorf("%s: the sums are %x, want %x", name, sums, want)
+		}
+	}
+}
