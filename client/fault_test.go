@@ -137,7 +137,7 @@ func newRot(t *testing.T) *rot {
 	return r
 }
 
-// right gets objects, several times because the groups take turns.
+// right gets objects, several times because the groups take turns as the second voter.
 func (r *rot) right(t *testing.T, keys []string) {
 	t.Helper()
 	for _, key := range keys {
@@ -204,11 +204,13 @@ func TestBitRot(t *testing.T) {
 // TestOneGoodCopyIsEnough damages two of three copies, on each pair of nodes: the third
 // node serves, also when the two others are the quorum that has voted.
 func TestOneGoodCopyIsEnough(t *testing.T) {
-	r := newRot(t)
-	r.flip(0, 0, "o25", "o20")
-	r.flip(1, 0, "o20", "o29")
-	r.flip(2, 0, "o29", "o25")
-	r.right(t, []string{"o25", "o20", "o29"})
+	keys := []string{"o25", "o20", "o29"}
+	for good := range 3 { // each object has one replica that is asked first
+		r := newRot(t)
+		r.flip((good+1)%3, 0, keys...)
+		r.flip((good+2)%3, 0, keys...)
+		r.right(t, keys)
+	}
 }
 
 func readAll(obj *client.Reader) ([]byte, error) {

@@ -54,7 +54,7 @@ func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID) ([]foci.Gr
 		_, node, _ := l.Owner(g, id)
 		replicas[i] = path.Replica{Group: g, Node: node}
 	}
-	hedge := p.paths.Order(replicas)
+	hedge := p.paths.Order(id.Prefix(), replicas)
 	return votersFirst(l, id, replicas, groups[:0]), hedge
 }
 

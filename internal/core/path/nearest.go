@@ -2,9 +2,13 @@ package path
 
 import (
 	"cmp"
+	"encoding/binary"
+	"math"
 	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/foci-store/foci"
 )
@@ -76,25 +80,35 @@ type Replica struct {
 	Node  foci.NodeID
 }
 
-// Order sorts the replicas of an object, nearest first. Replicas about equally
-// near take turns; those without a path come last, as asking them first would
-// cost every operation the hedging delay. It returns that delay: how long to wait
-// for one replica before the next is asked as well.
-func (m *Machine) Order(replicas []Replica, now time.Duration) (hedge time.Duration) {
-	type ranked struct {
-		Replica
-		step int           // of distance
-		late time.Duration // the 95th percentile
-	}
+// ranked is a replica with its distance.
+type ranked struct {
+	Replica
+	step     int           // of distance
+	late     time.Duration // the 95th percentile
+	affinity uint64        // of the object: see [Machine.affinity]
+}
+
+// Order sorts the replicas of the object at a point of the ring, nearest first. Those
+// without a path come last, as asking them first would cost every operation the hedging
+// delay. It returns that delay: how long to wait for one replica before the next is asked
+// as well.
+//
+// The first replica sends the content. Among replicas that are about equally near it is the
+// same one for each read of an object, so that the object is in the cache of one node and not
+// of all. The others take turns.
+func (m *Machine) Order(point uint64, replicas []Replica, now time.Duration) (hedge time.Duration) {
 	var room [foci.MaxGroups]ranked
 	list := room[:0]
-	m.turn = (m.turn + 1) & 0xffff
-	for i := range replicas {
-		r := replicas[(i+m.turn)%len(replicas)]
+	for _, r := range replicas {
 		step, late := m.distance(r.Node, now)
-		list = append(list, ranked{r, step, late})
+		list = append(list, ranked{r, step, late, m.affinity(point, r)})
 	}
-	slices.SortStableFunc(list, func(a, b ranked) int { return cmp.Compare(a.step, b.step) })
+	slices.SortFunc(list, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(b.affinity, a.affinity)) })
+	if m.turn = (m.turn + 1) & 0xffff; len(list) > 2 {
+		others := list[1:]
+		rotate(others, m.turn%len(others))
+		slices.SortStableFunc(others, func(a, b ranked) int { return cmp.Compare(a.step, b.step) })
+	}
 	var slowest time.Duration
 	for i := range list {
 		replicas[i] = list[i].Replica
@@ -103,6 +117,25 @@ func (m *Machine) Order(replicas []Replica, now time.Duration) (hedge time.Durat
 		}
 	}
 	return min(max(slowest+slowest/4, minHedge), maxHedge)
+}
+
+// affinity ranks equally near replicas of an object: this process first, the others by
+// rendezvous hashing (Thaler and Ravishankar, 1998), on which all clients agree.
+func (m *Machine) affinity(point uint64, r Replica) uint64 {
+	if r.Node == m.cfg.Self {
+		return math.MaxUint64
+	}
+	var key [12]byte
+	binary.LittleEndian.PutUint64(key[:], point)
+	binary.LittleEndian.PutUint32(key[8:], uint32(r.Group))
+	return xxh3.Hash(key[:])
+}
+
+// rotate moves the first n replicas to the end.
+func rotate(list []ranked, n int) {
+	slices.Reverse(list[:n])
+	slices.Reverse(list[n:])
+	slices.Reverse(list)
 }
 
 // distance returns the distance of a node in steps, and the 95th percentile of its

@@ -22,7 +22,7 @@ import (
 //	T load N BYTES · T rtt N DURATION · T observe N DURATION [times=COUNT]
 //	T find N [times=COUNT]              the path of so many requests
 //	T relay N                           the relay that requests would take
-//	T order N…                          the nodes, nearest first, and the hedging delay
+//	T order OBJECT N…                   its nodes, nearest first, and the hedging delay
 //	T relayed RELAY N ok|lost|KIND [by N]
 //	T reachable N
 func TestPathStories(t *testing.T) {
@@ -174,10 +174,10 @@ func (s *player) path(p Path, err error) string {
 
 func (s *player) order(w []string) []string {
 	var list []Replica
-	for i, n := range w {
-		list = append(list, Replica{foci.Group(i + 1), s.node(n)})
+	for _, n := range w[1:] {
+		list = append(list, Replica{foci.Group(n[0]), s.node(n)})
 	}
-	hedge := s.m.Order(list, s.Now)
+	hedge := s.m.Order(uint64(w[0][0]), list, s.Now)
 	var names []string
 	for _, r := range list {
 		names = append(names, s.name(r.Node))

@@ -27,7 +27,7 @@ func BenchmarkPaths(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		order := append([]core.Replica(nil), replicas...)
 		for pb.Next() {
-			p.Order(order)
+			p.Order(0, order)
 			for _, r := range order {
 				_, _ = p.Find(r.Node)
 				_, _ = p.Find(r.Node)

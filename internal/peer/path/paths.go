@@ -84,12 +84,12 @@ func (p *Paths) Find(node foci.NodeID) (core.Path, error) {
 	return p.machine.Find(node, p.cfg.Now())
 }
 
-// Order sorts the replicas of an object, nearest first, and returns the hedging
-// delay.
-func (p *Paths) Order(replicas []core.Replica) (hedge time.Duration) {
+// Order sorts the replicas of the object at a point of the ring, nearest first, and returns
+// the hedging delay.
+func (p *Paths) Order(point uint64, replicas []core.Replica) (hedge time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.machine.Order(replicas, p.cfg.Now())
+	return p.machine.Order(point, replicas, p.cfg.Now())
 }
 
 // Observe records how long a node took to answer a query.
