@@ -70,8 +70,8 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 	}
 }
 
-// TestPlaceOfListed: a listing finds the record of an object also when its row has no place, as earlier builds wrote
-// it, and when the record has moved since, or another one is there.
+// TestPlaceOfListed: a listing finds the record of an object also when its row has no place, as above appends,
+// and when the record has moved since, or another one is there.
 func TestPlaceOfListed(t *testing.T) {
 	b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()
 	defer closeIt(t, b)

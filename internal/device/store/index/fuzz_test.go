@@ -22,15 +22,15 @@ func FuzzRows(f *testing.F) {
 	s.Total, s.Sole = 3, false
 	f.Add(s.append(nil))
 	f.Add(appendPlaced(nil, &s.Placed))
-	f.Add(s.appendName(nil))
+	f.Add(s.appendState(nil))
 	s.Total, s.Sole, s.Vote.Newest.Time, s.Entry.Manifest, s.Entry.Size = 9, true, 8, true, 500
 	f.Add(s.append(nil))
-	f.Add(s.appendName(nil))
+	f.Add(s.appendState(nil))
 	s.Entry.Version.Time = 3
 	f.Add(s.append(nil))
 	s.Vote, _ = derived(&s.Entry)
 	f.Add(s.append(nil))
-	f.Add(s.appendName(nil))
+	f.Add(s.appendState(nil))
 	f.Add(Watermarks(nil).append(nil))
 	f.Add(Watermarks(nil).Raise(3, 9, e.Version).append(nil))
 	f.Fuzz(func(t *testing.T, row []byte) {
@@ -56,11 +56,7 @@ func FuzzRows(f *testing.F) {
 		if err := l.parse(row); err == nil {
 			var s Summary
 			s.readState(codec.NewReader(row))
-			s.Loc = l.Loc
-			err := again.parse(s.appendName(nil))
-			if l.Loc == (segment.Loc{}) { // a row of an earlier build
-				again.Loc = l.Loc
-			}
+			err := again.parse(s.appendState(nil))
 			if err != nil || again != l {
 				t.Errorf("name row %+v became %+v, %v", l, again, err)
 			}

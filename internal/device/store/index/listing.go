@@ -14,7 +14,7 @@ type Listing struct {
 	Key    string
 	Vote   record.Vote // without the watermark
 	Tag    Tag
-	Loc    segment.Loc // of the record that is its content; zero: unknown, or there are several
+	Loc    segment.Loc // of the record that is its content; zero: there are several
 	Prefix string      // the common prefix that Key belongs to; "" if there is none
 }
 
@@ -122,9 +122,6 @@ func (l *Listing) parse(row []byte) error {
 	var s Summary
 	r := codec.NewReader(row)
 	s.readState(r)
-	if s.Sole && r.More() { // rows of earlier builds end here
-		s.Loc = readLoc(r, &s.Entry)
-	}
 	if r.Bad() {
 		return badRow("name")
 	}

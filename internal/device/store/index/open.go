@@ -84,7 +84,7 @@ func Remove(fs vfs.FS, dir string) error { return fs.RemoveAll(fs.PathJoin(dir, 
 const format = pebble.FormatColumnarBlocks
 
 // rowFormat is the format of the rows. An index with rows of another one is rebuilt.
-const rowFormat = 3
+const rowFormat = 4
 
 // Open opens the index of a backend, or creates an empty one where there is none
 // that can be used. It waits while the disk is full.

@@ -105,7 +105,7 @@ func (r *Rows) DeleteVersion(id *foci.ID, v foci.Version) error {
 // the object's row. Chunks have none.
 func (r *Rows) SetName(n foci.Name, s *Summary) error {
 	b := nameKey(r.memory, n.Bucket, n.Key)
-	return r.set(len(b), s.appendName(b))
+	return r.set(len(b), s.appendState(b))
 }
 
 // DeleteName takes an object out of the listing of its bucket: with its last record.

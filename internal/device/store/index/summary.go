@@ -2,6 +2,7 @@ package index
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/codec"
@@ -29,7 +30,7 @@ type Placed struct {
 // The first byte of a state, which object rows and name rows have in common, says
 // what follows.
 const (
-	stateSole    = 1 << iota // the content is one record, whose entry follows
+	stateSole    = 1 << iota // the content is one record, whose entry and place follow
 	stateDerived             // the vote follows from that entry
 	stateNewest              // the newest version is that of the base
 	stateEntry               // the entry's version is that of the base
@@ -41,13 +42,14 @@ func derived(e *record.Entry) (record.Vote, error) {
 	return object.Apply(record.Vote{}, e, func(func(record.Entry) bool) {})
 }
 
-// appendState encodes the vote and, if the content is one record, its entry.
+// appendState encodes the vote and, if the content is one record, its entry and place. It is
+// a name row, and a part of an object row.
 func (s *Summary) appendState(b []byte) []byte {
 	flags := byte(0)
 	if s.Sole {
 		flags = stateSole
 		if v, err := derived(&s.Entry); err == nil && v == s.Vote {
-			return appendEntry(append(b, flags|stateDerived), &s.Entry, true)
+			return appendVersion(appendPlaced(append(b, flags|stateDerived), &s.Placed), s.Entry.Version)
 		}
 	}
 	if s.Vote.Newest == s.Vote.Base {
@@ -64,7 +66,10 @@ func (s *Summary) appendState(b []byte) []byte {
 		b = appendVersion(b, s.Vote.Newest)
 	}
 	if s.Sole {
-		b = appendEntry(b, &s.Entry, own)
+		b = appendPlaced(b, &s.Placed)
+	}
+	if own {
+		b = appendVersion(b, s.Entry.Version)
 	}
 	return b
 }
@@ -77,7 +82,8 @@ func (s *Summary) readState(r *codec.Reader) {
 	}
 	s.Sole = flags&stateSole != 0
 	if flags&stateDerived != 0 {
-		s.Entry = readEntry(r, nil)
+		s.Placed = readPlaced(r)
+		s.Entry.Version = readVersion(r)
 		if v, err := derived(&s.Entry); err == nil && s.Sole {
 			s.Vote = v
 		} else {
@@ -85,7 +91,7 @@ func (s *Summary) readState(r *codec.Reader) {
 		}
 		return
 	}
-	s.Vote.Base = r.Version()
+	s.Vote.Base = readVersion(r)
 	s.Vote.BaseOp = record.Op(r.U8())
 	count := r.Uvarint()
 	if s.Vote.Count = uint32(count); uint64(s.Vote.Count) != count {
@@ -95,27 +101,20 @@ func (s *Summary) readState(r *codec.Reader) {
 	s.Vote.Size = r.Uvarint()
 	s.Vote.Newest = s.Vote.Base
 	if flags&stateNewest == 0 {
-		s.Vote.Newest = r.Version()
+		s.Vote.Newest = readVersion(r)
 	}
-	switch {
-	case s.Sole && flags&stateEntry != 0:
-		s.Entry = readEntry(r, &s.Vote.Base)
-	case s.Sole:
-		s.Entry = readEntry(r, nil)
+	if !s.Sole {
+		return
+	}
+	s.Placed = readPlaced(r)
+	if s.Entry.Version = s.Vote.Base; flags&stateEntry == 0 {
+		s.Entry.Version = readVersion(r)
 	}
 }
 
 // append encodes an object row, behind the rest of its id.
 func (s *Summary) append(b []byte) []byte {
-	return s.appendSet(s.appendName(binary.AppendUvarint(b, s.Total)))
-}
-
-// appendName encodes a name row, which an object row has, too.
-func (s *Summary) appendName(b []byte) []byte {
-	if b = s.appendState(b); s.Sole {
-		b = appendLoc(b, &s.Loc)
-	}
-	return b
+	return s.appendSet(s.appendState(binary.AppendUvarint(b, s.Total)))
 }
 
 // appendSet encodes what follows in an object row.
@@ -146,9 +145,6 @@ func parseSummary(b []byte) (s Summary, err error) {
 	r := codec.NewReader(b)
 	s.Total = r.Uvarint()
 	s.readState(r)
-	if s.Sole {
-		s.Loc = readLoc(r, &s.Entry)
-	}
 	if r.More() {
 		s.Set = r.U32()
 	}
@@ -158,9 +154,20 @@ func parseSummary(b []byte) (s Summary, err error) {
 	return s, err
 }
 
+// appendVersion encodes a version. It ends with the high bytes of the time, which neighbouring
+// rows have in common: see appendPlaced.
 func appendVersion(b []byte, v foci.Version) []byte {
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.Time))
-	return binary.LittleEndian.AppendUint64(b, v.Nonce)
+	b = binary.LittleEndian.AppendUint64(b, v.Nonce)
+	return binary.LittleEndian.AppendUint64(b, uint64(v.Time))
+}
+
+func readVersion(r *codec.Reader) foci.Version {
+	v := foci.Version{Nonce: r.U64(), Time: r.I64()}
+	if v.Time < 0 || v.Time >= foci.MaxTime {
+		r.Fail()
+		return foci.Version{}
+	}
+	return v
 }
 
 // The byte of an entry with its operation has these flags, too.
@@ -169,11 +176,12 @@ const (
 	entryLength   = 1 << 6 // the payload's length is not the size, and follows
 )
 
-// appendEntry encodes an entry, without its version if that is known.
-func appendEntry(b []byte, e *record.Entry, version bool) []byte {
-	if version {
-		b = appendVersion(b, e.Version)
-	}
+// appendPlaced encodes an entry without its version, and its place. It is a version row.
+//
+// The fields that neighbouring rows tend to share come first, and the random ones last: Snappy
+// shortens only runs of four repeated bytes or more.
+func appendPlaced(b []byte, p *Placed) []byte {
+	e, l := &p.Entry, &p.Loc
 	op := byte(e.Op)
 	if e.Manifest {
 		op |= entryManifest
@@ -185,55 +193,33 @@ func appendEntry(b []byte, e *record.Entry, version bool) []byte {
 	if op&entryLength != 0 {
 		b = binary.AppendUvarint(b, uint64(e.Length))
 	}
-	return append(b, e.Hash[:]...)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.Head)), l.Segment)
+	return append(binary.AppendUvarint(b, uint64(l.Offset)), e.Hash[:]...)
 }
 
-// readEntry reads what appendEntry wrote; its version, if that is not known.
-func readEntry(r *codec.Reader, known *foci.Version) (e record.Entry) {
-	if known != nil {
-		e.Version = *known
-	} else {
-		e.Version = r.Version()
-	}
-	op := r.U8()
+// readPlaced reads what appendPlaced wrote.
+func readPlaced(r *codec.Reader) (p Placed) {
+	e, op := &p.Entry, r.U8()
 	e.Op, e.Manifest = record.Op(op&^(entryManifest|entryLength)), op&entryManifest != 0
 	e.Size = r.Uvarint()
 	length := e.Size
 	if op&entryLength != 0 {
 		length = r.Uvarint()
 	}
-	if e.Length = uint32(length); uint64(e.Length) != length || !e.Op.Valid() {
+	head, number, offset := r.Uvarint(), r.Uvarint(), r.Uvarint()
+	if max(length, head, offset) > math.MaxUint32 || !e.Op.Valid() {
 		r.Fail()
 	}
+	e.Length = uint32(length)
+	p.Loc = segment.Loc{Segment: number, Offset: uint32(offset), Head: uint32(head), Length: e.Length}
 	r.Fixed(e.Hash[:])
-	return e
-}
-
-func appendLoc(b []byte, l *segment.Loc) []byte {
-	b = binary.AppendUvarint(b, l.Segment)
-	return binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.Offset)), uint64(l.Head))
-}
-
-// readLoc reads what appendLoc wrote: the place of e's record.
-func readLoc(r *codec.Reader, e *record.Entry) segment.Loc {
-	l := segment.Loc{Segment: r.Uvarint(), Length: e.Length}
-	offset, head := r.Uvarint(), r.Uvarint()
-	l.Offset, l.Head = uint32(offset), uint32(head)
-	if uint64(l.Offset) != offset || uint64(l.Head) != head {
-		r.Fail()
-	}
-	return l
-}
-
-// appendPlaced encodes a version row, whose key has the version.
-func appendPlaced(b []byte, p *Placed) []byte {
-	return appendLoc(appendEntry(b, &p.Entry, false), &p.Loc)
+	return p
 }
 
 func parsePlaced(v foci.Version, b []byte) (p Placed, err error) {
 	r := codec.NewReader(b)
-	p.Entry = readEntry(r, &v)
-	if p.Loc = readLoc(r, &p.Entry); r.Bad() {
+	p = readPlaced(r)
+	if p.Entry.Version = v; r.Bad() {
 		err = badRow("version")
 	}
 	return p, err

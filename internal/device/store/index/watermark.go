@@ -165,7 +165,7 @@ func parseWatermarks(b []byte) (Watermarks, error) {
 	n := r.Count(MaxWatermarks, 40)
 	f := make(Watermarks, n)
 	for i := range f {
-		f[i] = WatermarkRange{From: r.U64(), To: r.U64(), Watermark: record.Watermark{Version: r.Version(), Drops: r.U64()}}
+		f[i] = WatermarkRange{From: r.U64(), To: r.U64(), Watermark: record.Watermark{Version: readVersion(r), Drops: r.U64()}}
 	}
 	if r.Bad() {
 		return nil, badRow("watermarks")
