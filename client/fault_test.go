@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testwait"
 )
 
 // TestDiskFails breaks the disk of one node of three: it takes no writes any
@@ -137,7 +139,7 @@ func newRot(t *testing.T) *rot {
 	return r
 }
 
-// right gets objects, several times because the groups take turns as the second voter.
+// right gets objects, several times because the second voter changes.
 func (r *rot) right(t *testing.T, keys []string) {
 	t.Helper()
 	for _, key := range keys {
@@ -210,6 +212,37 @@ func TestOneGoodCopyIsEnough(t *testing.T) {
 		r.flip((good+1)%3, 0, keys...)
 		r.flip((good+2)%3, 0, keys...)
 		r.right(t, keys)
+	}
+}
+
+// TestRepeatedGetFindsTheGoodCopy damages two copies of objects with appends, which only their
+// voters serve. A get that is repeated has other voters.
+func TestRepeatedGetFindsTheGoodCopy(t *testing.T) {
+	r := newRot(t)
+	keys := slices.DeleteFunc(r.keys, func(key string) bool { return len(r.contents[key]) > 64<<10 })
+	for _, key := range keys {
+		if _, err := appendTo(t.Context(), r.s, key, "more"); err != nil {
+			t.Fatal(err)
+		}
+		r.contents[key] = append(r.contents[key], "more"...)
+	}
+	r.flip(0, 0, keys...)
+	r.flip(1, 0, keys...)
+	for _, level := range []foci.Level{foci.One, foci.Quorum} {
+		s := r.dial(client.SessionOptions{Read: level})
+		for _, key := range keys {
+			testwait.Until(t, 5*time.Second, fmt.Sprintf("%s is read at level %v", key, level), func() error {
+				obj, err := s.Get(t.Context(), name(key), client.GetOptions{})
+				if err != nil {
+					return err
+				}
+				got, err := readAll(obj)
+				if err == nil && !bytes.Equal(got, r.contents[key]) {
+					t.Fatalf("%s: wrong bytes", key)
+				}
+				return err
+			})
+		}
 	}
 }
 

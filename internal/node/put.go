@@ -9,6 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/device/mesh"
+	"github.com/foci-store/foci/internal/device/mesh/frame"
+	"github.com/foci-store/foci/internal/device/segment"
 	"github.com/foci-store/foci/internal/device/store"
 	"github.com/foci-store/foci/internal/serve"
 )
@@ -46,6 +48,9 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 		n.keep(in, m)
 	})
 }
+
+// The checksums of frames serve as those of the log's blocks, so both must be equally long.
+var _ *[segment.Block]byte = (*[frame.MaxPiece]byte)(nil)
 
 // keep stores a whole record and answers. When the record's time is ahead of this
 // node's clock and another owner gives evidence for it, keep runs again.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
@@ -20,7 +21,11 @@ func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time
 	if l == nil {
 		return quorum.Config{}, membership.NoLayout()
 	}
-	groups, hedge := p.nearest(l, bucket, id)
+	affinity := id.Prefix()
+	if level == foci.One && !mutant.On(mutant.OneReplicaAlways) {
+		affinity = rand.Uint64() // a replica that is stale or damaged must not answer every read
+	}
+	groups, hedge := p.nearest(l, bucket, id, affinity)
 	epoch, _ := l.PlannedBy(bucket)
 	return quorum.Config{
 		Plan: quorum.Plan{Epoch: epoch, Groups: groups}, Level: level, Deadline: deadline, Hedge: hedge,
@@ -34,7 +39,7 @@ func (p *Peer) Nearest(bucket string, id foci.ID) []foci.Group {
 	if l == nil {
 		return nil
 	}
-	groups, _ := p.nearest(l, bucket, id)
+	groups, _ := p.nearest(l, bucket, id, id.Prefix())
 	return groups
 }
 
@@ -47,14 +52,15 @@ func (p *Peer) nodeName(id foci.NodeID) string {
 }
 
 // nearest returns the groups of an object, nearest owner first, and the hedging delay.
-func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID) ([]foci.Group, time.Duration) {
+// affinity chooses the first among equally near owners: see [path.Machine.Order].
+func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity uint64) ([]foci.Group, time.Duration) {
 	groups := slices.Clone(l.GroupsOf(bucket))
 	replicas := make([]path.Replica, len(groups), foci.MaxGroups)
 	for i, g := range groups {
 		_, node, _ := l.Owner(g, id)
 		replicas[i] = path.Replica{Group: g, Node: node}
 	}
-	hedge := p.paths.Order(id.Prefix(), replicas)
+	hedge := p.paths.Order(affinity, replicas)
 	return votersFirst(l, id, replicas, groups[:0]), hedge
 }
 
@@ -113,7 +119,7 @@ func (p planner) hop(node foci.NodeID) (txn.Path, error) {
 
 // Nearest returns the groups of an object, nearest first.
 func (p planner) Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group {
-	groups, _ := p.nearest(s, bucket, id)
+	groups, _ := p.nearest(s, bucket, id, id.Prefix())
 	return groups
 }
 

@@ -106,6 +106,7 @@ var rows = []row{
 	{mutant.StaleLastPage, "internal/device/vfs", "TestDirectAppends"},
 	{mutant.PageUnpadded, "internal/device/vfs", "TestDirectAppends"},
 	{mutant.SumOfAnyFrame, "internal/device/mesh/stream", "TestSumsOfBlocks"},
+	{mutant.OneReplicaAlways, "client", "TestRepeatedGetFindsTheGoodCopy"},
 	{mutant.NoteAhead, "internal/device/store", "TestNoteIsNeverAhead"},
 	{mutant.ProgressAhead, "internal/device/store", "TestProgressIsNotAhead"},
 	{mutant.NoteUnsynced, "internal/device/store", "TestNoteIsSyncedInTime"},

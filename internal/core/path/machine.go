@@ -32,7 +32,6 @@ type Machine struct {
 	peers   map[foci.NodeID]*peer
 	targets map[foci.NodeID]*target // nodes that need a relay
 	changes uint64                  // counts what may change a choice
-	turn    int                     // of Order: rotates equally near replicas
 }
 
 // peer is a node that this process has, or had, a link to, or that has answered.

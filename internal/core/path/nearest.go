@@ -95,7 +95,7 @@ type ranked struct {
 //
 // The first replica sends the content. Among replicas that are about equally near it is the
 // same one for each read of an object, so that the object is in the cache of one node and not
-// of all. The others take turns.
+// of all. The others follow at random, so that a read that is repeated has other voters.
 func (m *Machine) Order(point uint64, replicas []Replica, now time.Duration) (hedge time.Duration) {
 	var room [foci.MaxGroups]ranked
 	list := room[:0]
@@ -104,9 +104,9 @@ func (m *Machine) Order(point uint64, replicas []Replica, now time.Duration) (he
 		list = append(list, ranked{r, step, late, m.affinity(point, r)})
 	}
 	slices.SortFunc(list, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(b.affinity, a.affinity)) })
-	if m.turn = (m.turn + 1) & 0xffff; len(list) > 2 {
+	if len(list) > 2 {
 		others := list[1:]
-		rotate(others, m.turn%len(others))
+		rotate(others, int(m.cfg.Rand()%uint64(len(others))))
 		slices.SortStableFunc(others, func(a, b ranked) int { return cmp.Compare(a.step, b.step) })
 	}
 	var slowest time.Duration
