@@ -70,15 +70,20 @@ func (b *Batch) End() Pos { return Pos{Segment: b.header.Number, Offset: b.pos} 
 // Empty reports whether nothing has been appended.
 func (b *Batch) Empty() bool { return b.pos == b.start }
 
-// bulkBytes is the least length of the long payloads of a batch that is written past the page
-// cache. Bulk would take the place of the index and of small objects there, and to provide
-// the pages costs more than to write them.
-const bulkBytes = 128 << 10
+// bulkPayload is the longest payload that is no bulk. Bulk would take the place of the index and
+// of small objects in the page cache, and to provide its pages costs more than to write them.
+// For a shorter payload one read from the disk costs more than its pages.
+const bulkPayload = 256 << 10
 
-// bulk reports whether the batch is long, and consists mostly of long payloads.
+// bulk reports whether most bytes of the batch are bulk.
 func (b *Batch) bulk() bool {
-	long := int(b.pos-b.start) - len(b.buf)
-	return long >= bulkBytes && long > len(b.buf)
+	long := 0
+	for _, p := range b.foreign {
+		if len(p.payload) > bulkPayload {
+			long += len(p.payload)
+		}
+	}
+	return long > int(b.pos-b.start)/2
 }
 
 // gather returns the bytes of the batch in order. They are valid until release.

@@ -3,7 +3,6 @@ package segment
 import (
 	"bytes"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -31,11 +30,8 @@ func TestBulkIsNotCached(t *testing.T) {
 		l := write(t, w, true, records...)[0]
 		return f.Cached(l.Offset + l.Head + l.Length/2)
 	}
-	long, short := object(0, 64<<10), object(1, 8<<10)
-	if !cached(long) {
-		t.Error("a lone payload of 64 KiB is not cached")
-	}
-	if !cached(append([]*Record{long, long}, slices.Repeat([]*Record{short}, 20)...)...) {
+	long, short := object(0, bulkPayload+1), object(1, bulkPayload)
+	if !cached(long, short, short) {
 		t.Error("a batch of mostly short payloads is not cached")
 	}
 	if bulk := cached(long, long, short); w.zeros%vfs.Page != 0 || w.zeros < w.pos {
@@ -72,7 +68,7 @@ func TestReadersBesideBulk(t *testing.T) {
 	for i := range 50 {
 		var b Batch
 		b.Reset(w)
-		l := b.Append(object(i, rand.IntN(2)*bulkBytes+rand.IntN(3*vfs.Page)))
+		l := b.Append(object(i, rand.IntN(2)*bulkPayload+rand.IntN(3*vfs.Page)))
 		w.Ahead(&b, MaxSize)
 		must(t, w.Write(&b))
 		must(t, w.Sync())
