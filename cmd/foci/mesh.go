@@ -120,6 +120,7 @@ func processNames[T any](all []client.ProcessStatus[T]) map[foci.NodeID]string {
 	for _, p := range all {
 		names[p.ID] = p.Name
 	}
+	delete(names, foci.NodeID{}) // that of a transport client, and of no relay
 	return names
 }
 

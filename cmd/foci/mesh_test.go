@@ -42,3 +42,11 @@ func TestMeshFilter(t *testing.T) {
 		}
 	}
 }
+
+// TestNoRelayHasNoName: the command's own process has no id, and neither has the relay of a direct leg.
+func TestNoRelayHasNoName(t *testing.T) {
+	names := processNames([]client.ProcessStatus[client.MeshStatus]{{Name: "this client", Self: true}, {Name: "n1", ID: foci.NodeID{1}}})
+	if none, n1 := nameOf(names, foci.NodeID{}), nameOf(names, foci.NodeID{1}); none != "-" || n1 != "n1" {
+		t.Errorf("no relay is called %q, n1 is called %q", none, n1)
+	}
+}
