@@ -107,6 +107,7 @@ var rows = []row{
 	{mutant.PageUnpadded, "internal/device/vfs", "TestDirectAppends"},
 	{mutant.SumOfAnyFrame, "internal/device/mesh/stream", "TestSumsOfBlocks"},
 	{mutant.OneReplicaAlways, "client", "TestRepeatedGetFindsTheGoodCopy"},
+	{mutant.SourcesFillChannel, "internal/device/mesh/stream", "TestRepliesOfAChannel"},
 	{mutant.NoteAhead, "internal/device/store", "TestNoteIsNeverAhead"},
 	{mutant.ProgressAhead, "internal/device/store", "TestProgressIsNotAhead"},
 	{mutant.NoteUnsynced, "internal/device/store", "TestNoteIsSyncedInTime"},

@@ -32,6 +32,4 @@ const (
 	PageUnpadded Name = "page-unpadded"
 	// SumOfAnyFrame: the checksum of a frame counts for the block in which the frame begins.
 	SumOfAnyFrame Name = "sum-of-any-frame"
-	// OneReplicaAlways: reads of an object that ask one replica always ask the same one.
-	OneReplicaAlways Name = "one-replica-always"
 )

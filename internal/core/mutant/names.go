@@ -372,4 +372,8 @@ const (
 	BucketOverObjects Name = "bucket-over-objects"
 	// ForeignUpload: an object may name an upload whose chunks are on former groups of its bucket.
 	ForeignUpload Name = "foreign-upload"
+	// OneReplicaAlways: reads of an object that ask one replica always ask the same one.
+	OneReplicaAlways Name = "one-replica-always"
+	// SourcesFillChannel: replies that are read from the disk count as if they were in memory.
+	SourcesFillChannel Name = "sources-fill-channel"
 )

@@ -42,6 +42,7 @@ type conn struct {
 	spare     []byte     // memory for the next of these
 	seen      int64      // bytes in and out at the last trim
 	sendq     sendQueue
+	unloaded  int64 // of heavy: bytes of bodies that are read from a source while they are sent
 	streams   table
 	credit    int64     // that the peer has for what it sends us
 	owed      int64     // consumed, not yet granted
@@ -154,6 +155,7 @@ func (c *conn) send(s *stream, o *outgoing) {
 	s.out = o
 	o.update()
 	c.heavy.Add(o.size)
+	c.unloaded += o.unloaded()
 	c.sendq.add(o)
 }
 
@@ -178,6 +180,7 @@ func (c *conn) written(o *outgoing) {
 	if !o.dead {
 		o.dead = true
 		c.heavy.Add(-o.size)
+		c.unloaded -= o.unloaded()
 	}
 }
 

@@ -30,6 +30,14 @@ type outgoing struct {
 // whole reports whether it goes in one frame, and so without credit.
 func (o *outgoing) whole() bool { return o.size <= frame.MaxFrame && !o.partial }
 
+// unloaded returns how many of its bytes are not in memory.
+func (o *outgoing) unloaded() int64 {
+	if o.source == nil {
+		return 0
+	}
+	return o.size - int64(len(o.head))
+}
+
 // may returns how many more bytes are ready to be sent.
 func (o *outgoing) may() int64 {
 	if o.partial {

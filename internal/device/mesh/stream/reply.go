@@ -32,12 +32,12 @@ func (s *Server) reply(in *Incoming, a answer) {
 	}
 	body := st.body
 	st.body = nil
-	switch waiting := s.heavy.Load(); {
+	switch {
 	case len(a.head) > wire.MaxHead || a.size-int64(len(a.head)) > wire.MaxBody:
 		a = failure(foci.Errorf(foci.TooLarge, "the answer would have %d bytes of head and %d of body", len(a.head), a.size-int64(len(a.head))))
 	case in.canceled.Load():
 		a = failure(errCanceledByPeer)
-	case a.size > copyMax && waiting > 0 && waiting+a.size > s.cfg.ChannelBytes:
+	case s.overfills(&a):
 		a = failure(busy("too much is being sent back on this channel"))
 	}
 	if a.source != nil {
@@ -56,6 +56,19 @@ func (s *Server) reply(in *Incoming, a answer) {
 	if flood {
 		s.Close(foci.Errorf(foci.Protocol, "the peer does not read its replies: %d bytes wait", s.cfg.ChannelBytes))
 	}
+}
+
+// overfills reports whether a reply exceeds what the channel may be sending; s.mu is held. Bodies
+// from a source take no memory while they wait. They count on a slow path only: there all replies
+// move at the same speed, and many would all end late.
+func (s *Server) overfills(a *answer) bool {
+	waiting, n := s.heavy.Load(), a.size
+	if !s.sendq.slow && !mutant.On(mutant.SourcesFillChannel) {
+		if waiting -= s.unloaded; a.source != nil {
+			n = int64(len(a.head))
+		}
+	}
+	return n > copyMax && waiting > 0 && waiting+n > s.cfg.ChannelBytes
 }
 
 // enqueueReply hands a reply that counts for n bytes to the writer and, when it
