@@ -108,6 +108,7 @@ var rows = []row{
 	{mutant.SumOfAnyFrame, "internal/device/mesh/stream", "TestSumsOfBlocks"},
 	{mutant.OneReplicaAlways, "client", "TestRepeatedGetFindsTheGoodCopy"},
 	{mutant.SourcesFillChannel, "internal/device/mesh/stream", "TestRepliesOfAChannel"},
+	{mutant.OpenCompacts, "internal/device/store/index", "TestOpenWaitsForNoCompaction"},
 	{mutant.NoteAhead, "internal/device/store", "TestNoteIsNeverAhead"},
 	{mutant.ProgressAhead, "internal/device/store", "TestProgressIsNotAhead"},
 	{mutant.NoteUnsynced, "internal/device/store", "TestNoteIsSyncedInTime"},

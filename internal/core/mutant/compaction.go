@@ -27,4 +27,6 @@ const (
 	HistoryUnbounded Name = "history-unbounded"
 	// VoidForgotten: a record that takes a version away is dropped like any other.
 	VoidForgotten Name = "void-forgotten"
+	// OpenCompacts: Pebble begins a compaction while the index is opened, and waits for it.
+	OpenCompacts Name = "open-compacts"
 )

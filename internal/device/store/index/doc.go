@@ -26,5 +26,7 @@
 //	Index.mu    the tables; held for writing by commits, for reading by look-ups and scans
 //	order.mu    the sorted keys of a table
 //
+// Pebble takes scheduler.mu under its own locks.
+//
 // Index.trouble is an atomic, and Index.gone, closed once, ends all waiting.
 package index

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/device/vfs"
 )
 
@@ -151,12 +152,10 @@ func try(o *Options, files *vfs.Waiting) (*Index, error) {
 }
 
 func newIndex(o *Options) *Index {
-	x := &Index{
+	return &Index{
 		limit: o.MemTableBytes, readOnly: o.ReadOnly, active: newTable(), ids: newIDFilter(maxFilter),
 		closing: make(chan struct{}), gone: make(chan struct{}), log: o.Logger.With("index", o.path()),
 	}
-	x.behind.Store(true) // until the first spill: to open, Pebble waits for a compaction that it has begun
-	return x
 }
 
 // belongsTo makes a new index the backend's, and refuses another backend's, or one
@@ -249,6 +248,10 @@ func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
 		return err
 	}
 	opts.Cache = pebble.NewCache(o.CacheBytes)
+	turns := new(scheduler)
+	if !mutant.On(mutant.OpenCompacts) {
+		opts.Experimental.CompactionScheduler = turns
+	}
 	opts.EnsureDefaults()
 	type outcome struct {
 		db  *pebble.DB
@@ -264,7 +267,9 @@ func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
 			}
 			opened <- r
 		}()
-		r.db, r.err = pebble.Open(dir, opts)
+		if r.db, r.err = pebble.Open(dir, opts); r.err == nil && !mutant.On(mutant.OpenCompacts) {
+			turns.Done()
+		}
 	}()
 	select {
 	case r := <-opened:

@@ -18,12 +18,16 @@ import (
 	"github.com/foci-store/foci/internal/testwait"
 )
 
-// gate is a file system in which no spill begins while the gate is held.
+// gate keeps files from being made while it is held.
 type gate struct{ sync.Mutex }
 
-func (g *gate) on(fs vfs.FS) vfs.FS {
+// on is a file system in which the gate stops spills; onMerges one in which it stops compactions.
+func (g *gate) on(fs vfs.FS) vfs.FS       { return g.before(fs, spillName) }
+func (g *gate) onMerges(fs vfs.FS) vfs.FS { return g.before(fs, "*.sst") }
+
+func (g *gate) before(fs vfs.FS, pattern string) vfs.FS {
 	return vfs.WithErrors(fs, func(op vfs.Op) error {
-		if op.Kind == errorfs.OpCreate && path.Base(op.Path) == spillName {
+		if is, _ := path.Match(pattern, path.Base(op.Path)); is && op.Kind == errorfs.OpCreate {
 			g.Lock()
 			defer g.Unlock()
 		}
@@ -268,13 +272,7 @@ func TestConcurrentUse(t *testing.T) {
 func TestSpillsWaitForCompaction(t *testing.T) {
 	var merging gate
 	merging.Lock()
-	x := openTest(t, testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
-		if op.Kind == errorfs.OpCreate && path.Ext(op.Path) == ".sst" {
-			merging.Lock()
-			defer merging.Unlock()
-		}
-		return nil
-	})))
+	x := openTest(t, testOptions(merging.onMerges(vfs.NewCrashable())))
 	defer x.Close()
 	const spills = maxUnmerged + 30
 	var done atomic.Int64

@@ -1,0 +1,128 @@
+package index
+
+import (
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// scheduler lets Pebble run one compaction at a time, and none before it is open. Pebble's own
+// scheduler begins one while Pebble opens, and Pebble then waits for it: for seconds in a large
+// index. The scheduler is also the handle of the compaction that has the turn.
+type scheduler struct {
+	db       pebble.DBForCompaction
+	granting sync.WaitGroup // calls of db
+
+	mu     sync.Mutex // guards the fields below; it is not held while db is called
+	free   bool       // no compaction has the turn; at first the opening has it
+	denied bool       // Pebble has asked for the turn since it was last offered
+	closed bool
+}
+
+// Register implements [pebble.CompactionScheduler].
+func (s *scheduler) Register(_ int, db pebble.DBForCompaction) { s.db = db }
+
+// Unregister implements [pebble.CompactionScheduler].
+func (s *scheduler) Unregister() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	s.granting.Wait()
+}
+
+// TrySchedule implements [pebble.CompactionScheduler].
+func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.free || s.closed {
+		s.denied = true
+		return false, nil
+	}
+	s.free = false
+	return true, s
+}
+
+// Done ends a turn and offers the next one. Once Pebble was denied it does not ask again, so
+// the turn is free only when no request has overlapped with the offer.
+func (s *scheduler) Done() {
+	for {
+		s.mu.Lock()
+		if s.closed {
+			s.mu.Unlock()
+			return
+		}
+		s.denied = false
+		s.granting.Add(1)
+		s.mu.Unlock()
+		taken := s.db.Schedule(s)
+		s.granting.Done()
+		if taken || s.release() {
+			return
+		}
+	}
+}
+
+// release frees the turn and reports whether it did: not when Pebble has asked for it meanwhile.
+func (s *scheduler) release() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.free = !s.denied
+	return s.free
+}
+
+// The scheduler needs none of Pebble's reports.
+func (*scheduler) UpdateGetAllowedWithoutPermission()                {}
+func (*scheduler) Started()                                          {}
+func (*scheduler) MeasureCPU(pebble.CompactionGoroutineKind)         {}
+func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
+
+// calm is a file system, used by its address, on which Pebble's compactions rest while they write. A fsync of
+// the log waits for what the disk has been given before: for tens of MiB, without that.
+type calm struct {
+	vfs.FS
+	rest func()
+}
+
+// Create implements [vfs.FS].
+func (c calm) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := c.FS.Create(name, category)
+	if err == nil && category == "pebble-compaction" {
+		f = &calmFile{File: f, rest: c.rest}
+	}
+	return f, err
+}
+
+type calmFile struct {
+	vfs.File
+	rest    func()
+	written int // since the last rest
+}
+
+// Write implements [vfs.File].
+func (f *calmFile) Write(p []byte) (int, error) {
+	if f.written += len(p); f.written >= writtenAtOnce {
+		f.written = 0
+		f.rest()
+	}
+	return f.File.Write(p)
+}
+
+// A compaction writes so much, and then rests: 64 MiB/s at most.
+const (
+	writtenAtOnce = 512 << 10
+	compactorRest = 8 * time.Millisecond
+)
+
+// rest lets a compaction rest, unless it is behind, or the index is being closed.
+func (x *Index) rest() {
+	if x.behind.Load() {
+		return
+	}
+	select {
+	case <-time.After(compactorRest):
+	case <-x.closing:
+	case <-x.gone:
+	}
+}
