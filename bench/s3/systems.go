@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
+	"strconv"
 	"strings"
 
 	"github.com/foci-store/foci/test/process"
@@ -22,8 +24,9 @@ var others = []system{
 // startFoci returns the start of three nodes, of which the first serves S3.
 func startFoci(tls bool) func(*server) error {
 	return func(s *server) error {
-		// The commands here must not touch the contexts of the user.
-		if err := os.Setenv("XDG_CONFIG_HOME", s.path("config")); err != nil {
+		// The commands here must not touch the contexts of the user. Each node may use all processors,
+		// as those of the other systems may: foci up would give it half of them.
+		if err := errors.Join(os.Setenv("XDG_CONFIG_HOME", s.path("config")), os.Setenv("GOMAXPROCS", strconv.Itoa(runtime.NumCPU()))); err != nil {
 			return err
 		}
 		up, err := process.Up(s.binary, s.path("foci"), s.port+1, io.Discard, patience, "--s3", s.addr(0), fmt.Sprint("--insecure=", !tls))
