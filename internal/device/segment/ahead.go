@@ -12,16 +12,12 @@ const (
 	leastZeros = 256 << 10
 	mostZeros  = 1 << 20
 
-	// zerosAtOnce is how many of them one system call writes. The page cache keeps what one call
-	// writes in one piece (a folio), and goes through all of it for each batch that falls into it.
-	zerosAtOnce = 64 << 10
-
 	// shortBatch is the longest batch for which that is done: for longer ones it costs more
 	// to write everything twice than to change the length of the file.
 	shortBatch = 128 << 10
 )
 
-var zeros [zerosAtOnce]byte
+var zeros [mostZeros]byte
 
 // Ahead writes zeros to where the next short batches will be, up to limit. They then
 // overwrite blocks that the file has, and a sync writes these alone, not the file system's
@@ -32,13 +28,8 @@ func (w *Writer) Ahead(b *Batch, limit int64) {
 	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.foreign) > 0 || n <= 0 {
 		return
 	}
-	for at, end := int64(b.pos), int64(b.pos)+n; at < end; {
-		piece := min(end-at, zerosAtOnce-at%zerosAtOnce)
-		if _, err := w.file.WriteAt(zeros[:piece], at); err != nil {
-			return
-		}
-		at += piece
-		w.zeros = uint32(at)
+	if _, err := w.file.WriteAt(zeros[:n], int64(b.pos)); err == nil {
+		w.zeros = b.pos + uint32(n)
 	}
 }
 
