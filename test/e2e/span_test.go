@@ -15,7 +15,8 @@ import (
 )
 
 // TestCommandIsInTheCallersTrace: a script that is traced gets a span for each foci command, and
-// those of the nodes below it, by the variables that other programs take, too.
+// those of the nodes below it, by the variables that other programs take, too. The puts wait for
+// all replicas: a quorum may end before the third node has a span.
 func TestCommandIsInTheCallersTrace(t *testing.T) {
 	got := make(chan string, 1)
 	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -27,7 +28,7 @@ func TestCommandIsInTheCallersTrace(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL)
 	const first, second = "4bf92f3577b34da6a3ce929d0e0e4736", "4bf92f3577b34da6a3ce929d0e0e4738"
 	t.Setenv("TRACEPARENT", "00-"+first+"-00f067aa0ba902b7-01")
-	if _, errs, status := c.run(strings.NewReader("x"), "put", "docs/a"); status != 0 || errs != "" {
+	if _, errs, status := c.run(strings.NewReader("x"), "put", "--ack", "all", "docs/a"); status != 0 || errs != "" {
 		t.Fatalf("status %d, %s", status, errs)
 	}
 	wantSpan(t, <-got, first, "foci put")
@@ -39,7 +40,7 @@ func TestCommandIsInTheCallersTrace(t *testing.T) {
 	parent, err := foci.ParseTraceParent("00-" + second + "-00f067aa0ba902b7-01")
 	must(t, err)
 	must(t, traces.Do(t.Context(), parent, "save", func(ctx context.Context) error {
-		_, err := cl.Session(client.SessionOptions{}).Put(ctx, foci.Name{Bucket: "docs", Key: "b"}, strings.NewReader("x"), 1, client.PutOptions{})
+		_, err := cl.Session(client.SessionOptions{Ack: foci.All}).Put(ctx, foci.Name{Bucket: "docs", Key: "b"}, strings.NewReader("x"), 1, client.PutOptions{})
 		return err
 	}))
 	wantSpan(t, <-got, second, "save")
