@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -18,7 +19,7 @@ func DependencyReasons(m *Module) []Finding {
 	}
 	direct := map[string]bool{}
 	for _, p := range m.Packages {
-		for _, imp := range append(p.Imports, p.Tests...) {
+		for _, imp := range slices.Concat(p.Imports, p.Tests, p.Tagged) {
 			if mod := moduleOf(imp, required); mod != "" && !m.own(imp) {
 				direct[mod] = true
 			}

@@ -70,7 +70,7 @@ func TestRulesCanFail(t *testing.T) {
 		"architecture symbols": {"`ring.Vanished` does not exist", "`ring.Table.NoSuchMethod` does not exist", "names 2 symbols", "internal/core/ring/lost.go does not exist"},
 		"contributing symbols": {"`ring.Nowhere` does not exist", "names 1 symbols"},
 		"dependencies have reasons": {
-			"go.mod: example.com/reasonless has no line",
+			"go.mod: example.com/reasonless has no line", "go.mod: example.com/tagged has no line",
 			"0001.md:2: example.com/gone is not used any more",
 		},
 		"public types": {

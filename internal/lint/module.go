@@ -33,6 +33,7 @@ type Package struct {
 	Name    string
 	Imports []string // of the files that are built into it; not of its tests
 	Tests   []string // imports of its tests
+	Tagged  []string // imports of the files that build constraints leave out
 	Sources []*Source
 }
 
@@ -62,12 +63,13 @@ type listed struct {
 	Dir, ImportPath, Name              string
 	Module                             *struct{ Path string }
 	GoFiles, TestGoFiles, XTestGoFiles []string
+	IgnoredGoFiles                     []string
 	Imports, TestImports, XTestImports []string
 }
 
 func (m *Module) list() error {
 	// -e: a package that does not build is the compiler's finding, not ours.
-	cmd := exec.Command("go", "list", "-e", "-json=Dir,ImportPath,Name,Module,GoFiles,TestGoFiles,XTestGoFiles,Imports,TestImports,XTestImports", "./...")
+	cmd := exec.Command("go", "list", "-e", "-json=Dir,ImportPath,Name,Module,GoFiles,TestGoFiles,XTestGoFiles,IgnoredGoFiles,Imports,TestImports,XTestImports", "./...")
 	cmd.Dir = m.Root
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -118,6 +120,15 @@ func (m *Module) load(l listed) (*Package, error) {
 			Lines: bytes.Count(text, []byte("\n")),
 			AST:   f,
 		})
+	}
+	for _, name := range l.IgnoredGoFiles {
+		f, err := parser.ParseFile(m.Fset, filepath.Join(l.Dir, name), nil, parser.ImportsOnly)
+		if err != nil {
+			return nil, err
+		}
+		for _, imp := range f.Imports {
+			p.Tagged = append(p.Tagged, strings.Trim(imp.Path.Value, `"`))
+		}
 	}
 	return p, nil
 }

@@ -3,10 +3,10 @@
 package lockorder
 
 import (
-	"bytes"
-	"runtime"
 	"slices"
 	"sync"
+
+	"github.com/petermattis/goid"
 
 	"github.com/foci-store/foci/internal/core/invariant"
 )
@@ -30,15 +30,15 @@ func (m *Mutex[R]) Unlock() {
 }
 
 // held are the mutexes that each goroutine holds or waits for.
-var held = holders{by: map[string][]Rank{}}
+var held = holders{by: map[int64][]Rank{}}
 
 type holders struct {
 	mu sync.Mutex
-	by map[string][]Rank // by goroutine; guarded by mu
+	by map[int64][]Rank // by goroutine; guarded by mu
 }
 
 func (h *holders) enter(r Rank) {
-	id := goroutine()
+	id := goid.Get()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, outer := range h.by[id] {
@@ -48,7 +48,7 @@ func (h *holders) enter(r Rank) {
 }
 
 func (h *holders) leave(r Rank) {
-	id := goroutine()
+	id := goid.Get()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	all := h.by[id]
@@ -59,11 +59,4 @@ func (h *holders) leave(r Rank) {
 		return
 	}
 	h.by[id] = all
-}
-
-// goroutine names the goroutine that calls it: the second word of its stack.
-func goroutine() string {
-	var buf [64]byte
-	words := bytes.Fields(buf[:runtime.Stack(buf[:], false)])
-	return string(words[1])
 }
