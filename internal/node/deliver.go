@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/device/store"
 	"github.com/foci-store/foci/internal/layout"
@@ -17,10 +19,15 @@ const (
 	maxDeliveries = 64 // hints delivered at a time, by one node
 	maxRepairs    = 16 // of them by comparing replicas, which may copy long records
 	deliverPause  = 50 * time.Millisecond
-	deliverRest   = time.Second      // after a round in which some could not be delivered
+	deliverRest   = time.Second      // after a round in which some could not be delivered, or had to wait
 	maxFailures   = 8                // hints for one backend that fail in a round; the rest waits for the next
 	deliverAgain  = 10 * time.Second // between rounds for hints that could not be delivered
 	hintPage      = 256              // hints read from a backend at a time
+
+	// A hint costs its giver one short message, and two replicas the comparison of a history that
+	// may be long. So the hints of one principal wait while they exceed this rate.
+	comparedRate = 2000 // transactions a second, at one node
+	comparedFree = 16   // of each hint's transactions; they cost about as much as the hint
 
 	maxSentAgain      = 64 << 10 // content that is sent without asking whether the group has it
 	sendAgainPatience = 5 * time.Second
@@ -39,6 +46,7 @@ func (n *Node) deliverSoon() {
 func (n *Node) deliverHints(ctx context.Context) {
 	again := time.NewTicker(deliverAgain)
 	defer again.Stop()
+	budget := share.NewBudget(comparedRate)
 	for {
 		select {
 		case <-ctx.Done():
@@ -47,8 +55,9 @@ func (n *Node) deliverHints(ctx context.Context) {
 		case <-again.C:
 		}
 		pause := deliverPause
+		budget.Prune(n.peer.Load().Now())
 		for _, b := range n.served.list() {
-			if !n.deliverAll(ctx, b.Backend) {
+			if !n.deliverAll(ctx, b.Backend, budget) {
 				pause = deliverRest
 			}
 		}
@@ -60,8 +69,9 @@ func (n *Node) deliverHints(ctx context.Context) {
 }
 
 // deliverAll delivers the hints of one backend whose owner is reachable, up to
-// maxDeliveries at a time; those of a lost backend wait. It reports whether all deliveries succeeded.
-func (n *Node) deliverAll(ctx context.Context, b *store.Backend) bool {
+// maxDeliveries at a time; those of a lost backend wait, and those of a principal over its budget.
+// It reports whether all deliveries succeeded and none was postponed for the budget.
+func (n *Node) deliverAll(ctx context.Context, b *store.Backend, budget *share.Budget) bool {
 	if b.Stats().Hints == 0 || n.lost(b.ID()) != nil {
 		return true
 	}
@@ -69,7 +79,7 @@ func (n *Node) deliverAll(ctx context.Context, b *store.Backend) bool {
 	if !ok {
 		return true
 	}
-	r := round{tokens: make(chan struct{}, maxDeliveries), repairs: make(chan struct{}, maxRepairs), failed: map[foci.BackendID]int{}}
+	r := round{budget: budget, tokens: make(chan struct{}, maxDeliveries), repairs: make(chan struct{}, maxRepairs), failed: map[foci.BackendID]int{}}
 	defer r.open.Wait()
 	for after := (store.Hint{}); ctx.Err() == nil; {
 		page, err := n.nextHints(b, after)
@@ -81,12 +91,17 @@ func (n *Node) deliverAll(ctx context.Context, b *store.Backend) bool {
 			l := n.layout.Load()
 			if lb := l.Backend(b.ID()); lb != nil && b.Epoch() <= l.Epoch && !l.Needs(lb, k.ID.Prefix()) {
 				// The present owner compares itself with the group that lacks the object.
-				if _, end := b.Follow(k); end != nil {
+				if _, end := b.Follow(k.Hint); end != nil {
 					end(true)
 				}
 				continue
 			}
-			if !owns(l, own, k.ID, b.ID()) || !n.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(n.target(k)) {
+			if !owns(l, own, k.ID, b.ID()) || !n.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(n.target(k.Hint)) {
+				continue
+			}
+			if budget.Overdrawn(k.By, n.peer.Load().Now()) && !mutant.On(mutant.HintsUnpaced) {
+				r.postponed = true
+				n.deliverSoon()
 				continue
 			}
 			select {
@@ -98,9 +113,9 @@ func (n *Node) deliverAll(ctx context.Context, b *store.Backend) bool {
 		}
 		if len(page) == 0 {
 			r.open.Wait()
-			return len(r.failed) == 0
+			return len(r.failed) == 0 && !r.postponed
 		}
-		after = page[len(page)-1]
+		after = page[len(page)-1].Hint
 	}
 	return false
 }
@@ -110,6 +125,9 @@ type round struct {
 	open    sync.WaitGroup
 	tokens  chan struct{} // one for each that is being delivered
 	repairs chan struct{} // one for each repair
+
+	budget    *share.Budget // used by the goroutine of the round alone
+	postponed bool          // likewise; a hint waits for the budget
 
 	mu     sync.Mutex
 	failed map[foci.BackendID]int // guarded by mu; deliveries to a backend that failed, as to one that is full
@@ -135,7 +153,7 @@ func (n *Node) target(k store.Hint) foci.BackendID {
 
 // nextHints returns the next hints of a group with a reachable node. It skips other
 // groups whole: they may have very many hints, for a long time.
-func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.Hint, error) {
+func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint, error) {
 	for {
 		page, err := b.Hints(after, hintPage)
 		if err != nil || len(page) == 0 || n.peer.Load().GroupReachable(page[0].Group) {
@@ -146,7 +164,8 @@ func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.Hint, erro
 }
 
 // deliver delivers one hint: it repairs the object in the hint's group.
-func (n *Node) deliver(b *store.Backend, own foci.Group, k store.Hint, r *round) {
+func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, r *round) {
+	k := given.Hint
 	from, end := b.Follow(k)
 	if end == nil {
 		<-r.tokens
@@ -158,6 +177,10 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, k store.Hint, r *round)
 		end(true)
 		<-r.tokens
 		return
+	}
+	if !given.By.Member {
+		compared, _ := b.Transactions(k.ID, from) // the delivery meets the same error
+		r.budget.Spend(given.By, compared-comparedFree, n.peer.Load().Now())
 	}
 	r.open.Add(1)
 	ended := func(err error) {

@@ -161,6 +161,7 @@ var rows = []row{
 	{mutant.StrayRecords, "internal/node", "TestStrayRecords"},
 	{mutant.StrayHints, "internal/node", "TestStrayHints"},
 	{mutant.HintShare, "internal/device/store", "TestHintsPerPrincipal"},
+	{mutant.HintsUnpaced, "internal/node", "TestHintsArePaced"},
 	{mutant.WriterStats, "internal/core/quorum", "TestInline"},
 	{mutant.WriterGetsMeta, "internal/node", "TestStatQuery"},
 	{mutant.ReadsAsWrites, "internal/core/wire", "TestPurposes"},

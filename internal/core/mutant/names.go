@@ -201,6 +201,8 @@ const (
 	BringShare Name = "bring-share"
 	// HintShare: one principal may fill the hints of a backend.
 	HintShare Name = "hint-share"
+	// HintsUnpaced: the hints of one principal have histories compared as fast as nodes can.
+	HintsUnpaced Name = "hints-unpaced"
 	// BlindReserved: who names no bucket sees the objects of reserved ones.
 	BlindReserved Name = "blind-reserved"
 	// FreeRouteQuestions: transport clients may ask about routes as often as they like.

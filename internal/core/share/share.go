@@ -3,7 +3,7 @@
 // and a quarter is kept for members of the cluster.
 //
 // A [Pool] is one limit, of bytes or of things. It is a pure value without locks:
-// its owner guards it.
+// its owner guards it. A [Budget] bounds a rate of work instead.
 package share
 
 import (

@@ -153,7 +153,7 @@ type compacting struct {
 	disk      *vfs.Crashable
 	records   []record.Record
 	watermark record.Watermark
-	hints     []Hint
+	hints     []GivenHint
 }
 
 func newCompacting(t *testing.T, seed uint64, n int) *compacting {
@@ -187,7 +187,7 @@ func (c *compacting) fill(t *testing.T, b *Backend, n int) {
 			if all, err := b.Hints(Hint{}, 10); err != nil || len(all) == 0 {
 				t.Fatal(all, err)
 			} else {
-				follow(t, b, all[c.rng.IntN(len(all))], true)
+				follow(t, b, all[c.rng.IntN(len(all))].Hint, true)
 			}
 		}
 	}

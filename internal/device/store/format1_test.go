@@ -150,7 +150,7 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 		return err
 	}
 	hints, err := b.Hints(Hint{}, 9)
-	if want := (Hint{2, format1Records()[0].ID}); err != nil || len(hints) != 1 || hints[0] != want {
+	if want := (Hint{2, format1Records()[0].ID}); err != nil || len(hints) != 1 || hints[0].Hint != want {
 		return fmt.Errorf("hints %v, %w", hints, err)
 	}
 	want := record.Watermark{}.Raise(format1Watermark).Raise(foci.Version{}) // follow raises it once

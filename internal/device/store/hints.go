@@ -17,6 +17,12 @@ type Hint struct {
 	ID    foci.ID
 }
 
+// GivenHint is a hint and the peer that it counts against.
+type GivenHint struct {
+	Hint
+	By share.Who
+}
+
 // LastHint is after all hints for a group.
 func LastHint(g foci.Group) Hint {
 	k := Hint{Group: g}
@@ -291,16 +297,33 @@ func (h *hints) carried(k Hint, m *movingHint) {
 // before all.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Hints(after Hint, limit int) (list []Hint, err error) {
+func (b *Backend) Hints(after Hint, limit int) (list []GivenHint, err error) {
 	if err := b.enterUse(); err != nil {
 		return nil, err
 	}
 	defer b.leaveUse()
-	err = b.index.Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, _ []byte) bool {
-		list = append(list, Hint{g, id})
+	err = b.index.Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, row []byte) bool {
+		list = append(list, GivenHint{Hint{g, id}, giverOf(row)})
 		return len(list) < limit
 	})
 	return list, err
+}
+
+// Transactions counts the transactions of an object from a version on: those that the delivery
+// of a hint compares.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Transactions(id foci.ID, from foci.Version) (n int, err error) {
+	if err := b.enterUse(); err != nil {
+		return 0, err
+	}
+	defer b.leaveUse()
+	s, _, err := b.index.Object(&id)
+	if err != nil || s.Total <= 1 || from.IsZero() {
+		return int(s.Total), err
+	}
+	err = b.index.Versions(&id, from, func(index.Placed) bool { n++; return true })
+	return n, err
 }
 
 // countHints counts the rows, by who gave them, at start, whatever the limits.

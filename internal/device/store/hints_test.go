@@ -46,7 +46,9 @@ func wantHints(t *testing.T, b *Backend, want ...Hint) {
 		if len(page) == 0 {
 			break
 		}
-		got = append(got, page...)
+		for _, k := range page {
+			got = append(got, k.Hint)
+		}
 	}
 	slices.SortFunc(want, func(a, b Hint) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), bytes.Compare(a.ID[:], b.ID[:]))

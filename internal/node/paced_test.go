@@ -1,0 +1,39 @@
+package node_test
+
+import (
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+)
+
+// TestHintsArePaced: a client whose hint has had a long history compared waits for the delivery
+// of its next hint.
+func TestHintsArePaced(t *testing.T) {
+	const versions, debt = 8016, 3 * time.Second // 16 are free, and a second's 2,000
+	g := guard(t)
+	var puts errgroup.Group
+	puts.SetLimit(32)
+	for range versions {
+		puts.Go(func() error {
+			s := g.store("photos", "long")
+			_, err := g.link.Call(t.Context(), foci.Reg, methodOf(s), s.Append(nil), s.Record.Payload)
+			return err
+		})
+	}
+	if err := puts.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	g.second(t)
+	delivered := func() bool { return g.node.Status().Backends[0].Hints == 0 }
+	began := time.Now()
+	g.allowed(t, g.hint("photos", "long"))
+	soon(t, "the first hint is delivered", delivered)
+	g.allowed(t, g.hint("photos", "key"))
+	soon(t, "the second hint is delivered", delivered)
+	if took := time.Since(began); took < debt {
+		t.Errorf("both hints were delivered after %v, want at least %v", took, debt)
+	}
+}
