@@ -36,6 +36,7 @@ var openers = []opener{
 		path: "net", what: "sockets", home: "internal/device/mesh", reaches: socketFunction,
 		elsewise: []string{
 			"internal/device/names",          // DNS
+			"internal/device/nowait",         // wraps the listeners of others
 			"internal/device/beacon",         // multicast
 			"internal/bench/mesh_net.go",     // a bare TCP connection, and one that is reset under load
 			"internal/localcluster/ports.go", // up: says before it starts that a port is in use

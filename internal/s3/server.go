@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/device/nowait"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/limit"
@@ -100,7 +101,7 @@ func Serve(cfg Config) (*Server, error) {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "s3", Where: cfg.Listen, Msg: "cannot be listened on", Err: err, Fix: "name a free address of this machine"}
 	}
 	s.addr, s.ended = l.Addr(), make(chan struct{})
-	l = netutil.LimitListener(l, maxConns)
+	l = netutil.LimitListener(nowait.Listener{Listener: l}, maxConns)
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, cfg.TLS)
 	}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/device/nowait"
 )
 
 // bareReader reads from a TCP connection and takes a buffer only when there is
@@ -57,7 +58,7 @@ func (r *bareReader) read(fd uintptr) bool {
 		r.pool = buffer.New(r.size)
 	}
 	for {
-		r.got, r.err = syscall.Read(int(fd), r.pool.B[:r.size])
+		r.got, r.err = nowait.Read(fd, r.pool.B[:r.size])
 		if r.err != syscall.EINTR {
 			break
 		}

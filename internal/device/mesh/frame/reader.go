@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/device/nowait"
 )
 
 // Reader reads frames from a connection through a buffer, so that one
@@ -36,7 +37,7 @@ const (
 func NewReader(src io.Reader) *Reader {
 	f := &Reader{src: src, size: readLeast}
 	if tcp, ok := src.(*net.TCPConn); ok {
-		f.bare = newBareReader(tcp)
+		f.src, f.bare = nowait.Wrap(tcp), newBareReader(tcp)
 	}
 	return f
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/device/nowait"
 )
 
 // recordConn is a TCP connection that carries TLS. It reads through a buffer of
@@ -12,7 +13,7 @@ import (
 // than one record at a time, so that package tls keeps memory for one record
 // and not for three; and it writes several records with one call.
 type recordConn struct {
-	*net.TCPConn
+	*nowait.Conn
 	bare *bareReader
 	buf  *buffer.Buffer
 	r, w int
@@ -37,7 +38,7 @@ func UnderTLS(conn net.Conn) net.Conn {
 	if bare == nil {
 		return conn
 	}
-	return &recordConn{TCPConn: tcp, bare: bare, size: readLeast}
+	return &recordConn{Conn: nowait.Wrap(tcp), bare: bare, size: readLeast}
 }
 
 // below unwraps a connection until it finds one of type T.
@@ -53,9 +54,6 @@ func below[T net.Conn](conn net.Conn) (found T, ok bool) {
 		conn = over.NetConn()
 	}
 }
-
-// NetConn is the TCP connection.
-func (c *recordConn) NetConn() net.Conn { return c.TCPConn }
 
 // tcpBelow is the TCP connection under another; nil when there is none.
 func tcpBelow(conn net.Conn) *net.TCPConn {
@@ -105,7 +103,7 @@ func (c *recordConn) Write(p []byte) (int, error) {
 		c.out = append(c.out, p...)
 		return len(p), nil
 	}
-	return c.TCPConn.Write(p)
+	return c.Conn.Write(p)
 }
 
 // recordMost is the most that TLS puts into one record, in bytes.
@@ -126,7 +124,7 @@ func (c *recordConn) cork() {
 func (c *recordConn) uncork() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, err := c.TCPConn.Write(c.out)
+	_, err := c.Conn.Write(c.out)
 	c.kept.Free()
 	c.corked, c.out, c.kept = false, nil, nil
 	return err

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/device/nowait"
 )
 
 // Writer writes frames to a connection with few system calls: over TCP all
@@ -13,10 +14,9 @@ import (
 type Writer struct {
 	conn    net.Conn
 	written *atomic.Int64
-	vectors bool           // the connection takes many slices in one write
+	tcp     *nowait.Conn   // conn, if it takes many slices in one write
 	records *recordConn    // under TLS, if it is
 	joint   *buffer.Buffer // where slices are put together for TLS
-	left    net.Buffers    // of those being written
 }
 
 // Init makes it write to conn, and add to written the bytes that it has written.
@@ -24,7 +24,8 @@ func (w *Writer) Init(conn net.Conn, written *atomic.Int64) {
 	w.conn, w.written = conn, written
 	switch c := conn.(type) {
 	case *net.TCPConn:
-		w.vectors = true
+		w.tcp = nowait.Wrap(c)
+		w.conn = w.tcp
 	case *tls.Conn:
 		w.records, _ = below[*recordConn](c.NetConn())
 	}
@@ -32,12 +33,11 @@ func (w *Writer) Init(conn net.Conn, written *atomic.Int64) {
 
 // WriteAll writes the slices, one after the other, and uses them up.
 func (w *Writer) WriteAll(slices net.Buffers) error {
-	if !w.vectors {
+	if w.tcp == nil {
 		return w.join(slices)
 	}
-	w.left = slices // WriteTo moves the slice on that it is called on
-	n, err := w.left.WriteTo(w.conn)
-	w.written.Add(n)
+	n, err := w.tcp.WriteAll(slices)
+	w.written.Add(int64(n))
 	return err
 }
 

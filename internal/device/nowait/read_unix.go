@@ -1,0 +1,13 @@
+//go:build unix
+
+package nowait
+
+import "syscall"
+
+// Read is [syscall.Read] for a descriptor that does not block.
+func Read(fd uintptr, b []byte) (int, error) {
+	if bypass() {
+		return rawRead(fd, b)
+	}
+	return syscall.Read(int(fd), b)
+}
