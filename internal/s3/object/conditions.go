@@ -48,7 +48,11 @@ func names(list, etag string) bool {
 
 // TimeIn reads a time in a header. It reports whether there is one.
 func TimeIn(h http.Header, name string) (time.Time, bool) {
-	t, err := http.ParseTime(h.Get(name))
+	text := h.Get(name)
+	if text == "" { // to parse it would make three errors
+		return time.Time{}, false
+	}
+	t, err := http.ParseTime(text)
 	return t, err == nil
 }
 

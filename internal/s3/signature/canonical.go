@@ -10,9 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/fault"
 )
 
+// usualText is enough bytes for the canonical text of most requests.
+const usualText = 512
+
 // canonical is the text of a request that is signed.
 func (c *Claim) canonical(r *http.Request) (string, error) {
 	var b strings.Builder
+	b.Grow(usualText)
 	b.WriteString(r.Method)
 	b.WriteByte('\n')
 	if r.URL.Path == "" {
