@@ -47,6 +47,7 @@ type mutation struct {
 type source struct {
 	again  io.ReaderAt    // each attempt reads the payload from it; nil: it is in the record
 	memory *buffer.Buffer // of the record's payload; used again when the mutation has ended
+	sums   []uint32       // of the blocks of memory; may be nil
 }
 
 // begin starts the transaction of a record without a version; a record with one repeats
@@ -86,6 +87,7 @@ func (m *mutation) begin(ctx context.Context, held int64) {
 	}
 	m.future.payload = &m.payload
 	m.payload.Own(m.from.memory)
+	m.payload.Summed(rec.Payload, m.from.sums)
 	if m.from.again != nil {
 		m.payload.Reread(m.from.again, int64(rec.Length))
 	}

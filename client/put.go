@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/buffer"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/device/mesh/frame"
 )
 
 // Result is the result of a write.
@@ -257,6 +258,8 @@ func (c *change) read(rec *record.Record) (from source, err error) {
 	}
 	switch {
 	case c.from == nil:
+	case from.memory != nil:
+		_, from.sums, err = frame.ReadSummed(c.from, rec.Payload, 0)
 	case from.again == nil:
 		_, err = io.ReadFull(c.from, rec.Payload)
 	case c.meta != nil:

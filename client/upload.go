@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/device/mesh/frame"
 	"github.com/foci-store/foci/internal/peer"
 )
 
@@ -36,11 +37,11 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	if at := rereadable(c.from, c.size); at != nil {
 		err = u.allFrom(at, c.size)
 	} else {
-		var first *buffer.Buffer
+		var first source
 		var more bool
 		first, more, err = u.first(c.from, c.size)
 		if err == nil && !more {
-			rec.Payload, rec.Size = first.B, uint64(len(first.B))
+			rec.Payload, rec.Size = first.memory.B, uint64(len(first.memory.B))
 			return s.commit(ctx, rec, c.when, c.meta)
 		}
 		if err == nil {
@@ -94,23 +95,23 @@ type chunkWriter struct {
 
 // first reads the first chunk; more reports whether content follows. Content of
 // unknown size is mostly short, so its buffer grows as needed.
-func (u *chunkWriter) first(r io.Reader, size int64) (chunk *buffer.Buffer, more bool, err error) {
+func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, more bool, err error) {
 	if size >= 0 {
 		return u.next(r, size)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, foci.MaxPayload+1))
 	if err != nil {
-		return nil, false, shortRead(err, size)
+		return source{}, false, shortRead(err, size)
 	}
 	if len(b) > 0 {
 		<-u.slots
 	}
 	if len(b) <= foci.MaxPayload {
-		return buffer.Of(b), false, nil
+		return source{memory: buffer.Of(b)}, false, nil
 	}
 	u.over = b[foci.MaxPayload]
 	u.peeked = true
-	return buffer.Of(b[:foci.MaxPayload]), true, nil
+	return source{memory: buffer.Of(b[:foci.MaxPayload])}, true, nil
 }
 
 // stamp sets the chunks' version by the replicas' clocks, because replicas refuse
@@ -136,15 +137,15 @@ func (u *chunkWriter) stamp() error {
 
 // all stores all chunks, at most chunkWindow at a time, and waits for their ends. more
 // reports whether content follows the first one.
-func (u *chunkWriter) all(chunk *buffer.Buffer, more bool, r io.Reader, size int64) error {
+func (u *chunkWriter) all(chunk source, more bool, r io.Reader, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
 	}
-	for index := uint32(0); len(chunk.B) > 0; index++ {
+	for index := uint32(0); len(chunk.memory.B) > 0; index++ {
 		if index >= foci.MaxChunks {
 			return foci.Errorf(foci.TooLarge, "over %d chunks", foci.MaxChunks)
 		}
-		u.manifest.Size += uint64(len(chunk.B))
+		u.manifest.Size += uint64(len(chunk.memory.B))
 		if err := u.store(index, chunk); err != nil {
 			return err
 		}
@@ -208,32 +209,31 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 
 // next reads the next chunk into a free buffer; the chunk is empty at the end. more
 // reports whether content follows.
-func (u *chunkWriter) next(r io.Reader, size int64) (chunk *buffer.Buffer, more bool, err error) {
+func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, more bool, err error) {
 	want := int64(foci.MaxPayload)
 	if size >= 0 {
 		want = min(want, size-int64(u.manifest.Size))
 	}
 	if err := u.slot(); err != nil {
-		return nil, false, err
+		return source{}, false, err
 	}
-	chunk = buffer.Tight(int(want))
-	b, k := chunk.B, 0
+	chunk.memory = buffer.Tight(int(want))
+	b, k := chunk.memory.B, 0
 	if u.peeked {
 		b[0], k, u.peeked = u.over, 1, false
 	}
-	n, err := io.ReadFull(r, b[k:])
-	k += n
+	k, chunk.sums, err = frame.ReadSummed(r, b, k)
 	switch {
 	case err == nil:
 		more = size < 0 || int64(u.manifest.Size)+int64(k) < size
 	case size < 0 && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)):
 	default:
-		return nil, false, shortRead(err, size)
+		return source{}, false, shortRead(err, size)
 	}
 	if k == 0 {
 		u.slots <- struct{}{}
 	}
-	chunk.B = b[:k]
+	chunk.memory.B = b[:k]
 	return chunk, more, nil
 }
 
@@ -255,14 +255,16 @@ func (u *chunkWriter) slot() error {
 }
 
 // store sends one chunk. Its buffer is free again when no attempt reads it.
-func (u *chunkWriter) store(index uint32, chunk *buffer.Buffer) error {
-	rec := u.chunk(index, int64(len(chunk.B)))
-	rec.Payload = chunk.B
+func (u *chunkWriter) store(index uint32, chunk source) error {
+	rec := u.chunk(index, int64(len(chunk.memory.B)))
+	rec.Payload = chunk.memory.B
 	rec.Seal()
-	return u.send(index, rec, peer.NewPayload(func() {
-		chunk.Free()
+	payload := peer.NewPayload(func() {
+		chunk.memory.Free()
 		u.slots <- struct{}{}
-	}))
+	})
+	payload.Summed(rec.Payload, chunk.sums)
+	return u.send(index, rec, payload)
 }
 
 // chunk is the record of a chunk without content.

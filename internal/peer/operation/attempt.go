@@ -94,6 +94,7 @@ func sends(out []core.Effect) (n int) {
 func (s *sending) init(r *Runner, a *core.Attempt) {
 	s.runner, s.attempt, a.Ref = r, a, s
 	s.req.Class, s.req.Method, s.req.Body, s.req.Avoid = a.Op.Class, a.Method, a.Body, link.Conn(a.Avoid)
+	s.req.Sums = a.Op.Ref.(*Running).Payload.sumsOf(a.Body)
 	if a.Reread {
 		s.body = a.Op.Ref.(*Running).Payload.read()
 		s.req.Source = s.body

@@ -26,6 +26,8 @@ type Payload struct {
 	limits   *limits        // that have admitted the operation; nil: the maker knows of none
 	admitted int64          // bytes
 	memory   *buffer.Buffer // of the bytes in the record; nil: the collector's
+	summed   []byte         // the bytes in the record, if sums is set
+	sums     []uint32
 
 	mu    sync.RWMutex // held for reading while r is read
 	r     io.ReaderAt  // guarded by mu; nil: detached, released, or in the record
@@ -59,6 +61,18 @@ func (p *Payload) expect() { p.reads.Add(1) }
 // Own makes the last release free the memory that the record's bytes are in. The maker
 // calls it before the payload is sent.
 func (p *Payload) Own(memory *buffer.Buffer) { p.memory = memory }
+
+// Summed gives the payload the checksums of its blocks, so that no replica's request computes them
+// again: see [mesh.Request.Sums]. The maker calls it before the payload is sent.
+func (p *Payload) Summed(b []byte, sums []uint32) { p.summed, p.sums = b, sums }
+
+// sumsOf returns the checksums of a request's body, if it is the payload and they are known.
+func (p *Payload) sumsOf(body []byte) []uint32 {
+	if p == nil || len(body) == 0 || len(body) != len(p.summed) || &body[0] != &p.summed[0] {
+		return nil
+	}
+	return p.sums
+}
 
 // Release drops a reference.
 func (p *Payload) Release() {

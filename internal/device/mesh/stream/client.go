@@ -91,7 +91,7 @@ func (c *Client) Send(q *Request) error {
 		c.out = append(append(frame.AppendHeader(c.out, &h), q.Head...), q.Body...)
 		c.outN++
 	} else {
-		q.out = &outgoing{header: h, head: q.Head, body: q.Body, source: q.Source, size: q.size, credit: int64(c.Window), pack: c.packs(q.size - int64(len(q.Head)))}
+		q.out = &outgoing{header: h, head: q.Head, body: q.Body, sums: q.Sums, source: q.Source, size: q.size, credit: int64(c.Window), pack: c.packs(q.size - int64(len(q.Head)))}
 		c.send(s, q.out)
 	}
 	c.rouse()

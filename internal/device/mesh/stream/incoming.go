@@ -24,8 +24,8 @@ type Incoming struct {
 	Head   []byte
 	Body   []byte // whole, unless BodyLen says that there is more to come
 
-	// Sums are the verified CRC32Cs of the blocks of 64 KiB of a body that was collected. The sum
-	// of a block that did not arrive as one frame is 0; nil: none did.
+	// Sums are the CRC32Cs of the blocks of 64 KiB of a body that was collected: verified, or
+	// computed by this process. The sum of a block that did not arrive as one frame is 0; nil: none did.
 	Sums []uint32
 
 	ch          *Server
@@ -176,7 +176,7 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	}
 	q.sent.Store(true)
 	cfg.Handler.Serve(&Incoming{
-		From: self, Class: q.Class, Method: q.Method, Head: q.Head, Body: body,
+		From: self, Class: q.Class, Method: q.Method, Head: q.Head, Body: body, Sums: q.Sums,
 		asked: q,
 		local: func(a answer) {
 			give()

@@ -3,6 +3,7 @@ package stream
 import (
 	"io"
 
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/device/mesh/frame"
 )
 
@@ -12,6 +13,7 @@ type outgoing struct {
 	header frame.Header // of the first frame, without Size and Sum
 	head   []byte
 	body   []byte
+	sums   []uint32 // of the blocks of body; may be nil
 	source Source
 
 	size    int64  // head and body
@@ -208,7 +210,15 @@ func (p *piece) sum(head, body []byte) uint32 {
 			return sum
 		}
 	}
+	if at := p.off - int64(len(p.o.head)); p.o.sums != nil && at >= 0 && isBlock(at, int64(len(body)), int64(len(p.o.body))) {
+		return p.o.sums[at/frame.MaxPiece]
+	}
 	return frame.Checksum(frame.Checksum(0, head), body)
+}
+
+// isBlock reports whether n bytes at an offset are exactly one block of a body of size bytes.
+func isBlock(at, n, size int64) bool {
+	return n > 0 && (at%frame.MaxPiece == 0 && n == min(frame.MaxPiece, size-at) || mutant.On(mutant.SumOfAnyFrame))
 }
 
 // frame is the header of the frame that carries a piece, without Size and Sum.

@@ -95,8 +95,7 @@ func (b *Body) receive(f *frame.Reader, h *frame.Header) error {
 // keepSum keeps the checksum of the next n bytes of the body, if they are exactly one block.
 func (b *Body) keepSum(n int64, sum uint32) {
 	at := b.arrived // only this goroutine changes it
-	block := at%frame.MaxPiece == 0 && n == min(frame.MaxPiece, b.size-at)
-	if n == 0 || !block && !mutant.On(mutant.SumOfAnyFrame) {
+	if !isBlock(at, n, b.size) {
 		return
 	}
 	if b.sums == nil {

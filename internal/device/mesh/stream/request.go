@@ -32,6 +32,10 @@ type Request struct {
 	Body   []byte // at most wire.MaxBody
 	Source Source // instead of Body
 
+	// Sums are the checksums of Body as [frame.ReadSummed] returns them; nil: they are computed
+	// while it is sent.
+	Sums []uint32
+
 	// Stream asks for the reply's body as it arrives when it is longer than a
 	// frame; otherwise Done is called when all of it is there.
 	Stream bool

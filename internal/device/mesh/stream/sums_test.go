@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/device/mesh/conntest"
 	"github.com/foci-store/foci/internal/device/mesh/frame"
 )
@@ -49,5 +50,31 @@ func TestSumsOfBlocks(t *testing.T) {
 		if sums := <-got; !slices.Equal(sums, want) {
 			t.Errorf("%s: the sums are %x, want %x", name, sums, want)
 		}
+	}
+}
+
+// TestKnownSums sends a body with the checksums of its blocks. They serve frames that are one block,
+// and no others: the first has the head, too, and credit cuts later ones.
+func TestKnownSums(t *testing.T) {
+	body := make([]byte, 20*frame.MaxPiece+5)
+	_, sums, _ := frame.ReadSummed(rand.NewChaCha8([32]byte{}), body, 0)
+	a, b := conntest.Pair(t)
+	cfg := config(t)
+	serve(t, cfg, b)
+	c := dial(t, cfg, a)
+	send := func() error {
+		done := make(chan error, 1)
+		q := &Request{Class: foci.Bulk, Method: methodSink, Head: []byte("head"), Body: body, Sums: sums, Done: func(_ *Reply, err error) { done <- err }}
+		if err := sender(c).Send(q); err != nil {
+			t.Fatal(err)
+		}
+		return <-done
+	}
+	if err := send(); err != nil {
+		t.Error(err)
+	}
+	sums[1]++
+	if err := send(); foci.KindOf(err) != foci.Busy {
+		t.Errorf("with a wrong sum: %v, want a damaged message", err)
 	}
 }
