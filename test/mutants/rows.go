@@ -106,7 +106,7 @@ var rows = []row{
 	{mutant.StaleLastPage, "internal/device/vfs", "TestDirectAppends"},
 	{mutant.PageUnpadded, "internal/device/vfs", "TestDirectAppends"},
 	{mutant.SumOfAnyFrame, "internal/device/mesh/stream", "TestSumsOfBlocks"},
-	{mutant.MonitorSleeps, "internal/device/nowait", "TestSomeCallsWakeTheMonitor"},
+	{mutant.MonitorSleeps, "internal/device/nowait", "TestReaderIsPreempted"},
 	{mutant.OneReplicaAlways, "client", "TestRepeatedGetFindsTheGoodCopy"},
 	{mutant.SourcesFillChannel, "internal/device/mesh/stream", "TestRepliesOfAChannel"},
 	{mutant.OpenCompacts, "internal/device/store/index", "TestOpenWaitsForNoCompaction"},

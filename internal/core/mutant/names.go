@@ -378,6 +378,6 @@ const (
 	OneReplicaAlways Name = "one-replica-always"
 	// SourcesFillChannel: replies that are read from the disk count as if they were in memory.
 	SourcesFillChannel Name = "sources-fill-channel"
-	// MonitorSleeps: all system calls bypass the scheduler, so none wakes the thread that preempts.
+	// MonitorSleeps: after a system call that bypasses the scheduler nothing wakes the thread that preempts.
 	MonitorSleeps Name = "monitor-sleeps"
 )

@@ -7,7 +7,7 @@ const maxCached = 512 << 10
 // whether it did. It may decline for cached bytes, too. The caller then reads in the ordinary way,
 // which also reports errors and the end of the file.
 func ReadCached(fd uintptr, b []byte, off int64) bool {
-	if len(b) == 0 || len(b) > maxCached || !bypass() {
+	if len(b) == 0 || len(b) > maxCached || !supported {
 		return false
 	}
 	// A read that must not wait still asks the disk for missing pages, and waits while the

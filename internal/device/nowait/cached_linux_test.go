@@ -12,7 +12,6 @@ import (
 
 // cachedFile returns a file that is on the disk and in the page cache, and its content.
 func cachedFile(t *testing.T) (fd uintptr, content []byte) {
-	neverOrdinary(t)
 	content = make([]byte, 2*maxCached)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 	f, err := os.Create(filepath.Join(t.TempDir(), "file"))

@@ -12,7 +12,7 @@ import (
 // socket, observes deadlines and fails as the connection itself does.
 type Conn struct {
 	*net.TCPConn
-	raw     syscall.RawConn // nil: the connection was not open
+	raw     syscall.RawConn // nil: calls are ordinary ones
 	in, out transfer
 }
 
@@ -30,8 +30,10 @@ type transfer struct {
 // Wrap returns tcp as a Conn.
 func Wrap(tcp *net.TCPConn) *Conn {
 	c := &Conn{TCPConn: tcp}
-	c.raw, _ = tcp.SyscallConn() // ordinary calls report its error
-	c.in.try, c.out.try = c.in.read, c.out.write
+	if supported {
+		c.raw, _ = tcp.SyscallConn() // ordinary calls report its error
+		c.in.try, c.out.try = c.in.read, c.out.write
+	}
 	return c
 }
 
@@ -40,7 +42,7 @@ func (c *Conn) NetConn() net.Conn { return c.TCPConn }
 
 // Read implements [io.Reader].
 func (c *Conn) Read(b []byte) (int, error) {
-	if len(b) == 0 || c.raw == nil || !bypass() {
+	if len(b) == 0 || c.raw == nil {
 		return c.TCPConn.Read(b)
 	}
 	t := &c.in
@@ -56,6 +58,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // Write implements [io.Writer].
 func (c *Conn) Write(b []byte) (int, error) {
+	if c.raw == nil {
+		return c.TCPConn.Write(b)
+	}
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	c.out.one[0] = b
@@ -73,7 +78,7 @@ func (c *Conn) WriteAll(parts net.Buffers) (int, error) {
 func (c *Conn) writeAll(parts net.Buffers) (int, error) {
 	t := &c.out
 	t.parts = parts
-	if c.raw == nil || !bypass() {
+	if c.raw == nil {
 		n, err := t.parts.WriteTo(c.TCPConn)
 		t.reset()
 		return int(n), err

@@ -40,14 +40,7 @@ func pair(t *testing.T) (a, b *Conn) {
 	return a, b
 }
 
-// neverOrdinary makes all calls of a test bypass the scheduler.
-func neverOrdinary(t *testing.T) {
-	lastOrdinary.Store(int64(time.Since(started) + time.Hour))
-	t.Cleanup(func() { lastOrdinary.Store(0) })
-}
-
 func TestIsAConn(t *testing.T) {
-	neverOrdinary(t)
 	nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) {
 		a, b, err := connect()
 		return a, b, func() { _, _ = a.Close(), b.Close() }, err
@@ -56,7 +49,6 @@ func TestIsAConn(t *testing.T) {
 
 // TestWriteAll writes more parts than one call takes, some empty, and more bytes than the socket holds.
 func TestWriteAll(t *testing.T) {
-	neverOrdinary(t)
 	a, b := pair(t)
 	if err := a.SetWriteBuffer(64 << 10); err != nil {
 		t.Fatal(err)
@@ -81,7 +73,6 @@ func TestWriteAll(t *testing.T) {
 
 // TestErrors wants the errors of package net, by which package http tells a lost client from a bad request.
 func TestErrors(t *testing.T) {
-	neverOrdinary(t)
 	a, b := pair(t)
 	check := func(op string, call func([]byte) (int, error), is func(error) bool) {
 		t.Helper()

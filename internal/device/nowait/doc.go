@@ -3,11 +3,11 @@
 //
 // An ordinary call wakes the runtime's monitor thread. The monitor then looks every 20 µs for a
 // call that has lasted that long, and hands its processor to another thread. In a process that
-// answers small requests this takes a tenth to a fifth of the processor time, and gains nothing where no call
-// blocks (docs/adr/0078-calls-that-cannot-block-bypass-the-scheduler.md).
+// answers small requests this takes a tenth to a fifth of the processor time, and gains nothing
+// where no call blocks (docs/adr/0078-calls-that-cannot-block-bypass-the-scheduler.md).
 //
 // Outside Linux, and under the race detector, all calls are ordinary ones.
 //
-// The package has no goroutines. A [Conn] has one lock for reading and one for writing, which
-// stand in for those of package net: they are never held together.
+// The package has one timer and no goroutines. A [Conn] has one lock for reading and one for
+// writing, which are never held together.
 package nowait

@@ -17,10 +17,12 @@ const supported = true
 const maxParts = 16
 
 func rawRead(fd uintptr, b []byte) (int, error) {
+	armMonitor()
 	return result(unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b))))
 }
 
 func rawWrite(fd uintptr, parts [][]byte) (int, error) {
+	armMonitor()
 	var vectors [maxParts]unix.Iovec
 	n := min(len(parts), maxParts)
 	for i, part := range parts[:n] {
@@ -30,6 +32,7 @@ func rawWrite(fd uintptr, parts [][]byte) (int, error) {
 }
 
 func rawReadAt(fd uintptr, b []byte, off int64) (int, error) {
+	armMonitor()
 	v := vector(b)
 	// The offset is passed in two halves. A 64-bit kernel takes all of it from the first.
 	return result(unix.RawSyscall6(unix.SYS_PREADV2, fd, uintptr(unsafe.Pointer(&v)), 1, uintptr(off), uintptr(off>>32), unix.RWF_NOWAIT))

@@ -6,7 +6,7 @@ import "syscall"
 
 // Read is [syscall.Read] for a descriptor that does not block.
 func Read(fd uintptr, b []byte) (int, error) {
-	if bypass() {
+	if supported {
 		return rawRead(fd, b)
 	}
 	return syscall.Read(int(fd), b)
