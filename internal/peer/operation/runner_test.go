@@ -90,3 +90,23 @@ func TestCanceledIsDeliveredOnce(t *testing.T) {
 		t.Fatalf("sent %d times, answered %d times, freed %d times", sent, done, freed)
 	}
 }
+
+// TestSumsGoWithTheirBytes: a request carries the checksums of the payload if that is its body, and
+// not if its body is other bytes of the same length.
+func TestSumsGoWithTheirBytes(t *testing.T) {
+	var asked *mesh.Request
+	r := runner(t, &network{send: func(_ *core.Attempt, q *mesh.Request) error {
+		asked = q
+		return nil
+	}})
+	summed := []byte("summed")
+	for want, body := range [][]byte{[]byte("others"), summed} {
+		p, m := NewPayload(func() {}), new(wire.Store)
+		p.Summed(summed, []uint32{7})
+		m.Record.Payload = body
+		r.Run(quorum.NewSingle(1, m), Op{Deadline: r.cfg.Now() + time.Hour, Payload: p, Done: p.Release})
+		if string(asked.Body) != string(body) || len(asked.Sums) != want {
+			t.Errorf("body %q has %d sums, want %q with %d", asked.Body, len(asked.Sums), body, want)
+		}
+	}
+}

@@ -10,16 +10,25 @@ const sumStep = 4 * MaxPiece
 // errors are those of [io.ReadFull].
 func ReadSummed(r io.Reader, b []byte, have int) (n int, sums []uint32, err error) {
 	sums = make([]uint32, 0, (len(b)+MaxPiece-1)/MaxPiece)
-	n = have
-	for summed := 0; summed < len(b) && err == nil; {
+	for n = have; n < len(b) && err == nil; {
 		var got int
-		got, err = io.ReadFull(r, b[n:max(n, min(summed+sumStep, len(b)))])
-		for n += got; summed < n; summed += MaxPiece {
-			sums = append(sums, Checksum(0, b[summed:min(summed+MaxPiece, n)]))
-		}
+		got, err = r.Read(b[n:min(n+sumStep, len(b))])
+		n += got
+		sums = appendSums(sums, b[:n-n%MaxPiece])
 	}
-	if err == io.EOF && n > have {
+	switch {
+	case n == len(b):
+		err = nil
+	case err == io.EOF && n > have:
 		err = io.ErrUnexpectedEOF
 	}
-	return n, sums, err
+	return n, appendSums(sums, b[:n]), err
+}
+
+// appendSums appends the checksums of the blocks of b that sums lacks.
+func appendSums(sums []uint32, b []byte) []uint32 {
+	for at := len(sums) * MaxPiece; at < len(b); at += MaxPiece {
+		sums = append(sums, Checksum(0, b[at:min(at+MaxPiece, len(b))]))
+	}
+	return sums
 }

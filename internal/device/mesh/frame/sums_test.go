@@ -32,3 +32,21 @@ func TestReadSummed(t *testing.T) {
 		}
 	}
 }
+
+// failsOnce gives its error together with bytes, and then ends.
+type failsOnce struct{ err error }
+
+func (f *failsOnce) Read(p []byte) (n int, err error) {
+	if f.err == nil {
+		return 0, io.EOF
+	}
+	err, f.err = f.err, nil
+	return len(p), err
+}
+
+// TestReadSummedKeepsAnError: without the error, content of unknown size would seem to end there.
+func TestReadSummedKeepsAnError(t *testing.T) {
+	if _, _, err := ReadSummed(&failsOnce{io.ErrClosedPipe}, make([]byte, 2*sumStep), 0); err != io.ErrClosedPipe {
+		t.Errorf("got %v, want the error of the reader", err)
+	}
+}
