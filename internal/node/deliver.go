@@ -46,7 +46,7 @@ func (n *Node) deliverSoon() {
 func (n *Node) deliverHints(ctx context.Context) {
 	again := time.NewTicker(deliverAgain)
 	defer again.Stop()
-	budget := share.NewBudget(comparedRate)
+	budget := &share.Budget{Rate: comparedRate, Burst: comparedRate}
 	for {
 		select {
 		case <-ctx.Done():
@@ -55,7 +55,6 @@ func (n *Node) deliverHints(ctx context.Context) {
 		case <-again.C:
 		}
 		pause := deliverPause
-		budget.Prune(n.peer.Load().Now())
 		for _, b := range n.served.list() {
 			if !n.deliverAll(ctx, b.Backend, budget) {
 				pause = deliverRest

@@ -136,7 +136,7 @@ var rows = []row{
 	{mutant.AnyRouteIncarnation, "internal/core/route", "TestIncarnationBound"},
 	{mutant.AnyRouteCounter, "internal/core/route", "TestCounterBound"},
 	{mutant.RaisePastBound, "internal/core/route", "TestRaiseStaysInBounds"},
-	{mutant.FreeRouteQuestions, "internal/core/route", "TestAllowance"},
+	{mutant.NeverOverdrawn, "internal/core/share", "TestBudget"},
 	{mutant.ClientRoutes, "internal/peer/membership", "TestClientTellsNoRoutes"},
 	{mutant.ClientEpochs, "internal/peer/membership", "TestClientEpochsAreIgnored"},
 	{mutant.RequestEpochs, "internal/peer/membership", "TestRequestEpochsAreLimited"},

@@ -205,8 +205,8 @@ const (
 	HintsUnpaced Name = "hints-unpaced"
 	// BlindReserved: who names no bucket sees the objects of reserved ones.
 	BlindReserved Name = "blind-reserved"
-	// FreeRouteQuestions: transport clients may ask about routes as often as they like.
-	FreeRouteQuestions Name = "free-route-questions"
+	// NeverOverdrawn: clients may cause work at any rate, by questions about routes or by hints.
+	NeverOverdrawn Name = "never-overdrawn"
 	// ClientRoutes: routes that a transport client tells are taken.
 	ClientRoutes Name = "client-routes"
 	// ClientEpochs: an epoch that a transport client tells has the layout fetched.

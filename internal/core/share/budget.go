@@ -1,23 +1,29 @@
 package share
 
 import (
-	"maps"
+	"math"
 	"time"
 
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/rights"
 )
 
+// maxDebtors is how many principals a [Budget] remembers.
+const maxDebtors = 4096
+
 // Budget bounds the rate of work that each principal causes; members have no bound. It is a token
-// bucket that holds one second of work and may be overdrawn, so that work of any size is done in the
-// end. It is a pure value without locks: its owner guards it.
+// bucket that may be overdrawn, so that work of any size is done in the end, and may be charged
+// afterwards. It is a pure value without locks: its owner guards it.
 type Budget struct {
-	each time.Duration                      // in which one unit of work is earned
-	paid map[rights.Principal]time.Duration // the time at which its work will be paid for
+	Rate  int // units of work that a principal earns in a second; at least 1
+	Burst int // units that it may owe
+
+	paid map[rights.Principal]time.Duration // the time at which it will owe nothing
 }
 
-// NewBudget returns a budget of so many units of work a second, at least one.
-func NewBudget(rate int) *Budget {
-	return &Budget{each: time.Second / time.Duration(rate), paid: map[rights.Principal]time.Duration{}}
+// earning is the time in which n units are earned.
+func (b *Budget) earning(n int) time.Duration {
+	return time.Duration(float64(n) * float64(time.Second) / float64(b.Rate))
 }
 
 // Spend charges a peer with n units of work.
@@ -26,18 +32,34 @@ func (b *Budget) Spend(w Who, n int, now time.Duration) {
 		return
 	}
 	paid, known := b.paid[w.Principal]
-	if full := now - time.Second; !known || paid < full {
-		paid = full
+	if !known {
+		b.makeRoom(now)
 	}
-	b.paid[w.Principal] = paid + time.Duration(n)*b.each
+	b.paid[w.Principal] = max(paid, now) + b.earning(n)
 }
 
 // Overdrawn reports whether further work for a peer must wait.
 func (b *Budget) Overdrawn(w Who, now time.Duration) bool {
-	return !w.Member && b.paid[w.Principal] > now
+	return !w.Member && b.paid[w.Principal]-now > b.earning(b.Burst) && !mutant.On(mutant.NeverOverdrawn)
 }
 
-// Prune forgets the principals whose buckets are full again.
-func (b *Budget) Prune(now time.Duration) {
-	maps.DeleteFunc(b.paid, func(_ rights.Principal, paid time.Duration) bool { return paid <= now-time.Second })
+// makeRoom makes room for one more principal. At the limit it forgets those that owe nothing,
+// else the one that owes least: many new names do not free an old one of its debt.
+func (b *Budget) makeRoom(now time.Duration) {
+	if b.paid == nil {
+		b.paid = map[rights.Principal]time.Duration{}
+	}
+	if len(b.paid) < maxDebtors {
+		return
+	}
+	least, soonest := rights.Principal(""), time.Duration(math.MaxInt64)
+	for p, paid := range b.paid {
+		if paid <= now {
+			delete(b.paid, p)
+		}
+		if paid < soonest {
+			least, soonest = p, paid
+		}
+	}
+	delete(b.paid, least)
 }

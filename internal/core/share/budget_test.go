@@ -1,15 +1,18 @@
 package share
 
 import (
+	"strconv"
 	"testing"
 	"time"
+
+	"github.com/foci-store/foci/internal/core/rights"
 )
 
 func TestBudget(t *testing.T) {
-	b, web, other, member := NewBudget(100), Who{Principal: "web"}, Who{Principal: "other"}, Who{Principal: "web", Member: true}
+	b, web, other, member := Budget{Rate: 100, Burst: 100}, Who{Principal: "web"}, Who{Principal: "other"}, Who{Principal: "web", Member: true}
 	want := func(w Who, now time.Duration, overdrawn bool) {
 		t.Helper()
-		if b.Prune(now); b.Overdrawn(w, now) != overdrawn {
+		if b.Overdrawn(w, now) != overdrawn {
 			t.Errorf("%v at %v: want overdrawn %v", w, now, overdrawn)
 		}
 	}
@@ -24,7 +27,19 @@ func TestBudget(t *testing.T) {
 
 	b.Spend(web, 101, time.Hour) // an idle hour earns one second
 	want(web, time.Hour, true)
-	if want(web, 2*time.Hour, false); len(b.paid) > 0 {
-		t.Errorf("still known: %v", b.paid)
+	want(web, 2*time.Hour, false)
+}
+
+func TestBudgetIsBounded(t *testing.T) {
+	b, greedy := Budget{Rate: 100, Burst: 100}, Who{Principal: "greedy"}
+	b.Spend(greedy, 1000, 0)
+	for n := range 2 * maxDebtors {
+		b.Spend(Who{Principal: rights.Principal(strconv.Itoa(n))}, 1, 0)
+	}
+	if len(b.paid) != maxDebtors || !b.Overdrawn(greedy, 0) {
+		t.Errorf("%d principals are kept, want %d and the greedy one among them", len(b.paid), maxDebtors)
+	}
+	if b.Spend(Who{Principal: "later"}, 1, time.Hour); len(b.paid) != 1 {
+		t.Errorf("%d principals are kept, of which one owes something", len(b.paid))
 	}
 }

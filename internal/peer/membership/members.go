@@ -104,7 +104,7 @@ func New(cfg Config) (*Members, error) {
 	m.gossip = gossip{env: e, kick: make(chan struct{}, 1), tellable: m.proofs.tellable, exchange: m.exchanger.add}
 	m.layouts = layouts{env: e, fetching: make(chan struct{}, 1), needed: make(chan struct{}, 1), keepLinks: m.dialer.keepLinks, exchange: m.exchanger.add}
 	m.watch = watch{env: e, learn: m.learn, fetch: m.layouts.fetch, retry: m.dialer.retry}
-	m.quota.clock = cfg.Clock
+	m.quota.init(cfg.Clock)
 	m.watchers.init(e, &m.quota)
 	m.proofs.init()
 	return m, nil

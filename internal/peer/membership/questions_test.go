@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/codec"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/device/mesh"
 	"github.com/foci-store/foci/internal/testwait"
@@ -115,7 +116,7 @@ func TestRequestEpochsAreLimited(t *testing.T) {
 func TestQuestionsAreBounded(t *testing.T) {
 	p, _ := watched(t)
 	p.quota.mu.Lock()
-	p.quota.by.Charge("127.0.0.1", 1<<40, p.now())
+	p.quota.by.Spend(share.Who{Principal: "127.0.0.1"}, 1<<40, p.now())
 	p.quota.mu.Unlock()
 	client, member := questions(t, p, foci.NodeID{}), questions(t, p, foci.NodeID{7})
 	for method, q := range map[wire.Method]codec.Message{
@@ -127,5 +128,19 @@ func TestQuestionsAreBounded(t *testing.T) {
 		if _, err := member(method, q); err != nil {
 			t.Errorf("method %d of a member: %v", method, err)
 		}
+	}
+}
+
+func TestShortAnswersCostSomething(t *testing.T) {
+	p, _ := watched(t)
+	p.quota.mu.Lock()
+	p.quota.by = share.Budget{Rate: 1, Burst: leastCost / 2}
+	p.quota.mu.Unlock()
+	client := questions(t, p, foci.NodeID{})
+	if _, err := client(wire.MethodDigest, &wire.Digest{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client(wire.MethodDigest, &wire.Digest{}); foci.KindOf(err) != foci.Busy {
+		t.Errorf("the second question: %v", err)
 	}
 }

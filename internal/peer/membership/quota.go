@@ -6,9 +6,19 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/device/mesh"
 	"github.com/foci-store/foci/internal/lockorder"
+)
+
+// How many bytes of routes transport clients may ask for: at once, and in a second.
+// The first answer in the largest cluster is less than 1 MiB, and a client that
+// watches asks only for what it lacks.
+const (
+	routeBurst = 32 << 20
+	routeRate  = 4 << 20
+	leastCost  = 1 << 10 // of a question
 )
 
 // quota bounds what the questions of transport clients about routes cost.
@@ -16,37 +26,32 @@ type quota struct {
 	clock func() time.Duration
 
 	mu lockorder.Mutex[lockorder.Leaf]
-	by route.Allowance // guarded by mu
+	by share.Budget // guarded by mu
 }
 
-// source is by what a transport client's questions are counted; "" for a member,
-// whose questions are not.
-func source(in *mesh.Incoming) string {
-	if in.From.Role != foci.RoleTransport {
-		return ""
+func (q *quota) init(clock func() time.Duration) {
+	q.clock, q.by = clock, share.Budget{Rate: routeRate, Burst: routeBurst}
+}
+
+// source is whose questions are counted. An unauthenticated client is named by its host.
+func source(in *mesh.Incoming) share.Who {
+	w := share.Who{Principal: in.From.Principal, Member: in.From.Role != foci.RoleTransport}
+	if w.Principal == "" {
+		host, _, _ := net.SplitHostPort(in.From.Addr) // addresses without a port share one budget
+		w.Principal = rights.Principal(host)
 	}
-	if in.From.Principal != "" {
-		return string(in.From.Principal)
-	}
-	host, _, err := net.SplitHostPort(in.From.Addr)
-	if err != nil {
-		return in.From.Addr
-	}
-	return host
+	return w
 }
 
 // admit reports whether a question about routes may be answered; else it has been
 // refused.
 func (q *quota) admit(in *mesh.Incoming) bool {
-	s := source(in)
-	if s == "" {
-		return true
-	}
+	w := source(in)
 	q.mu.Lock()
-	ok := q.by.Ask(s, q.clock())
+	ok := !q.by.Overdrawn(w, q.clock())
 	q.mu.Unlock()
 	if !ok {
-		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "too many questions about routes from " + s, RetryAfter: time.Second})
+		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "too many questions about routes from " + string(w.Principal), RetryAfter: time.Second})
 	}
 	return ok
 }
@@ -54,10 +59,8 @@ func (q *quota) admit(in *mesh.Incoming) bool {
 // reply answers a question about routes and charges for it.
 func (q *quota) reply(in *mesh.Incoming, a codec.Message) {
 	b := a.Append(nil)
+	q.mu.Lock()
+	q.by.Spend(source(in), max(len(b), leastCost), q.clock())
+	q.mu.Unlock()
 	in.Reply(b, nil)
-	if s := source(in); s != "" {
-		q.mu.Lock()
-		q.by.Charge(s, len(b), q.clock())
-		q.mu.Unlock()
-	}
 }
