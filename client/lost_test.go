@@ -22,6 +22,8 @@ func TestEmptiedDirectory(t *testing.T) {
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
 	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second}), "before", []byte("all have it"))
+	// Else the emptied backend would not be reported, but wait for the node that is down.
+	soon(t, "the backend is remembered", func() bool { return c.remembered(2, 0) > 0 })
 	c.stop(2)
 	put(t, s, "kept", []byte("content"))
 	c.stop(0)
