@@ -53,7 +53,7 @@ raced() {
   # Nor is there time for much content, which the detector makes ten times slower, but by night.
   [ "${1:-}" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
   # The same goes for these, which take the detector 10 to 30 s each.
-  [ "${1:-}" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|TombstonesAreDestroyed|ListedMetadata|RandomFrames|FuzzAsking'
+  [ "${1:-}" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
   # shellcheck disable=SC2086
   CGO_ENABLED=1 go test -race -short -timeout 15m -tags invariants,poison -skip "$skip" $found
 }
