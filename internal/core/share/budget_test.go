@@ -30,6 +30,23 @@ func TestBudget(t *testing.T) {
 	want(web, 2*time.Hour, false)
 }
 
+// TestBudgetKeepsItsRate: a principal that has spent its burst and asks all the time gets the rate.
+func TestBudgetKeepsItsRate(t *testing.T) {
+	const each = 1 << 20
+	b, greedy := Budget{Rate: 4 * each, Burst: 32 * each}, Who{Principal: "greedy"}
+	b.Spend(greedy, b.Burst, 0)
+	done := 0
+	for now := time.Duration(0); now < 10*time.Second; now += time.Millisecond {
+		if !b.Overdrawn(greedy, now) {
+			b.Spend(greedy, each, now)
+			done++
+		}
+	}
+	if want := 10 * b.Rate / each; done < want || done > want+1 {
+		t.Errorf("%d pieces of work in ten seconds, want %d", done, want)
+	}
+}
+
 func TestBudgetIsBounded(t *testing.T) {
 	b, greedy := Budget{Rate: 100, Burst: 100}, Who{Principal: "greedy"}
 	b.Spend(greedy, 1000, 0)

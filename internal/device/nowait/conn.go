@@ -119,7 +119,7 @@ func (t *transfer) read(fd uintptr) bool {
 	}
 }
 
-// write writes the parts. It returns false when the socket takes no more for now.
+// write writes the parts. It returns false when the socket's buffer is full.
 func (t *transfer) write(fd uintptr) bool {
 	for len(t.parts) > 0 {
 		switch n, err := rawWrite(fd, t.parts); err {

@@ -40,7 +40,7 @@ func readAll(t *testing.T, script string) {
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Stdout = w
 	if err := cmd.Start(); err != nil {
-		t.Skip(err)
+		t.Skipf("it needs a shell to wake this process from outside: %v", err)
 	}
 	t.Cleanup(func() { _, _ = r.Close(), cmd.Wait() })
 	_ = w.Close()
