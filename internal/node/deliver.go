@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/core/wire"
@@ -25,9 +26,9 @@ const (
 	hintPage      = 256              // hints read from a backend at a time
 
 	// A hint costs its giver one short message, and two replicas the comparison of a history that
-	// may be long. So the hints of one principal wait while they exceed this rate.
+	// may be long. So the long comparisons of one principal wait while they exceed this rate.
 	comparedRate = 2000 // transactions a second, at one node
-	comparedFree = 16   // of each hint's transactions; they cost about as much as the hint
+	comparedFree = 16   // for each hint, and for each record that was missed: they cost about as much
 
 	maxSentAgain      = 64 << 10 // content that is sent without asking whether the group has it
 	sendAgainPatience = 5 * time.Second
@@ -46,7 +47,7 @@ func (n *Node) deliverSoon() {
 func (n *Node) deliverHints(ctx context.Context) {
 	again := time.NewTicker(deliverAgain)
 	defer again.Stop()
-	budget := &share.Budget{Rate: comparedRate, Burst: comparedRate}
+	budget := newHintBudget()
 	for {
 		select {
 		case <-ctx.Done():
@@ -68,9 +69,9 @@ func (n *Node) deliverHints(ctx context.Context) {
 }
 
 // deliverAll delivers the hints of one backend whose owner is reachable, up to
-// maxDeliveries at a time; those of a lost backend wait, and those of a principal over its budget.
+// maxDeliveries at a time; those of a lost backend wait, and long ones of a principal over its budget.
 // It reports whether all deliveries succeeded and none was postponed for the budget.
-func (n *Node) deliverAll(ctx context.Context, b *store.Backend, budget *share.Budget) bool {
+func (n *Node) deliverAll(ctx context.Context, b *store.Backend, budget *hintBudget) bool {
 	if b.Stats().Hints == 0 || n.lost(b.ID()) != nil {
 		return true
 	}
@@ -98,7 +99,7 @@ func (n *Node) deliverAll(ctx context.Context, b *store.Backend, budget *share.B
 			if !owns(l, own, k.ID, b.ID()) || !n.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(n.target(k.Hint)) {
 				continue
 			}
-			if budget.Overdrawn(k.By, n.peer.Load().Now()) && !mutant.On(mutant.HintsUnpaced) {
+			if budget.postpones(b, k, n.peer.Load().Now()) {
 				r.postponed = true
 				n.deliverSoon()
 				continue
@@ -119,14 +120,46 @@ func (n *Node) deliverAll(ctx context.Context, b *store.Backend, budget *share.B
 	return false
 }
 
+// hintBudget bounds the comparisons that the hints of each principal cause at this node.
+type hintBudget struct {
+	mu     sync.Mutex
+	budget share.Budget // guarded by mu
+}
+
+func newHintBudget() *hintBudget {
+	return &hintBudget{budget: share.Budget{Rate: comparedRate, Burst: comparedRate}}
+}
+
+// postpones reports whether a hint must wait. One whose comparison is free never does.
+func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, now time.Duration) bool {
+	h.mu.Lock()
+	overdrawn := h.budget.Overdrawn(k.By, now)
+	h.mu.Unlock()
+	if !overdrawn || mutant.On(mutant.HintsUnpaced) {
+		return false
+	}
+	long, _ := b.HintExceeds(k.Hint, comparedFree) // the delivery meets the same error
+	return long || mutant.On(mutant.ShortHintsWait)
+}
+
+// charge charges a delivery when it has ended: only then is it known how much of it was needed.
+func (h *hintBudget) charge(by share.Who, e quorum.Effort, now time.Duration) {
+	if mutant.On(mutant.MissedRecordsCost) {
+		e.Copied = 0
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.budget.Spend(by, e.Compared-comparedFree*(1+e.Copied), now)
+}
+
 // round is one pass through a backend's hints.
 type round struct {
 	open    sync.WaitGroup
 	tokens  chan struct{} // one for each that is being delivered
 	repairs chan struct{} // one for each repair
 
-	budget    *share.Budget // used by the goroutine of the round alone
-	postponed bool          // likewise; a hint waits for the budget
+	budget    *hintBudget
+	postponed bool // a hint waits for the budget; used by the goroutine of the round alone
 
 	mu     sync.Mutex
 	failed map[foci.BackendID]int // guarded by mu; deliveries to a backend that failed, as to one that is full
@@ -177,10 +210,6 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 		<-r.tokens
 		return
 	}
-	if !given.By.Member {
-		compared, _ := b.Transactions(k.ID, from) // the delivery meets the same error
-		r.budget.Spend(given.By, compared-comparedFree, n.peer.Load().Now())
-	}
 	r.open.Add(1)
 	ended := func(err error) {
 		if err != nil {
@@ -197,7 +226,8 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 			return
 		}
 		r.repairs <- struct{}{} // repairs end by their deadline
-		n.peer.Load().Repair(k.ID, from, own, k.Group, n.cfg.Deadline, func(err error) {
+		n.peer.Load().Repair(k.ID, from, own, k.Group, n.cfg.Deadline, func(e quorum.Effort, err error) {
+			r.budget.charge(given.By, e, n.peer.Load().Now())
 			<-r.repairs
 			ended(err)
 		})

@@ -12,6 +12,6 @@
 // the clock, and one for each slow request. put, have and query run on the goroutine
 // that reads the channel, and must not block.
 //
-// Locks: inquiries.mu, then slots.mu; asking.mu and round.mu are held alone. No
-// lock is held while a request is answered.
+// Locks: inquiries.mu, then slots.mu; asking.mu, hintBudget.mu and round.mu are held
+// alone. No lock is held while a request is answered.
 package node

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/rights"
 	"github.com/foci-store/foci/internal/core/route"
@@ -100,7 +101,7 @@ func New(cfg Config) (*Node, error) {
 			n.peer.Load().Copy(id, v, own, patience, done)
 		},
 		Repair: func(id foci.ID, one, other foci.Group, patience time.Duration, done func(error)) {
-			n.peer.Load().Repair(id, foci.Version{}, one, other, patience, done)
+			n.peer.Load().Repair(id, foci.Version{}, one, other, patience, func(_ quorum.Effort, err error) { done(err) })
 		},
 	})
 	n.collector = collect.New(collect.Config{

@@ -10,9 +10,11 @@ import (
 )
 
 // TestHintsArePaced: a client whose hint has had a long history compared waits for the delivery
-// of its next hint.
+// of its next hint for that history.
 func TestHintsArePaced(t *testing.T) {
-	const versions, debt = 8016, 3 * time.Second // 16 are free, and a second's 2,000
+	// The history is compared twice: before and after its base is copied. 32 transactions are
+	// free, and a second's 2,000.
+	const versions, debt = 4016, 3 * time.Second
 	g := guard(t)
 	var puts errgroup.Group
 	puts.SetLimit(32)
@@ -31,7 +33,7 @@ func TestHintsArePaced(t *testing.T) {
 	began := time.Now()
 	g.allowed(t, g.hint("photos", "long"))
 	soon(t, "the first hint is delivered", delivered)
-	g.allowed(t, g.hint("photos", "key"))
+	g.allowed(t, g.hint("photos", "long"))
 	soon(t, "the second hint is delivered", delivered)
 	if took := time.Since(began); took < debt {
 		t.Errorf("both hints were delivered after %v, want at least %v", took, debt)

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/codec"
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/device/mesh"
 	"github.com/foci-store/foci/internal/device/store"
@@ -81,7 +82,7 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 		in.Fail(err)
 		return
 	}
-	p.Repair(id, vote.Base, m.Group, m.Missed, writeBackPatience, func(err error) {
+	p.Repair(id, vote.Base, m.Group, m.Missed, writeBackPatience, func(_ quorum.Effort, err error) {
 		n.writeBacks.release(slot)
 		if err != nil && foci.KindOf(err) != foci.Outbid { // else a quorum agrees, and the reader will ask that
 			in.Fail(err)

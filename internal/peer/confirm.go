@@ -1,8 +1,6 @@
 package peer
 
 import (
-	"time"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
@@ -16,49 +14,51 @@ import (
 // it is taken all the same. If they do not, or not all can be reached, the content is
 // confirmed by a compare-and-set. It may leave out the group that refuses: then done hears
 // Outbid, and a later repair of the two will do.
-func (p *Peer) confirm(id foci.ID, from foci.Version, among []foci.Group, deadline time.Duration, done func(error)) {
-	y := quorum.NewAny(p.repairing(among, deadline), wire.Fetch{ID: id, Limit: 1})
-	p.Run(y, operation.Op{ID: id, Class: foci.Recovery, Deadline: deadline, Among: among, Done: func() {
+func (r *repair) confirm() {
+	y := quorum.NewAny(r.config(), wire.Fetch{ID: r.id, Limit: 1})
+	r.p.Run(y, operation.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among, Done: func() {
 		m, _, err := y.Result()
-		if err == nil {
-			err = p.confirmNamed(m.Name, id, from, among, deadline, done)
-		}
 		if err != nil {
-			done(err)
+			r.finish(err)
+			return
 		}
+		r.compareAll(m.Name)
 	}})
 }
 
-func (p *Peer) confirmNamed(n foci.Name, id foci.ID, from foci.Version, among []foci.Group, deadline time.Duration, done func(error)) error {
-	cfg, err := p.Config(n.Bucket, id, foci.All, deadline)
+// compareAll compares all groups of the object, for half of the time that is left.
+func (r *repair) compareAll(n foci.Name) {
+	now := r.p.Now()
+	op := operation.Op{ID: r.id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: now + (r.deadline-now)/2}
+	cfg, err := r.p.Config(n.Bucket, r.id, foci.All, op.Deadline)
 	if err != nil {
-		return err
+		r.finish(err)
+		return
 	}
-	op := operation.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: p.Now() + (deadline-p.Now())/2}
-	cfg.Deadline, cfg.Restarts = op.Deadline, repairRestarts
-	all := quorum.NewRepair(cfg, id, from)
-	op.Done = func() {
-		if _, err := all.Result(); err == nil {
-			done(nil)
+	cfg.Restarts = repairRestarts
+	r.read(cfg, op, func(err error) {
+		if err == nil {
+			r.finish(nil)
 			return
 		}
-		cfg, err := p.Config(n.Bucket, id, foci.Quorum, deadline)
-		if err != nil {
-			done(err)
+		r.agree(n)
+	})
+}
+
+// agree confirms the content by a compare-and-set, and then compares the groups again.
+func (r *repair) agree(n foci.Name) {
+	cfg, err := r.p.Config(n.Bucket, r.id, foci.Quorum, r.deadline)
+	if err != nil {
+		r.finish(err)
+		return
+	}
+	cfg.Plan.Ask(r.among) // the one that refuses gets what the others have only if it takes part
+	c := paxos.New(cfg, paxos.Change{Record: record.Record{ID: r.id, Name: n}}, paxos.Mutants{})
+	r.p.Run(c, operation.Op{ID: r.id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: r.deadline, Done: func() {
+		if _, err := c.Result(); err != nil {
+			r.finish(err)
 			return
 		}
-		cfg.Plan.Ask(among) // the one that refuses gets what the others have only if it takes part
-		c := paxos.New(cfg, paxos.Change{Record: record.Record{ID: id, Name: n}}, paxos.Mutants{})
-		op := operation.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: deadline}
-		op.Done = func() {
-			if _, err := c.Result(); err != nil {
-				done(err)
-				return
-			}
-			p.repair(id, from, among, deadline, done)
-		}
-		p.Run(c, op)
-	}
-	p.Run(all, op)
-	return nil
+		r.compare(r.finish)
+	}})
 }

@@ -22,42 +22,63 @@ const repairRestarts = 2
 // Repair makes two groups hold the same current content of one object, and the same
 // voids of its history from a version on, by a read of these groups alone with read repair:
 // both vote, and the records that one lacks are written to it. Two groups need not be a
-// quorum, so the result of the read is not used. done is called once. Outbid says that a
-// quorum agrees, and one of these two still refuses what it lacks. With the same group twice
-// its content is confirmed by a compare-and-set.
-func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, patience time.Duration, done func(error)) {
-	if p.Layout() == nil {
-		done(membership.NoLayout())
-		return
+// quorum, so the result of the read is not used. done is called once, with the work that was done.
+// Outbid says that a quorum agrees, and one of these two still refuses what it lacks. With the same
+// group twice its content is confirmed by a compare-and-set.
+func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, patience time.Duration, done func(quorum.Effort, error)) {
+	r := &repair{p: p, id: id, from: from, among: []foci.Group{one, other}, deadline: p.Now() + patience, done: done}
+	switch {
+	case p.Layout() == nil:
+		r.finish(membership.NoLayout())
+	case one == other: // what it took over is in doubt
+		r.among = r.among[:1]
+		r.confirm()
+	default:
+		r.compare(func(err error) {
+			if foci.KindOf(err) == foci.Outbid {
+				r.confirm()
+				return
+			}
+			r.finish(err)
+		})
 	}
-	among, deadline := []foci.Group{one, other}, p.Now()+patience
-	if one == other { // what it took over is in doubt
-		p.confirm(id, from, among[:1], deadline, done)
-		return
-	}
-	p.repair(id, from, among, deadline, func(err error) {
-		if foci.KindOf(err) != foci.Outbid {
-			done(err)
-			return
-		}
-		p.confirm(id, from, among, deadline, done)
-	})
 }
 
-// repairing is the configuration of an operation among two groups.
-func (p *Peer) repairing(among []foci.Group, deadline time.Duration) quorum.Config {
+// repair is one call of [Peer.Repair]. Its operations run one after the other.
+type repair struct {
+	p        *Peer
+	id       foci.ID
+	from     foci.Version
+	among    []foci.Group
+	deadline time.Duration
+	effort   quorum.Effort // of all its operations
+	done     func(quorum.Effort, error)
+}
+
+func (r *repair) finish(err error) { r.done(r.effort, err) }
+
+// config is the configuration of an operation among the groups of the repair.
+func (r *repair) config() quorum.Config {
 	return quorum.Config{
-		Plan: quorum.Plan{Epoch: p.Layout().Epoch, Groups: among}, Level: foci.All, Deadline: deadline, Restarts: repairRestarts,
+		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.among}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
 		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Owners: foci.MaxGroups,
 	}
 }
 
-func (p *Peer) repair(id foci.ID, from foci.Version, among []foci.Group, deadline time.Duration, done func(error)) {
-	r := quorum.NewRepair(p.repairing(among, deadline), id, from)
-	p.Run(r, operation.Op{ID: id, Class: foci.Recovery, Deadline: deadline, Among: among, Done: func() {
-		_, err := r.Result()
+// compare compares the groups of the repair and copies what they lack.
+func (r *repair) compare(done func(error)) {
+	r.read(r.config(), operation.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among}, done)
+}
+
+// read runs one comparison of logs and counts its effort.
+func (r *repair) read(cfg quorum.Config, op operation.Op, done func(error)) {
+	m := quorum.NewRepair(cfg, r.id, r.from)
+	op.Done = func() {
+		r.effort.Add(m.Effort())
+		_, err := m.Result()
 		done(err)
-	}})
+	}
+	r.p.Run(m, op)
 }
 
 // copyHedge is when the next group is asked for a record, if the last one is late.

@@ -163,6 +163,8 @@ var rows = []row{
 	{mutant.StrayHints, "internal/node", "TestStrayHints"},
 	{mutant.HintShare, "internal/device/store", "TestHintsPerPrincipal"},
 	{mutant.HintsUnpaced, "internal/node", "TestHintsArePaced"},
+	{mutant.ShortHintsWait, "internal/node", "TestHintBudget"},
+	{mutant.MissedRecordsCost, "internal/node", "TestHintBudget"},
 	{mutant.WriterStats, "internal/core/quorum", "TestInline"},
 	{mutant.WriterGetsMeta, "internal/node", "TestStatQuery"},
 	{mutant.ReadsAsWrites, "internal/core/wire", "TestPurposes"},

@@ -203,6 +203,10 @@ const (
 	HintShare Name = "hint-share"
 	// HintsUnpaced: the hints of one principal have histories compared as fast as nodes can.
 	HintsUnpaced Name = "hints-unpaced"
+	// ShortHintsWait: all hints of a principal over its budget wait, also those that cost nothing.
+	ShortHintsWait Name = "short-hints-wait"
+	// MissedRecordsCost: a principal is charged for the delivery of records that a group did lack.
+	MissedRecordsCost Name = "missed-records-cost"
 	// BlindReserved: who names no bucket sees the objects of reserved ones.
 	BlindReserved Name = "blind-reserved"
 	// NeverOverdrawn: clients may cause work at any rate, by questions about routes or by hints.

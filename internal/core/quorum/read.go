@@ -28,6 +28,7 @@ type Read struct {
 	restarts   int
 	watermarks map[foci.Group]record.Watermark // as told by votes before the present query
 	found      Found
+	effort     Effort
 	room       room
 	holders    [usualGroups]foci.Group // memory of found.Holders
 }
@@ -50,6 +51,18 @@ type Found struct {
 	Entry   record.Entry
 	Meta    []byte
 	Payload []byte
+}
+
+// Effort is the work of comparing logs, also of comparisons that have failed.
+type Effort struct {
+	Compared int // transactions
+	Copied   int // of them, to a replica that lacked them
+}
+
+// Add adds other work.
+func (e *Effort) Add(more Effort) {
+	e.Compared += more.Compared
+	e.Copied += more.Copied
 }
 
 // NewRead makes the machine of one read of one object. Content of at most
@@ -134,6 +147,9 @@ func (r *Read) Replan(now time.Duration, p Plan) Out {
 // Result is the state of the object, once Done. An object that does not exist is no
 // error: its Vote says so.
 func (r *Read) Result() (Found, error) { return r.found, r.err }
+
+// Effort returns the work of the read so far.
+func (r *Read) Effort() Effort { return r.effort }
 
 // Seen is the newest version that the voters knew of, destroyed ones included. A
 // transaction above it is newer than all that was complete before the read began.

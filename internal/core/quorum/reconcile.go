@@ -27,6 +27,7 @@ type reconcile struct {
 	union   record.Vote
 	pending map[Leg]errand
 	copies  int
+	effort  *Effort // of the whole read
 	lagging bool   // a voter did not have the base
 	least   uint32 // so many transactions a voter counts from the base up
 }
@@ -65,7 +66,7 @@ type errand struct {
 func newReconcile(o *op, by *Read) *reconcile {
 	o.begin()
 	votes := by.query.votes
-	r := &reconcile{id: by.query.id, pending: map[Leg]errand{}}
+	r := &reconcile{id: by.query.id, pending: map[Leg]errand{}, effort: &by.effort}
 	for i := range votes {
 		v := &votes[i].reply.Vote
 		if r.base.Less(v.Base) {
@@ -113,6 +114,7 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 			return r.copies == 0, nil
 		}
 		r.count(&e)
+		r.effort.Compared++
 		if e.Version.Less(r.base) && !e.Op.Voids() {
 			continue
 		}
@@ -249,6 +251,7 @@ func (r *reconcile) run(o *op, g foci.Group, e errand, a *Answer) error {
 	case e.storing && isStore && stored.Epoch == o.cfg.Plan.Epoch:
 		if e.transfer.open--; e.transfer.open == 0 {
 			r.copies--
+			r.effort.Copied++
 		}
 		return nil
 	case e.storing || !isFetch || fetched.Epoch != o.cfg.Plan.Epoch:

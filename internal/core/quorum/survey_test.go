@@ -138,6 +138,9 @@ func TestRepairDeliversVoids(t *testing.T) {
 	if _, err := m.Result(); err != nil {
 		t.Fatal(err)
 	}
+	if got, want := m.Effort(), (Effort{Compared: 2, Copied: 1}); got != want {
+		t.Errorf("effort %+v, want %+v", got, want)
+	}
 }
 
 // TestRepairCopiesTheBaseFirst: a group that lacks the base gets what is below it only in

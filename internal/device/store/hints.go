@@ -309,21 +309,23 @@ func (b *Backend) Hints(after Hint, limit int) (list []GivenHint, err error) {
 	return list, err
 }
 
-// Transactions counts the transactions of an object from a version on: those that the delivery
-// of a hint compares.
+// HintExceeds reports whether the delivery of a hint would compare more than n transactions.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Transactions(id foci.ID, from foci.Version) (n int, err error) {
+func (b *Backend) HintExceeds(k Hint, n int) (bool, error) {
 	if err := b.enterUse(); err != nil {
-		return 0, err
+		return false, err
 	}
 	defer b.leaveUse()
-	s, _, err := b.index.Object(&id)
-	if err != nil || s.Total <= 1 || from.IsZero() {
-		return int(s.Total), err
+	b.hints.mu.Lock()
+	from := b.hints.missed[k]
+	b.hints.mu.Unlock()
+	s, _, err := b.index.Object(&k.ID)
+	if long := int(s.Total) > n; err != nil || !long || from.IsZero() {
+		return long, err
 	}
-	err = b.index.Versions(&id, from, func(index.Placed) bool { n++; return true })
-	return n, err
+	err = b.index.Versions(&k.ID, from, func(index.Placed) bool { n--; return n >= 0 })
+	return n < 0, err
 }
 
 // countHints counts the rows, by who gave them, at start, whatever the limits.

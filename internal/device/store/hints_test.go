@@ -102,6 +102,32 @@ func TestHintsAreKept(t *testing.T) {
 	}
 }
 
+// TestHintExceeds: the transactions from the missed one on count; all, if that is not known.
+func TestHintExceeds(t *testing.T) {
+	b := open(t, testOptions(vfs.NewCrashable()))
+	var log []record.Record
+	for i := range 5 {
+		log = append(log, storetest.Record(record.OpAppend, "log", int64(100+i), []byte("line"), nil))
+		if _, err := storetest.Put(b, log[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	known, unknown := Hint{2, log[0].ID}, Hint{3, log[0].ID}
+	if err := errors.Join(hintFor(b, known, log[2].Entry.Version, share.Who{Member: true}), hint(b, unknown)); err != nil {
+		t.Fatal(err)
+	}
+	for k, compared := range map[Hint]int{known: 3, unknown: 5} {
+		for n := range 7 {
+			if got, err := b.HintExceeds(k, n); err != nil || got != (compared > n) {
+				t.Errorf("group %d: %d transactions exceed %d: %v, %v", k.Group, compared, n, got, err)
+			}
+		}
+	}
+	if err := b.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestHintGivenWhileFollowed is why a hint is not simply removed: whoever
 // follows it may have compared before that which it was given again for.
 func TestHintGivenWhileFollowed(t *testing.T) {
