@@ -22,10 +22,9 @@ type recordConn struct {
 	at   int     // bytes of head that were
 	left int     // and bytes of its contents that were not
 
-	mu     sync.Mutex // guards what follows
-	corked bool
-	out    []byte         // records that wait for uncork
-	kept   *buffer.Buffer // where out begins
+	mu   sync.Mutex     // guards what follows
+	out  []byte         // records that wait for uncork
+	kept *buffer.Buffer // the memory of out; nil unless the connection is corked
 }
 
 // UnderTLS is the connection to give to package tls in place of conn.
@@ -95,27 +94,34 @@ func (c *recordConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Write writes p, or keeps it until uncork while the connection is corked.
+// Write writes p. While the connection is corked it keeps p until its buffer is full.
 func (c *recordConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.corked {
-		c.out = append(c.out, p...)
-		return len(p), nil
+	if c.kept == nil {
+		return c.Conn.Write(p)
 	}
-	return c.Conn.Write(p)
+	if len(c.out)+len(p) > cap(c.out) {
+		if _, err := c.Conn.Write(c.out); err != nil {
+			return 0, err
+		}
+		c.out = c.out[:0]
+	}
+	c.out = append(c.out, p...)
+	return len(p), nil
 }
 
 // recordMost is the most that TLS puts into one record, in bytes.
 const recordMost = 16 << 10
 
-// corkMost is what the records of one corked write take at most, usually.
-const corkMost = 80 << 10
+// corkMost is the most bytes of records in one system call: four pieces and their headers.
+const corkMost = 272 << 10
 
-// cork keeps later writes back until uncork.
-func (c *recordConn) cork() {
+// cork keeps later writes back until uncork. They will carry about n bytes.
+func (c *recordConn) cork(n int) {
+	const overhead = 1 << 10 // of the records
 	c.mu.Lock()
-	c.corked, c.kept = true, buffer.New(corkMost)
+	c.kept = buffer.New(min(n+overhead, corkMost))
 	c.out = c.kept.B[:0]
 	c.mu.Unlock()
 }
@@ -126,6 +132,6 @@ func (c *recordConn) uncork() error {
 	defer c.mu.Unlock()
 	_, err := c.Conn.Write(c.out)
 	c.kept.Free()
-	c.corked, c.out, c.kept = false, nil, nil
+	c.out, c.kept = nil, nil
 	return err
 }

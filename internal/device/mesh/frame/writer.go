@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"cmp"
 	"crypto/tls"
 	"net"
 	"sync/atomic"
@@ -10,13 +11,13 @@ import (
 )
 
 // Writer writes frames to a connection with few system calls: over TCP all
-// slices with one, over TLS through one buffer and several records at a time.
+// slices with one, over TLS many records at a time.
 type Writer struct {
 	conn    net.Conn
 	written *atomic.Int64
 	tcp     *nowait.Conn   // conn, if it takes many slices in one write
 	records *recordConn    // under TLS, if it is
-	joint   *buffer.Buffer // where slices are put together for TLS
+	joint   *buffer.Buffer // where a record is put together from several slices
 }
 
 // Init makes it write to conn, and add to written the bytes that it has written.
@@ -31,55 +32,75 @@ func (w *Writer) Init(conn net.Conn, written *atomic.Int64) {
 	}
 }
 
+// Write writes b.
+func (w *Writer) Write(b []byte) error {
+	if w.records != nil && len(b) > recordMost {
+		return w.writeRecords(b)
+	}
+	return w.write(b)
+}
+
 // WriteAll writes the slices, one after the other, and uses them up.
 func (w *Writer) WriteAll(slices net.Buffers) error {
 	if w.tcp == nil {
-		return w.join(slices)
+		return w.writeRecords(slices...)
 	}
 	n, err := w.tcp.WriteAll(slices)
 	w.written.Add(int64(n))
 	return err
 }
 
-// join writes the slices through one buffer: TLS would make a record of each,
-// however short, and four of full size fill the buffer.
-func (w *Writer) join(slices net.Buffers) error {
-	if w.joint == nil {
-		w.joint = buffer.New(MaxPiece)
+// writeRecords writes the slices over TLS, many records with one system call: each call
+// ends in a short packet and wakes the receiver.
+func (w *Writer) writeRecords(slices ...[]byte) error {
+	if w.records == nil {
+		return w.join(slices)
 	}
-	b := w.joint.B[:0]
+	size := 0
 	for _, s := range slices {
-		for len(s) > 0 {
-			n := min(len(s), cap(w.joint.B)-len(b))
-			b, s = append(b, s[:n]...), s[n:]
-			if len(b) < cap(w.joint.B) {
-				continue
-			}
-			if err := w.Write(b); err != nil {
-				return err
-			}
-			b = b[:0]
-		}
+		size += len(s)
 	}
-	if len(b) == 0 {
-		return nil
-	}
-	return w.Write(b)
+	w.records.cork(size)
+	err := w.join(slices)
+	return cmp.Or(err, w.records.uncork())
 }
 
-// Write writes b; over TLS its records with one call.
-func (w *Writer) Write(b []byte) error {
-	if w.records != nil && len(b) > recordMost {
-		w.records.cork()
+// join writes the slices as records of full size: TLS would end a record with each slice,
+// however short. It copies only the records that span several slices.
+func (w *Writer) join(slices [][]byte) error {
+	if w.joint == nil {
+		w.joint = buffer.New(recordMost)
 	}
-	n, err := w.conn.Write(b)
-	w.written.Add(int64(n))
-	if w.records != nil && len(b) > recordMost {
-		if late := w.records.uncork(); err == nil {
-			err = late
+	begun := w.joint.B[:0]
+	for _, s := range slices {
+		if len(begun) > 0 {
+			n := min(len(s), recordMost-len(begun))
+			if begun, s = append(begun, s[:n]...), s[n:]; len(begun) < recordMost {
+				continue
+			}
+		}
+		whole := len(s) - len(s)%recordMost
+		if err := w.write(begun, s[:whole]); err != nil {
+			return err
+		}
+		begun = append(begun[:0], s[whole:]...)
+	}
+	return w.write(begun)
+}
+
+// write gives each part that is not empty to the connection.
+func (w *Writer) write(parts ...[]byte) error {
+	for _, p := range parts {
+		if len(p) == 0 {
+			continue
+		}
+		n, err := w.conn.Write(p)
+		w.written.Add(int64(n))
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // Rest returns the buffer to its pool until the next write.
