@@ -99,11 +99,6 @@ func (n *Node) deliverAll(ctx context.Context, b *store.Backend, budget *hintBud
 			if !owns(l, own, k.ID, b.ID()) || !n.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(n.target(k.Hint)) {
 				continue
 			}
-			if budget.postpones(b, k, n.peer.Load().Now()) {
-				r.postponed = true
-				n.deliverSoon()
-				continue
-			}
 			select {
 			case r.tokens <- struct{}{}:
 			case <-ctx.Done():
@@ -130,15 +125,16 @@ func newHintBudget() *hintBudget {
 	return &hintBudget{budget: share.Budget{Rate: comparedRate, Burst: comparedRate}}
 }
 
-// postpones reports whether a hint must wait. One whose comparison is free never does.
-func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, now time.Duration) bool {
+// postpones reports whether a hint for what was missed from a version on must wait. One whose
+// comparison is free never does.
+func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Version, now time.Duration) bool {
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)
 	h.mu.Unlock()
 	if !overdrawn || mutant.On(mutant.HintsUnpaced) {
 		return false
 	}
-	long, _ := b.HintExceeds(k.Hint, comparedFree) // the delivery meets the same error
+	long, _ := b.Exceeds(k.ID, from, comparedFree) // the delivery meets the same error
 	return long || mutant.On(mutant.ShortHintsWait)
 }
 
@@ -208,6 +204,13 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 	if _, is := n.isStray(b, &wire.Scope{}, k.ID, k.Group); is {
 		end(true)
 		<-r.tokens
+		return
+	}
+	if r.budget.postpones(b, given, from, n.peer.Load().Now()) {
+		end(false)
+		<-r.tokens
+		r.postponed = true
+		n.deliverSoon()
 		return
 	}
 	r.open.Add(1)

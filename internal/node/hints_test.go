@@ -47,7 +47,7 @@ func TestHintBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	web := share.Who{Principal: "web"}
+	web, all := share.Who{Principal: "web"}, foci.Version{}
 	hintOf := func(key string, appends int) (k store.GivenHint) {
 		for i := range appends {
 			r := storetest.Record(record.OpAppend, key, int64(100+i), []byte("line"), nil)
@@ -61,14 +61,14 @@ func TestHintBudget(t *testing.T) {
 	short, long, h := hintOf("short", comparedFree), hintOf("long", comparedFree+1), newHintBudget()
 
 	h.charge(web, quorum.Effort{Compared: 1e5 * comparedFree, Copied: 1e5}, 0)
-	if h.postpones(b, long, 0) {
+	if h.postpones(b, long, all, 0) {
 		t.Error("a hint waits because a group had missed much")
 	}
 	h.charge(web, quorum.Effort{Compared: 10 * comparedRate, Copied: 1}, 0)
-	if !h.postpones(b, long, 8*time.Second) || h.postpones(b, long, 9*time.Second) {
+	if !h.postpones(b, long, all, 8*time.Second) || h.postpones(b, long, all, 9*time.Second) {
 		t.Error("a long hint must wait until the debt is that of one second")
 	}
-	if h.postpones(b, short, 0) {
+	if h.postpones(b, short, all, 0) {
 		t.Error("a short hint waits")
 	}
 }

@@ -165,6 +165,7 @@ var rows = []row{
 	{mutant.HintsUnpaced, "internal/node", "TestHintsArePaced"},
 	{mutant.ShortHintsWait, "internal/node", "TestHintBudget"},
 	{mutant.MissedRecordsCost, "internal/node", "TestHintBudget"},
+	{mutant.LogsComparedWhole, "internal/core/quorum", "TestRepairSkipsOlderAppends"},
 	{mutant.WriterStats, "internal/core/quorum", "TestInline"},
 	{mutant.WriterGetsMeta, "internal/node", "TestStatQuery"},
 	{mutant.ReadsAsWrites, "internal/core/wire", "TestPurposes"},

@@ -207,6 +207,8 @@ const (
 	ShortHintsWait Name = "short-hints-wait"
 	// MissedRecordsCost: a principal is charged for the delivery of records that a group did lack.
 	MissedRecordsCost Name = "missed-records-cost"
+	// LogsComparedWhole: a hint for one append has all appends of the object compared.
+	LogsComparedWhole Name = "logs-compared-whole"
 	// BlindReserved: who names no bucket sees the objects of reserved ones.
 	BlindReserved Name = "blind-reserved"
 	// NeverOverdrawn: clients may cause work at any rate, by questions about routes or by hints.

@@ -87,7 +87,7 @@ func newRead(cfg Config, q versionQuery) *Read {
 // NewRepair makes the machine of a read that delivers what was missed: besides the
 // current content it copies what takes a version away ([record.Op.Voids]) from the
 // history. Votes say nothing of history, so the logs are compared: from a version on, if
-// nothing older was missed.
+// nothing older was missed. So only the error of its Result counts.
 func NewRepair(cfg Config, id foci.ID, from foci.Version) *Read {
 	r := NewRead(cfg, id, 0)
 	r.whole, r.from = !mutant.On(mutant.VoidsUndelivered), from

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/wire"
 )
@@ -28,8 +29,8 @@ type reconcile struct {
 	pending map[Leg]errand
 	copies  int
 	effort  *Effort // of the whole read
-	lagging bool   // a voter did not have the base
-	least   uint32 // so many transactions a voter counts from the base up
+	lagging bool    // a voter did not have the base
+	least   uint32  // so many transactions a voter counts from the base up
 }
 
 // voter is one group's log as it is read.
@@ -76,10 +77,6 @@ func newReconcile(o *op, by *Read) *reconcile {
 			r.to = v.Newest
 		}
 	}
-	from := r.base
-	if by.whole && by.from.Less(from) {
-		from = by.from
-	}
 	for i := range votes {
 		g, watermark := votes[i].group, votes[i].reply.Vote.Watermark
 		known, ok := by.watermarks[g]
@@ -87,10 +84,29 @@ func newReconcile(o *op, by *Read) *reconcile {
 		if r.lagging = r.lagging || !current; current {
 			r.least = max(r.least, votes[i].reply.Vote.Count)
 		}
-		r.voters = append(r.voters, voter{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: votes[i].reply.Doubts(r.base), next: from, more: true})
+		r.voters = append(r.voters, voter{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: votes[i].reply.Doubts(r.base), more: true})
+	}
+	from := r.start(by)
+	for i := range r.voters {
+		r.voters[i].next = from
+	}
+	if r.base.Less(from) {
+		r.least = 0 // the union lacks what is skipped
 	}
 	r.filled(o)
 	return r
+}
+
+// start returns the version from which the logs are compared. If all voters have the base, a repair
+// skips the appends before the first record that was missed: a log may have millions.
+func (r *reconcile) start(by *Read) foci.Version {
+	switch {
+	case !by.whole, r.base.Less(by.from) && (r.lagging || mutant.On(mutant.LogsComparedWhole)):
+		return r.base
+	case r.to.Less(by.from):
+		return r.to
+	}
+	return by.from
 }
 
 // groups are the voters.

@@ -143,6 +143,40 @@ func TestRepairDeliversVoids(t *testing.T) {
 	}
 }
 
+// TestRepairSkipsOlderAppends: the logs are compared from the append that was missed, unless a
+// group lacks the base.
+func TestRepairSkipsOlderAppends(t *testing.T) {
+	base, old, missed := rec(record.OpPut, 1, "b"), rec(record.OpAppend, 2, "o"), rec(record.OpAppend, 3, "m")
+	cfg := config()
+	cfg.Plan.Groups, cfg.Level = []foci.Group{1, 2}, foci.All
+	compares := func(hinted foci.Version, second record.Vote, want foci.Version) (*Read, *story) {
+		t.Helper()
+		m := NewRepair(cfg, foci.ObjectID(name), hinted)
+		s := begin(t, m)
+		s.asks("query 1", "query 2")
+		s.vote("query 1", voteOf(base, old, missed))
+		s.vote("query 2", second)
+		if f := s.pending("log 1").Msg.(*wire.Fetch); f.From != want {
+			t.Errorf("with a hint for %v the log is read from %v on, want %v", hinted, f.From, want)
+		}
+		return m, s
+	}
+	compares(at(3), voteOf(), at(1))
+	compares(at(9), voteOf(base, old), at(3))
+	m, s := compares(at(3), voteOf(base, old), at(3))
+	s.asks("log 1", "log 2")
+	s.page("log 1", false, missed)
+	s.page("log 2", false)
+	s.asks("fetch 1")
+	s.page("fetch 1", false, missed)
+	s.asks("repair 2")
+	s.ack("repair 2")
+	s.ended()
+	if _, err := m.Result(); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestRepairCopiesTheBaseFirst: a group that lacks the base gets what is below it only in
 // another round. If the base did not arrive a restore below it would be content.
 func TestRepairCopiesTheBaseFirst(t *testing.T) {

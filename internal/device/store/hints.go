@@ -309,22 +309,20 @@ func (b *Backend) Hints(after Hint, limit int) (list []GivenHint, err error) {
 	return list, err
 }
 
-// HintExceeds reports whether the delivery of a hint would compare more than n transactions.
+// Exceeds reports whether an object has more than n transactions from a version on: those that the
+// delivery of a hint compares.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) HintExceeds(k Hint, n int) (bool, error) {
+func (b *Backend) Exceeds(id foci.ID, from foci.Version, n int) (bool, error) {
 	if err := b.enterUse(); err != nil {
 		return false, err
 	}
 	defer b.leaveUse()
-	b.hints.mu.Lock()
-	from := b.hints.missed[k]
-	b.hints.mu.Unlock()
-	s, _, err := b.index.Object(&k.ID)
+	s, _, err := b.index.Object(&id)
 	if long := int(s.Total) > n; err != nil || !long || from.IsZero() {
 		return long, err
 	}
-	err = b.index.Versions(&k.ID, from, func(index.Placed) bool { n--; return n >= 0 })
+	err = b.index.Versions(&id, from, func(index.Placed) bool { n--; return n >= 0 })
 	return n < 0, err
 }
 

@@ -102,8 +102,7 @@ func TestHintsAreKept(t *testing.T) {
 	}
 }
 
-// TestHintExceeds: the transactions from the missed one on count; all, if that is not known.
-func TestHintExceeds(t *testing.T) {
+func TestExceeds(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	var log []record.Record
 	for i := range 5 {
@@ -112,14 +111,10 @@ func TestHintExceeds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	known, unknown := Hint{2, log[0].ID}, Hint{3, log[0].ID}
-	if err := errors.Join(hintFor(b, known, log[2].Entry.Version, share.Who{Member: true}), hint(b, unknown)); err != nil {
-		t.Fatal(err)
-	}
-	for k, compared := range map[Hint]int{known: 3, unknown: 5} {
+	for from, counted := range map[foci.Version]int{log[2].Entry.Version: 3, {}: 5} {
 		for n := range 7 {
-			if got, err := b.HintExceeds(k, n); err != nil || got != (compared > n) {
-				t.Errorf("group %d: %d transactions exceed %d: %v, %v", k.Group, compared, n, got, err)
+			if got, err := b.Exceeds(log[0].ID, from, n); err != nil || got != (counted > n) {
+				t.Errorf("%d transactions from %v on exceed %d: %v, %v", counted, from, n, got, err)
 			}
 		}
 	}

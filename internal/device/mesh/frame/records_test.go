@@ -32,7 +32,7 @@ func TestRecords(t *testing.T) {
 				n := min(len(rest), 1+rng.IntN(1<<rng.IntN(18)))
 				corked := rng.IntN(2) == 0
 				if corked {
-					under.(*recordConn).cork(rng.IntN(2*n))
+					under.(*recordConn).cork(rng.IntN(2 * n))
 				}
 				if _, err := client.Write(rest[:n]); err != nil {
 					return err
