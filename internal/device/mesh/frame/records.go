@@ -102,10 +102,11 @@ func (c *recordConn) Write(p []byte) (int, error) {
 		return c.Conn.Write(p)
 	}
 	if len(c.out)+len(p) > cap(c.out) {
-		if _, err := c.Conn.Write(c.out); err != nil {
+		_, err := c.Conn.Write(c.out)
+		c.out = c.out[:0] // also after an error: uncork must not send a part twice
+		if err != nil {
 			return 0, err
 		}
-		c.out = c.out[:0]
 	}
 	c.out = append(c.out, p...)
 	return len(p), nil
