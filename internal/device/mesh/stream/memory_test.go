@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/buffer"
 	"github.com/foci-store/foci/internal/device/mesh/conntest"
 	"github.com/foci-store/foci/internal/device/mesh/frame"
 )
@@ -54,8 +55,10 @@ func TestIdleMemory(t *testing.T) {
 	}
 }
 
-// inUse is the memory of heap and stacks after collection.
+// inUse is the memory of heap and stacks after collection. Free buffers do not count: they belong
+// to the process, and their number depends on how many writers happened to run at once.
 func inUse() int64 {
+	buffer.Drop()
 	var m runtime.MemStats
 	for range 3 { // stacks shrink by half each time, pools empty at the second
 		runtime.GC()
