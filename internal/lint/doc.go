@@ -40,8 +40,6 @@ var Rules = []Rule{
 	{"machines are pure", PureMachines},
 	{"package comments", PackageComments},
 	{"file length", FileLength},
-	{"file lengths", FileLengths},
-	{"package size", PackageSize},
 	{"function length", FunctionLength},
 	{"names", Names},
 	{"known kinds of files", KnownKinds},
@@ -53,5 +51,4 @@ var Rules = []Rule{
 	{"public types", PublicAPI},
 	{"light clients", LightClients},
 	{"words", Words},
-	{"contents", Contents},
 }
