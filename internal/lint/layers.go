@@ -36,7 +36,7 @@ var layers = []layer{
 	{"internal/sim/engine", 3}, // time, chance and network of a simulation
 	{"internal/sim/mesh", 3},
 	{"internal/sim", 4},
-	{"internal/device/nowait", 3}, // system calls, of files and of sockets
+	{"internal/device/nowait", 3}, // raw system calls on sockets
 	{"internal/device", 4},
 	{"internal/archive", 5},
 	{"internal/layout", 5},

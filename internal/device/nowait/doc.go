@@ -1,5 +1,6 @@
 // Package nowait makes system calls that cannot block without telling Go's scheduler: reads and
-// writes of sockets, and reads from the page cache.
+// writes of non-blocking sockets. Never use it for files: any call on a file can wait for a disk,
+// and a raw call that waits stops the whole process at the next garbage collection.
 //
 // An ordinary call wakes the runtime's monitor thread. The monitor then looks every 20 µs for a
 // call that has lasted that long, and hands its processor to another thread. In a process that

@@ -90,7 +90,7 @@ func (s *File) head(loc Loc, extra uint32, from Lender) (*Head, []byte, error) {
 	} else {
 		b = make([]byte, loc.Head+extra)
 	}
-	n, err := s.readRecord(b, loc.Offset)
+	n, err := readAt(s.f, b, int64(loc.Offset))
 	if err != nil {
 		return nil, nil, foci.Errorf(foci.Corrupt, "read record at %d of segment %d: %w", loc.Offset, s.header.Number, err)
 	}
@@ -102,14 +102,6 @@ func (s *File) head(loc Loc, extra uint32, from Lender) (*Head, []byte, error) {
 		return nil, nil, s.damaged(loc.Offset, "the file ends within it")
 	}
 	return &h, b[loc.Head:], nil
-}
-
-// readRecord is readAt for the beginning of a record, which most gets find in the page cache.
-func (s *File) readRecord(b []byte, at uint32) (int, error) {
-	if vfs.ReadCached(s.f, b, int64(at)) {
-		return len(b), nil
-	}
-	return readAt(s.f, b, int64(at))
 }
 
 // AppendRange verifies the blocks that hold n bytes of the record's payload from off

@@ -9,7 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/device/nowait"
 )
 
 // FS is a tree of files.
@@ -71,13 +70,6 @@ func WriteAll(f File, parts [][]byte) error {
 		}
 	}
 	return nil
-}
-
-// ReadCached fills b from an offset at little cost, past what wraps f, and reports whether it did:
-// see [nowait.ReadCached].
-func ReadCached(f File, b []byte, off int64) bool {
-	fd := f.Fd()
-	return fd != pebblevfs.InvalidFd && nowait.ReadCached(fd, b, off)
 }
 
 // ReadFile is the content of a small file, at most limit bytes of it.
