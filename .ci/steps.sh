@@ -36,6 +36,10 @@ generated() {
   go generate ./... && git diff --exit-code
 }
 
+# compatible fails if the tree lacks a Go name, command, flag, exit code, JSON field, setting,
+# environment variable or metric of a release in test/compat/releases.txt. It needs the git history.
+compatible() { FOCI_APIDIFF=1 go test -timeout 15m ./test/compat; }
+
 # raced runs packages with goroutines of their own under the race detector,
 # which needs cgo and so a C compiler: without one it says so and goes on. The
 # invariants of the machines are checked there too, and free buffers overwritten.

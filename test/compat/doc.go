@@ -1,0 +1,23 @@
+// Package compat checks that programs written for a release keep working with this tree.
+// The releases are listed in releases.txt.
+//
+// TestGoAPI compares every public Go package with each release by running apidiff. It needs
+// the git history and downloads apidiff, so it runs only with FOCI_APIDIFF=1.
+//
+// TestSurface checks everything else that scripts and configuration depend on. The surface
+// of a source tree is a sorted list with one line for each command, flag, exit code, JSON
+// field, configuration key, environment variable, metric and metric label:
+//
+//	command foci bucket create
+//	flag foci put --timeout VALUE
+//	json foci stat .size number
+//
+// Commands, flags, exit codes and metrics are reported by the running program, which is
+// built with the files of testdata/probe added. JSON fields, configuration keys and
+// environment variables are found in the type-checked source, so that rare outputs and
+// omitted fields are covered too.
+//
+// The surface of each release is recorded once, from its commit, in testdata/surface.
+// Internal code can therefore be reorganized freely: the extraction only has to understand
+// the present tree.
+package compat

@@ -1,0 +1,133 @@
+package compat
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const apidiffVersion = "v0.0.0-20261211212107-2c960c75c82f"
+
+// TestGoAPI fails if a public package of a release was removed or changed incompatibly.
+func TestGoAPI(t *testing.T) {
+	tool := installAPIDiff(t)
+	current := tool.export(t, workingTree)
+	for _, commit := range releases(t) {
+		t.Run(commit, func(t *testing.T) {
+			released := tool.export(t, checkout(t, commit))
+			for _, pkg := range []string{".", "client", "blobfoci"} {
+				if released[pkg] == "" {
+					t.Errorf("package %s was not found in the release", pkg)
+				}
+			}
+			if changes := tool.incompatible(t, released, current); changes != "" {
+				t.Errorf("the Go API of release %s is broken. Restore these names, and mark them as deprecated if they are obsolete:\n%s", commit, changes)
+			}
+		})
+	}
+}
+
+// TestGoAPIFindsBreaks runs the comparison on a small module with known changes.
+func TestGoAPIFindsBreaks(t *testing.T) {
+	tool := installAPIDiff(t)
+	export := func(sources map[string]string) map[string]string {
+		dir := t.TempDir()
+		sources["go.mod"] = "module example.com/m\n"
+		for name, text := range sources {
+			writeFile(t, filepath.Join(dir, name), text)
+		}
+		return tool.export(t, dir)
+	}
+	got := tool.incompatible(t, export(map[string]string{
+		"m.go":            "package m\nconst Level = 1\nfunc Kept() {}\nfunc Gone() {}",
+		"sub/s.go":        "package sub",
+		"internal/x/x.go": "package x\nfunc Private() {}",
+	}), export(map[string]string{
+		"m.go": "package m\nconst Level = 2\nfunc Kept() {}\nfunc Added() {}",
+	}))
+	const want = "package .:\n- Gone: removed\n- Level: value changed from 1 to 2\npackage sub: removed\n"
+	if got != want {
+		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+}
+
+// apidiff is the path of the apidiff program.
+type apidiff string
+
+// installAPIDiff builds apidiff. It is not a tool in go.mod, where its dependencies would
+// raise the versions that the product is built with.
+func installAPIDiff(t *testing.T) apidiff {
+	t.Helper()
+	if os.Getenv("FOCI_APIDIFF") == "" {
+		t.Skip("needs the git history and downloads apidiff: set FOCI_APIDIFF=1")
+	}
+	bin := t.TempDir()
+	t.Setenv("GOBIN", bin)
+	output(t, bin, "go", "install", "golang.org/x/exp/cmd/apidiff@"+apidiffVersion)
+	return apidiff(filepath.Join(bin, "apidiff"))
+}
+
+// export writes the API of each public package of a tree to a file. It returns the files by package directory.
+func (tool apidiff) export(t *testing.T, tree string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	for _, pkg := range publicPackages(t, tree) {
+		files[pkg] = filepath.Join(t.TempDir(), "api")
+		output(t, filepath.Join(tree, pkg), string(tool), "-w", files[pkg], ".")
+	}
+	return files
+}
+
+// incompatible describes the incompatible changes between two results of export.
+func (tool apidiff) incompatible(t *testing.T, released, current map[string]string) string {
+	t.Helper()
+	var report strings.Builder
+	for _, pkg := range slices.Sorted(maps.Keys(released)) {
+		if current[pkg] == "" {
+			report.WriteString("package " + pkg + ": removed\n")
+			continue
+		}
+		// apidiff exits with 0 even if it finds changes.
+		if changes := output(t, ".", string(tool), "-incompatible", released[pkg], current[pkg]); changes != "" {
+			report.WriteString("package " + pkg + ":\n" + changes)
+		}
+	}
+	return report.String()
+}
+
+// publicPackages returns the directories of the packages that users import, in all modules of a tree.
+func publicPackages(t *testing.T, tree string) []string {
+	t.Helper()
+	private := []string{"internal", "testdata", "cmd", "test", "bench", "examples", "deploy"}
+	var dirs []string
+	err := fs.WalkDir(os.DirFS(tree), ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || path == ".":
+			return err
+		case d.IsDir() && (slices.Contains(private, d.Name()) || strings.HasPrefix(d.Name(), ".")):
+			return fs.SkipDir
+		case strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go"):
+			dirs = append(dirs, filepath.Dir(path))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,65 @@
+package compat
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const (
+	module = "github.com/foci-store/foci"
+
+	// workingTree is the root of the source tree under test.
+	workingTree = "../.."
+)
+
+// releases returns the commits in releases.txt.
+func releases(t *testing.T) []string {
+	t.Helper()
+	commits := readLines(t, "releases.txt")
+	if len(commits) == 0 {
+		t.Fatal("releases.txt lists no release")
+	}
+	return commits
+}
+
+// readLines returns the lines of a file without blank lines and comments.
+func readLines(t *testing.T, path string) []string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var lines []string
+	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
+		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// checkout extracts a commit into a temporary directory and returns the directory.
+func checkout(t *testing.T, commit string) string {
+	t.Helper()
+	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
+	output(t, workingTree, "git", "archive", "--output", archive, commit)
+	output(t, dir, "tar", "-xf", archive)
+	return dir
+}
+
+// output runs a program in dir and returns its standard output. It fails the test if the program fails.
+func output(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s %s in %s: %v\n%s", program, strings.Join(args, " "), dir, err, &stderr)
+	}
+	return string(out)
+}

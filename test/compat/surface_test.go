@@ -1,0 +1,130 @@
+package compat
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var record = flag.Bool("record", false, "record the surface of each release that has no file in testdata/surface")
+
+// TestSurface fails if a command, flag, exit code, JSON field, configuration key,
+// environment variable or metric of a release is missing from the working tree.
+func TestSurface(t *testing.T) {
+	current := surface(t, workingTree)
+	for _, commit := range releases(t) {
+		t.Run(commit, func(t *testing.T) {
+			if lost := missing(recorded(t, commit), current); len(lost) > 0 {
+				t.Errorf("release %s has these, and this tree does not. Restore them, and mark them as deprecated if they are obsolete:\n%s",
+					commit, strings.Join(lost, "\n"))
+			}
+		})
+	}
+}
+
+// TestRecordsAreComplete guards against recording a release with an extraction that has
+// stopped finding one kind of entry.
+func TestRecordsAreComplete(t *testing.T) {
+	for _, commit := range releases(t) {
+		lost := missing([]string{
+			"command foci bucket create",
+			"flag foci put --timeout VALUE",
+			"flag foci put -R = --remote",
+			"exit 130 on SIGINT",
+			`exit 3 on error kind "not found"`,
+			"json foci stat .size number",
+			"json foci .replicas[].group number", // written by a MarshalJSON method
+			"json foci scrub .is[].backend text", // printed by a generic function
+			"config foci.toml .retention.age",
+			"config nodes.toml .node[].backend[].weight",
+			"config contexts.json .contexts[].remotes",
+			"config layout.json .backends[].group",
+			"env FOCI_REMOTE read",
+			"env FOCI_FENCE set",
+			"metric foci_backend_bytes gauge",
+			"metric foci_backend_bytes label group",
+		}, recorded(t, commit))
+		if len(lost) > 0 {
+			t.Errorf("the record of %s lacks:\n%s", commit, strings.Join(lost, "\n"))
+		}
+	}
+}
+
+func TestMissing(t *testing.T) {
+	got := missing([]string{"a", "b", "b", "c"}, []string{"b", "c", "c", "d"})
+	if want := []string{"a", "b"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// missing returns the released lines that current lacks. Repeated lines count separately:
+// a command can print two kinds of JSON object that both have the same field.
+func missing(released, current []string) []string {
+	count := map[string]int{}
+	for _, line := range current {
+		count[line]++
+	}
+	var lost []string
+	for _, line := range released {
+		if count[line]--; count[line] < 0 {
+			lost = append(lost, line)
+		}
+	}
+	return lost
+}
+
+// recorded returns the surface of a release. With -record, it first writes a missing record.
+func recorded(t *testing.T, commit string) []string {
+	t.Helper()
+	path := filepath.Join("testdata", "surface", commit+".txt")
+	if _, err := os.Stat(path); err != nil {
+		if !*record {
+			t.Fatalf("%v; record the release with: go test ./test/compat -record", err)
+		}
+		header := "# Recorded from commit " + commit + " by go test ./test/compat -record. Do not edit.\n"
+		writeFile(t, path, header+strings.Join(surface(t, checkout(t, commit)), "\n")+"\n")
+	}
+	return readLines(t, path)
+}
+
+// surface returns the sorted surface of a source tree.
+func surface(t *testing.T, tree string) []string {
+	t.Helper()
+	src := loadSource(t, tree)
+	lines := slices.Concat(src.configKeys(), src.environment())
+	for line := range strings.Lines(probe(t, tree)) {
+		line, summary, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
+		lines = append(lines, line)
+		if command, ok := strings.CutPrefix(line, "command "); ok {
+			lines = append(lines, src.jsonFields(command, summary)...)
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// probe runs cmd/foci of a tree with the files of testdata/probe added, and returns its output.
+func probe(t *testing.T, tree string) string {
+	t.Helper()
+	abs := func(elem ...string) string {
+		path, err := filepath.Abs(filepath.Join(elem...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {
+		abs(tree, "cmd/foci/zz_probe.go"):         abs("testdata/probe/main.go.txt"),
+		abs(tree, "internal/metrics/zz_probe.go"): abs("testdata/probe/metrics.go.txt"),
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "overlay.json")
+	writeFile(t, file, string(overlay))
+	return output(t, tree, "go", "run", "-overlay", file, "./cmd/foci")
+}
