@@ -31,6 +31,7 @@ that it uses, and say what is wrong and what to do:
   disk                a disk is full or nearly so, has failed, or has returned wrong bytes
   certificate         the certificate of a node ends within 14 days
   open files          a node may open too few files and connections
+  retention           migrated data keeps all its history, because [retention] is not set
   versions            nodes run different versions
 
 The exit status is 1 when something was found.

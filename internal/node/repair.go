@@ -105,7 +105,7 @@ func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 		in.Fail(err)
 		return
 	}
-	reply := wire.SumsReply{Epoch: m.Epoch, Depth: uint8(depth), Sums: sums}
+	reply := wire.SumsReply{Epoch: m.Epoch, Depth: uint8(depth), Sums: sums, KeepsHistory: b.KeepsHistory()}
 	if m.Removed {
 		reply.Watermark, reply.Bequest = b.NewestWatermark(m.Arcs), b.Bequest(m.Arcs, q.From == 0)
 	}

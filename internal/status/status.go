@@ -75,6 +75,10 @@ type Stats struct {
 	Dropped   uint64 `json:"dropped"`      // records of history that it has dropped, since the start
 	Left      int    `json:"left"`         // segments that it cannot compact, because something of them cannot be read
 
+	// KeepsHistory reports that the backend keeps all history: it holds data of a release that
+	// kept every version, and [retention] is not set on its node.
+	KeepsHistory bool `json:"keeps_history,omitempty"`
+
 	Syncs latency.Counts `json:"syncs"` // of the fsync of each commit batch
 }
 

@@ -15,6 +15,9 @@ type Retention struct {
 	Age      time.Duration // history is kept for this long after it was replaced, by the time of the newer base
 }
 
+// DefaultAge is the Age that applies unless another is configured.
+const DefaultAge = time.Minute
+
 // MaxVersions bounds Versions.
 const MaxVersions = 1 << 10
 

@@ -123,6 +123,9 @@ type SumsReply struct {
 	// goes on refusing what is older.
 	Watermark foci.Version
 	Bequest   // if a lone tombstone counts
+	// KeepsHistory reports that the replica keeps all history until a retention is configured.
+	// A backend that takes over the arcs must do the same.
+	KeepsHistory bool
 }
 
 // Append encodes.
@@ -131,7 +134,7 @@ func (s *SumsReply) Append(b []byte) []byte {
 	for _, sum := range s.Sums {
 		b = sum.Append(b)
 	}
-	return s.Bequest.append(codec.AppendVersion(b, s.Watermark))
+	return codec.AppendBool(s.Bequest.append(codec.AppendVersion(b, s.Watermark)), s.KeepsHistory)
 }
 
 // Decode decodes.
@@ -145,6 +148,7 @@ func (s *SumsReply) Decode(r *codec.Reader) {
 		s.Watermark = r.Version()
 	}
 	s.Bequest.decode(r)
+	s.KeepsHistory = r.More() && r.Bool()
 }
 
 // Objects asks for the objects and chunks in some cells of one level, which ascend,

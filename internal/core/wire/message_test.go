@@ -55,7 +55,7 @@ func samples() []codec.Message {
 		&Renew{PublicKey: []byte("public key")},
 		&Renewed{Certificate: []byte("certificate"), Authorities: [][]byte{[]byte("one"), []byte("two")}},
 		&Sums{Target: target, Compared: Compared{Arcs: []Arc{{First: 1, Last: 1 << 60}}, Removed: true}, From: 4, To: 8, Cells: []uint32{1, 15}, Set: 6},
-		&SumsReply{Epoch: 3, Depth: 17, Sums: []record.Sum{{Lo: 1, Hi: 2}, {}}, Watermark: v, Bequest: sampleBequest(v)},
+		&SumsReply{Epoch: 3, Depth: 17, Sums: []record.Sum{{Lo: 1, Hi: 2}, {}}, Watermark: v, Bequest: sampleBequest(v), KeepsHistory: true},
 		&Objects{Target: target, Compared: Compared{Arcs: []Arc{{First: 1, Last: 1 << 60}}, Removed: true}, Level: 17, Cells: []uint32{99}, After: foci.ID{1}, History: true, Set: 6},
 		&ObjectsReply{Epoch: 3, Objects: []ObjectSum{{ID: foci.ID{1}, Sum: record.Sum{Lo: 1, Hi: 2}}}, More: true},
 		&Pull{Target: target, From: v, IDs: []foci.ID{{1}, {2}}, Part: PullOutline},
@@ -161,8 +161,8 @@ func appended(m codec.Message) []int {
 	case *List:
 		return []int{4 + len(m.Delimiter) + 2, 1}
 	case *SumsReply:
-		rest := len(m.Bequest.append(nil))
-		return []int{rest - 16, rest, rest + 16}
+		rest := len(m.Bequest.append(nil)) + 1
+		return []int{1, rest - 16, rest, rest + 16}
 	case *ListReply:
 		return []int{len(m.appendMore(nil))}
 	}

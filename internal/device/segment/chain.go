@@ -222,6 +222,11 @@ func (c *Chain) Removing(number uint64) bool {
 // missing at the end of the log are not noticed.
 func (c *Chain) Noted() (Pos, error) { return c.noted, c.noteErr }
 
+// HasFormat reports whether a segment of the log has that format.
+func (c *Chain) HasFormat(format uint32) bool {
+	return slices.ContainsFunc(c.links, func(l link) bool { return l.header.Format == format })
+}
+
 // Len is the number of segments, those that are being removed included.
 func (c *Chain) Len() int { return len(c.list.entries) }
 

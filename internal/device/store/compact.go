@@ -30,6 +30,9 @@ type sweep struct {
 	epoch, watermark bool
 	hints            map[Hint]bool
 	settled          bool // a hint that is not kept any more, which no older segment has
+
+	// retention is the backend's when the sweep began. KeepHistory may extend it meanwhile.
+	retention compaction.Retention
 }
 
 // compact compacts a segment, unless most of its garbage is history that must be kept.
@@ -41,6 +44,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 		return err
 	}
 	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file, judge: judge{b: k.b, segment: s.Number, now: k.b.opts.Now()}}
+	w.retention = k.b.retention()
 	err = w.copyAll(s)
 	file.Done()
 	if errors.Is(err, errNotWorth) {

@@ -161,7 +161,7 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 }
 
 // TestFormat1IsMigrated opens directories of format 1, with their index and without:
-// everything is there, new records follow, and the directory has format 2 from then on,
+// everything is there, new records follow, and the directory has format 3 from then on,
 // which older programs refuse.
 func TestFormat1IsMigrated(t *testing.T) {
 	for _, how := range []string{"closed", "killed"} {
@@ -184,7 +184,7 @@ func TestFormat1IsMigrated(t *testing.T) {
 				}
 				closeIt(t, b)
 				text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, 1000)
-				if err != nil || !strings.Contains(string(text), `"format":2`) {
+				if err != nil || !strings.Contains(string(text), `"format":3`) {
 					t.Errorf("%s: %s, %v", IdentityFile, text, err)
 				}
 				if i == 1 && lose {
@@ -226,9 +226,10 @@ func TestMigrationSurvivesEveryCrash(t *testing.T) {
 				break
 			}
 			b = open(t, testOptions(crashed))
-			if b.notReady != nil {
-				t.Fatalf("%s, crash before change %d: %v", how, k, b.notReady)
+			if b.notReady != nil || !b.KeepsHistory() {
+				t.Fatalf("%s, crash before change %d: %v; keeps history: %v", how, k, b.notReady, b.KeepsHistory())
 			}
+			wantIdentity(t, crashed, `"keep_history":true`)
 			r := storetest.Record(record.OpPut, "new", 100, nil, nil)
 			state, err := b.Have(r.ID, r.Version, r.Hash)
 			if err != nil {

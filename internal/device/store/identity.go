@@ -23,6 +23,7 @@ const (
 
 const (
 	dirFormat        = 2
+	keepingFormat    = 3 // dirFormat with KeepHistory set
 	maxIdentityBytes = 4 << 10
 )
 
@@ -33,6 +34,9 @@ type identity struct {
 	Cluster string         `json:"cluster"`
 	Birth   foci.Birth     `json:"birth,omitzero"` // zero: made by a program that knew no births
 	New     bool           `json:"new,omitempty"`  // see [Backend.New]
+
+	// KeepHistory is the durable form of [Backend.KeepsHistory].
+	KeepHistory bool `json:"keep_history,omitempty"`
 }
 
 // lock keeps other processes out of the directory, which it makes if needed.
@@ -87,7 +91,7 @@ func identify(o *Options) (identity, error) {
 		}
 	}
 	switch {
-	case have.Format < 1 || have.Format > dirFormat:
+	case have.Format < 1 || have.Format > have.keeping(have.KeepHistory).Format:
 		return refuse("its format is not known to this program")
 	case have.Cluster != o.Cluster:
 		return refuse("it belongs to cluster " + quote(have.Cluster) + ", this node is of " + quote(o.Cluster))

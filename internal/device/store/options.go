@@ -47,6 +47,8 @@ type Options struct {
 
 	Logger *slog.Logger // nil: slog.Default
 
+	retentionSet bool // HistoryVersions or HistoryAge was given; see [Backend.KeepsHistory]
+
 	scrubDelay time.Duration // until a scrub goes on after the start; 0: a minute
 	spaceRetry time.Duration // while the disk is full the index tries again so often; 0: 100 ms
 }
@@ -127,8 +129,9 @@ func (o *Options) fillCompaction() error {
 	if o.CompactRate == 0 {
 		o.CompactRate = usualCompactRate
 	}
+	o.retentionSet = o.HistoryVersions != 0 || o.HistoryAge != 0
 	if o.HistoryAge == 0 {
-		o.HistoryAge = time.Minute
+		o.HistoryAge = compaction.DefaultAge
 	}
 	if o.CompactGarbage < 1 || o.CompactGarbage > 99 || o.HistoryVersions < 0 || o.HistoryVersions > compaction.MaxVersions {
 		return foci.Errorf(foci.Invalid, "backend: CompactGarbage is %d, want 1 to 99; HistoryVersions is %d, want 0 to %d",

@@ -46,6 +46,7 @@ func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() erro
 	if err != nil {
 		return nil, segment.Tail{}, err
 	}
+	b.decideHistory(chain)
 	horizons := chain.Horizons()
 	b.dropped.Store(&horizons)
 	r := &replayer{b: b, index: x, chain: chain, plan: newPlan(x, live, b.setOf), after: after, segments: chain.Len()}
@@ -76,7 +77,7 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 	if !chain.Sound() {
 		b.log.Warn("the manifest of segments is written again: a copy was missing, damaged or outdated")
 	}
-	if _, err := chain.Noted(); err != nil && b.format == dirFormat {
+	if _, err := chain.Noted(); err != nil && b.format >= dirFormat {
 		b.log.Warn("the length note is written again: records that are missing at the end of the log were not noticed at this start", "reason", err)
 	}
 	r, tail, err := b.replay(x, chain, nil)
@@ -115,20 +116,6 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 		return nil, nil, err
 	}
 	return c, r, nil
-}
-
-// migrate makes a directory of format 1 one of this format, before the first segment of
-// this format is written. Its segments stay as they are. The manifest is there: should
-// the process end before the directory's format is written, it is made again.
-func (b *Backend) migrate(fs vfs.FS) error {
-	if b.format == dirFormat {
-		return nil
-	}
-	b.log.Info("the directory is migrated to a new format; older programs cannot open it any more", "from", b.format, "to", dirFormat)
-	id := *b.identity.Load()
-	id.Format = dirFormat
-	b.identity.Store(&id)
-	return id.write(fs, fs.PathJoin(b.opts.Dir, IdentityFile))
 }
 
 // load loads the log's segments.

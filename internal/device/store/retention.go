@@ -1,8 +1,6 @@
 package store
 
 import (
-	"math"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/device/store/index"
@@ -10,6 +8,9 @@ import (
 
 // retention is how much history the backend keeps, unless a bucket has its own.
 func (b *Backend) retention() compaction.Retention {
+	if b.KeepsHistory() {
+		return forever
+	}
 	return compaction.Retention{Versions: b.opts.HistoryVersions, Age: max(b.opts.HistoryAge, 0)}
 }
 
@@ -18,7 +19,7 @@ func (b *Backend) retention() compaction.Retention {
 func (b *Backend) retentionOf(bucket string) compaction.Retention {
 	all := b.opts.Buckets()
 	if all.AsOf() < b.Epoch() {
-		return compaction.Retention{Versions: compaction.MaxVersions, Age: math.MaxInt64}
+		return forever
 	}
 	if r, own := all.Retentions()[bucket]; own {
 		return r

@@ -51,6 +51,8 @@ type Stats struct {
 	Dropped   uint64 // records of history that it has dropped, since the start
 	Left      int    // segments that it cannot compact, because something of them cannot be read
 
+	KeepsHistory bool // see [Backend.KeepsHistory]
+
 	Syncs latency.Counts // of the fsync of each commit batch
 }
 
@@ -90,6 +92,7 @@ type Backend struct {
 	left         atomic.Pointer[left]              // the same, for the day when the index is lost; nil: nothing
 	scrub        atomic.Pointer[scrubber.Scrubber] // nil: not started
 	compaction   atomic.Pointer[compactor]
+	keepsHistory atomic.Bool
 	scrubRate    atomic.Int64                 // as in the options, unless SetRates has changed it
 	compactRate  atomic.Int64                 // the same
 	takeover     atomic.Pointer[takeoverText] // the note of this start; nil: none
@@ -306,6 +309,7 @@ func (b *Backend) Stats() Stats {
 	s.LiveSum, s.AllSum = b.sums.Roots()
 	b.addScrub(&s)
 	b.addCompaction(&s)
+	s.KeepsHistory = b.KeepsHistory()
 	if b.notReady != nil {
 		s.NotReady = b.notReady.Error()
 	}

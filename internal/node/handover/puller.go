@@ -123,6 +123,9 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 		if err == nil {
 			err = p.to.Inherit(&theirs.Bequest)
 		}
+		if err == nil && theirs.KeepsHistory {
+			err = p.to.KeepHistory()
+		}
 		if err == nil && !p.sealed {
 			p.promised, p.sealed = theirs.Promised, true
 		}

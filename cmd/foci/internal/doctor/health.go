@@ -34,6 +34,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.certificate(n, now)
 		e.files(n)
 	}
+	e.retention(nodes)
 	e.versions(nodes)
 	return e.found
 }

@@ -74,11 +74,12 @@ const (
 // checkSpace checks how the space of what was replaced is given back.
 func (c *Node) checkSpace() error {
 	r, k := &c.Retention, &c.Compaction
+	versions, age := r.history()
 	switch {
-	case r.Versions < 0 || r.Versions > compaction.MaxVersions:
-		return foci.Errorf(foci.Invalid, "retention.versions = %d: want 0 to %d", r.Versions, compaction.MaxVersions)
-	case r.Age > 0 && time.Duration(r.Age) < minAge, time.Duration(r.Age) > maxAge:
-		return foci.Errorf(foci.Invalid, "retention.age = %v: want \"%v\" to \"%v\", or \"-1s\" for not at all", time.Duration(r.Age), minAge, maxAge)
+	case versions < 0 || versions > compaction.MaxVersions:
+		return foci.Errorf(foci.Invalid, "retention.versions = %d: want 0 to %d", versions, compaction.MaxVersions)
+	case age > 0 && age < minAge, age > maxAge:
+		return foci.Errorf(foci.Invalid, "retention.age = %v: want \"%v\" to \"%v\", or \"-1s\" for not at all", age, minAge, maxAge)
 	case r.Uploads > 0 && time.Duration(r.Uploads) < time.Minute, time.Duration(r.Uploads) > maxAge:
 		return foci.Errorf(foci.Invalid, "retention.uploads = %v: want \"%v\" to \"%v\", or \"-1s\" for never", time.Duration(r.Uploads), time.Minute, maxAge)
 	case k.Garbage != 0 && (k.Garbage < 5 || k.Garbage > 95):

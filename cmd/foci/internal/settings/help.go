@@ -84,7 +84,8 @@ foci.toml; every setting is optional:
   every = "1m"                # from the end of one comparison to the next; -1s: only when foci repair run asks
   rate = "20MiB"              # brought in a second by each backend that takes over a range; 0: for an eighth of the time
 
-  [retention]                 # of what was overwritten or removed
+  [retention]                 # of what was overwritten or removed; data migrated from a release without
+                              # retention keeps all its history until versions or age is set
   versions = 3                # earlier versions of each object that are kept; 0: none beyond age
   age = "24h"                 # and all that was replaced so recently; at least as long as a read takes; default 1m
   uploads = "168h"            # what no object names that long after its upload began is freed; -1s: never

@@ -31,10 +31,11 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 		Stall: time.Duration(c.Txn.Stall), Resends: c.Txn.Resends, Deadline: time.Duration(c.Txn.Deadline),
 		ScrubEvery: time.Duration(c.Scrub.Every), ScrubRate: int64(c.Scrub.Rate),
 		CompareEvery: time.Duration(c.Repair.Every), FillRate: int64(c.Repair.Rate),
-		HistoryVersions: c.Retention.Versions, HistoryAge: time.Duration(c.Retention.Age), UploadAge: time.Duration(c.Retention.Uploads),
+		UploadAge:    time.Duration(c.Retention.Uploads),
 		NoCompaction: c.Compaction.Off, CompactGarbage: c.Compaction.Garbage, SegmentBytes: int64(c.Compaction.Segment),
 		CompactRate: int64(c.Compaction.Rate),
 	}
+	n.HistoryVersions, n.HistoryAge = c.Retention.history()
 	if n.Links, err = mesh.ParseLinkMode(c.Mesh.Links); err != nil {
 		return node.Config{}, err
 	}

@@ -120,16 +120,16 @@ type Node struct {
 	Compaction Compaction `toml:"compaction,omitempty"`
 }
 
-// Retention is [retention].
+// Retention is [retention]. A migrated backend keeps all history while Versions and Age are nil.
 type Retention struct {
 	// Versions is how many earlier versions of an object are kept, puts and removes, each
 	// with its appends; at most 1024. 0: none, beyond Age.
-	Versions int `toml:"versions,omitempty"`
+	Versions *int `toml:"versions,omitempty"`
 
 	// Age is for how long a version is kept after a newer one has replaced it, like
 	// "24h"; from 1ms to 10 years. Reads of it that are under way then have time to finish.
 	// "-1s": not at all. Empty: 1m.
-	Age Duration `toml:"age,omitempty"`
+	Age *Duration `toml:"age,omitempty"`
 
 	// Uploads is how long an upload of content over 4 MiB may take, like "24h"; from 1m to 10
 	// years, the same on all nodes. What no object names is freed after that time and a

@@ -143,7 +143,7 @@ func TestConfigRules(t *testing.T) {
 		"scrub.every":            {Addresses: addr, Scrub: Scrub{Every: Duration(time.Second)}},
 		"repair.every":           {Addresses: addr, Repair: Repair{Every: 1}},
 		"repair.rate":            {Addresses: addr, Repair: Repair{Rate: 1<<40 + 1}},
-		"retention.age":          {Addresses: addr, Retention: Retention{Age: 3600}}, // age = 3600
+		"retention.age":          {Addresses: addr, Retention: Retention{Age: new(Duration(3600))}}, // age = 3600
 		"retention.uploads":      {Addresses: addr, Retention: Retention{Uploads: Duration(time.Second)}},
 		"txn.deadline = 30ns":    {Addresses: addr, Txn: Txn{Deadline: 30}},
 		"scrub.rate":             {Addresses: addr, Scrub: Scrub{Rate: 2 << 40}},

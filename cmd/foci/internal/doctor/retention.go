@@ -1,0 +1,28 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/client"
+)
+
+// Retention is the kind of finding for nodes that keep all history until [retention] is set.
+const Retention Kind = "retention"
+
+// retention finds nodes that hold data of a release that kept every version.
+func (e *examination) retention(nodes []client.NodeStatus) {
+	var names []string
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Node != nil && slices.ContainsFunc(n.Node.Backends, func(b client.BackendReport) bool { return b.KeepsHistory }) {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	e.add(Retention, strings.Join(names, ", "),
+		"all history is kept and its space is never freed: the data was migrated from a release that kept every version, and [retention] is not set",
+		"set age or versions under [retention] in foci.toml of every node, and restart the nodes one by one; history beyond those limits is then dropped for good")
+}
