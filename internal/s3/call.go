@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/message"
@@ -24,7 +25,8 @@ import (
 type call struct {
 	*Server
 	w     http.ResponseWriter
-	r     *http.Request
+	r     *http.Request // r is a copy of sent that handlers may modify.
+	sent  *http.Request // sent is the request as received, which the signature covers.
 	id    string
 	query url.Values
 
@@ -32,6 +34,9 @@ type call struct {
 	op          *operation.Operation
 	claim       *signature.Claim
 	client      *account.Client
+
+	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
+	placeholder checksum.Algorithm
 }
 
 // ServeHTTP implements http.Handler.
@@ -46,7 +51,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// next request for a broken one, and waits for its end.
 		w.WriteHeader(http.StatusContinue)
 	}
-	c := &call{Server: s, r: r, id: strings.ToUpper(hex.EncodeToString(id[:]))}
+	// Package http must keep seeing its own Body in r. Otherwise it does not know that the client
+	// awaits 100 Continue, and it waits for the body before it sends a refusal.
+	c := &call{Server: s, r: r.WithContext(r.Context()), sent: r, id: strings.ToUpper(hex.EncodeToString(id[:]))}
 	answer, began := limit.NewWriter(w), time.Now()
 	c.w = answer
 	if s.cfg.Answered != nil {
@@ -82,11 +89,8 @@ func (c *call) serve() error {
 	if origin := c.r.Header.Get("Origin"); origin != "" {
 		c.shareWith(origin)
 	}
-	if err := operation.Misuse(c.r, level, query); err != nil {
+	if err := c.route(level); err != nil {
 		return err
-	}
-	if c.op = operation.Find(c.r, level, query); c.op == nil {
-		return operation.NotAllowed(c.r.Method, "SERVICE")
 	}
 	if !c.cfg.Ready() {
 		return fault.ServiceUnavailable.With("this node has no layout yet")
@@ -145,7 +149,7 @@ func (c *call) authenticate() (err error) {
 	if err = c.find(c.claim.AccessKey); err != nil {
 		return err
 	}
-	if err := c.claim.Verify(c.r, c.client.Secrets); err != nil {
+	if err := c.claim.Verify(c.sent, c.client.Secrets); err != nil {
 		return err
 	}
 	if err := c.cfg.Denied(c.client.Principal()); err != nil {

@@ -42,6 +42,9 @@ func (c *call) content(kind checksum.Algorithm) (*content, error) {
 	if err := in.findSum(c.r.Header); err != nil {
 		return nil, err
 	}
+	if in.algorithm == "" && (kind == "" || kind == c.placeholder) {
+		in.algorithm = c.placeholder
+	}
 	in.named = in.algorithm != ""
 	switch {
 	case !in.named:

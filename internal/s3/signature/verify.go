@@ -18,6 +18,19 @@ func (c *Claim) Verify(r *http.Request, secrets *Secrets) error {
 	if err := c.checkSigned(r); err != nil {
 		return err
 	}
+	err := c.verifyCanonical(r, secrets)
+	if err != nil && c.Presigned && c.payload != unsigned && r.Header.Get("X-Amz-Content-Sha256") == "" {
+		// The payload hash is in the signed query. Some signers also end the canonical request
+		// with that hash, and others with UNSIGNED-PAYLOAD. The body is verified in both cases.
+		other := *c
+		other.payload = unsigned
+		err = other.verifyCanonical(r, secrets)
+		c.key = other.key
+	}
+	return err
+}
+
+func (c *Claim) verifyCanonical(r *http.Request, secrets *Secrets) error {
 	text, err := c.canonical(r)
 	if err != nil {
 		return err

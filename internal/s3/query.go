@@ -1,0 +1,80 @@
+package s3
+
+import (
+	"encoding/base64"
+	"net/http"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/operation"
+	"github.com/foci-store/foci/internal/s3/signature"
+)
+
+// route finds the operation. From then on, the headers of c.r include the x-amz-* parameters of a
+// signed query, so handlers and policies need not know how a value was sent.
+//
+// The parameters are merged before the signature is verified, because x-amz-copy-source selects
+// the operation. No handler runs unless the signature, which covers the query, is valid.
+func (c *call) route(level operation.Level) error {
+	signed := signature.Signed(c.sent.Header, c.query)
+	if signed {
+		merged, err := signature.MergeQuery(c.sent.Header, c.query)
+		if err != nil {
+			return err
+		}
+		c.r.Header = merged
+	}
+	if err := operation.Misuse(c.r, level, c.query); err != nil {
+		return err
+	}
+	if c.op = operation.Find(c.r, level, c.query); c.op == nil {
+		return operation.NotAllowed(c.r.Method, "SERVICE")
+	}
+	switch {
+	case c.op.Name == "PostObject":
+		c.dropAmzHeaders()
+		return c.refuseUnsignedParameters()
+	case !signed && c.r.Method != http.MethodGet && c.r.Method != http.MethodHead:
+		return c.refuseUnsignedParameters()
+	case c.op.Name == "PutObject" || c.op.Name == "UploadPart":
+		c.dropPlaceholderChecksum()
+	}
+	return nil
+}
+
+// refuseUnsignedParameters keeps a write from succeeding without the effect that its query asks for.
+func (c *call) refuseUnsignedParameters() error {
+	if names := signature.HeaderParameters(c.query); len(names) > 0 {
+		return fault.Argument(names[0], c.query.Get(names[0]), "The query parameter %.100q is not signed. Sign the URL, or send the value as a header or form field.", names[0])
+	}
+	return nil
+}
+
+// dropAmzHeaders removes the x-amz-* headers of a POST form. Its policy covers only the fields.
+func (c *call) dropAmzHeaders() {
+	for name := range c.r.Header {
+		if strings.HasPrefix(name, "X-Amz-") {
+			delete(c.r.Header, name)
+		}
+	}
+}
+
+// dropPlaceholderChecksum removes the checksum of an empty body from an upload URL. The AWS SDK
+// for JavaScript signs that checksum into the URL because it does not know the content yet.
+func (c *call) dropPlaceholderChecksum() {
+	if !c.query.Has("X-Amz-Algorithm") {
+		return
+	}
+	for _, a := range checksum.All {
+		sum := c.r.Header.Get(a.Header())
+		if sum == "" || c.sent.Header.Get(a.Header()) != "" || sum != base64.StdEncoding.EncodeToString(a.New().Sum(nil)) {
+			continue
+		}
+		c.placeholder = a
+		c.r.Header.Del(a.Header())
+		if strings.EqualFold(c.r.Header.Get("X-Amz-Sdk-Checksum-Algorithm"), string(a)) {
+			c.r.Header.Del("X-Amz-Sdk-Checksum-Algorithm")
+		}
+	}
+}
