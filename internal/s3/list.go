@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"net/http"
 	"net/url"
@@ -44,7 +45,8 @@ func (c *call) listObjectsV2() error {
 	}
 	start := c.query.Get("start-after")
 	out := &message.Listing{StartAfter: encode(start), ContinuationToken: c.query.Get("continuation-token")}
-	next, err := c.list(out, max(after, start), c.query.Get("fetch-owner") == "true", encode)
+	// The token overrides start-after, which sorts above a token that is its common prefix.
+	next, err := c.list(out, cmp.Or(after, start), c.query.Get("fetch-owner") == "true", encode)
 	if err != nil {
 		return err
 	}

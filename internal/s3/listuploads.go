@@ -72,13 +72,7 @@ func (c *call) listUploads() error {
 		Bucket: c.bucket, KeyMarker: encode(key), UploadIDMarker: id, Prefix: encode(prefix), Delimiter: encode(delimiter),
 		EncodingType: q.Get("encoding-type"), MaxUploads: limit,
 	}
-	group := "" // the common prefix that the last uploads have
-	if delimiter != "" && strings.HasPrefix(key, prefix) {
-		group = commonPrefix(key, prefix, delimiter)
-		if group != key {
-			group = ""
-		}
-	}
+	group := markerGroup(key, prefix, delimiter) // the common prefix that was listed last
 	for u, err := range c.uploads().Open(c.r.Context(), c.bucket, prefix, key, id) {
 		if err != nil {
 			return err
@@ -109,6 +103,15 @@ func (c *call) openUpload(u *upload.Upload, encode func(string) string) message.
 	return message.OpenUpload{
 		Key: encode(u.Name.Key), UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard, Initiated: message.Time(u.Began),
 	}
+}
+
+// markerGroup returns the marker if it is a common prefix, which stands for all of its keys.
+// Otherwise it returns "".
+func markerGroup(marker, prefix, delimiter string) string {
+	if strings.HasPrefix(marker, prefix) && commonPrefix(marker, prefix, delimiter) == marker {
+		return marker
+	}
+	return ""
 }
 
 // commonPrefix is the part of a key up to the first delimiter behind prefix; "" if there

@@ -3,8 +3,8 @@ package s3
 import (
 	"iter"
 	"net/http"
-	"strings"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/message"
@@ -27,6 +27,10 @@ type history struct {
 	next func() (*version.Entry, error, bool)
 	stop func()
 	old  *version.Entry // the next earlier version; nil: none
+
+	markerKey, markerID string // markerKey and markerID name the last version of the previous page.
+	current             line   // current is the last current version on this page.
+	nullKey             string // nullKey is the last key whose null version has been listed.
 }
 
 // seek goes behind a key or, with an id, behind that version of it.
@@ -112,6 +116,9 @@ func (c *call) listObjectVersions() error {
 	if id != "" && key == "" {
 		return fault.Argument("version-id-marker", id, "A version-id marker cannot be specified without a key marker.")
 	}
+	if _, err := foci.ParseVersion(id); err != nil && id != "" && id != object.Null {
+		return fault.Argument("version-id-marker", id, "Invalid version id specified")
+	}
 	out := &message.Versions{
 		Name: c.bucket, Prefix: encode(prefix), KeyMarker: encode(key), VersionIDMarker: id, MaxKeys: limit,
 		Delimiter: encode(delimiter), EncodingType: q.Get("encoding-type"),
@@ -119,16 +126,18 @@ func (c *call) listObjectVersions() error {
 	if limit == 0 {
 		return c.answer(http.StatusOK, out)
 	}
-	h := &history{call: c, prefix: prefix, limit: limit}
-	defer func() { h.close() }()
-	from := key
-	if delimiter != "" && strings.HasPrefix(key, prefix) && commonPrefix(key, prefix, delimiter) == key {
-		from += last // the marker is a common prefix
+	h := &history{call: c, prefix: prefix, limit: limit, markerKey: key, markerID: id}
+	defer h.close()
+	group := markerGroup(key, prefix, delimiter)
+	if group != "" {
+		err = h.seek(group+last, "")
+	} else {
+		err = h.seek(key, id)
 	}
-	if err := h.seek(from, id); err != nil {
+	if err != nil {
 		return err
 	}
-	lines, err := h.page(out, limit, delimiter, encode)
+	lines, err := h.page(out, group, delimiter, encode)
 	if err != nil {
 		return err
 	}
@@ -136,22 +145,28 @@ func (c *call) listObjectVersions() error {
 	return c.answer(http.StatusOK, out)
 }
 
-// page takes up to limit versions and common prefixes, and writes the latter.
-func (h *history) page(out *message.Versions, limit int, delimiter string, encode func(string) string) (lines []*line, err error) {
-	var now line // the last current version, of which a record may have been left
+// page takes up to h.limit versions and common prefixes, and writes the latter. It skips the keys
+// of the common prefix group, which an earlier page has listed.
+func (h *history) page(out *message.Versions, group, delimiter string, encode func(string) string) (lines []*line, err error) {
 	for {
 		l, err := h.take()
 		if err != nil || l == nil {
 			return lines, err
 		}
-		if l.old != nil && l.key == now.key && l.old.ID() == now.a.ID() {
+		common := commonPrefix(l.key, h.prefix, delimiter)
+		if common != "" && common == group {
 			continue
 		}
-		if len(lines)+len(out.CommonPrefixes) == limit {
+		if duplicate, err := h.duplicate(l); err != nil {
+			return nil, err
+		} else if duplicate {
+			continue
+		}
+		if len(lines)+len(out.CommonPrefixes) == h.limit {
 			out.IsTruncated = true
 			return lines, nil
 		}
-		if common := commonPrefix(l.key, h.prefix, delimiter); common != "" {
+		if group = common; common != "" {
 			out.CommonPrefixes = append(out.CommonPrefixes, message.Prefix{Prefix: encode(common)})
 			out.NextKeyMarker, out.NextVersionIDMarker = encode(common), ""
 			if err := h.seek(common+last, ""); err != nil {
@@ -160,11 +175,30 @@ func (h *history) page(out *message.Versions, limit int, delimiter string, encod
 			continue
 		}
 		if l.current {
-			now = *l
+			h.current = *l
+		}
+		if l.id() == object.Null {
+			h.nullKey = l.key
 		}
 		lines = append(lines, l)
 		out.NextKeyMarker, out.NextVersionIDMarker = encode(l.key), l.id()
 	}
+}
+
+// duplicate reports whether the key and version ID of a line have been listed already. An ID
+// that appeared twice could not serve as a marker.
+func (h *history) duplicate(l *line) (bool, error) {
+	switch {
+	case l.current:
+		return false, nil
+	case !l.old.Null:
+		return l.key == h.current.key && l.id() == h.current.id(), nil
+	case l.key == h.nullKey || l.key == h.markerKey && h.markerID == object.Null:
+		return true, nil
+	case l.key == h.markerKey:
+		return h.versions().Shadowed(h.r.Context(), l.old)
+	}
+	return false, nil
 }
 
 func (l *line) id() string {
@@ -187,9 +221,11 @@ func showVersions(out *message.Versions, lines []*line, marker, id string, encod
 		latest := l.key != before
 		before = l.key
 		if !l.current && l.old.Marker {
-			out.Markers = append(out.Markers, message.Marker{Key: encode(l.key), VersionID: l.id(), IsLatest: latest, LastModified: message.Time(l.old.Written()), Owner: &owner})
+			marker := &message.Marker{Key: encode(l.key), VersionID: l.id(), IsLatest: latest, LastModified: message.Time(l.old.Written()), Owner: &owner}
+			out.Entries = append(out.Entries, message.VersionEntry{Marker: marker})
 			continue
 		}
-		out.Versions = append(out.Versions, message.Version{VersionID: l.id(), IsLatest: latest, Object: listed(l.key, l.item, l.a, true, encode)})
+		v := &message.Version{VersionID: l.id(), IsLatest: latest, Object: listed(l.key, l.item, l.a, true, encode)}
+		out.Entries = append(out.Entries, message.VersionEntry{Version: v})
 	}
 }

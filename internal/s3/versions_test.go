@@ -25,13 +25,20 @@ func (d *door) versioning(name, status string) {
 	d.want(d.do("PUT", "/"+name+"?versioning", "<VersioningConfiguration><Status>"+status+"</Status></VersioningConfiguration>"), 200, "")
 }
 
+// versionListing is a response to ListObjectVersions as SDKs read it.
+type versionListing struct {
+	message.Versions
+	Version      []message.Version
+	DeleteMarker []message.Marker
+}
+
 // versions lists those of a bucket in pages, as KEY:ID, with "!" for delete markers and "*" for what
 // is current.
 func (d *door) versions(bucket string, size int) (all []string) {
 	d.t.Helper()
 	marker := ""
 	for range 1000 {
-		page := parsed[message.Versions](d, d.want(d.do("GET", fmt.Sprintf("/%s?versions&encoding-type=url&max-keys=%d%s", bucket, size, marker), ""), 200, ""))
+		page := parsed[versionListing](d, d.want(d.do("GET", fmt.Sprintf("/%s?versions&encoding-type=url&max-keys=%d%s", bucket, size, marker), ""), 200, ""))
 		add := func(key, id, kind string, latest bool) {
 			key, _ = url.QueryUnescape(key) // it was escaped
 			if latest {
@@ -39,10 +46,10 @@ func (d *door) versions(bucket string, size int) (all []string) {
 			}
 			all = append(all, key+":"+id+kind)
 		}
-		for _, v := range page.Versions {
+		for _, v := range page.Version {
 			add(v.Key, v.VersionID, "", v.IsLatest)
 		}
-		for _, m := range page.Markers {
+		for _, m := range page.DeleteMarker {
 			add(m.Key, m.VersionID, "!", m.IsLatest)
 		}
 		if !page.IsTruncated {

@@ -210,9 +210,23 @@ type Versions struct {
 	Delimiter           string `xml:",omitempty"`
 	EncodingType        string `xml:",omitempty"`
 	IsTruncated         bool
-	Versions            []Version `xml:"Version"`
-	Markers             []Marker  `xml:"DeleteMarker"`
+	Entries             []VersionEntry
 	CommonPrefixes      []Prefix
+}
+
+// VersionEntry holds either a version or a delete marker. They share one list because clients
+// rely on their order in the document: by key, then newest first.
+type VersionEntry struct {
+	Version *Version
+	Marker  *Marker
+}
+
+// MarshalXML implements [xml.Marshaler].
+func (v VersionEntry) MarshalXML(x *xml.Encoder, _ xml.StartElement) error {
+	if v.Marker != nil {
+		return x.EncodeElement(v.Marker, xml.StartElement{Name: xml.Name{Local: "DeleteMarker"}})
+	}
+	return x.EncodeElement(v.Version, xml.StartElement{Name: xml.Name{Local: "Version"}})
 }
 
 // Version is a version of an object.

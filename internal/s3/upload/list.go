@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"iter"
@@ -13,19 +14,23 @@ import (
 // last is above each character that a key may have.
 const last = "\U0010ffff"
 
-// Open yields the open uploads of a bucket in the order of their keys, then of their ids:
-// those whose keys begin with prefix, above a key and, if that is not empty, an id of it.
-// Keys that are equal in their first 900 bytes are in the order of the ids alone.
+// Open yields a bucket's open uploads whose keys begin with prefix, ordered by key and then by
+// ID. It starts after key or, if id is not empty, after that upload of key.
 func (s Store) Open(ctx context.Context, bucket, prefix, key, id string) iter.Seq2[*Upload, error] {
+	var from Position
+	if key != "" {
+		n := foci.Name{Bucket: bucket, Key: key}
+		from = Position{n, recordName(n, cmp.Or(id, last)).Key}
+	}
+	return InKeyOrder(uploads, from,
+		func(after string) iter.Seq2[*Upload, error] { return s.openAfter(ctx, bucket, prefix, after) },
+		func(u *Upload) Position { return Position{u.Name, recordName(u.Name, u.ID).Key} })
+}
+
+// openAfter yields open uploads in the order of their record names.
+func (s Store) openAfter(ctx context.Context, bucket, prefix, after string) iter.Seq2[*Upload, error] {
 	base := uploads + bucket + "/"
 	from, _ := escape(prefix)
-	after := ""
-	if key != "" {
-		after = recordName(foci.Name{Bucket: bucket, Key: key}, id).Key
-		if id == "" {
-			after += last
-		}
-	}
 	return func(yield func(*Upload, error) bool) {
 		for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: base + from, After: after}) {
 			if err != nil {

@@ -47,7 +47,7 @@ func escape(key string) (text string, whole bool) {
 		return text, true
 	}
 	n := maxKey
-	for !utf8.RuneStart(text[n]) {
+	for n > 0 && !utf8.RuneStart(text[n]) {
 		n--
 	}
 	return text[:n], false

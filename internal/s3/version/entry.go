@@ -83,22 +83,43 @@ func parse(bucket string, item client.Item) (*Entry, error) {
 	}, nil
 }
 
-// List yields the earlier versions of objects whose keys begin with prefix, by key, the newest
-// first. They begin above a key or, if id is not empty, behind that version of it.
+// List yields the records of objects whose keys begin with prefix, by key and newest first. It
+// starts after key or, if id is not empty, after that version of key.
 func (s Store) List(ctx context.Context, bucket, prefix, key, id string) iter.Seq2[*Entry, error] {
-	after := ""
-	if key != "" {
-		n := foci.Name{Bucket: bucket, Key: key}
-		after = upload.Record(records, n, "").Key
-		if v, err := foci.ParseVersion(id); err == nil {
-			after += inverted(v) + last
-		} else if e, err := s.Find(ctx, n, id); err == nil && e != nil {
-			after = e.Key
-		} else if id == "" {
-			after += last
-		}
+	from, err := s.position(ctx, foci.Name{Bucket: bucket, Key: key}, id)
+	if err != nil {
+		return func(yield func(*Entry, error) bool) { yield(nil, err) }
 	}
-	return s.list(ctx, bucket, prefix, upload.From(records, bucket, prefix), after)
+	return upload.InKeyOrder(records, from,
+		func(after string) iter.Seq2[*Entry, error] {
+			return s.list(ctx, bucket, prefix, upload.From(records, bucket, prefix), after)
+		},
+		func(e *Entry) upload.Position { return upload.Position{Object: e.Object, Record: e.Key} })
+}
+
+// position returns where a listing resumes after a version. If the null version is current or
+// has been deleted, the listing resumes at the key's newest record, so that it misses nothing.
+func (s Store) position(ctx context.Context, n foci.Name, id string) (upload.Position, error) {
+	if n.Key == "" {
+		return upload.Position{}, nil
+	}
+	p := upload.Position{Object: n, Record: upload.Record(records, n, "").Key}
+	if id == "" {
+		p.Record += last
+		return p, nil
+	}
+	if v, err := foci.ParseVersion(id); err == nil {
+		p.Record += inverted(v) + last
+		return p, nil
+	}
+	if c, err := s.now(ctx, n); err != nil || c != nil && c.a.ID() == id {
+		return p, err
+	}
+	e, err := s.Find(ctx, n, id)
+	if e != nil {
+		p.Record = e.Key
+	}
+	return p, err
 }
 
 // Of yields the earlier versions of an object, the newest first.

@@ -134,12 +134,12 @@ func (s Store) keep(ctx context.Context, c *current, status string) (bool, error
 	if c == nil || status == "" || status == message.Suspended && c.a.Version == "" {
 		return true, nil
 	}
-	kind := content
-	if c.a.Version == "" {
-		kind = null
+	record, err := s.recordFor(ctx, c)
+	if err != nil {
+		return false, err
 	}
-	record := recordOf(c.Name, c.version(), kind)
-	if _, err := s.Stat(ctx, record); foci.KindOf(err) != foci.NotFound {
+	// A restored version has a record already, but may have been tagged or appended to since.
+	if kept, err := s.now(ctx, record); err != nil || kept != nil && kept.a.Tags == c.a.Tags && kept.Size >= c.Size {
 		return err == nil, err
 	}
 	o, err := s.Open(ctx, c.Name, client.OpenOptions{})
@@ -154,6 +154,19 @@ func (s Store) keep(ctx context.Context, c *current, status string) (bool, error
 		return false, nil
 	}
 	return true, s.copy(ctx, o, record, c.Name.Key, client.Condition{})
+}
+
+// recordFor names the record of the current version. The nonce of a null version changes when
+// it is restored or tagged, so its existing record is recognized by its time.
+func (s Store) recordFor(ctx context.Context, c *current) (foci.Name, error) {
+	if c.a.Version != "" {
+		return recordOf(c.Name, c.version(), content), nil
+	}
+	e, err := s.Find(ctx, c.Name, object.Null)
+	if e != nil && !e.Marker && e.Version.Time == c.version().Time {
+		return e.Record(), nil
+	}
+	return recordOf(c.Name, c.version(), null), err
 }
 
 // copy stores a version under another name: as a record, with the key of its object, or as the
