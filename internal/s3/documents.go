@@ -24,6 +24,10 @@ type document struct {
 	missing *fault.Fault // when a bucket has none
 	status  int          // once it is stored
 	media   string       // of the text; empty: XML
+
+	// readStored, unless nil, replaces read for stored text, which an earlier release may have
+	// accepted with fewer checks.
+	readStored func(bucket string, text []byte) (any, error)
 }
 
 var (
@@ -39,6 +43,8 @@ var (
 	}}
 	lifecycleDocument = &document{kind: "lifecycle/", missing: fault.NoSuchLifecycle, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		return message.ReadLifecycle(bytes.NewReader(text))
+	}, readStored: func(_ string, text []byte) (any, error) {
+		return message.ReadStoredLifecycle(bytes.NewReader(text))
 	}}
 	policyDocument = &document{kind: "policy/", missing: fault.NoSuchPolicy, status: http.StatusNoContent, media: "application/json", read: func(bucket string, text []byte) (any, error) {
 		return access.ParsePolicy(bucket, text)
@@ -182,7 +188,11 @@ func (s *Server) setting(ctx context.Context, d *document, bucket string) (any, 
 		if err != nil || text == nil {
 			return nil, err
 		}
-		v, err := d.read(bucket, text)
+		read := d.read
+		if d.readStored != nil {
+			read = d.readStored
+		}
+		v, err := read(bucket, text)
 		if err != nil {
 			return nil, fault.Internal.Because(err) // it was checked before it was stored
 		}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -21,9 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/message"
 	"github.com/foci-store/foci/internal/s3/recent"
-	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // Limits of the listener.
@@ -183,26 +180,4 @@ func (s *Server) expire() error {
 		err = errors.Join(s.uploads().Expire(s.running, s.cfg.Now().Add(-expireAfter)), s.runRules(s.running, s.cfg.Now()))
 	}
 	return err
-}
-
-// runRules runs the lifecycle rules of all buckets.
-func (s *Server) runRules(ctx context.Context, now time.Time) error {
-	var errs []error
-	for item, err := range s.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: lifecycleDocument.kind}) {
-		if err != nil {
-			return errors.Join(append(errs, err)...)
-		}
-		b := lifecycle.Bucket{Name: strings.TrimPrefix(item.Key, lifecycleDocument.kind), Versions: s.versions(), Uploads: s.uploads(), Now: now}
-		rules, err := s.setting(ctx, lifecycleDocument, b.Name)
-		var status any
-		if err == nil {
-			status, err = s.setting(ctx, versioningDocument, b.Name)
-		}
-		if err == nil && rules != nil {
-			b.Status, _ = status.(string)
-			err = b.Run(ctx, rules.([]message.LifecycleRule))
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
 }

@@ -1,7 +1,13 @@
-// Package lifecycle removes what the rules of a bucket let expire: objects, earlier versions,
-// and uploads that were never completed.
+// Package lifecycle applies a bucket's lifecycle rules: it expires current objects, noncurrent
+// versions and delete markers, and aborts abandoned multipart uploads.
 //
-// An object is removed by a compare-and-set with the version that was judged, so one that is
-// replaced meanwhile stays. Claim lets one of all servers run the rules. The package has no
-// state or locks; Run has up to 16 goroutines.
+// A run keeps three invariants:
+//
+//  1. A current object is removed only by a compare-and-set on the version that was found to be
+//     expired, so an object that is overwritten during the run stays.
+//  2. Expiring a noncurrent version or a delete marker never changes the current object.
+//  3. The bucket's settings are read again before each removal, because a run can take hours.
+//
+// Claim picks one of all servers to run the rules. The package has no state or locks; Run starts
+// up to 16 goroutines.
 package lifecycle

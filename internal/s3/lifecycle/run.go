@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,74 +46,113 @@ func Claim(ctx context.Context, s *client.Session, now time.Time, every time.Dur
 	return err == nil, err
 }
 
-// Bucket is one whose rules are run.
-type Bucket struct {
-	Name     string
-	Status   string // of its versions: message.Enabled, message.Suspended, or ""
-	Versions version.Store
-	Uploads  upload.Store
-	Now      time.Time
+// Settings reads the settings of buckets. It is called for each removal, so it should cache.
+type Settings interface {
+	// Rules returns a bucket's lifecycle rules, or nil if it has none.
+	Rules(ctx context.Context, bucket string) ([]message.LifecycleRule, error)
+	// Versioning returns message.Enabled, message.Suspended, or "" if versioning was never enabled.
+	Versioning(ctx context.Context, bucket string) (string, error)
 }
 
-// Run removes what has expired by the rules. It goes on after errors, and returns them.
+// Bucket is one run of a bucket's rules.
+type Bucket struct {
+	Name     string
+	Settings Settings
+	Versions version.Store
+	Uploads  upload.Store
+	Now      time.Time // Now is when the run started.
+}
+
+var (
+	errKept      = errors.New("the object has not expired")
+	errWithdrawn = errors.New("the rule was changed or deleted")
+)
+
+// Run applies the rules in order. An error ends only the action that met it; Run returns all errors.
 func (b *Bucket) Run(ctx context.Context, rules []message.LifecycleRule) error {
 	var errs []error
 	for i := range rules {
-		r := &rules[i]
-		if r.Status != message.Enabled {
+		if !rules[i].Enabled {
 			continue
 		}
-		f := r.Selected()
-		if e := r.Expiration; e != nil && !e.ExpiredObjectDeleteMarker {
-			at, _ := time.Parse(time.RFC3339, e.Date) // it was checked
-			errs = append(errs, b.expire(ctx, &f, e.Days, at))
-		}
-		if r.Noncurrent != nil || r.Expiration != nil && r.Expiration.ExpiredObjectDeleteMarker {
-			errs = append(errs, b.versions(ctx, r, &f))
-		}
-		if r.Abort != nil {
-			errs = append(errs, b.abort(ctx, f.Prefix, r.Abort.DaysAfterInitiation))
+		for _, action := range []func(context.Context, *message.LifecycleRule) error{b.expireCurrent, b.expireVersions, b.abortUploads} {
+			if err := action(ctx, &rules[i]); !errors.Is(err, errWithdrawn) {
+				errs = append(errs, err)
+			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// due reports whether so many days have passed, up to the midnight after them.
-func (b *Bucket) due(since time.Time, days int) bool {
-	const day = 24 * time.Hour
-	at := since.Add(time.Duration(days) * day)
-	if !at.Equal(at.Truncate(day)) {
-		at = at.Truncate(day).Add(day)
+// inForce fails with errWithdrawn if the bucket does not have the rule anymore.
+func (b *Bucket) inForce(ctx context.Context, r *message.LifecycleRule) error {
+	rules, err := b.Settings.Rules(ctx, b.Name)
+	if err == nil && !slices.ContainsFunc(rules, func(other message.LifecycleRule) bool { return other.ID == r.ID && reflect.DeepEqual(other, *r) }) {
+		return errWithdrawn
 	}
-	return !b.Now.Before(at)
+	return err
 }
 
-// expire removes current objects, after days or, if there are none, at a time.
-func (b *Bucket) expire(ctx context.Context, f *message.LifecycleFilter, days int, at time.Time) error {
-	if days == 0 && b.Now.Before(at) {
+// due reports whether a number of days has passed, counted from the next midnight UTC. Zero days
+// are never due. It divides instead of multiplying, because days may not fit a time.Duration.
+func (b *Bucket) due(since time.Time, days int) bool {
+	const day = 24 * time.Hour
+	midnight := since.Add(day - 1).Truncate(day)
+	return days > 0 && int(b.Now.Sub(midnight)/day) >= days
+}
+
+// selects reports whether a version meets the size and tag conditions of a filter. A delete
+// marker has size zero and no tags.
+func selects(f *message.LifecycleFilter, size int64, a *object.Attributes) bool {
+	tags, err := url.ParseQuery(a.Tags)
+	for _, t := range f.Tags {
+		if err != nil || !tags.Has(t.Key) || tags.Get(t.Key) != t.Value {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(f.LargerThan, func(bound int64) bool { return size <= bound }) &&
+		!slices.ContainsFunc(f.SmallerThan, func(bound int64) bool { return size >= bound })
+}
+
+// expired reports whether a rule expires a current object. An object with appends never expires,
+// because it has no version for a compare-and-set.
+func (b *Bucket) expired(r *message.LifecycleRule, info *client.Info) bool {
+	a := object.Of(info)
+	modified := a.Modified(info)
+	due := b.due(modified, r.ExpireDays) || !r.ExpireDate.IsZero() && modified.Before(b.Now)
+	return due && info.Appends == 0 && selects(&r.Filter, info.Size, a)
+}
+
+// expireCurrent applies Expiration by days or by date.
+func (b *Bucket) expireCurrent(ctx context.Context, r *message.LifecycleRule) error {
+	if r.ExpireDays == 0 && (r.ExpireDate.IsZero() || b.Now.Before(r.ExpireDate)) {
 		return nil
 	}
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(removesAtOnce)
-	for item, err := range b.Versions.Session.List(ctx, b.Name, client.ListOptions{Prefix: f.Prefix}) {
+	for item, err := range b.Versions.Session.List(ctx, b.Name, client.ListOptions{Prefix: r.Filter.Prefix, Meta: true}) {
 		if err != nil {
 			eg.Go(func() error { return err })
 			break
 		}
-		if !sized(f, item.Size) || days > 0 && !b.due(item.Modified, days) {
-			continue
+		if !item.Removed && b.expired(r, &client.Info{Version: item.Version, Size: item.Size, Appends: item.Appends, Meta: item.Meta}) {
+			eg.Go(func() error { return b.removeCurrent(ctx, r, &item) })
 		}
-		eg.Go(func() error { return b.remove(ctx, f, &item, days) })
 	}
 	return eg.Wait()
 }
 
-var errKept = errors.New("it has not expired")
-
-// remove removes an object unless it has changed since it was listed.
-func (b *Bucket) remove(ctx context.Context, f *message.LifecycleFilter, item *client.Item, days int) error {
-	_, err := b.Versions.Remove(ctx, foci.Name{Bucket: b.Name, Key: item.Key}, b.Status, func(info *client.Info, a *object.Attributes) error {
-		if info == nil || info.Version != item.Version || info.Appends > 0 || !tagged(f, a.Tags) || days > 0 && !b.due(a.Modified(info), days) {
+// removeCurrent removes an object unless it has changed since it was listed.
+func (b *Bucket) removeCurrent(ctx context.Context, r *message.LifecycleRule, item *client.Item) error {
+	if err := b.inForce(ctx, r); err != nil {
+		return err
+	}
+	status, err := b.Settings.Versioning(ctx, b.Name)
+	if err != nil {
+		return err
+	}
+	_, err = b.Versions.Remove(ctx, foci.Name{Bucket: b.Name, Key: item.Key}, status, func(info *client.Info, _ *object.Attributes) error {
+		if info == nil || info.Version != item.Version || !b.expired(r, info) {
 			return errKept
 		}
 		return nil
@@ -122,88 +163,77 @@ func (b *Bucket) remove(ctx context.Context, f *message.LifecycleFilter, item *c
 	return err
 }
 
-func sized(f *message.LifecycleFilter, size int64) bool {
-	return (f.ObjectSizeGreaterThan == nil || size > *f.ObjectSizeGreaterThan) && (f.ObjectSizeLessThan == nil || size < *f.ObjectSizeLessThan)
-}
-
-func tagged(f *message.LifecycleFilter, text string) bool {
-	if len(f.Tag) == 0 {
-		return true
-	}
-	tags, err := url.ParseQuery(text)
-	for _, t := range f.Tag {
-		if err != nil || !tags.Has(t.Key) || tags.Get(t.Key) != t.Value {
-			return false
-		}
-	}
-	return true
-}
-
-// versions removes earlier versions, and delete markers that hide none.
-func (b *Bucket) versions(ctx context.Context, r *message.LifecycleRule, f *message.LifecycleFilter) error {
-	var of []*version.Entry // those of one object, the newest first
-	for e, err := range b.Versions.List(ctx, b.Name, f.Prefix, "", "") {
-		if err != nil {
-			return err
-		}
-		if len(of) > 0 && of[0].Object != e.Object {
-			if err := b.earlier(ctx, r, f, of); err != nil {
-				return err
-			}
-			of = of[:0]
-		}
-		of = append(of, e)
-	}
-	return b.earlier(ctx, r, f, of)
-}
-
-// earlier judges the earlier versions of one object. A version is no longer current since the
-// next newer one was written.
-func (b *Bucket) earlier(ctx context.Context, r *message.LifecycleRule, f *message.LifecycleFilter, of []*version.Entry) error {
-	if len(of) == 0 {
+// expireVersions applies NoncurrentVersionExpiration and ExpiredObjectDeleteMarker. The listing
+// may be stale, so it only finds the keys whose history is worth reading.
+func (b *Bucket) expireVersions(ctx context.Context, r *message.LifecycleRule) error {
+	if r.NoncurrentDays == 0 && !r.ExpireMarkers {
 		return nil
 	}
-	n := of[0].Object
-	info, err := b.Versions.Stat(ctx, n)
-	if err != nil && foci.KindOf(err) != foci.NotFound {
-		return err
-	}
-	hidden := err != nil // by the newest entry, a delete marker
-	if e := r.Expiration; e != nil && e.ExpiredObjectDeleteMarker && hidden && len(of) == 1 && of[0].Marker {
-		_, err := b.Versions.Drop(ctx, n, of[0].ID())
-		return err
-	}
-	if r.Noncurrent == nil {
-		return nil
-	}
-	since, newer := object.Of(&info).Modified(&info), 0
-	for i, e := range of {
-		if i == 0 && hidden {
-			since = e.Written()
-			continue
-		}
-		if newer >= r.Noncurrent.NewerNoncurrentVersions && b.due(since, r.Noncurrent.NoncurrentDays) && (e.Marker || sized(f, e.Size)) {
-			if _, err := b.Versions.Drop(ctx, n, e.ID()); err != nil {
-				return err
-			}
-		}
-		since = e.Written()
-		newer++
-	}
-	return nil
-}
-
-// abort ends uploads that were begun so many days ago.
-func (b *Bucket) abort(ctx context.Context, prefix string, days int) error {
-	for u, err := range b.Uploads.Open(ctx, b.Name, prefix, "", "") {
-		if err == nil && b.due(u.Began, days) {
-			if err = b.Uploads.End(ctx, u.Name, u.ID); err == nil {
-				err = b.Uploads.Forget(ctx, u.ID)
-			}
+	var done foci.Name
+	for e, err := range b.Versions.List(ctx, b.Name, r.Filter.Prefix, "", "") {
+		if err == nil && e.Object != done && (e.Marker && r.ExpireMarkers || b.due(e.Written(), r.NoncurrentDays)) {
+			done, err = e.Object, b.expireHistory(ctx, r, e.Object)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (b *Bucket) expireHistory(ctx context.Context, r *message.LifecycleRule, n foci.Name) error {
+	h, err := b.Versions.History(ctx, n)
+	if err != nil {
+		return err
+	}
+	if r.ExpireMarkers && h.Marker != nil && len(h.Noncurrent) == 0 {
+		return b.expireEntry(ctx, r, h.Marker)
+	}
+	// The oldest version goes first, so that an interrupted run leaves every remaining version
+	// with its successor.
+	for newer, v := range slices.Backward(h.Noncurrent) {
+		if newer >= r.KeepNoncurrent && b.due(v.Since, r.NoncurrentDays) {
+			if err := b.expireEntry(ctx, r, v.Entry); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// expireEntry removes a version or delete marker if the rule's filter selects it.
+func (b *Bucket) expireEntry(ctx context.Context, r *message.LifecycleRule, e *version.Entry) error {
+	if !selects(&r.Filter, e.Size, object.OfItem(&e.Item)) {
+		return nil
+	}
+	if err := b.inForce(ctx, r); err != nil {
+		return err
+	}
+	return b.Versions.Expire(ctx, e)
+}
+
+// abortUploads applies AbortIncompleteMultipartUpload. A rule with this action filters only by prefix.
+func (b *Bucket) abortUploads(ctx context.Context, r *message.LifecycleRule) error {
+	if r.AbortDays == 0 {
+		return nil
+	}
+	for u, err := range b.Uploads.Open(ctx, b.Name, r.Filter.Prefix, "", "") {
+		if err == nil && b.due(u.Began, r.AbortDays) {
+			err = b.abortUpload(ctx, r, u)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Bucket) abortUpload(ctx context.Context, r *message.LifecycleRule, u *upload.Upload) error {
+	if err := b.inForce(ctx, r); err != nil {
+		return err
+	}
+	if err := b.Uploads.End(ctx, u.Name, u.ID); err != nil {
+		return err
+	}
+	return b.Uploads.Forget(ctx, u.ID)
 }

@@ -1,108 +1,227 @@
 package message
 
 import (
+	"cmp"
 	"encoding/xml"
 	"io"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/fault"
 )
 
-// LifecycleRule says when objects of a bucket expire.
+// LifecycleRule says when objects of a bucket expire. A zero action is absent.
 type LifecycleRule struct {
-	ID     string
-	Status string
-	Prefix string // of rules without a filter
-	Filter *struct {
-		LifecycleFilter
-		And *LifecycleFilter
-	}
-	Expiration *struct {
-		Days                      int
-		Date                      string
-		ExpiredObjectDeleteMarker bool
-	}
-	Noncurrent *struct {
-		NoncurrentDays          int
-		NewerNoncurrentVersions int
-	} `xml:"NoncurrentVersionExpiration"`
-	Abort *struct {
-		DaysAfterInitiation int
-	} `xml:"AbortIncompleteMultipartUpload"`
+	ID      string
+	Enabled bool
+	Filter  LifecycleFilter
 
-	Transition                  []struct{}
-	NoncurrentVersionTransition []struct{}
+	ExpireDays     int       // ExpireDays is the age at which a current version expires.
+	ExpireDate     time.Time // ExpireDate is when all current versions expire.
+	ExpireMarkers  bool      // ExpireMarkers removes delete markers that are the only version of their key.
+	NoncurrentDays int       // NoncurrentDays is how long a version is kept after its successor was created.
+	KeepNoncurrent int       // KeepNoncurrent is how many noncurrent versions are exempt from NoncurrentDays.
+	AbortDays      int       // AbortDays is the age at which an open multipart upload is aborted.
+
+	// Problem is why the rule must be refused, or nil. A rule with a problem is reduced to its
+	// narrowest reading, which is usually to be disabled.
+	Problem error
 }
 
-// LifecycleFilter selects objects.
+// LifecycleFilter selects the objects that meet all of its conditions.
 type LifecycleFilter struct {
-	Prefix                string
-	Tag                   []Tag
-	ObjectSizeGreaterThan *int64
-	ObjectSizeLessThan    *int64
+	Prefix      string
+	Tags        []Tag
+	LargerThan  []int64
+	SmallerThan []int64
 }
 
 const maxLifecycleRules = 1000
 
-// ReadLifecycle reads the body of PutBucketLifecycleConfiguration.
+// ReadLifecycle reads the body of PutBucketLifecycleConfiguration. It refuses every element
+// that is unknown or ambiguous, because ignoring one could widen what a rule deletes.
 func ReadLifecycle(r io.Reader) ([]LifecycleRule, error) {
-	var rules []LifecycleRule
-	err := read(r, "LifecycleConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
-		if e.Name.Local != "Rule" {
-			return x.Skip()
-		}
-		if len(rules) == maxLifecycleRules {
-			return fault.MalformedXML
-		}
-		rules = append(rules, LifecycleRule{})
-		return x.DecodeElement(&rules[len(rules)-1], e)
-	})
-	if err == nil && len(rules) == 0 {
-		err = fault.MalformedXML
-	}
+	rules, err := ReadStoredLifecycle(r)
 	for i := range rules {
-		if err == nil {
-			err = rules[i].check()
-		}
+		err = cmp.Or(err, rules[i].Problem)
 	}
 	return rules, err
 }
 
-func (r *LifecycleRule) check() error {
-	e, n, a := r.Expiration, r.Noncurrent, r.Abort
-	if r.Transition != nil || r.NoncurrentVersionTransition != nil {
-		return fault.NotImplemented("a transition to another storage class")
-	}
-	if r.Status != Enabled && r.Status != "Disabled" || e == nil && n == nil && a == nil || r.Filter != nil && r.Filter.And != nil && r.Filter.Prefix != "" {
-		return fault.MalformedXML
-	}
-	if e != nil {
-		given := 0
-		for _, is := range [...]bool{e.Days != 0, e.Date != "", e.ExpiredObjectDeleteMarker} {
-			if is {
-				given++
-			}
+// ReadStoredLifecycle reads a configuration that may have been stored without the checks of
+// [ReadLifecycle]. It reports an invalid rule in [LifecycleRule.Problem] instead of failing.
+func ReadStoredLifecycle(r io.Reader) ([]LifecycleRule, error) {
+	var rules []LifecycleRule
+	var stray error
+	err := read(r, "LifecycleConfiguration", func(x *xml.Decoder, start *xml.StartElement) error {
+		if start.Name.Local != "Rule" {
+			stray = fault.MalformedXML.With("<%s> is not allowed in <LifecycleConfiguration>; move it into a <Rule> or remove it", foci.Clip(start.Name.Local))
+			return x.Skip()
 		}
-		if given != 1 {
-			return fault.MalformedXML
+		if len(rules) == maxLifecycleRules {
+			return fault.MalformedXML.With("a lifecycle configuration has at most %d rules", maxLifecycleRules)
 		}
-		if at, err := time.Parse(time.RFC3339, e.Date); e.Date != "" && (err != nil || !at.Equal(at.Truncate(24*time.Hour))) {
-			return fault.InvalidArgument.With("'Date' must be at midnight GMT")
+		var e element
+		if err := x.DecodeElement(&e, start); err != nil {
+			return err
+		}
+		rules = append(rules, parseRule(&e))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(rules) == 0 {
+		return nil, fault.MalformedXML.With("a lifecycle configuration needs at least one <Rule>")
+	}
+	if stray != nil { // It may have been meant to restrict any of the rules.
+		for i := range rules {
+			rules[i].disable(stray)
 		}
 	}
-	if e != nil && e.Days < 0 || n != nil && (n.NoncurrentDays <= 0 || n.NewerNoncurrentVersions < 0) || a != nil && a.DaysAfterInitiation <= 0 {
-		return fault.InvalidArgument.With("'Days' must be a positive integer")
-	}
-	return nil
+	return rules, nil
 }
 
-// Selected is what the rule is for: all that the filter says.
-func (r *LifecycleRule) Selected() LifecycleFilter {
-	switch {
-	case r.Filter == nil:
-		return LifecycleFilter{Prefix: r.Prefix}
-	case r.Filter.And != nil:
-		return *r.Filter.And
+var ruleSchema = schema{
+	"Rule":                           {"ID", "Status", "Prefix", "Filter", "Expiration", "NoncurrentVersionExpiration", "AbortIncompleteMultipartUpload"},
+	"Filter":                         {"Prefix", "Tag*", "ObjectSizeGreaterThan", "ObjectSizeLessThan", "And"},
+	"And":                            {"Prefix", "Tag*", "ObjectSizeGreaterThan", "ObjectSizeLessThan"},
+	"Tag":                            {"Key", "Value"},
+	"Expiration":                     {"Days", "Date", "ExpiredObjectDeleteMarker"},
+	"NoncurrentVersionExpiration":    {"NoncurrentDays", "NewerNoncurrentVersions"},
+	"AbortIncompleteMultipartUpload": {"DaysAfterInitiation"},
+}
+
+func parseRule(e *element) LifecycleRule {
+	status := e.child("Status").text()
+	r := LifecycleRule{ID: e.child("ID").text(), Enabled: status == Enabled}
+	if e.child("Transition") != nil || e.child("NoncurrentVersionTransition") != nil {
+		r.disable(fault.NotImplemented("a transition to another storage class"))
 	}
-	return r.Filter.LifecycleFilter
+	if err := ruleSchema.check(e); err != nil {
+		r.disable(err)
+	}
+	if !r.Enabled && status != "Disabled" {
+		r.disable(fault.MalformedXML.With("<Status> must be Enabled or Disabled"))
+	}
+	r.parseFilter(e)
+	r.parseActions(e)
+
+	f := &r.Filter
+	if r.AbortDays > 0 && len(f.Tags)+len(f.LargerThan)+len(f.SmallerThan) > 0 {
+		r.AbortDays = 0
+		r.refuse(fault.InvalidRequest.With("<AbortIncompleteMultipartUpload> cannot be filtered by tag or size; give it a rule of its own"))
+	}
+	if r.ExpireMarkers && len(f.Tags) > 0 {
+		r.refuse(fault.InvalidRequest.With("<ExpiredObjectDeleteMarker> cannot be filtered by tag, because delete markers have no tags; give it a rule of its own"))
+	}
+	return r
+}
+
+// refuse records a problem that leaves the rule with a safe reading.
+func (r *LifecycleRule) refuse(err error) { r.Problem = cmp.Or(r.Problem, err) }
+
+// disable records a problem that leaves the rule's intent unknown.
+func (r *LifecycleRule) disable(err error) {
+	r.Enabled = false
+	r.refuse(err)
+}
+
+// parseFilter requires all conditions of a rule, wherever they are written.
+func (r *LifecycleRule) parseFilter(rule *element) {
+	filter := rule.child("Filter")
+	if filter != nil && rule.child("Prefix") != nil {
+		r.refuse(fault.MalformedXML.With("a rule cannot have both <Prefix> and <Filter>; move the prefix into the filter"))
+	}
+	and := filter.child("And")
+	if and != nil && slices.ContainsFunc(filter.Children, isCondition) {
+		r.refuse(fault.MalformedXML.With("a filter cannot have conditions beside <And>; move them into it"))
+	}
+	for _, e := range slices.Concat(rule.children(), filter.children(), and.children()) {
+		r.addCondition(e)
+	}
+}
+
+func isCondition(e *element) bool { return e.name() != "And" && (e.name() != "Prefix" || e.Text != "") }
+
+func (r *LifecycleRule) addCondition(e *element) {
+	f := &r.Filter
+	switch e.name() {
+	case "Prefix":
+		if strings.HasPrefix(e.Text, f.Prefix) {
+			f.Prefix = e.Text
+		} else if !strings.HasPrefix(f.Prefix, e.Text) {
+			r.disable(fault.MalformedXML.With("no key has both prefixes of the rule; remove one"))
+		}
+	case "Tag":
+		tag := Tag{e.child("Key").text(), e.child("Value").text()}
+		if tag.Key == "" {
+			r.disable(fault.MalformedXML.With("a <Tag> needs a <Key>"))
+		}
+		f.Tags = append(f.Tags, tag)
+	case "ObjectSizeGreaterThan":
+		f.LargerThan = append(f.LargerThan, r.number(e, 64))
+	case "ObjectSizeLessThan":
+		f.SmallerThan = append(f.SmallerThan, r.number(e, 64))
+	}
+}
+
+func (r *LifecycleRule) parseActions(rule *element) {
+	expiration, noncurrent, abort := rule.child("Expiration"), rule.child("NoncurrentVersionExpiration"), rule.child("AbortIncompleteMultipartUpload")
+	if expiration == nil && noncurrent == nil && abort == nil {
+		r.disable(fault.MalformedXML.With("a rule needs an action, such as <Expiration>"))
+	}
+	if expiration != nil {
+		r.parseExpiration(expiration)
+	}
+	r.NoncurrentDays = int(r.number(noncurrent.child("NoncurrentDays"), 32))
+	r.KeepNoncurrent = int(r.number(noncurrent.child("NewerNoncurrentVersions"), 32))
+	r.AbortDays = int(r.number(abort.child("DaysAfterInitiation"), 32))
+	if noncurrent != nil && r.NoncurrentDays == 0 || abort != nil && r.AbortDays == 0 {
+		r.disable(fault.InvalidArgument.With("<NoncurrentDays> and <DaysAfterInitiation> must be positive integers"))
+	}
+}
+
+// parseExpiration treats zero days, an empty date and "false" as absent, because some clients
+// write every field.
+func (r *LifecycleRule) parseExpiration(e *element) {
+	given := 0
+	if r.ExpireDays = int(r.number(e.child("Days"), 32)); r.ExpireDays > 0 {
+		given++
+	}
+	if date := strings.TrimSpace(e.child("Date").text()); date != "" {
+		at, err := time.Parse(time.RFC3339, date)
+		if err != nil || at.Unix() <= 0 || !at.Equal(at.Truncate(24*time.Hour)) {
+			r.disable(fault.InvalidArgument.With("'Date' must be at midnight GMT and after 1970-01-01, such as 2030-01-01T00:00:00Z"))
+		}
+		r.ExpireDate = at.UTC()
+		given++
+	}
+	markers, err := strconv.ParseBool(cmp.Or(strings.TrimSpace(e.child("ExpiredObjectDeleteMarker").text()), "false"))
+	if err != nil {
+		r.disable(fault.MalformedXML.With("<ExpiredObjectDeleteMarker> must be true or false"))
+	}
+	if r.ExpireMarkers = markers; markers {
+		given++
+	}
+	if given != 1 {
+		r.disable(fault.MalformedXML.With("<Expiration> needs exactly one of <Days>, <Date> and <ExpiredObjectDeleteMarker>"))
+	}
+}
+
+// number returns the non-negative integer in an element, or zero if the element is absent.
+func (r *LifecycleRule) number(e *element, bits int) int64 {
+	if e == nil {
+		return 0
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(e.Text), 10, bits)
+	if err != nil {
+		r.disable(fault.MalformedXML.With("<%s> must be a %d-bit integer, not %q", e.name(), bits, foci.Clip(e.Text)))
+	} else if n < 0 {
+		r.disable(fault.InvalidArgument.With("<%s> must not be negative", e.name()))
+	}
+	return n
 }
