@@ -14,5 +14,5 @@
 // Goroutines: one per Keeper (run.go); a running server has those of raft and of Pebble, and
 // one that passes committed layouts to Config.Adopt. Locks: state.mu and transport.mu
 // are never held together, nor while a callback of Config runs; transport.installing is
-// held while raft installs a snapshot.
+// held while raft installs a snapshot; no other lock of this package is taken under store.saving.
 package keeper

@@ -2,8 +2,9 @@ package keeper
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"io"
-	"strconv"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -13,7 +14,7 @@ import (
 )
 
 // snapshot is the content of the state machine after an entry, and the servers of that
-// time. The store has one at most, the latest.
+// time. The store keeps the one with the highest term and index.
 type snapshot struct {
 	index, term  uint64
 	servers      raft.Configuration
@@ -35,41 +36,74 @@ func (s *snapshot) Decode(r *codec.Reader) {
 	s.data = r.Bytes(maxChange)
 }
 
-// load reads the snapshot; nil: there is none.
-func (s *store) load() (*snapshot, *raft.SnapshotMeta, error) {
+// id identifies a snapshot to raft.
+func (s *snapshot) id() string { return fmt.Sprintf("%d-%d", s.term, s.index) }
+
+// before reports whether s precedes o in raft's order: by term, then by index.
+func (s *snapshot) before(o *snapshot) bool {
+	return cmp.Or(cmp.Compare(s.term, o.term), cmp.Compare(s.index, o.index)) < 0
+}
+
+func (s *snapshot) meta() *raft.SnapshotMeta {
+	return &raft.SnapshotMeta{
+		Version: raft.SnapshotVersionMax, ID: s.id(), Index: s.index, Term: s.term,
+		Configuration: s.servers, ConfigurationIndex: s.serversIndex, Size: int64(len(s.data)),
+	}
+}
+
+// load reads the stored snapshot, or returns nil if there is none.
+func (s *store) load() (*snapshot, error) {
 	b, err := s.get(keySnapshot)
 	if b == nil || err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	v := new(snapshot)
 	if err := codec.Unmarshal(b, v); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return v, &raft.SnapshotMeta{
-		Version: raft.SnapshotVersionMax, ID: strconv.FormatUint(v.index, 10), Index: v.index, Term: v.term,
-		Configuration: v.servers, ConfigurationIndex: v.serversIndex, Size: int64(len(v.data)),
-	}, nil
+	return v, nil
+}
+
+// save stores v unless the stored snapshot is later. Raft writes its own snapshots and those of
+// the leader concurrently, so they can arrive in either order, and it truncates the log up to
+// each. The earlier of the two stays in memory, because raft opens a snapshot of the leader right
+// after writing it.
+func (s *store) save(v *snapshot) error {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	stored, err := s.load()
+	switch {
+	case err != nil:
+		return err
+	case stored != nil && v.before(stored):
+		s.superseded.Store(v)
+		return nil
+	}
+	s.superseded.Store(stored)
+	return s.write(func(b *pebble.Batch) error { return b.Set(keySnapshot, v.Append(nil), nil) })
 }
 
 // List implements [raft.SnapshotStore].
 func (s *store) List() ([]*raft.SnapshotMeta, error) {
-	_, meta, err := s.load()
-	if meta == nil || err != nil {
+	v, err := s.load()
+	if v == nil || err != nil {
 		return nil, err
 	}
-	return []*raft.SnapshotMeta{meta}, nil
+	return []*raft.SnapshotMeta{v.meta()}, nil
 }
 
 // Open implements [raft.SnapshotStore].
 func (s *store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	v, meta, err := s.load()
+	stored, err := s.load()
 	if err != nil {
 		return nil, nil, err
 	}
-	if meta == nil || meta.ID != id {
-		return nil, nil, foci.Errorf(foci.NotFound, "snapshot %s was replaced by a later one", id)
+	for _, v := range []*snapshot{stored, s.superseded.Load()} {
+		if v != nil && v.id() == id {
+			return v.meta(), io.NopCloser(bytes.NewReader(v.data)), nil
+		}
 	}
-	return meta, io.NopCloser(bytes.NewReader(v.data)), nil
+	return nil, nil, foci.Errorf(foci.NotFound, "snapshot %s was replaced by a later one", id)
 }
 
 // Create implements [raft.SnapshotStore].
@@ -79,8 +113,9 @@ func (s *store) Create(_ raft.SnapshotVersion, index, term uint64, servers raft.
 
 // sink collects a snapshot and stores it when it is closed.
 type sink struct {
-	to *store
-	v  snapshot
+	to   *store
+	v    snapshot
+	done bool // done reports whether the sink was stored or canceled.
 }
 
 // Write implements [io.Writer].
@@ -92,13 +127,21 @@ func (s *sink) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Close implements [io.Closer].
+// Close implements [io.Closer]. Raft closes a sink again after the state machine has closed it.
 func (s *sink) Close() error {
-	return s.to.write(func(b *pebble.Batch) error { return b.Set(keySnapshot, s.v.Append(nil), nil) })
+	if s.done {
+		return nil
+	}
+	err := s.to.save(&s.v)
+	s.done = err == nil
+	return err
 }
 
 // ID implements [raft.SnapshotSink].
-func (s *sink) ID() string { return strconv.FormatUint(s.v.index, 10) }
+func (s *sink) ID() string { return s.v.id() }
 
 // Cancel implements [raft.SnapshotSink].
-func (s *sink) Cancel() error { return nil }
+func (s *sink) Cancel() error {
+	s.done = true
+	return nil
+}

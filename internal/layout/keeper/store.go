@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -38,6 +39,9 @@ type store struct {
 	log   *slog.Logger
 
 	lineage foci.Birth
+
+	saving     sync.Mutex               // saving is held while a snapshot is compared and written.
+	superseded atomic.Pointer[snapshot] // superseded is the earlier snapshot of the last comparison.
 
 	closing <-chan struct{} // closed: writes fail, rather than wait for space
 
