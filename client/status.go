@@ -47,6 +47,7 @@ type NodeReport struct {
 	Destroyed   uint64           `json:"destroyed,omitempty"`       // tombstones, likewise
 	Build       string           `json:"build,omitempty"`           // version of its binary
 	Certificate time.Time        `json:"certificate_ends,omitzero"` // when its own certificate does; zero: it has none
+	DenyError   string           `json:"deny_error,omitempty"`      // why its deny file is not in force; empty: it is
 	Served      []ServedClass    `json:"served,omitempty"`          // requests of peers that it has answered, by class
 	NotVoting   string           `json:"not_voting,omitempty"`      // why the node answers no version queries and stores nothing; empty: it does
 	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public: secrets that are sealed for it are opened with the cluster key
@@ -353,7 +354,8 @@ func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []l
 // named has an error call nodes by their names in the layout.
 func named(snap *layout.Snapshot, text string) string {
 	for i := range snap.Nodes {
-		text = strings.ReplaceAll(text, "node "+snap.Nodes[i].ID.Short(), "node "+snap.Nodes[i].Name)
+		name, id := "node "+snap.Nodes[i].Name, snap.Nodes[i].ID.Short()
+		text = strings.NewReplacer("node "+id, name, name+" ("+id+")", name).Replace(text)
 	}
 	return text
 }

@@ -216,7 +216,7 @@ func TestDamagedManifest(t *testing.T) {
 		if _, err := parseManifest(b); err == nil {
 			t.Fatalf("byte %d (%q) of\n%s", i, whole[i], whole)
 		}
-		if _, err := parseManifest(whole[:i]); err == nil {
+		if _, err := parseManifest(whole[:i]); err == nil && string(whole[i:]) != "\n" {
 			t.Fatalf("cut to %d bytes", i)
 		}
 	}

@@ -126,7 +126,7 @@ func (m *Manifest) check() error {
 // ReadManifest reads the manifest of a backup. Without one the backup is incomplete: the
 // error is NotFound.
 func ReadManifest(fsys vfs.FS, dir string) (*Manifest, error) {
-	b, err := vfs.ReadFile(fsys, fsys.PathJoin(dir, ManifestName), maxManifest)
+	b, err := vfs.ReadTextFile(fsys, fsys.PathJoin(dir, ManifestName), maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &foci.Error{
 			Kind: foci.NotFound, Where: dir, Msg: "there is no " + ManifestName + ": it is no whole backup",
@@ -143,6 +143,12 @@ func ReadManifest(fsys vfs.FS, dir string) (*Manifest, error) {
 	return m, nil
 }
 
+// sameJSON reports whether two JSON texts differ at most in white space between their tokens.
+func sameJSON(a, b []byte) bool {
+	var x, y bytes.Buffer
+	return json.Compact(&x, a) == nil && json.Compact(&y, b) == nil && bytes.Equal(x.Bytes(), y.Bytes())
+}
+
 func parseManifest(b []byte) (*Manifest, error) {
 	m := new(Manifest)
 	if err := json.Unmarshal(b, m); err != nil {
@@ -152,7 +158,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 		return nil, foci.Errorf(foci.Invalid, "it is of a later version of foci: use that one")
 	}
 	again, err := m.encode()
-	if err != nil || !bytes.Equal(again, b) {
+	if err != nil || !sameJSON(again, b) {
 		return nil, damaged("its checksum does not match")
 	}
 	return m, m.check()

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/credential"
+	"github.com/foci-store/foci/internal/device/files"
 	"github.com/foci-store/foci/internal/device/vfs"
 )
 
@@ -69,8 +70,8 @@ func load(path string) (*All, error) {
 	if err != nil {
 		return nil, refuse(err)
 	}
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err == nil && len(text) > maxFile {
+	text, err := files.ReadText(f, maxFile)
+	if errors.Is(err, files.ErrTooLong) {
 		err = fmt.Errorf("over %d bytes", maxFile)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/credential"
+	"github.com/foci-store/foci/internal/device/files"
 )
 
 // clusterFile marks a directory as a local cluster's.
@@ -23,7 +24,7 @@ func (l *Spec) claim(ready func() error) error {
 	refuse := func(format string, args ...any) error {
 		return &foci.Error{Kind: foci.Invalid, Op: "up", Where: l.Dir, Msg: fmt.Sprintf(format, args...), Fix: "give another --dir"}
 	}
-	text, err := os.ReadFile(filepath.Join(l.Dir, clusterFile))
+	text, err := files.ReadTextFile(files.OS(), filepath.Join(l.Dir, clusterFile), maxClusterFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return l.claimEmpty(ready, refuse)
 	}
@@ -86,3 +87,6 @@ func writable(dir string, refuse func(string, ...any) error) error {
 	}
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
+
+// maxClusterFile bounds the file that describes a local cluster, in bytes.
+const maxClusterFile = 64 << 10

@@ -17,6 +17,8 @@ import (
 const (
 	minToken = 16
 	maxToken = 1 << 10
+
+	maxTokenFile = 4 * maxToken // leaves room for UTF-16 and blank lines
 )
 
 // Token is what a scraper proves itself with; nil asks for nothing, which
@@ -26,11 +28,11 @@ type Token struct{ sum [sha256.Size]byte }
 // LoadToken reads a token: one line of 16 to 1,024 printable characters of ASCII
 // without spaces, in a file that not everybody on the machine can reach.
 func LoadToken(fsys files.FS, path string) (*Token, error) {
-	text, err := auth.LoadSecret(fsys, path, maxToken+2)
+	text, err := auth.LoadSecret(fsys, path, maxTokenFile)
 	if err != nil {
 		return nil, err
 	}
-	text = bytes.TrimRight(text, "\r\n")
+	text = bytes.TrimSpace(text) // a valid token contains no white space
 	if len(text) < minToken || len(text) > maxToken || bytes.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Op: "metrics", Where: path, Msg: "is no token: want one line of 16 to 1024 characters of ASCII without spaces",

@@ -26,7 +26,7 @@ const (
 // damaged file must not keep the node from starting.
 func (n *Node) remembered() []route.Remote {
 	path := filepath.Join(n.cfg.Dir, peersFile)
-	text, err := vfs.ReadFile(n.cfg.FS, path, maxPeers)
+	text, err := vfs.ReadTextFile(n.cfg.FS, path, maxPeers)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			n.log.Warn("the peers of the last run cannot be read", "path", path, "err", err)

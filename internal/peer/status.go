@@ -15,7 +15,7 @@ func (p *Peer) Status() status.Node {
 		Uptime: p.Now(), Protocols: wire.Spoken(), Build: status.Build(), Backends: []status.Backend{},
 	}
 	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
-		s.Certificate = certs.Ends()
+		s.Certificate, s.DenyError = certs.Ends(), certs.DenyError()
 	}
 	for _, a := range p.cfg.Addresses {
 		s.Addrs = append(s.Addrs, a.String())

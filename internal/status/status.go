@@ -24,6 +24,7 @@ type Node struct {
 	Protocols   wire.Protocols   `json:"protocols"`                 // that it speaks; zero: an old process, which speaks 1 only
 	Build       string           `json:"build,omitempty"`           // version of its binary, as Build returns it
 	Certificate time.Time        `json:"certificate_ends,omitzero"` // when its own certificate does; zero: it has none
+	DenyError   string           `json:"deny_error,omitempty"`      // why its deny file is not in force; empty: it is
 	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public: secrets that are sealed for it are opened with the cluster key
 	Addrs       []string         `json:"addrs"`
 	Backends    []Backend        `json:"backends"`

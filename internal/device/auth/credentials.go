@@ -65,14 +65,28 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	return &Credentials{keys: c.keys, tls: certs}, nil
 }
 
-// Deny denies the certificates and identities that a file lists; see
-// [Certificates.Deny].
+// Deny denies the certificates and identities that a file lists. A file that does not exist
+// denies nothing. Deny fails with Invalid if the file exists and cannot be used.
+//
+// The file is read again when it changes. If it cannot be used then, the last valid list stays in
+// force, and the error is logged and returned by [Certificates.DenyError].
 func (c *Credentials) Deny(fs files.FS, path string) error {
-	c.deny = func(certs *Certificates) error { return certs.Deny(fs, path) }
+	return c.denyBy(denyFile{fs: fs, path: path})
+}
+
+// DenyExpecting is Deny for a file that the operator has named. While the file does not exist,
+// [Certificates.DenyError] says so.
+func (c *Credentials) DenyExpecting(fs files.FS, path string) error {
+	return c.denyBy(denyFile{fs: fs, path: path, expected: true})
+}
+
+func (c *Credentials) denyBy(unread denyFile) error {
+	fresh := func() *denyFile { w := unread; return &w }
+	c.deny = func(certs *Certificates) error { return certs.watchDenied(fresh()) }
 	if c.tls != nil {
 		return c.deny(c.tls)
 	}
-	_, err := (&denyFile{fs: fs, path: path}).look()
+	_, err := fresh().look()
 	return err
 }
 

@@ -42,7 +42,7 @@ func parseDenied(text []byte) (*denied, error) {
 	for line := range strings.Lines(string(text)) {
 		n++
 		line, _, _ = strings.Cut(line, "#")
-		words := strings.Fields(line)
+		words := strings.Fields(strings.Replace(line, "=", " ", 1)) // openssl prints serial=HEX
 		if len(words) == 0 {
 			continue
 		}
@@ -58,7 +58,7 @@ func parseDenied(text []byte) (*denied, error) {
 
 // add adds one line. It reports whether the line has the right form.
 func (d *denied) add(kind, what string) bool {
-	switch kind {
+	switch strings.ToLower(kind) {
 	case "serial":
 		what = strings.ReplaceAll(what, ":", "")
 		if len(what)%2 == 1 {
@@ -71,7 +71,8 @@ func (d *denied) add(kind, what string) bool {
 		d.serials[string(bytes.TrimLeft(b, "\x00"))] = true
 		return true
 	case "name":
-		n, err := ParseName(nameScheme + ":" + AnyCluster + "/" + what)
+		role, name, _ := strings.Cut(what, "/")
+		n, err := ParseName(nameScheme + ":" + AnyCluster + "/" + strings.ToLower(role) + "/" + name)
 		if err != nil {
 			return false
 		}
@@ -108,12 +109,8 @@ func (d *denied) check(leaf *x509.Certificate, n Name) error {
 	}
 }
 
-// Deny denies what a file lists; while there is no file, nothing. The file is
-// read again when it changes; one that cannot be used is logged, and the list
-// before it stays in force. It fails with Invalid when there is a file that
-// cannot be used.
-func (c *Certificates) Deny(fsys files.FS, path string) error {
-	w := &denyFile{fs: fsys, path: path}
+// watchDenied puts the list of a file in force and watches the file.
+func (c *Certificates) watchDenied(w *denyFile) error {
 	if _, err := w.look(); err != nil {
 		return err
 	}
@@ -121,7 +118,15 @@ func (c *Certificates) Deny(fsys files.FS, path string) error {
 	defer c.mu.Unlock()
 	c.denyFile = w
 	c.setDenied(w.list)
+	c.denyError.Store(w.problem())
 	return nil
+}
+
+// DenyError says why the deny file is not in force, or returns "" if it is. It does no I/O: the
+// file is checked whenever a certificate is, at most once a second.
+func (c *Certificates) DenyError() string {
+	text, _ := c.denyError.Load().(string)
+	return text
 }
 
 // setDenied puts a list in force; c.mu is held.
@@ -143,6 +148,7 @@ func (c *Certificates) lookDenied() {
 		c.setDenied(c.denyFile.list)
 		c.log.Info("deny list read again", "serials", len(c.denyFile.list.serials), "names", len(c.denyFile.list.names))
 	}
+	c.denyError.Store(c.denyFile.problem())
 }
 
 // denyFile is the file of a deny list.
@@ -152,6 +158,17 @@ type denyFile struct {
 	seen string // the stamp of what is in force
 	list *denied
 	complaint
+
+	expected bool // expected reports whether the operator named the file, so that it should exist.
+	missing  bool // missing reports whether the list in force is empty for lack of a file.
+}
+
+// problem says why the file is not in force, or returns "".
+func (w *denyFile) problem() string {
+	if w.last == "" && w.expected && w.missing {
+		return w.path + ": the configured deny file does not exist, so nothing is denied"
+	}
+	return w.last
 }
 
 // look reads the file when it has changed.
@@ -160,17 +177,18 @@ func (w *denyFile) look() (changed bool, err error) {
 	if stamp == w.seen || mutant.On(mutant.StaleDenyList) && w.list != nil {
 		return false, nil
 	}
-	text, err := files.ReadFile(w.fs, w.path, maxDenyText)
+	text, err := files.ReadTextFile(w.fs, w.path, maxDenyText)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !w.list.empty() && !mutant.On(mutant.VanishedDenyList):
 		return false, &foci.Error{Kind: foci.Invalid, Where: w.path, Msg: "the deny list was deleted", Fix: "restore it; a file without entries denies nothing"}
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return false, unreadable(w.path, err)
+		return false, &foci.Error{Kind: foci.Invalid, Where: w.path, Msg: "the deny list cannot be read", Err: withoutPath(err)}
 	}
+	missing := err != nil
 	list, err := parseDenied(text)
 	if err != nil {
 		return false, at(w.path, err)
 	}
-	w.seen, w.list = stamp, list
+	w.seen, w.list, w.missing = stamp, list, missing
 	return true, nil
 }

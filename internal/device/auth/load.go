@@ -69,13 +69,13 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 	return WithKeys(k), nil
 }
 
-// LoadSecret reads a file of at most limit bytes that other users of the machine
+// LoadSecret reads a text file of at most limit bytes that other users of the machine
 // cannot reach.
 func LoadSecret(fsys files.FS, path string, limit int64) ([]byte, error) {
 	return readFile(fsys, path, limit, true)
 }
 
-// readFile reads a small file; a secret one must not be readable by all users. The
+// readFile reads a small text file; a secret one must not be readable by all users. The
 // mode is that of the open file, so that it belongs to what is read.
 func readFile(fsys files.FS, path string, limit int64, secret bool) ([]byte, error) {
 	f, err := fsys.Open(path)
@@ -88,7 +88,10 @@ func readFile(fsys files.FS, path string, limit int64, secret bool) ([]byte, err
 			return nil, err
 		}
 	}
-	text, err := files.Read(f, limit)
+	text, err := files.ReadText(f, limit)
+	if foci.KindOf(err) == foci.Invalid {
+		return nil, at(path, err)
+	}
 	if err != nil {
 		return nil, unreadable(path, err)
 	}
@@ -108,11 +111,16 @@ func checkMode(f fs.File, path string) error {
 }
 
 func unreadable(path string, err error) error {
+	return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: withoutPath(err), Fix: "name a file that foci init or foci credential made"}
+}
+
+// withoutPath returns the cause of a file system error, for a message that names the path itself.
+func withoutPath(err error) error {
 	var p *fs.PathError
 	if errors.As(err, &p) {
-		err = p.Err
+		return p.Err
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: err, Fix: "name a file that foci init or foci credential made"}
+	return err
 }
 
 // at names the file in an error about its content.

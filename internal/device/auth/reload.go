@@ -31,7 +31,8 @@ type Certificates struct {
 	// changes counts what may change the judgement of a certificate that was good.
 	changes atomic.Uint64
 
-	denied atomic.Pointer[denied] // nil: nothing
+	denied    atomic.Pointer[denied] // nil: nothing
+	denyError atomic.Value           // the string that DenyError returns
 
 	heard    atomic.Uint64 // the digest of authorities that a node has last told; 0: none
 	renewals renewals

@@ -42,7 +42,7 @@ type Identity struct {
 // Load reads a node's identity; found is false at its first start.
 func Load(fsys vfs.FS, dir string) (id Identity, found bool, err error) {
 	path := filepath.Join(dir, File)
-	b, err := vfs.ReadFile(fsys, path, maxIdentity)
+	b, err := vfs.ReadTextFile(fsys, path, maxIdentity)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return id, false, nil
@@ -67,7 +67,7 @@ func (id *Identity) Save(fsys vfs.FS, dir string) error {
 // LoadLayout reads a kept layout, [LayoutFile] or [RefusedFile]; nil when there is none.
 func LoadLayout(fsys vfs.FS, dir, file string) (*layout.Layout, error) {
 	path := filepath.Join(dir, file)
-	b, err := vfs.ReadFile(fsys, path, layout.MaxSize)
+	b, err := vfs.ReadTextFile(fsys, path, layout.MaxSize)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil

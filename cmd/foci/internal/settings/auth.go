@@ -16,11 +16,10 @@ func (c *Node) credentials(log *slog.Logger) (*auth.Credentials, error) {
 	if err != nil || proof == nil {
 		return nil, err
 	}
-	deny := c.Auth.Deny
-	if deny == "" {
-		deny = filepath.Join(c.Dir, denyFile)
+	if c.Auth.Deny != "" {
+		return proof, proof.DenyExpecting(files.OS(), c.Auth.Deny)
 	}
-	return proof, proof.Deny(files.OS(), deny)
+	return proof, proof.Deny(files.OS(), filepath.Join(c.Dir, denyFile))
 }
 
 // denyFile is the name of the deny list in a node's directory.

@@ -2,14 +2,13 @@ package settings
 
 import (
 	"errors"
-	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/device/files"
 	"github.com/foci-store/foci/internal/device/vfs"
 )
 
@@ -19,12 +18,10 @@ const maxConfig = 1 << 20
 
 // Read reads foci.toml. Relative directories become relative to it.
 func Read(path string) (Node, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return Node{}, &foci.Error{Kind: foci.Invalid, Op: "config", Where: path, Err: vfs.Cause(err), Msg: "cannot be read"}
+	text, err := files.ReadTextFile(files.OS(), path, maxConfig)
+	if errors.Is(err, files.ErrTooLong) {
+		return Node{}, foci.Errorf(foci.TooLarge, "%s: over %d bytes: this is no configuration file", path, maxConfig)
 	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxConfig+1))
 	if err != nil {
 		return Node{}, &foci.Error{Kind: foci.Invalid, Op: "config", Where: path, Err: vfs.Cause(err), Msg: "cannot be read"}
 	}
