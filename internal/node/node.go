@@ -87,6 +87,7 @@ func New(cfg Config) (*Node, error) {
 		awaiting:   awaiting.New(awaiting.MostWaiting),
 		writeBacks: newSlots(maxWriteBacks, "too many write-backs for readers run here", 20*time.Millisecond, mutant.BringShare),
 	}
+	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())
 	n.inquiries.init()
 	n.SetRates(cfg.ScrubRate, cfg.FillRate, cfg.CompactRate)

@@ -110,7 +110,7 @@ func (n *Node) lost(b foci.BackendID) error {
 func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	s := n.layout.Load()
 	if s == nil {
-		in.Fail(&foci.Error{Kind: foci.NotReady, Msg: "this node has no layout", Fix: "give it the one that foci init printed"})
+		in.Fail(&foci.Error{Kind: foci.NotReady, Msg: "this node has no layout", Fix: n.layoutRemedy()})
 		return nil
 	}
 	if p := n.parted.Load(); p != nil && t.Epoch <= max(s.Epoch, p.other) { // else there may be a layout to go on with

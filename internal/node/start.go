@@ -212,12 +212,18 @@ func (n *Node) claim(l *layout.Layout) (foci.NodeID, error) {
 		id, err := foci.NewUUID(rand.Reader)
 		return foci.NodeID(id), err
 	case l == nil:
-		return foci.NodeID{}, foci.Errorf(foci.Invalid, "node %q: without a layout its id is unknown: give it the layout that foci init printed", n.cfg.Name)
+		return foci.NodeID{}, &foci.Error{Kind: foci.Invalid, Where: fmt.Sprintf("node %q", n.cfg.Name), Msg: "without a layout its id is unknown", Fix: n.layoutRemedy()}
 	}
 	if named := n.layout.Load().NodeNamed(n.cfg.Name); named != nil {
 		return named.ID, nil
 	}
 	return foci.NodeID{}, foci.Errorf(foci.Invalid, "node %q is not in the layout of epoch %d", n.cfg.Name, l.Epoch)
+}
+
+// layoutRemedy tells the operator where a node without a layout gets one.
+func (n *Node) layoutRemedy() string {
+	path := filepath.Join(n.cfg.Dir, identity.LayoutFile)
+	return "if the cluster is running, save the output of foci layout export as " + path + "; for a new cluster, copy the layout from foci init there"
 }
 
 // findBinds takes the configured addresses, or those in the layout.

@@ -30,7 +30,7 @@ func (p *Peer) Ask(ctx context.Context, node foci.NodeID, what string, v any) er
 	if foci.KindOf(err) == foci.NoRoute { // a relay does not reach it, either: why this process does not says more
 		err = cmp.Or(p.paths.WhyDown(node), err)
 	}
-	return err
+	return p.Layout().NameNodesIn(err)
 }
 
 // A request that a node is too busy for is sent again after busyPause, for up to busyFor: else
@@ -70,7 +70,8 @@ func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.Cha
 		return nil, foci.Errorf(foci.TooLarge, "a change of the layout takes %d bytes, want at most %d: make several", len(text), wire.MaxChange)
 	}
 	s := new(status.Change)
-	return s, p.ask(ctx, node, wire.MethodChange, &wire.Change{Plan: plan, Request: text}, s)
+	err = p.ask(ctx, node, wire.MethodChange, &wire.Change{Plan: plan, Request: text}, s)
+	return s, p.Layout().NameNodesIn(err)
 }
 
 // Answered reports whether an error is the answer of a node, not one of the path to it.
