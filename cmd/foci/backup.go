@@ -39,7 +39,7 @@ administrator: admin.credential of foci init. docs/backup.md has more.
 
   foci backup /mnt/backup/2026-07-01
   foci backup --verify /mnt/backup/2026-07-01     # read the backup and verify it; needs no cluster`,
-		Args: usageArgs(cobra.ExactArgs(1)),
+		Args: directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
 			if verify {
 				return a.backUp(c, &f, "verified", func(ctx context.Context, o backup.Options) (backup.Report, error) {
@@ -70,7 +70,7 @@ run it again: it goes on where it was. It needs the credential of an administrat
 foci init.
 
   foci restore /mnt/backup/2026-07-01`,
-		Args: usageArgs(cobra.ExactArgs(1)),
+		Args: directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.backUp(c, &f, "restored", f.through(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
 				return backup.Restore(ctx, cl, args[0], o)

@@ -28,7 +28,7 @@ func cpCommand(a *app) *cobra.Command {
 		Use:   "cp [-r] SRC DST",
 		Short: "Copy files into the store, out of it or within it, whole folders with -r",
 		Long: `Copy between this machine and the store, or from one place of the store to another. foci://bucket/key is
-in the store, anything else is a local path; - is standard input or output. With -r all files below SRC are copied, and keep
+in the store, and any other URL, such as s3://, is refused. Everything else is a local path; - is standard input or output. With -r all files below SRC are copied, and keep
 their paths below DST.
 
 SRC itself may be a symbolic link to a file or folder: it is followed. Below SRC, links, pipes and
@@ -165,7 +165,7 @@ func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.E
 	onFile = func(e transfer.Event) {
 		switch {
 		case e.Err != nil:
-			text := a.explained(e.Err)
+			text := a.withNodeNames(a.explained(e.Err))
 			if !strings.Contains(" "+text, " "+e.Path+": ") {
 				text = e.Path + ": " + text
 			}

@@ -30,6 +30,7 @@ that it uses, and say what is wrong and what to do:
   layout              a node works by an old layout, or the layout cannot be changed
   disk                a disk is full or nearly so, has failed, or has returned wrong bytes
   certificate         the certificate of a node ends within 14 days
+  deny list           the deny file of a node cannot be read, has an invalid line, or is missing
   open files          a node may open too few files and connections
   retention           migrated data keeps all its history, because [retention] is not set
   versions            nodes run different versions
@@ -62,6 +63,7 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 	found := append(doctor.Examine(patients(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
 	for i := range found {
 		f := &found[i]
+		f.Why = a.withNodeNames(f.Why)
 		if err := a.print(f, func() error {
 			return errors.Join(a.line("%s: %s: %s", f.Kind, f.Thing, f.Why), a.line("  %s", f.Remedy))
 		}); err != nil {

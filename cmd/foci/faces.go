@@ -11,6 +11,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/otlp"
 	"github.com/foci-store/foci/cmd/foci/internal/settings"
+	"github.com/foci-store/foci/internal/device/files"
+	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/event"
 	"github.com/foci-store/foci/internal/metrics"
 	"github.com/foci-store/foci/internal/node"
@@ -33,12 +35,27 @@ func (f *faces) reload(c *settings.Node) error {
 	if f.pair == nil || c.S3.Cert == "" {
 		return nil
 	}
-	pair, err := tls.LoadX509KeyPair(c.S3.Cert, c.S3.Key)
+	pair, err := loadKeyPair(c.S3.Cert, c.S3.Key)
 	if err != nil {
 		return foci.Errorf(foci.Invalid, "s3: %w", err)
 	}
 	f.pair.Store(&pair)
 	return nil
+}
+
+// maxPEMFile bounds the certificate chain and the private key of the S3 gateway, in bytes.
+const maxPEMFile = 4 << 20
+
+// loadKeyPair is [tls.LoadX509KeyPair] for files as editors save them.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	var pem [2][]byte
+	for i, path := range []string{certFile, keyFile} {
+		var err error
+		if pem[i], err = files.ReadTextFile(files.OS(), path, maxPEMFile); err != nil {
+			return tls.Certificate{}, &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: vfs.Cause(err)}
+		}
+	}
+	return tls.X509KeyPair(pem[0], pem[1])
 }
 
 // openFaces opens those of the configuration, and S3 at ifFree if nothing else does and

@@ -2,8 +2,6 @@ package main
 
 import (
 	"crypto/rand"
-	"io"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -72,13 +70,20 @@ func (i *initFlags) run(a *app) error {
 	case i.tls && i.out == "":
 		return usagef("--tls needs --out: certificates are written beside the layout")
 	}
-	text, err := readBounded(a, i.nodes, layout.MaxSize)
+	text, err := a.readText(i.nodes, layout.MaxSize)
 	if err != nil {
 		return err
 	}
 	plan, err := layout.ParsePlan(text)
 	if err != nil {
 		return err
+	}
+	for _, n := range plan.Nodes {
+		for _, b := range n.Backends {
+			if err := checkLocalPath("the dir of node "+foci.Clip(n.Name), b.Dir); err != nil {
+				return err
+			}
+		}
 	}
 	made, err := layout.Init(plan, rand.Reader)
 	if err != nil {
@@ -101,22 +106,4 @@ func (i *initFlags) run(a *app) error {
 		return err
 	}
 	return a.printMade(filepath.Dir(i.out), files)
-}
-
-// readBounded reads a file, or standard input for "-", of at most limit bytes.
-func readBounded(a *app, path string, limit int64) ([]byte, error) {
-	in := a.stdin
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
-	}
-	text, err := io.ReadAll(io.LimitReader(in, limit+1))
-	if err == nil && int64(len(text)) > limit {
-		return nil, foci.Errorf(foci.TooLarge, "%s: over %d bytes", path, limit)
-	}
-	return text, err
 }

@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/device/files"
 )
 
 // readAhead is how many bytes are read at a time of input that may block.
@@ -77,9 +79,29 @@ func (a *app) input(ctx context.Context, args []string) (in io.Reader, size int6
 	return newInterruptible(ctx, in), -1, done, nil
 }
 
+// readText reads a text file of at most limit bytes, or standard input for "-".
+func (a *app) readText(path string, limit int64) (text []byte, err error) {
+	if path == "-" {
+		path = "standard input"
+		text, err = files.ReadText(a.stdin, limit)
+	} else {
+		text, err = files.ReadTextFile(files.OS(), path, limit)
+	}
+	switch {
+	case errors.Is(err, files.ErrTooLong):
+		return nil, foci.Errorf(foci.TooLarge, "%s: over %d bytes", path, limit)
+	case foci.KindOf(err) == foci.Invalid:
+		return nil, foci.Errorf(foci.Invalid, "%s: %w", path, err)
+	}
+	return text, err
+}
+
 // openInput opens a file that is not a folder. Opening a named pipe waits for its
 // writer, until ctx ends.
 func openInput(ctx context.Context, path string) (*os.File, error) {
+	if err := checkLocalPath("FILE", path); err != nil {
+		return nil, err
+	}
 	type opened struct {
 		f   *os.File
 		err error

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/layout"
 )
@@ -44,8 +47,38 @@ objects over is copying first; then it is merging: it has taken their place, and
 		if err != nil {
 			return err
 		}
+		addDirectories(ctx, cl, l)
 		return a.print(l, func() error { return a.showLayout(l) })
 	})
+}
+
+// directoryTimeout bounds how long layout show waits for nodes to report their directories.
+const directoryTimeout = 2 * time.Second
+
+// addDirectories asks the nodes for the directories that the layout leaves to them to choose.
+func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStatus) {
+	awaited := map[foci.NodeID]bool{}
+	for _, b := range l.Backends {
+		if b.Dir == "" {
+			awaited[b.Node] = true
+		}
+	}
+	if len(awaited) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
+	defer cancel()
+	for n := range cl.NodeStates(ctx) {
+		for i := range l.Backends {
+			b := &l.Backends[i]
+			if report := statusOf(b, l, []client.NodeStatus{n}).Report; report != nil && b.Dir == "" {
+				b.Dir = report.Dir
+			}
+		}
+		if delete(awaited, n.ID); len(awaited) == 0 {
+			return
+		}
+	}
 }
 
 func layoutExport(a *app) *cobra.Command {
@@ -140,10 +173,7 @@ func keeperState(k *client.KeeperStatus) string {
 
 func backendRows(l *client.LayoutStatus) (rows [][]string) {
 	for _, b := range l.Backends {
-		dir := b.Dir
-		if dir == "" {
-			dir = "-"
-		}
+		dir := cmp.Or(b.Dir, "unknown") // its node does not answer
 		rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir})
 	}
 	return rows

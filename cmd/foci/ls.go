@@ -87,7 +87,7 @@ func (a *app) list(ctx context.Context, s *client.Session, bucket string, o clie
 }
 
 func noneBelow(prefix string) error {
-	return foci.Errorf(foci.NotFound, "there is no object below %s", printable(prefix))
+	return foci.Errorf(foci.NotFound, "there is no object below %s%s", printable(prefix), patternHint(prefix))
 }
 
 func (a *app) printItem(i client.Item) error {

@@ -19,11 +19,14 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/status"
 )
 
 func main() { os.Exit(start(&app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}, os.Args[1:])) }
@@ -53,6 +56,8 @@ type app struct {
 
 	verbose bool   // --verbose: show each attempt behind an error
 	leftOut string // columns of the last table for which there was no room
+
+	knownNodes atomic.Pointer[[]layout.Node] // of the cluster, once the command has connected
 }
 
 // run executes one command line and returns the exit status.
@@ -94,10 +99,11 @@ a transaction: stored by a quorum of its replicas, or failed with an error that 
 
 Exit status: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 outcome unknown. SIGINT and SIGTERM
 end a command within a second, with 130 and 143. Tables fit the terminal, or $COLUMNS characters.`,
-		Args:          usageArgs(cobra.NoArgs),
-		RunE:          func(c *cobra.Command, _ []string) error { return c.Help() },
-		SilenceErrors: true,
-		SilenceUsage:  true,
+		Args:              usageArgs(cobra.NoArgs),
+		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
+		PersistentPreRunE: checkPathFlags,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
 	}
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
@@ -160,7 +166,7 @@ var commands = []func(*app) *cobra.Command{
 
 // buildInfo says which source this binary was made from.
 type buildInfo struct {
-	Version  string `json:"version"`            // of the module; "(devel)" when built from a working tree
+	Version  string `json:"version"`            // of the package, else of the module; "(devel)" when built from a working tree
 	Revision string `json:"revision,omitempty"` // of the repository
 	Modified bool   `json:"modified,omitempty"` // the working tree differed from it
 	Go       string `json:"go"`
@@ -190,7 +196,7 @@ func readBuildInfo() buildInfo {
 	if !ok {
 		return buildInfo{Version: "unknown", Protocols: wire.Spoken()}
 	}
-	b := buildInfo{Version: info.Main.Version, Go: info.GoVersion, Protocols: wire.Spoken()}
+	b := buildInfo{Version: cmp.Or(status.PackageVersion(), info.Main.Version), Go: info.GoVersion, Protocols: wire.Spoken()}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":

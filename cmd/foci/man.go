@@ -18,7 +18,7 @@ func manCommand(a *app) *cobra.Command {
 
   foci man /usr/local/share/man/man1`,
 		Hidden: true,
-		Args:   usageArgs(cobra.ExactArgs(1)),
+		Args:   directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, one := range documented(c.Root()) {
 				name := strings.ReplaceAll(one.CommandPath(), " ", "-")

@@ -36,7 +36,7 @@ func (a *app) failed(err error, status int) {
 		a.message("%s", a.explained(err))
 		return
 	}
-	f := failure{Error: err.Error(), Kind: foci.KindOf(err).String(), Status: status}
+	f := failure{Error: a.withNodeNames(err.Error()), Kind: foci.KindOf(err).String(), Status: status}
 	if all := foci.Replicas(nil); errors.As(err, &all) {
 		f.Replicas = all
 	}

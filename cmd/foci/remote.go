@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +19,8 @@ import (
 
 // remoteFlags are the flags that say which cluster a client command uses, and how.
 type remoteFlags struct {
+	app *app // set by add
+
 	remotes    []string
 	context    string
 	tables     string
@@ -59,7 +60,7 @@ const defaultTimeout = 30 * time.Second
 
 // add gives a client command its flags, and wraps what it runs.
 func (r *remoteFlags) add(a *app, c *cobra.Command) {
-	c.RunE = r.command(a, c.RunE)
+	r.app, c.RunE = a, r.command(a, c.RunE)
 	f := c.Flags()
 	f.StringArrayVarP(&r.remotes, "remote", "R", nil, "node to contact, host:port or srv:name; repeatable (default $FOCI_REMOTE, else those of the context)")
 	f.StringVar(&r.context, "context", "", "the cluster by its name in foci context ls (default $FOCI_CONTEXT, else the selected one)")
@@ -196,6 +197,7 @@ func (r *remoteFlags) dial(ctx context.Context) (*client.Client, error) {
 	}
 	if err == nil {
 		r.met(c)
+		r.app.learnNodeNames(c)
 	}
 	return c, err
 }
@@ -229,4 +231,7 @@ func parseName(s string) (foci.Name, error) {
 	return n, usage(err)
 }
 
-func withoutScheme(s string) string { return strings.TrimPrefix(s, transfer.Scheme) }
+func withoutScheme(s string) string {
+	rest, _ := transfer.CutScheme(s)
+	return rest
+}

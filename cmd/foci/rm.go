@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -30,7 +31,7 @@ func rmCommand(a *app) *cobra.Command {
 		Use:   "rm KEY…",
 		Short: "Remove objects, or one version of an object",
 		Long: `Remove the objects KEY…, each bucket/key, and print the versions of the removals. Removing an object
-that does not exist is no error. The content stays in the object's history for as long as it is kept.
+that does not exist prints a warning and is no error. Patterns such as *.css are not expanded. The content stays in the object's history for as long as it is kept.
 
 With --version it takes that version of one object away, and the others stay. If it is the current one the
 content before it becomes current, or the object is removed when there is none. A put takes the appends
@@ -81,13 +82,18 @@ With -r it removes all objects below each KEY, which is then BUCKET or bucket/pr
 // remove removes objects, one after the other.
 func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, when client.Condition) error {
 	return r.session(ctx, a, func(s *client.Session) error {
+		var probe existenceProbe
 		for _, name := range names {
 			if err := notAFolder(ctx, s, name); err != nil {
 				return err
 			}
+			missing := probe.missing(ctx, s, name)
 			v, err := s.RemoveIf(ctx, name, when)
 			if err != nil {
 				return err
+			}
+			if missing {
+				a.message("%s: no such object, so nothing was removed; foci rm -r removes the objects below a prefix%s", printable(name.String()), patternHint(name.Key))
 			}
 			err = a.print(removed{name.String(), v.String()}, func() error { return a.line("%v", v) })
 			if err != nil {
@@ -96,6 +102,34 @@ func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, whe
 		}
 		return nil
 	})
+}
+
+// probeTimeout bounds the lookup before a removal, which serves only a warning.
+const probeTimeout = 2 * time.Second
+
+// existenceProbe finds keys without an object. A removal can succeed where a read cannot, with a
+// write-only credential or with --ack one, so the probe gives up after its first failure.
+type existenceProbe struct{ failed bool }
+
+// missing reports whether the object is known not to exist.
+func (p *existenceProbe) missing(ctx context.Context, s *client.Session, n foci.Name) bool {
+	if p.failed {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(client.WithTrace(ctx, 0), probeTimeout) // --trace shows only the removal
+	defer cancel()
+	_, err := s.Stat(ctx, n)
+	missing := foci.KindOf(err) == foci.NotFound
+	p.failed = err != nil && !missing
+	return missing
+}
+
+// patternHint returns an addition to a message about a key that looks like a shell pattern.
+func patternHint(key string) string {
+	if !strings.ContainsAny(key, "*?[") {
+		return ""
+	}
+	return "; foci does not expand patterns such as *"
 }
 
 // notAFolder refuses a key that ends with a slash and is no object: the caller means what is below.

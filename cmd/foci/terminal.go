@@ -28,7 +28,9 @@ import (
 
 // message writes a message for people. Further lines, such as the result of each
 // replica, are indented, so that every message begins with "foci: ".
-func (a *app) message(format string, args ...any) { tell(a.stderr, format, args...) }
+func (a *app) message(format string, args ...any) {
+	tell(a.stderr, "%s", a.withNodeNames(fmt.Sprintf(format, args...)))
+}
 
 // tell writes one message.
 func tell(w io.Writer, format string, args ...any) {

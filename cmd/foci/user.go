@@ -2,8 +2,6 @@ package main
 
 import (
 	"errors"
-	"io"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -59,20 +57,11 @@ func (f *secretFlag) read(a *app) (string, error) {
 	if f.file == "" {
 		return account.NewSecret(), nil
 	}
-	from := a.stdin
-	if f.file != "-" {
-		file, err := os.Open(f.file)
-		if err != nil {
-			return "", usage(err)
-		}
-		defer file.Close()
-		from = file
-	}
-	text, err := io.ReadAll(io.LimitReader(from, maxSecretFile))
+	text, err := a.readText(f.file, maxSecretFile)
 	if err != nil {
-		return "", err
+		return "", usage(err)
 	}
-	secret := strings.TrimRight(string(text), "\r\n")
+	secret := strings.TrimSpace(string(text)) // a valid secret contains no white space
 	return secret, usage(account.CheckSecret(secret))
 }
 

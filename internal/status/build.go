@@ -5,9 +5,18 @@ import (
 	"sync"
 )
 
+// packageVersion is set by the linker when a package is built: see deploy/deb/build.sh.
+var packageVersion string
+
+// PackageVersion returns the version of the package that this binary was built for, or "".
+func PackageVersion() string { return packageVersion }
+
 // Build is the version of this binary, like v1.2.3, or "(devel) 0123456789ab" with the
 // revision when it was built from a working tree.
 var Build = sync.OnceValue(func() string {
+	if packageVersion != "" {
+		return packageVersion
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"

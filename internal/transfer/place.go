@@ -32,12 +32,15 @@ func ParseSides(src, dst string) (from, to Place, err error) {
 	return from, to, err
 }
 
-// ParsePlace reads foci://bucket/prefix or a local path.
+// ParsePlace reads foci://bucket/prefix or a local path. It refuses any other URL.
 func ParsePlace(s string) (Place, error) {
-	rest, ok := strings.CutPrefix(s, Scheme)
+	rest, ok := CutScheme(s)
 	if !ok {
 		if s == "" {
 			return Place{}, badArgument("empty path: want foci://bucket/prefix or a local path")
+		}
+		if scheme := SchemeOf(s); scheme != "" {
+			return Place{}, badArgument("%.40s is unknown here: want foci://bucket/prefix or a local path; if a local folder has that name, put ./ before it", scheme)
 		}
 		return Place{Path: s}, nil
 	}
