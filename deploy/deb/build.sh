@@ -1,8 +1,9 @@
 #!/bin/sh
 # build.sh VERSION OUT.deb [BINARY] makes a Debian package of this tree, or of a binary that
-# was built from it. GOARCH chooses the architecture. Data in /var/lib/foci is never removed.
+# was built from it with the linker flag below. GOARCH chooses the architecture. Data in /var/lib/foci is never removed.
 set -eu
 version=$1 out=$2 binary=${3:-}
+stamp="-X github.com/foci-store/foci/internal/status.packageVersion=$version"
 deploy=$(cd "$(dirname "$0")/.." && pwd)
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
@@ -10,12 +11,16 @@ chmod 755 "$root"
 
 mkdir -p "$root/usr/bin" "$root/DEBIAN"
 if [ -z "$binary" ]; then
-  (cd "$deploy/.." && CGO_ENABLED=0 go build -trimpath -o "$root/usr/bin/foci" ./cmd/foci)
+  (cd "$deploy/.." && CGO_ENABLED=0 go build -trimpath -ldflags "$stamp" -o "$root/usr/bin/foci" ./cmd/foci)
 else
   install -m 755 "$binary" "$root/usr/bin/foci"
 fi
 foci=$root/usr/bin/foci
-[ "$(go env GOARCH)" = "$(go env GOHOSTARCH)" ] || { foci=$root/native; (cd "$deploy/.." && GOARCH=$(go env GOHOSTARCH) go build -o "$foci" ./cmd/foci); }
+[ "$(go env GOARCH)" = "$(go env GOHOSTARCH)" ] || { foci=$root/native; (cd "$deploy/.." && GOARCH=$(go env GOHOSTARCH) go build -ldflags "$stamp" -o "$foci" ./cmd/foci); }
+case $("$foci" version) in
+"foci $version "*) ;;
+*) echo "build.sh: $binary does not report version $version: build it with -ldflags '$stamp'" >&2; exit 1 ;;
+esac
 
 share=$root/usr/share
 mkdir -p "$share/man/man1" "$share/bash-completion/completions" "$share/zsh/vendor-completions" "$share/fish/vendor_completions.d" "$share/doc/foci"

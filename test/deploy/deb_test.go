@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,7 +15,11 @@ import (
 func TestDebPackage(t *testing.T) {
 	dpkg := need(t, "dpkg-deb")
 	deb, root := filepath.Join(t.TempDir(), "foci.deb"), t.TempDir()
-	run(t, "../../deploy/deb/build.sh", "1.2.3", deb, binary)
+	out, err := exec.Command("../../deploy/deb/build.sh", "1.2.3", deb, binary).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "does not report version 1.2.3") {
+		t.Errorf("packaging a binary of another version: %v: %s", err, out)
+	}
+	run(t, "../../deploy/deb/build.sh", "1.2.3", deb)
 	if got := run(t, dpkg, "-f", deb, "Version"); got != "1.2.3\n" {
 		t.Errorf("version %q", got)
 	}
@@ -25,6 +30,9 @@ func TestDebPackage(t *testing.T) {
 		}
 	}
 	foci, dir := filepath.Join(root, "usr/bin/foci"), filepath.Join(t.TempDir(), "foci")
+	if got := run(t, foci, "version"); !strings.HasPrefix(got, "foci 1.2.3 ") {
+		t.Errorf("foci version prints %q", got)
+	}
 	layout(t, dir, "a", testports.Addr(t)+":2-0")
 	config := strings.NewReplacer("/var/lib/foci", dir, "#name", "name", `#cluster = "home"`, "", ":9100", ":0").Replace(read(t, filepath.Join(root, "etc/foci/foci.toml")))
 	write(t, filepath.Join(dir, "foci.toml"), config)
