@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/core/rights"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/message"
 	"github.com/foci-store/foci/internal/s3/object"
 	"github.com/foci-store/foci/internal/s3/signature"
@@ -211,11 +210,6 @@ func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 
 // storeFile stores the file of a form, whose size the client has not said.
 func (c *call) storeFile(file io.Reader, p *signature.Policy, a *object.Attributes, fields map[string]string) error {
-	release, err := c.budget.Hold(c.r.Context(), limit.MaxRequest)
-	if err != nil {
-		return err
-	}
-	defer release()
 	most := int64(maxContent)
 	if p.Max >= 0 {
 		most = min(most, p.Max)
@@ -224,6 +218,11 @@ func (c *call) storeFile(file io.Reader, p *signature.Policy, a *object.Attribut
 	if err := expected.findSum(c.r.Header); err != nil {
 		return err
 	}
+	ticket, err := c.budget.Upload(c.r.Context(), c.r.ContentLength, c.body)
+	if err != nil {
+		return err
+	}
+	defer ticket.Release()
 	d := checksum.NewDigest(io.LimitReader(file, most+1), expected.algorithm)
 	d.Keep()
 	res, err := c.store(d, -1, nil, a, func() error {

@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,7 +25,8 @@ import (
 // call is one request.
 type call struct {
 	*Server
-	w     http.ResponseWriter
+	w     *limit.Writer
+	body  *limit.Body   // body is the Body of r.
 	r     *http.Request // r is a copy of sent that handlers may modify.
 	sent  *http.Request // sent is the request as received, which the signature covers.
 	id    string
@@ -37,6 +39,8 @@ type call struct {
 
 	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
 	placeholder checksum.Algorithm
+	// committed reports whether keepAlive has sent the status and the XML declaration.
+	committed bool
 }
 
 // ServeHTTP implements http.Handler.
@@ -54,17 +58,18 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Package http must keep seeing its own Body in r. Otherwise it does not know that the client
 	// awaits 100 Continue, and it waits for the body before it sends a refusal.
 	c := &call{Server: s, r: r.WithContext(r.Context()), sent: r, id: strings.ToUpper(hex.EncodeToString(id[:]))}
-	answer, began := limit.NewWriter(w), time.Now()
-	c.w = answer
-	if s.cfg.Answered != nil {
-		defer func() { s.cfg.Answered(r.Context(), c.operation(), cmp.Or(answer.Status, http.StatusOK), began) }()
-	}
-	c.r.Body = limit.NewBody(w, r.Body)
+	c.body = limit.NewBody(w, r, cmp.Or(s.cfg.stallTimeout, limit.StallTimeout))
+	c.r.Body, c.w = c.body, limit.NewWriter(w, r, c.body)
+	began := time.Now()
 	w.Header().Set("X-Amz-Request-Id", c.id)
 	w.Header().Set("Server", "Foci")
 	if err := c.serve(); err != nil {
 		c.fail(err)
 	}
+	if s.cfg.Answered != nil {
+		s.cfg.Answered(r.Context(), c.operation(), cmp.Or(c.w.Status, http.StatusOK), began)
+	}
+	c.w.Finish()
 }
 
 // operation is its name as S3 has it.
@@ -96,7 +101,11 @@ func (c *call) serve() error {
 		return fault.ServiceUnavailable.With("this node has no layout yet")
 	}
 	if c.op.Name == "PostObject" {
-		return c.postObject() // its signature is in the body
+		// The signature is in the body, so the form is admitted only after its fields are read.
+		if err := c.budget.CheckUpload(c.r.ContentLength); err != nil {
+			return err
+		}
+		return c.postObject()
 	}
 	if err := c.authenticate(); err != nil {
 		return err
@@ -107,6 +116,15 @@ func (c *call) serve() error {
 	}
 	if err := c.authorize(h.right); err != nil {
 		return err
+	}
+	switch c.op.Name {
+	case "PutObject", "UploadPart", "CopyObject", "UploadPartCopy": // These are admitted by the size of their content.
+	default:
+		release, err := c.budget.Document(c.r.Context(), c.body)
+		if err != nil {
+			return err
+		}
+		defer release()
 	}
 	return h.run(c)
 }
@@ -200,7 +218,11 @@ func (c *call) base() string {
 func (c *call) fail(err error) {
 	f := fault.Of(err)
 	c.cfg.Log.Debug("s3", "id", c.id, "method", c.r.Method, "path", c.r.URL.Path, "err", err)
-	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented {
+	if f.Status == http.StatusServiceUnavailable {
+		c.w.Header().Set("Retry-After", "1")
+	}
+	// A refusal by admission control is routine, and a warning for each would flood the log.
+	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != fault.SlowDown {
 		c.cfg.Log.Warn("an S3 request has failed", "id", c.id, "method", c.r.Method, "path", foci.Clip(c.r.URL.Path), "err", err)
 	}
 	if f.Status == http.StatusNotModified {
@@ -216,9 +238,17 @@ func (c *call) answer(status int, v any) error {
 	if err != nil {
 		return fault.Internal.Because(err)
 	}
+	if c.committed {
+		c.w.Status = status    // Metrics count the outcome, not the early 200.
+		_, _ = c.w.Write(body) // This fails only if the client is gone.
+		return nil
+	}
 	h := c.w.Header()
 	h.Set("Content-Type", "application/xml")
 	h.Del("Content-Length")
+	if c.r.Method != http.MethodHead {
+		h.Set("Content-Length", strconv.Itoa(len(xml.Header)+len(body)))
+	}
 	c.w.WriteHeader(status)
 	if c.r.Method != http.MethodHead {
 		_, _ = c.w.Write([]byte(xml.Header)) // the client is gone if that fails

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/message"
 	"github.com/foci-store/foci/internal/s3/object"
 	"github.com/foci-store/foci/internal/s3/upload"
@@ -35,11 +34,6 @@ func (c *call) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	release, err := c.budget.Hold(c.r.Context(), limit.MaxRequest)
-	if err != nil {
-		return err
-	}
-	defer release()
 	in, err := c.plain() // the checksum in the headers is that of the object
 	if err != nil {
 		return err
@@ -126,11 +120,16 @@ func (c *call) answerCompleted(a *object.Attributes) error {
 // choose finds the parts that a client names, which must be in order.
 func (c *call) choose(u *upload.Upload, named []message.Part) ([]*upload.Part, error) {
 	stored := make(map[int]*upload.Part, len(named))
+	for i := range named {
+		stored[named[i].PartNumber] = nil
+	}
 	for p, err := range c.uploads().Parts(c.r.Context(), u.ID, 0) {
 		if err != nil {
 			return nil, err
 		}
-		stored[p.Number] = p
+		if _, wanted := stored[p.Number]; wanted { // The request is admitted for these parts only.
+			stored[p.Number] = p
+		}
 	}
 	chosen := make([]*upload.Part, len(named))
 	for i := range named {

@@ -47,15 +47,20 @@ type rawClient struct {
 // start signs a request and sends its headers, which announce a body of size bytes.
 func (d *door) start(method, target string, size int, headers ...string) *rawClient {
 	d.t.Helper()
+	c := d.dial()
+	c.write(d.head(method, target, size, headers...))
+	return c
+}
+
+func (d *door) dial() *rawClient {
+	d.t.Helper()
 	conn, err := net.Dial("tcp", d.s.Addr().String())
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	d.t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(20 * time.Second)) // Ends a test that would hang.
-	c := &rawClient{d, conn, bufio.NewReader(conn)}
-	c.write(d.head(method, target, size, headers...))
-	return c
+	return &rawClient{d, conn, bufio.NewReader(conn)}
 }
 
 // head returns the request line and the headers of a signed request.

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -26,27 +27,38 @@ type source struct {
 	info client.Info
 	a    *object.Attributes
 
-	release func()
+	ticket *limit.Ticket
 }
 
 // Close also gives the memory of a copy back to the budget.
 func (s *source) Close() error {
-	defer s.release()
+	defer s.ticket.Release()
 	return s.Object.Close()
 }
 
-// source takes memory for a copy, and opens the object that x-amz-copy-source names.
+// source admits a copy and opens the object that x-amz-copy-source names. The size is unknown
+// until the object is open, so a large copy first passes as a small one and then starts again.
 func (c *call) source() (*source, error) {
-	release, err := c.budget.Hold(c.r.Context(), 2*limit.MaxRequest)
+	s, err := c.admitSource(c.budget.Small, foci.MaxPayload)
+	if err != nil || s.info.Size <= limit.MaxSmall {
+		return s, err
+	}
+	_ = s.Close() // never fails
+	return c.admitSource(c.budget.Large, 2*limit.MaxRequest)
+}
+
+func (c *call) admitSource(gate *limit.Gate, memory int64) (*source, error) {
+	ticket, err := gate.Admit(c.r.Context(), memory, nil)
 	if err != nil {
 		return nil, err
 	}
 	s, err := c.openSource()
 	if err != nil {
-		release()
+		ticket.Release()
 		return nil, err
 	}
-	s.release = release
+	s.ticket = ticket
+	ticket.Shrink(2 * min(s.info.Size, limit.MaxRequest)) // The content is read and written.
 	return s, nil
 }
 
@@ -139,7 +151,15 @@ func (c *call) copyObject() error {
 	}
 	r := from.Range(0, -1)
 	defer r.Close()
-	d := checksum.NewDigest(r, kind)
+	status, err := c.versioning(c.bucket)
+	if err != nil {
+		return err
+	}
+	var in io.Reader = r
+	if status != message.Enabled { // Otherwise the headers must wait for the new version ID.
+		in = c.keepAlive(r)
+	}
+	d := checksum.NewDigest(in, kind)
 	res, err := c.store(d, from.info.Size, when.Condition(), a, func() error {
 		a.Content = object.ContentOf(d)
 		return nil
@@ -233,7 +253,7 @@ func (c *call) uploadPartCopy() error {
 	}
 	r := from.Range(at, length)
 	defer r.Close()
-	d := checksum.NewDigest(r, cmp.Or(u.Algorithm, checksum.Default))
+	d := checksum.NewDigest(c.keepAlive(r), cmp.Or(u.Algorithm, checksum.Default))
 	p, err := c.storePart(u, number, d, length, func() error { return nil })
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/rights"
 	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/message"
 	"github.com/foci-store/foci/internal/s3/object"
 )
@@ -22,11 +21,6 @@ func (c *call) deleteObjects() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
 	}
-	release, err := c.budget.Hold(c.r.Context(), limit.MaxRequest)
-	if err != nil {
-		return err
-	}
-	defer release()
 	in, err := c.content("")
 	if err != nil {
 		return err

@@ -127,11 +127,11 @@ func (c *call) tag(tags string, status int) error {
 	if err != nil {
 		return err
 	}
-	release, err := c.budget.Hold(c.r.Context(), foci.MaxPayload)
+	ticket, err := c.budget.Reads.Admit(c.r.Context(), foci.MaxPayload, nil)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer ticket.Release()
 	for range readTries {
 		o, a, err := c.open(c.name(), id)
 		if err != nil {

@@ -7,7 +7,7 @@
 // other clients read, and the other way round. What S3 alone knows of buckets and uploads
 // is kept in the reserved bucket foci.s3, so each server of a cluster answers alike.
 //
-// Content is streamed: a request holds at most 16 MiB, and budget bounds what all hold
-// together. The package owns the listener and the goroutine that accepts; net/http adds one
+// Content is streamed: a request holds at most 16 MiB (a copy 32 MiB), and package limit
+// admits a request before its body is read. The package owns the listener and the goroutine that accepts; net/http adds one
 // for each connection. It has no locks of its own.
 package s3

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/object"
 	"github.com/foci-store/foci/internal/s3/version"
 )
@@ -19,13 +20,13 @@ func (c *call) getObject() error {
 	if err != nil {
 		return err
 	}
-	shrink, release, err := c.budget.HoldMost(c.r.Context())
+	ticket, err := c.budget.Reads.Admit(c.r.Context(), limit.MaxRequest, nil)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer ticket.Release()
 	if want != nil || id != "" {
-		return c.getRange(want, id, shrink)
+		return c.getRange(want, id, ticket.Shrink)
 	}
 	r, err := c.s.Get(c.r.Context(), c.name(), client.GetOptions{})
 	if err != nil {
@@ -38,7 +39,7 @@ func (c *call) getObject() error {
 	}
 	a.Show(c.w.Header(), &r.Info, c.query)
 	c.showWhole(a)
-	shrink(r.Size)
+	ticket.Shrink(r.Size)
 	c.send(http.StatusOK, r.Size, r)
 	return nil
 }

@@ -112,11 +112,11 @@ func (c *call) uploadPart() error {
 	} else if !u.Whole && !in.named {
 		return fault.InvalidRequest.With("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: null", u.Algorithm)
 	}
-	release, err := c.budget.Stream(c.r.Context(), in.size)
+	ticket, err := c.budget.Upload(c.r.Context(), in.size, c.body)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer ticket.Release()
 	p, err := c.storePart(u, number, in, in.size, in.finish)
 	if in.err != nil {
 		return in.err

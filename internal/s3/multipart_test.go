@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/message"
 	"github.com/foci-store/foci/internal/s3/object"
 	"github.com/foci-store/foci/internal/s3/upload"
@@ -143,7 +144,7 @@ func TestPartsAreGoneDuringCompletion(t *testing.T) {
 	id := d.begun(target)
 	end, body := target+"?uploadId="+id, complete(d.part(target, id, 1, "joined"))
 	r, w := d.request("POST", end, ""), httptest.NewRecorder()
-	late := &call{Server: d.s, w: w, r: r, query: r.URL.Query(), bucket: "gone-parts-test", key: "a"}
+	late := &call{Server: d.s, w: limit.NewWriter(w, r, limit.NewBody(w, r, limit.StallTimeout)), r: r, query: r.URL.Query(), bucket: "gone-parts-test", key: "a"}
 	u, err := late.upload()
 	if err != nil {
 		t.Fatal(err)

@@ -35,11 +35,11 @@ func (c *call) putObject() error {
 	if err != nil {
 		return err
 	}
-	release, err := c.budget.Stream(c.r.Context(), in.size)
+	ticket, err := c.budget.Upload(c.r.Context(), in.size, c.body)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer ticket.Release()
 	if in.algorithm == "" {
 		in.Keep()
 	}

@@ -54,14 +54,15 @@ type Config struct {
 	Answered func(ctx context.Context, operation string, status int, began time.Time)
 
 	headerTimeout time.Duration // 0: headerTimeout
+	stallTimeout  time.Duration // stallTimeout replaces limit.StallTimeout unless it is 0.
+	budget        *limit.Budget // budget replaces the default budget unless it is nil.
 }
 
 // Server answers S3 clients.
 type Server struct {
 	cfg      Config
 	s        *client.Session
-	budget   limit.Budget
-	copies   limit.Budget          // for earlier versions: who holds memory of budget may wait for it
+	budget   *limit.Budget
 	buckets  *recent.Map[struct{}] // that exist
 	seen     *recent.Map[string]   // an object of each bucket, that was there
 	settings *recent.Map[any]      // of buckets, as documents read them
@@ -84,7 +85,7 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, s: cfg.Session, budget: limit.NewBudget(limit.MaxHeld), copies: limit.NewBudget(limit.MaxHeld / 2), buckets: recent.New[struct{}](maxBuckets, bucketFor), seen: recent.New[string](maxBuckets, seenFor), settings: recent.New[any](maxSettings, bucketFor), forgetting: make(chan struct{}, maxForgetting)}
+	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: recent.New[struct{}](maxBuckets, bucketFor), seen: recent.New[string](maxBuckets, seenFor), settings: recent.New[any](maxSettings, bucketFor), forgetting: make(chan struct{}, maxForgetting)}
 	s.running, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -99,12 +100,15 @@ func Serve(cfg Config) (*Server, error) {
 	}
 	s.addr, s.ended = l.Addr(), make(chan struct{})
 	l = netutil.LimitListener(nowait.Listener{Listener: l}, maxConns)
+	l = limit.Listener{Listener: l, Stall: cmp.Or(cfg.stallTimeout, limit.StallTimeout)}
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, cfg.TLS)
 	}
 	s.http = &http.Server{
 		Handler: s, ReadHeaderTimeout: cmp.Or(cfg.headerTimeout, headerTimeout), IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
+		// Package http does not cancel a request whose body is unread when its connection closes.
+		BaseContext: func(net.Listener) context.Context { return s.running },
 	}
 	s.tasks.Go(func() {
 		s.every(expireEvery, "S3 lifecycle rules, or records of abandoned uploads, are left for later", s.expire)

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/message"
 	"github.com/foci-store/foci/internal/s3/signature"
 	"github.com/foci-store/foci/internal/testwait"
@@ -33,11 +32,8 @@ func TestClientGoneDuringGet(t *testing.T) {
 		_ = res.Body.Close() // closes the connection: there is more
 	}
 	testwait.True(t, 30*time.Second, "all memory is given back", func() bool {
-		if !d.s.budget.TryAcquire(limit.MaxHeld) {
-			return false
-		}
-		d.s.budget.Release(limit.MaxHeld)
-		return true
+		reserved, _ := d.s.budget.Reads.Usage()
+		return reserved == 0
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 func (s *Server) versions() version.Store {
-	return version.Store{Session: s.s, Now: s.cfg.Now, Hold: s.copies.Stream}
+	return version.Store{Session: s.s, Now: s.cfg.Now, Hold: s.budget.Version}
 }
 
 // versioning is what a bucket does with versions: message.Enabled, message.Suspended, or "".

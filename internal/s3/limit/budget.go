@@ -2,58 +2,106 @@ package limit
 
 import (
 	"context"
+	"math"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/fault"
 )
 
-// Memory for content.
 const (
-	MaxHeld    = 512 << 20           // of all requests
-	MaxRequest = 4 * foci.MaxPayload // of one: what package client holds of large content
-	minRequest = 64 << 10            // of one: its headers and buffers
-	holdWait   = 10 * time.Second    // for memory that other requests hold
+	// MaxRequest is the most memory that package client holds for one transfer.
+	MaxRequest = 4 * foci.MaxPayload
+	// MaxSmall is the size of the largest upload that does not wait behind large uploads.
+	MaxSmall = 1 << 20
+
+	// maxQueue leaves a quarter of the gateway's connections free when all three queues are full.
+	maxQueue = 1024
+	// queueTimeout is shorter than the read timeouts of the AWS SDKs and of common proxies.
+	queueTimeout = 25 * time.Second
+
+	// decodedPerByte estimates the memory for the result of decoding one byte of XML.
+	decodedPerByte = 8
 )
 
-// Budget bounds the memory that requests hold together.
-type Budget struct{ *semaphore.Weighted }
+// Budget divides the memory of a gateway among the kinds of requests, so that an overload of one
+// kind does not delay the others. docs/s3.md lists the limits.
+type Budget struct {
+	Large *Gate // Large admits uploads and copies of more than MaxSmall bytes.
+	Small *Gate // Small admits other uploads and copies, and XML documents.
+	Reads *Gate // Reads admits requests that read the content of an object.
 
-// NewBudget returns a budget of so many bytes.
-func NewBudget(bytes int64) Budget { return Budget{semaphore.NewWeighted(bytes)} }
-
-// Stream waits for the memory that content of a given size takes while it is stored.
-func (b Budget) Stream(ctx context.Context, size int64) (release func(), err error) {
-	return b.Hold(ctx, min(size, MaxRequest))
+	// largeVersions and smallVersions admit the copies that preserve earlier versions.
+	largeVersions, smallVersions *Gate
 }
 
-// HoldMost is Hold for content whose size is not known yet: shrink gives back what it does not
-// take.
-func (b Budget) HoldMost(ctx context.Context) (shrink func(size int64), release func(), err error) {
-	if _, err := b.Hold(ctx, MaxRequest); err != nil {
-		return nil, nil, err
+// NewBudget returns a budget with the default limits.
+func NewBudget() *Budget {
+	return &Budget{
+		Large: NewGate(GateConfig{Memory: 128 << 20, Slow: 384 << 20, Queue: maxQueue, Timeout: queueTimeout}),
+		Small: NewGate(GateConfig{Memory: 32 << 20, Slow: 32 << 20, Queue: maxQueue, Timeout: queueTimeout}),
+		Reads: NewGate(GateConfig{Memory: 512 << 20, Queue: maxQueue, Timeout: queueTimeout}),
+
+		largeVersions: NewGate(GateConfig{Memory: 64 << 20, Queue: math.MaxInt, Timeout: math.MaxInt64}),
+		smallVersions: NewGate(GateConfig{Memory: 16 << 20, Queue: math.MaxInt, Timeout: math.MaxInt64}),
 	}
-	held := int64(MaxRequest)
-	return func(size int64) {
-		if n := max(size, minRequest); n < held {
-			b.Release(held - n)
-			held = n
-		}
-	}, func() { b.Release(held) }, nil
 }
 
-// Hold waits for memory, and returns the function that gives it back. It fails with
-// SlowDown.
-func (b Budget) Hold(ctx context.Context, size int64) (release func(), err error) {
-	n := max(size, minRequest)
-	if !b.TryAcquire(n) {
-		ctx, cancel := context.WithTimeout(ctx, holdWait)
-		defer cancel()
-		if b.Acquire(ctx, n) != nil {
-			return nil, fault.SlowDown
-		}
+// upload returns the gate and the memory for size bytes of content. A negative size is unknown.
+func (b *Budget) upload(size int64) (*Gate, int64) {
+	switch {
+	case size < 0 || size > MaxRequest:
+		return b.Large, MaxRequest
+	case size > MaxSmall:
+		return b.Large, size
 	}
-	return func() { b.Release(n) }, nil
+	return b.Small, size
+}
+
+// Upload admits a request that stores size bytes from body. A negative size is unknown.
+func (b *Budget) Upload(ctx context.Context, size int64, body *Body) (*Ticket, error) {
+	gate, memory := b.upload(size)
+	return gate.Admit(ctx, memory, body)
+}
+
+// CheckUpload fails with SlowDown if the queue for such an upload is full. It reserves nothing, so
+// it is safe for a request that is not authenticated yet.
+func (b *Budget) CheckUpload(size int64) error {
+	gate, _ := b.upload(size)
+	if _, waiting := gate.Usage(); waiting >= gate.cfg.Queue {
+		return fault.SlowDown
+	}
+	return nil
+}
+
+// Document admits a request that decodes body, an XML or JSON document. It returns the function
+// that ends the reservation. A short document counts as part of its connection and never waits.
+func (b *Budget) Document(ctx context.Context, body *Body) (release func(), err error) {
+	memory := int64(MaxRequest)
+	if body.size >= 0 {
+		memory = min(body.size, MaxRequest/decodedPerByte) * decodedPerByte
+	}
+	if memory <= minCharge {
+		return func() {}, nil
+	}
+	t, err := b.Small.Admit(ctx, memory, body)
+	if err != nil {
+		return nil, err
+	}
+	return t.Release, nil
+}
+
+// Version reserves the memory for copying an earlier version of size bytes. It waits until ctx
+// ends, because the caller may be an upload whose body has been read. The wait cannot deadlock:
+// these copies wait for neither a client nor another gate.
+func (b *Budget) Version(ctx context.Context, size int64) (release func(), err error) {
+	gate := b.smallVersions
+	if size > MaxSmall {
+		gate = b.largeVersions
+	}
+	t, err := gate.Admit(ctx, min(size, MaxRequest), nil)
+	if err != nil {
+		return nil, err
+	}
+	return t.Release, nil
 }

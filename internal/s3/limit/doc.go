@@ -1,3 +1,9 @@
-// Package limit bounds what requests hold: memory together, and time for each piece of a
-// body or an answer.
+// Package limit bounds the memory and the time that S3 requests take.
+//
+// [Budget] admits requests by the memory that they need, through one [Gate] for each kind of
+// request. [Body] and [Listener] disconnect a client that stalls. Both count only the time in which
+// the gateway waits for the client, so a request may take any time while it makes progress.
+// [Writer] ends a request whose body was not read.
+//
+// A Gate with waiting requests runs a timer. The lock of a Gate is taken before the lock of a Body.
 package limit

@@ -1,0 +1,125 @@
+package s3
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/testwait"
+)
+
+func TestUploadOverload(t *testing.T) {
+	const size = 2 * limit.MaxSmall
+	content := strings.Repeat("x", size)
+	budget := limit.NewBudget()
+	budget.Large = limit.NewGate(limit.GateConfig{Memory: size, Queue: 1, Timeout: time.Minute})
+	d := newDoorWith(t, func(cfg *Config) { cfg.budget = budget })
+	d.bucket("overload")
+	d.want(d.do("PUT", "/overload/large", content), 200, "")
+	part := "/overload/parts?partNumber=1&uploadId=" + d.begun("/overload/parts")
+
+	admitted := d.start("PUT", "/overload/a", size, expectContinue)
+	admitted.want(100, "")
+	queued := d.start("PUT", part, size, expectContinue)
+	testwait.True(t, 10*time.Second, "the second upload waits", func() bool {
+		_, waiting := budget.Large.Usage()
+		return waiting == 1
+	})
+	for _, refused := range []*rawClient{
+		d.start("PUT", "/overload/b", size, expectContinue),
+		d.start("PUT", "/overload/b", size),
+		d.start("PUT", part, size, expectContinue),
+		d.start("POST", "/overload", size, expectContinue, "Content-Type: multipart/form-data; boundary=b"),
+		d.start("PUT", "/overload/b", 0, "X-Amz-Copy-Source: overload/large"),
+	} {
+		if res := refused.want(503, "SlowDown"); res.Header.Get("Retry-After") == "" {
+			t.Error("SlowDown lacks Retry-After")
+		}
+	}
+	// A client that sends its whole body before it reads also gets the refusal.
+	eager := d.start("PUT", "/overload/b", 8*size)
+	eager.write(strings.Repeat(content, 8))
+	eager.want(503, "SlowDown")
+
+	d.want(d.do("GET", "/overload/large", ""), 200, content)
+	d.want(d.do("PUT", "/overload/small", "x"), 200, "")
+	d.want(d.do("PUT", "/overload/copy", "", "X-Amz-Copy-Source: overload/small"), 200, "CopyObjectResult")
+	d.want(d.do("POST", "/overload?delete", "<Delete>"+strings.Repeat("<Object><Key>copy</Key></Object>", 2)+strings.Repeat(" ", 1<<16)+"</Delete>"), 200, "<Deleted>")
+	id := d.begun("/overload/done")
+	d.want(d.do("POST", "/overload/done?uploadId="+id, complete(d.part("/overload/done", id, 1, "x"))), 200, "")
+
+	admitted.write(content)
+	admitted.want(200, "")
+	queued.want(100, "")
+	queued.write(content)
+	queued.want(200, "")
+	testwait.True(t, 10*time.Second, "all memory is released", func() bool {
+		large, _ := budget.Large.Usage()
+		small, _ := budget.Small.Usage()
+		return large+small == 0
+	})
+}
+
+// Every operation gets its response although the gateway takes longer than the stall timeout.
+func TestLongOperationsAreAnswered(t *testing.T) {
+	const stall = 40 * time.Millisecond
+	d := newDoor(t)
+	slow := newDoorWith(t, func(cfg *Config) {
+		cfg.stallTimeout = stall
+		cfg.Denied = func(rights.Principal) error { <-time.After(2 * stall); return nil }
+	})
+	d.bucket("long-calls")
+	id := d.begun("/long-calls/parts")
+	first := d.part("/long-calls/parts", id, 1, "x")
+	form, formType := d.formBody("long-calls", "form", "x")
+	for _, c := range []struct {
+		method, target, body, header string
+		status                       int
+	}{
+		{"PUT", "/a", "x", "A: b", 200},
+		{"GET", "/a", "", "A: b", 200},
+		{"PUT", "/b", "", "X-Amz-Copy-Source: long-calls/a", 200},
+		{"PUT", "/parts?partNumber=2&uploadId=" + id, "x", "A: b", 200},
+		{"PUT", "/parts?partNumber=3&uploadId=" + id, "", "X-Amz-Copy-Source: long-calls/a", 200},
+		{"POST", "/parts?uploadId=" + id, complete(first), "A: b", 200},
+		{"POST", "", form, formType, 204},
+		{"POST", "?delete", "<Delete><Object><Key>b</Key></Object></Delete>", "A: b", 200},
+		{"DELETE", "/a", "", "A: b", 204},
+	} {
+		// One write delivers the body with the headers, so the short timeout cannot affect reading.
+		client := slow.dial()
+		client.write(slow.head(c.method, "/long-calls"+c.target, len(c.body), c.header) + c.body)
+		client.want(c.status, "")
+	}
+}
+
+func TestLongCopyKeepsClientWaiting(t *testing.T) {
+	var ticks atomic.Int64
+	d := newDoor(t)
+	slow := newDoorWith(t, func(cfg *Config) {
+		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(ticks.Add(1)) * keepAliveEvery) }
+	})
+	copyTo := func(target string, headers ...string) answer {
+		ticks.Store(0)
+		return slow.do("PUT", target, "", append(headers, "X-Amz-Copy-Source: long-copy/a")...)
+	}
+	d.bucket("long-copy")
+	d.versioned("long-copy-versions")
+	etag := d.want(d.do("PUT", "/long-copy/a", "content"), 200, "").header.Get("ETag")
+	const early = "?>\n "
+	if got := parsed[message.Copied](d, d.want(copyTo("/long-copy/b"), 200, early)); got.ETag != etag {
+		t.Errorf("the ETag is %q, want %q", got.ETag, etag)
+	}
+	d.want(d.do("GET", "/long-copy/b", ""), 200, "content")
+	part := fmt.Sprint("/long-copy/c?partNumber=1&uploadId=", d.begun("/long-copy/c"))
+	d.want(d.want(copyTo(part), 200, early), 200, "<CopyPartResult")
+	d.want(d.want(copyTo("/long-copy/b", "If-None-Match: *"), 200, early), 200, "<Code>PreconditionFailed</Code>")
+	if d.want(copyTo("/long-copy-versions/b"), 200, "").header.Get("X-Amz-Version-Id") == "" {
+		t.Error("the response lacks the version ID")
+	}
+}

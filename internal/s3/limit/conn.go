@@ -1,0 +1,80 @@
+package limit
+
+import (
+	"errors"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+// A client is disconnected if it moves less than paceBytes while the gateway waits for the stall
+// timeout, which is StallTimeout by default.
+const (
+	paceBytes    = 64 << 10
+	StallTimeout = time.Minute
+)
+
+// writeAttempts is the number of attempts into which a write divides the stall timeout. The kernel
+// wakes a blocked writer only when much of the send buffer is free, so a new attempt is the only
+// way to see the progress of a slow reader.
+const writeAttempts = 4
+
+// Listener accepts connections whose writes fail when the client stalls. It belongs below TLS and
+// HTTP, because neither can continue a write after a timeout.
+type Listener struct {
+	net.Listener
+	Stall time.Duration // Stall is the stall timeout.
+}
+
+// Accept implements [net.Listener].
+func (l Listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &pacedConn{Conn: conn, stall: l.Stall}, nil
+}
+
+type pacedConn struct {
+	net.Conn
+	stall time.Duration
+	// explicit reports whether the caller has set a write deadline, as TLS does for its handshake.
+	// That deadline replaces the stall timeout.
+	explicit atomic.Bool
+}
+
+// SetDeadline implements [net.Conn].
+func (c *pacedConn) SetDeadline(t time.Time) error {
+	c.explicit.Store(!t.IsZero())
+	return c.Conn.SetDeadline(t)
+}
+
+// SetWriteDeadline implements [net.Conn].
+func (c *pacedConn) SetWriteDeadline(t time.Time) error {
+	c.explicit.Store(!t.IsZero())
+	return c.Conn.SetWriteDeadline(t)
+}
+
+// Write implements [net.Conn].
+func (c *pacedConn) Write(b []byte) (int, error) {
+	if c.explicit.Load() {
+		return c.Conn.Write(b)
+	}
+	written, mark, timeouts := 0, 0, 0
+	for {
+		if err := c.Conn.SetWriteDeadline(time.Now().Add(c.stall / writeAttempts)); err != nil {
+			return written, err
+		}
+		n, err := c.Conn.Write(b[written:])
+		written += n
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return written, err
+		}
+		if written-mark >= paceBytes {
+			mark, timeouts = written, 0
+		} else if timeouts++; timeouts == writeAttempts {
+			return written, err
+		}
+	}
+}

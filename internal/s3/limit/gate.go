@@ -1,0 +1,206 @@
+package limit
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci/internal/s3/fault"
+)
+
+const (
+	// minCharge is the least memory that a request is charged, for its headers and buffers.
+	minCharge = 64 << 10
+	// reviewEvery is how often a gate looks for slow senders while requests wait.
+	reviewEvery = 100 * time.Millisecond
+	// A sender is evicted if it sends less than evictBytes while the gateway waits for evictAfter.
+	evictAfter = 5 * time.Second
+	evictBytes = 5 * 256 << 10
+)
+
+// GateConfig holds the limits of a [Gate].
+type GateConfig struct {
+	Memory  int64         // Memory is the number of bytes that admitted requests may reserve.
+	Slow    int64         // Slow is the number of further bytes for requests with slow senders.
+	Queue   int           // Queue is the number of requests that may wait.
+	Timeout time.Duration // Timeout is how long a request may wait.
+}
+
+// Gate admits requests in the order of their arrival while their memory fits a limit. A request
+// reserves all of its memory at once and keeps it until it ends.
+//
+// A slow sender holds memory but gives the cluster little work. While requests wait, the gate
+// therefore reviews the admitted requests, oldest first:
+//
+//  1. A request that spends most of its time waiting for its client moves to the slow pool, which
+//     makes room for the next request.
+//  2. If the slow pool is full, a request that sends less than 256 KiB/s is evicted.
+//
+// Requests in the slow pool are never evicted, so some uploads finish even if all senders are slow.
+type Gate struct {
+	cfg GateConfig
+
+	mu       sync.Mutex
+	held     int64     // held is the memory of the tickets in admitted.
+	slowHeld int64     // slowHeld is the memory of the tickets in the slow pool.
+	admitted list.List // admitted holds the tickets outside the slow pool, oldest first.
+	waiting  list.List // waiting holds the queued tickets, oldest first.
+	timerSet bool      // timerSet reports whether a review is scheduled.
+}
+
+// Ticket is the reservation of one request.
+type Ticket struct {
+	gate  *Gate
+	body  *Body         // body is nil if the request does not read from its client.
+	ready chan struct{} // ready is closed when a queued ticket is admitted.
+
+	// The lock of the gate guards the remaining fields.
+	size    int64
+	element *list.Element
+	pool    *int64    // pool is the counter that includes size, or nil while the ticket waits.
+	since   time.Time // since is the start of the period in which the sender is measured.
+	mark    progress  // mark is the progress of body at since.
+}
+
+// NewGate returns a gate with the given limits.
+func NewGate(cfg GateConfig) *Gate { return &Gate{cfg: cfg} }
+
+// Admit reserves size bytes for a request that goes on to read body, which may be nil. It fails
+// with SlowDown if the queue is full or the wait times out. The caller must release the ticket.
+func (g *Gate) Admit(ctx context.Context, size int64, body *Body) (*Ticket, error) {
+	t := &Ticket{gate: g, body: body, size: min(max(size, minCharge), g.cfg.Memory)}
+	if err := g.enter(t); err != nil {
+		return nil, err
+	}
+	if t.ready == nil {
+		return t, nil
+	}
+	timeout := time.NewTimer(g.cfg.Timeout)
+	defer timeout.Stop()
+	select {
+	case <-t.ready:
+		return t, nil
+	case <-timeout.C:
+	case <-ctx.Done():
+	}
+	t.Release()
+	return nil, fault.SlowDown
+}
+
+func (g *Gate) enter(t *Ticket) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case g.waiting.Len() == 0 && g.held+t.size <= g.cfg.Memory:
+		g.admit(t)
+	case g.waiting.Len() >= g.cfg.Queue:
+		return fault.SlowDown
+	default:
+		t.ready, t.element = make(chan struct{}), g.waiting.PushBack(t)
+		g.scheduleReview()
+	}
+	return nil
+}
+
+// Usage returns the reserved memory and the number of waiting requests.
+func (g *Gate) Usage() (reserved int64, waiting int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.held + g.slowHeld, g.waiting.Len()
+}
+
+func (g *Gate) admit(t *Ticket) {
+	g.held += t.size
+	t.pool, t.element = &g.held, g.admitted.PushBack(t)
+	if t.body != nil {
+		t.since = time.Now()
+		t.mark, _ = t.body.state()
+	}
+}
+
+func (g *Gate) admitWaiting() {
+	for e := g.waiting.Front(); e != nil && g.held+e.Value.(*Ticket).size <= g.cfg.Memory; e = g.waiting.Front() {
+		t := g.waiting.Remove(e).(*Ticket)
+		g.admit(t)
+		close(t.ready)
+	}
+}
+
+func (g *Gate) scheduleReview() {
+	if !g.timerSet && g.cfg.Slow > 0 && g.waiting.Len() > 0 {
+		g.timerSet = true
+		time.AfterFunc(reviewEvery, g.review)
+	}
+}
+
+// review moves or evicts slow senders, but no more of them than the waiting requests need.
+func (g *Gate) review() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	missing := g.held - g.cfg.Memory
+	for e := g.waiting.Front(); e != nil; e = e.Next() {
+		missing += e.Value.(*Ticket).size
+	}
+	for e := g.admitted.Front(); e != nil && missing > 0; {
+		t := e.Value.(*Ticket)
+		e = e.Next()
+		if t.body != nil && g.displace(t) {
+			missing -= t.size
+		}
+	}
+	g.admitWaiting()
+	g.timerSet = false
+	g.scheduleReview()
+}
+
+// displace moves or evicts t if its sender is slow. It reports whether the memory of t is free or
+// is about to be released.
+func (g *Gate) displace(t *Ticket) bool {
+	total, ended := t.body.state()
+	if ended != nil {
+		return ended == error(errEvicted)
+	}
+	recent, elapsed := total.since(t.mark), time.Since(t.since)
+	switch {
+	case recent.waited >= max(reviewEvery, elapsed/2) && g.slowHeld+t.size <= g.cfg.Slow:
+		g.admitted.Remove(t.element)
+		g.held -= t.size
+		g.slowHeld += t.size
+		t.pool = &g.slowHeld
+		return true
+	case recent.waited < evictAfter:
+		return false
+	case recent.bytes < int64(evictBytes*(recent.waited.Seconds()/evictAfter.Seconds())):
+		t.body.evict()
+		return true
+	}
+	t.mark, t.since = total, time.Now()
+	return false
+}
+
+// Shrink reduces the reservation to size bytes. It never increases the reservation.
+func (t *Ticket) Shrink(size int64) {
+	g := t.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if size = max(size, minCharge); size < t.size {
+		*t.pool -= t.size - size
+		t.size = size
+		g.admitWaiting()
+	}
+}
+
+// Release ends the reservation. It must be called exactly once.
+func (t *Ticket) Release() {
+	g := t.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t.pool == nil {
+		g.waiting.Remove(t.element)
+	} else {
+		*t.pool -= t.size
+		g.admitted.Remove(t.element) // This does nothing for a ticket in the slow pool.
+	}
+	g.admitWaiting()
+}
