@@ -10,20 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/cmd/foci/internal/settings"
 	"github.com/foci-store/foci/internal/bench"
 )
 
-func benchS3Command(a *app) *cobra.Command {
-	remote := remoteFlags{each: true}
-	var o bench.S3Options
-	var keys int64
-	var large settings.Size
-	c := &cobra.Command{
-		Use:   "s3",
-		Short: "Measure puts and gets by S3 beside those by the Go client",
-		Long: `Put and get objects of 1 KiB, 64 KiB and 4 MiB, by the Go client and by S3 in turn. Each row has both rates, S3's by the Go
+const benchS3Help = `Put and get objects of 1 KiB, 64 KiB and 4 MiB, by the Go client and by S3 in turn. Each row has both rates, S3's by the Go
 client's, and the processor time that an operation takes more by S3: of this command and of all nodes together.
 
 The key pair is that of $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, as foci up prints them. It may write bucket foci-bench, from
@@ -32,11 +25,24 @@ which the objects are removed again.
 With --list it measures listings instead: all keys with their ETags, page by page, and 1,000 common prefixes. The objects stay for the
 next run. With --large it measures one object that is put in parts and got as a whole.
 
+With --put it measures only S3 puts of one size, and retries a put that gets SlowDown. Use it to test the gateway under overload.
+
   foci bench s3
   foci bench s3 --list 1000000 --concurrency 64
   foci bench s3 --large 5GiB
-  foci bench s3 --runs 5 --endpoint http://10.0.0.17:9000`,
-		Args: usageArgs(cobra.NoArgs),
+  foci bench s3 --put 16MiB --concurrency 128
+  foci bench s3 --runs 5 --endpoint http://10.0.0.17:9000`
+
+func benchS3Command(a *app) *cobra.Command {
+	remote := remoteFlags{each: true}
+	var o bench.S3Options
+	var keys int64
+	var large, put settings.Size
+	c := &cobra.Command{
+		Use:   "s3",
+		Short: "Measure puts and gets by S3 beside those by the Go client",
+		Long:  benchS3Help,
+		Args:  usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.AccessKey, o.SecretKey = os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 			o.Endpoint = strings.TrimSuffix(cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL"), "http://127.0.0.1:9000"), "/")
@@ -45,11 +51,20 @@ next run. With --large it measures one object that is put in parts and got as a 
 				return usagef("$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY are not set: foci user add prints a key pair")
 			case o.Callers < 1 || o.Callers > 1024:
 				return usagef("--concurrency %d: want 1 to 1024", o.Callers)
+			case put > 1<<30:
+				return usagef("--put %v: want at most 1GiB; use --large for larger objects", put)
+			case put > 0 && o.Runs != 1:
+				return usagef("--put measures one run: omit --runs")
 			}
 			if err := validAll(&bench.AllOptions{Runs: o.Runs, Time: o.Time, Count: o.Count}); err != nil {
 				return err
 			}
-			return remote.session(c.Context(), a, func(s *client.Session) error { return a.benchS3(c.Context(), s, &o, keys, int64(large)) })
+			return remote.session(c.Context(), a, func(s *client.Session) error {
+				if put > 0 {
+					return a.benchS3Puts(c.Context(), s, &o, int64(put))
+				}
+				return a.benchS3(c.Context(), s, &o, keys, int64(large))
+			})
 		},
 	}
 	f := c.Flags()
@@ -60,7 +75,8 @@ next run. With --large it measures one object that is put in parts and got as a 
 	f.Int64Var(&o.Count, "count", 0, "operations of each load at most; 0 = as many as it has")
 	f.Int64Var(&keys, "list", 0, "list so many keys instead")
 	f.Var(&large, "large", "put and get one object of so many bytes instead")
-	c.MarkFlagsMutuallyExclusive("list", "large")
+	f.Var(&put, "put", "measure only S3 puts of this size")
+	c.MarkFlagsMutuallyExclusive("list", "large", "put")
 	remote.add(a, c)
 	return c
 }
@@ -97,6 +113,25 @@ func (a *app) benchS3(ctx context.Context, s *client.Session, o *bench.S3Options
 		return err
 	}
 	return a.print(r, func() error { return a.printDoors(r.Rows) })
+}
+
+func (a *app) benchS3Puts(ctx context.Context, s *client.Session, o *bench.S3Options, size int64) error {
+	progress, finish := a.showStep()
+	o.Progress = progress
+	r, err := bench.S3Puts(ctx, s, size, o)
+	if finish(); err != nil {
+		return err
+	}
+	err = a.print(r, func() error {
+		return a.table("SIZE CONCURRENCY STORED FAILED SLOWDOWNS MB/S P50ms P99ms", [][]string{{
+			settings.Size(size).String(), strconv.Itoa(r.Concurrency), strconv.FormatInt(r.Count, 10), strconv.FormatInt(r.Errors, 10),
+			strconv.FormatInt(r.SlowDowns, 10), known(r.Bytes/1e6, 1), known(r.P50/1e3, 0), known(r.P99/1e3, 0),
+		}})
+	})
+	if err == nil && r.Errors > 0 {
+		err = foci.Errorf(foci.Internal, "%d of %d puts failed, the first with: %s", r.Errors, r.Count+r.Errors, r.FirstErr)
+	}
+	return err
 }
 
 func mib(bytes uint64) string { return known(float64(bytes)/(1<<20), 0) }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"time"
 
@@ -86,11 +87,12 @@ func S3(ctx context.Context, s *client.Session, o *S3Options) (*S3Report, error)
 // door is where S3 is served.
 type door struct {
 	*S3Options
-	web *http.Client
+	web    *http.Client
+	header http.Header // header is added to every request.
 }
 
 func (o *S3Options) dial() *door {
-	return &door{o, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers, DisableCompression: true}}}
+	return &door{S3Options: o, web: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers, DisableCompression: true, ExpectContinueTimeout: time.Minute}}}
 }
 
 // doors measures one size.
@@ -177,6 +179,7 @@ func (d *door) ask(ctx context.Context, method, path string, body io.Reader) (*h
 	if err != nil {
 		return nil, err
 	}
+	maps.Copy(r.Header, d.header)
 	signature.Sign(r, d.AccessKey, d.SecretKey, "", time.Now())
 	res, err := d.web.Do(r)
 	if err != nil {
@@ -185,10 +188,19 @@ func (d *door) ask(ctx context.Context, method, path string, body io.Reader) (*h
 	if res.StatusCode != http.StatusOK {
 		defer res.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<10)) // what was read of it
-		return nil, fmt.Errorf("%s %s: %s: %s", method, path, res.Status, text)
+		return nil, &statusError{method + " " + path, res.Status, text}
 	}
 	return res, nil
 }
+
+// statusError is a response with a status other than 200.
+type statusError struct {
+	request, status string
+	body            []byte
+}
+
+// Error implements error.
+func (e *statusError) Error() string { return fmt.Sprintf("%s: %s: %s", e.request, e.status, e.body) }
 
 // drain reads an answer of so many bytes in long pieces, as the Go client does: [io.Discard] alone
 // would read 8 KiB at a time.

@@ -1,0 +1,71 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci/client"
+)
+
+// S3PutsReport is what [S3Puts] measured.
+type S3PutsReport struct {
+	Size        int64 `json:"size"`
+	Concurrency int   `json:"concurrency"`
+	Result
+	// SlowDowns is the number of 503 SlowDown responses. Each was followed by another attempt.
+	SlowDowns int64 `json:"slow_downs"`
+}
+
+// maxPutAttempts is how often a put is sent before SlowDown counts as its failure.
+const maxPutAttempts = 10
+
+// S3Puts measures S3 puts of one size. Like the AWS SDKs, it waits for 100 Continue before it sends
+// a large body, and it retries after SlowDown. It removes the objects, unless ctx ends.
+func S3Puts(ctx context.Context, s *client.Session, size int64, o *S3Options) (*S3PutsReport, error) {
+	d := o.dial()
+	defer d.web.CloseIdleConnections()
+	if size > 1<<20 {
+		d.header = http.Header{"Expect": {"100-continue"}}
+	}
+	c := &s3Caller{newTarget(s, size), d}
+	// The bucket exists as long as it holds an object.
+	marker := newTarget(s, 0)
+	if err := marker.put(ctx, 0); err != nil {
+		return nil, err
+	}
+	var slowDowns atomic.Int64
+	put := func(ctx context.Context, i int64) error {
+		for attempt := 1; ; attempt++ {
+			err := c.put(ctx, i)
+			var refused *statusError
+			if !errors.As(err, &refused) || !bytes.Contains(refused.body, []byte("<Code>SlowDown</Code>")) || attempt == maxPutAttempts {
+				return err
+			}
+			slowDowns.Add(1)
+			select {
+			case <-time.After(time.Second + rand.N(time.Second)):
+			case <-ctx.Done():
+				return err
+			}
+		}
+	}
+	load := Load{Ops: []Op{{Name: "put", Size: size, Do: put}}, Count: o.Count, Concurrency: o.Callers, Time: o.Time}
+	if load.Count == 0 {
+		load.Count = math.MaxInt32
+	}
+	if o.Progress != nil {
+		o.Progress("putting")
+	}
+	r := &S3PutsReport{Size: size, Concurrency: o.Callers, Result: load.Run(ctx)[0]}
+	r.SlowDowns = slowDowns.Load()
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return r, errors.Join(c.remove(ctx, r.Count+r.Errors), marker.remove(ctx, 1))
+}
