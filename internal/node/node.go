@@ -121,6 +121,10 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
+// maxHeld bounds the content of the writes that the node's S3 gateway has started. It exceeds what
+// the gateway admits, because a write keeps its content while it waits for a lagging replica.
+const maxHeld = 1 << 30
+
 // serve joins the mesh.
 func (n *Node) serve() error {
 	pc := peer.Config{
@@ -132,7 +136,7 @@ func (n *Node) serve() error {
 			Now: n.cfg.Now,
 		},
 		Seeds: n.cfg.Seeds, Remembered: n.remembered(), Remember: n.remember, Layout: &n.layout, Logger: n.log,
-		Stall: n.cfg.Stall, Resends: n.cfg.Resends,
+		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld,
 		Handlers: n.handlers(), Apart: n.apart, Describe: n.describe, Task: n.task,
 		Traces: &n.traces, Adopted: n.adopt, Met: func(peer foci.NodeID) {
 			n.lives.Met(peer)

@@ -65,6 +65,15 @@ func TestUploadOverload(t *testing.T) {
 	})
 }
 
+// The node must not refuse content as Busy after the gateway has admitted and read it.
+func TestNodeHoldsAllAdmittedUploads(t *testing.T) {
+	release, err := cluster.Nodes[0].Peer().Admit(limit.MaxStoring)
+	if err != nil {
+		t.Fatal(err)
+	}
+	release()
+}
+
 // Every operation gets its response although the gateway takes longer than the stall timeout.
 func TestLongOperationsAreAnswered(t *testing.T) {
 	const stall = 40 * time.Millisecond

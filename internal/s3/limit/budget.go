@@ -15,6 +15,17 @@ const (
 	// MaxSmall is the size of the largest upload that does not wait behind large uploads.
 	MaxSmall = 1 << 20
 
+	// MaxStoring is the most content that admitted requests are storing at one time.
+	MaxStoring = largeMemory + largeSlow + smallMemory + smallSlow + largeVersionMemory + smallVersionMemory
+
+	largeMemory        = 128 << 20
+	largeSlow          = 384 << 20
+	smallMemory        = 32 << 20
+	smallSlow          = 32 << 20
+	readMemory         = 512 << 20
+	largeVersionMemory = 64 << 20
+	smallVersionMemory = 16 << 20
+
 	// maxQueue leaves a quarter of the gateway's connections free when all three queues are full.
 	maxQueue = 1024
 	// queueTimeout is shorter than the read timeouts of the AWS SDKs and of common proxies.
@@ -38,12 +49,12 @@ type Budget struct {
 // NewBudget returns a budget with the default limits.
 func NewBudget() *Budget {
 	return &Budget{
-		Large: NewGate(GateConfig{Memory: 128 << 20, Slow: 384 << 20, Queue: maxQueue, Timeout: queueTimeout}),
-		Small: NewGate(GateConfig{Memory: 32 << 20, Slow: 32 << 20, Queue: maxQueue, Timeout: queueTimeout}),
-		Reads: NewGate(GateConfig{Memory: 512 << 20, Queue: maxQueue, Timeout: queueTimeout}),
+		Large: NewGate(GateConfig{Memory: largeMemory, Slow: largeSlow, Queue: maxQueue, Timeout: queueTimeout}),
+		Small: NewGate(GateConfig{Memory: smallMemory, Slow: smallSlow, Queue: maxQueue, Timeout: queueTimeout}),
+		Reads: NewGate(GateConfig{Memory: readMemory, Queue: maxQueue, Timeout: queueTimeout}),
 
-		largeVersions: NewGate(GateConfig{Memory: 64 << 20, Queue: math.MaxInt, Timeout: math.MaxInt64}),
-		smallVersions: NewGate(GateConfig{Memory: 16 << 20, Queue: math.MaxInt, Timeout: math.MaxInt64}),
+		largeVersions: NewGate(GateConfig{Memory: largeVersionMemory, Queue: math.MaxInt, Timeout: math.MaxInt64}),
+		smallVersions: NewGate(GateConfig{Memory: smallVersionMemory, Queue: math.MaxInt, Timeout: math.MaxInt64}),
 	}
 }
 
