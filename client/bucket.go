@@ -50,12 +50,14 @@ type BucketOptions struct {
 // administrator, and a majority of the keepers.
 //
 // It fails with Invalid if the bucket exists, or has objects, or had some whose removal is not
-// forgotten yet. Then nothing has changed.
+// forgotten yet, or has S3 versions. Then nothing has changed. The new bucket inherits no S3
+// settings from a removed bucket of the same name.
 func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions) error {
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
 	}
-	if _, known := c.layout.Load().Buckets[name]; !known { // else a node says more
+	_, known := c.layout.Load().Buckets[name]
+	if !known { // else a node says more
 		if err := c.emptied(ctx, name, false, "exists", "use another name"); err != nil {
 			return err
 		}
@@ -64,10 +66,38 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	if o.Retention != nil {
 		q.Retention = &layout.Retention{Versions: o.Retention.Versions, Age: o.Retention.Age}
 	}
+	if err := c.prepareName(ctx, q, known && o.NoWait, o.DryRun); err != nil {
+		return err
+	}
 	if err := c.changeBucket(ctx, q, &o); err != nil || o.DryRun || o.NoWait {
 		return err
 	}
 	return c.AwaitBucket(ctx, name)
+}
+
+// quickLook limits how long a creation with NoWait waits for the S3 records of its name.
+const quickLook = 2 * time.Second
+
+// prepareName makes sure that a new bucket inherits nothing from an earlier one. If quick is
+// set, it skips the check when the default groups do not respond: recreating a removed bucket
+// with NoWait has to begin during an outage.
+func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, quick, dryRun bool) error {
+	look := ctx
+	if quick {
+		var cancel context.CancelFunc
+		look, cancel = context.WithTimeout(ctx, quickLook)
+		defer cancel()
+	}
+	records, err := c.readS3Records(look, q.Name)
+	switch {
+	case quick && foci.KindOf(err) == foci.NoQuorum:
+		return nil
+	case err != nil:
+		return err
+	case dryRun:
+		return records.refuseVersions("exists")
+	}
+	return records.clearLeftovers(ctx, func() error { return c.changeBucket(ctx, q, &BucketOptions{DryRun: true}) })
 }
 
 // AwaitBucket waits until a bucket that is being created can be used. It fails with Invalid
@@ -100,19 +130,63 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 // awaitAgain is how long a client searches for one layout.
 const awaitAgain = 5 * time.Second
 
-// RemoveBucket removes a bucket that was created and has no objects, or gives up its creation.
-// It needs the right of an administrator. An object that is put later makes the bucket anew,
-// on the groups that it had. Of the options only DryRun and Why count.
+// RemoveBucket removes an empty bucket that this package or an S3 client created, or cancels a
+// creation that is in progress. It needs the right of an administrator. Of the options only
+// DryRun and Why count. It fails with Invalid if the bucket has objects, S3 versions or delete
+// markers.
+//
+// RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
+// multipart uploads. If there were settings, it waits a second until no gateway has them cached.
+// The bucket itself goes last, so an interrupted call leaves an empty bucket and can be repeated.
+//
+// An object that is put later creates the bucket again, on the groups that it had.
 func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions) error {
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
 	}
-	if c.layout.Load().Buckets[name].Creating == nil {
-		if err := c.emptied(ctx, name, false, "is not removed", "remove its objects first"); err != nil {
+	q := &status.BucketRequest{Name: name, Remove: true}
+	if c.layout.Load().Buckets[name].Creating != nil {
+		return c.changeBucket(ctx, q, &o)
+	}
+	if err := c.emptied(ctx, name, false, "is not removed", "remove its objects first"); err != nil {
+		return err
+	}
+	records, err := c.readS3Records(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err := records.refuseVersions("is not removed"); err != nil {
+		return err
+	}
+	if records.marker.IsZero() && !records.hasSettings() && !records.hasUploads {
+		return c.changeBucket(ctx, q, &o)
+	}
+	return c.removeS3Bucket(ctx, q, &o, records)
+}
+
+// removeS3Bucket removes an empty bucket that has S3 records. The layout may not list it.
+func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions, records *s3Records) error {
+	listed := c.HasBucket(q.Name)
+	if listed { // keep the settings if the layout would refuse the change
+		if err := c.changeBucket(ctx, q, &BucketOptions{DryRun: true, Why: o.Why}); err != nil {
 			return err
 		}
 	}
-	return c.changeBucket(ctx, &status.BucketRequest{Name: name, Remove: true}, &o)
+	if o.DryRun {
+		return nil
+	}
+	if err := records.clear(ctx); err != nil {
+		return err
+	}
+	if err := records.removeMarker(ctx); err != nil {
+		return err
+	}
+	if listed {
+		if err := c.changeBucket(ctx, q, o); err != nil {
+			return err
+		}
+	}
+	return records.awaitGateways(ctx)
 }
 
 // emptied returns an error that names some keys of a bucket if it has any.

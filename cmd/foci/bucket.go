@@ -256,9 +256,12 @@ func bucketRemove(a *app) *cobra.Command {
 	var o client.BucketOptions
 	c := &cobra.Command{
 		Use:   "rm BUCKET",
-		Short: "Remove an empty bucket that was created, or give up its creation",
-		Long: `Remove a bucket that was created and has no objects. Its name keeps its groups: an object that is put later
-makes the bucket anew there. If the bucket is still being created, that is given up.
+		Short: "Remove an empty bucket and its S3 settings, or cancel its creation",
+		Long: `Remove a bucket that has no objects, S3 versions or delete markers. Its policy, ACL and other S3 settings are removed
+too, and its open multipart uploads are aborted. If the command is interrupted, run it again.
+
+The name keeps its groups: an object that is put later creates the bucket again on them. If the bucket is still being
+created, the creation is canceled.
 
 It needs the credential of an administrator.
 

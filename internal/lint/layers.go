@@ -58,6 +58,7 @@ var layers = []layer{
 	{"internal/s3/access", 3},
 	{"internal/s3/message", 4},
 	{"internal/s3/recent", 1},
+	{"internal/s3/reserved", 1},
 	{"internal/s3", 8},
 	{"internal/bench", 8},
 	{"internal/transfer", 8},

@@ -9,13 +9,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // Reserved is the bucket with the records of S3: only the cluster reads and writes it.
-const Reserved = "foci.s3"
+const Reserved = reserved.Bucket
 
 const (
-	uploads = "upload/"
+	uploads = reserved.Uploads
 	parts   = "part/"
 	end     = "\x01\x01" // of a key: below all that may follow an equal beginning
 	clipped = "~"        // before the id: the key is longer

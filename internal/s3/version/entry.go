@@ -10,10 +10,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-const records = "old/"
+const records = reserved.Versions
 
 // What a record is: the last character of its name.
 const (

@@ -1,0 +1,167 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/reserved"
+)
+
+// s3Records is a snapshot of the records that S3 gateways keep about a bucket.
+type s3Records struct {
+	s      *Session
+	bucket string
+	// marker is the version of the record that makes the bucket exist for S3, or zero.
+	marker foci.Version
+	// settings has the version of each of reserved.Settings, or zero.
+	settings [len(reserved.Settings)]foci.Version
+	// hasVersions reports whether the bucket has noncurrent versions or delete markers.
+	hasVersions bool
+	hasUploads  bool
+}
+
+// readS3Records takes the snapshot. It reads the marker first, because a removal deletes the
+// marker last: a caller that finds no marker then finds no settings of that bucket either.
+func (c *Client) readS3Records(ctx context.Context, bucket string) (*s3Records, error) {
+	r := &s3Records{s: c.Session(SessionOptions{}), bucket: bucket}
+	var err error
+	if r.marker, err = r.version(ctx, reserved.Marker); err != nil {
+		return nil, err
+	}
+	eg, ctx := errgroup.WithContext(ctx)
+	for i, prefix := range reserved.Settings {
+		eg.Go(func() (err error) {
+			r.settings[i], err = r.version(ctx, prefix)
+			return err
+		})
+	}
+	for prefix, found := range map[string]*bool{reserved.Versions: &r.hasVersions, reserved.Uploads: &r.hasUploads} {
+		eg.Go(func() error {
+			page, err := r.s.ListPage(ctx, reserved.Bucket, ListOptions{Prefix: prefix + bucket + "/", Limit: 1})
+			*found = len(page.Items) > 0
+			return err
+		})
+	}
+	return r, eg.Wait()
+}
+
+// version returns the version of the bucket's marker or setting, or zero if there is none.
+func (r *s3Records) version(ctx context.Context, prefix string) (foci.Version, error) {
+	info, err := r.s.Stat(ctx, reserved.Name(prefix, r.bucket))
+	if foci.KindOf(err) == foci.NotFound {
+		return foci.Version{}, nil
+	}
+	return info.Version, err
+}
+
+func (r *s3Records) hasSettings() bool {
+	return slices.ContainsFunc(r.settings[:], func(v foci.Version) bool { return !v.IsZero() })
+}
+
+// refuseVersions fails if the bucket has S3 versions. They are users' data, so only an
+// explicit S3 request or a lifecycle rule deletes them.
+func (r *s3Records) refuseVersions(msg string) error {
+	if !r.hasVersions {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Invalid, Where: "bucket " + r.bucket, Msg: msg + ": it has S3 versions or delete markers",
+		Fix: "list them with aws s3api list-object-versions, and delete each by its version ID",
+	}
+}
+
+// clear aborts the bucket's open uploads and removes the settings in the snapshot. The parts
+// of an aborted upload are unreachable and expire by age.
+func (r *s3Records) clear(ctx context.Context) error {
+	if r.hasUploads {
+		for item, err := range r.s.List(ctx, reserved.Bucket, ListOptions{Prefix: reserved.Uploads + r.bucket + "/"}) {
+			if err == nil {
+				_, err = r.s.Remove(ctx, foci.Name{Bucket: reserved.Bucket, Key: item.Key})
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	for i, prefix := range reserved.Settings {
+		if err := r.removeSetting(ctx, prefix, r.settings[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeSetting removes one version of a setting. A newer version may belong to a new bucket
+// of the same name, so it stays and the caller gets Busy.
+func (r *s3Records) removeSetting(ctx context.Context, prefix string, v foci.Version) error {
+	if v.IsZero() {
+		return nil
+	}
+	_, err := r.s.RemoveIf(ctx, reserved.Name(prefix, r.bucket), Condition{IfVersion: v})
+	if foci.KindOf(err) != foci.PreconditionFailed {
+		return err
+	}
+	if v, err = r.version(ctx, prefix); err != nil || v.IsZero() {
+		return err
+	}
+	return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "another client is changing its S3 settings", Fix: "try again"}
+}
+
+// removeMarker fails with NotFound if another client has removed the bucket first.
+func (r *s3Records) removeMarker(ctx context.Context) error {
+	if r.marker.IsZero() {
+		return nil
+	}
+	_, err := r.s.RemoveIf(ctx, reserved.Name(reserved.Marker, r.bucket), Condition{IfVersion: r.marker})
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return &foci.Error{Kind: foci.NotFound, Where: "bucket " + r.bucket, Msg: "another client has just removed it"}
+	}
+	return err
+}
+
+// awaitGateways waits until the removed settings have expired from every gateway's cache.
+// Otherwise the caller's next object could be served under the old bucket's policy.
+func (r *s3Records) awaitGateways(ctx context.Context) error {
+	if !r.hasSettings() {
+		return nil
+	}
+	select {
+	case <-time.After(reserved.CacheTime):
+		return nil
+	case <-ctx.Done():
+		return &foci.Error{
+			Kind: foci.OutcomeUnknown, Where: "bucket " + r.bucket, Err: context.Cause(ctx),
+			Msg: "its S3 settings are removed, but gateways may still use them", Fix: "wait a second before you reuse the name",
+		}
+	}
+}
+
+// clearLeftovers removes the settings and uploads that an earlier bucket of this name left
+// behind, as RemoveBucket of release 4d0204f6 does. A bucket that still exists for S3 keeps
+// them. check fails if the layout would refuse the new bucket.
+func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) error {
+	if !r.hasVersions && !r.hasUploads && !r.hasSettings() {
+		return nil
+	}
+	if err := check(); err != nil {
+		return err
+	}
+	if err := r.refuseVersions("exists"); err != nil {
+		return err
+	}
+	// A gateway writes the marker before any setting, so read the marker after the settings.
+	if marker, err := r.version(ctx, reserved.Marker); err != nil || !marker.IsZero() {
+		return err
+	}
+	if page, err := r.s.ListPage(ctx, r.bucket, ListOptions{Limit: 1}); err != nil || len(page.Items) > 0 {
+		return err
+	}
+	if err := r.clear(ctx); err != nil {
+		return err
+	}
+	return r.awaitGateways(ctx)
+}
