@@ -25,12 +25,19 @@ func (c *call) authorize(right rights.Op) error {
 	case c.op.Name == "DeleteObjects" && c.client.Name != "" && foci.ValidateBucket(c.bucket) == nil && !rights.IsReserved(c.bucket):
 		return nil // each key is judged
 	}
-	return c.may(right, c.op.Name, c.query.Get("versionId") != "", c.bucket, c.key)
+	version := c.query.Get("versionId")
+	if err := c.may(right, c.op.Name, version, c.bucket, c.key); err != nil {
+		return err
+	}
+	if c.op.Name == "GetObjectAttributes" {
+		return c.notDenied("GetObject", version, c.bucket, c.key)
+	}
+	return nil
 }
 
 // may fails unless the rights of the access key, the bucket's policy or its ACL allow a call, and
-// the policy does not deny it. A call about one version is another one for policies.
-func (c *call) may(right rights.Op, call string, version bool, bucket, key string) error {
+// the policy does not deny it. version is the version ID that the call accesses, or "".
+func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	switch {
 	case foci.ValidateBucket(bucket) != nil && call == "CreateBucket":
 		return fault.InvalidBucketName
@@ -43,34 +50,82 @@ func (c *call) may(right rights.Op, call string, version bool, bucket, key strin
 	}
 	owns := c.client.Rights.Allows(right, bucket)
 	if owns && strings.HasSuffix(call, "BucketPolicy") {
-		return nil // else a policy could not be mended
+		return nil // otherwise a wrong policy could not be repaired
 	}
-	r := &access.Request{Principal: c.client.Name, Action: access.Action(call, version), Resource: bucket, Value: c.value}
-	if key != "" {
-		r.Resource += "/" + key
-	}
-	v, err := c.setting(c.r.Context(), policyDocument, bucket)
+	policy, err := c.policy(bucket)
 	if err != nil {
 		return err
 	}
-	policy, _ := v.(*access.Policy)
+	r := c.accessRequest(call, version, bucket, key)
 	switch d := policy.Decide(r); {
-	case d == access.Denied && c.client.Name != "":
-		return fault.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q with an explicit deny in a resource-based policy", c.client.Name, r.Action, "arn:aws:s3:::"+r.Resource)
 	case d == access.Denied:
-		return fault.AccessDenied
+		return c.explicitDeny(policy, r)
 	case d == access.Allowed && strings.HasSuffix(call, "BucketPolicy"):
 		return fault.MethodNotAllowed
 	case d == access.Allowed, owns:
 		return nil
 	}
-	if v, err = c.setting(c.r.Context(), aclDocument, bucket); err != nil {
+	acl, err := c.bucketACL(bucket)
+	if err != nil || acl.Allows(r) && call != "DeleteObjects" {
 		return err
 	}
-	if acl, _ := v.(access.ACL); acl.Allows(r) && call != "DeleteObjects" {
-		return nil
+	return c.explain(policy, fault.AccessDenied)
+}
+
+// notDenied fails if the bucket's policy denies an action that the request performs as a side
+// effect. Unlike may, it does not require an Allow.
+func (c *call) notDenied(call, version, bucket, key string) error {
+	policy, err := c.policy(bucket)
+	if r := c.accessRequest(call, version, bucket, key); err == nil && policy.Decide(r) == access.Denied {
+		return c.explicitDeny(policy, r)
 	}
-	return fault.AccessDenied
+	return err
+}
+
+func (c *call) accessRequest(call, version, bucket, key string) *access.Request {
+	r := &access.Request{Principal: c.client.Name, Action: access.Action(call, version != ""), Resource: bucket}
+	if key != "" {
+		r.Resource += "/" + key
+	}
+	r.Value = func(key string) (string, bool) { return c.value(key, version) }
+	return r
+}
+
+func (c *call) explicitDeny(policy *access.Policy, r *access.Request) error {
+	if c.client.Name == "" {
+		return fault.AccessDenied
+	}
+	return c.explain(policy, fault.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q with an explicit deny in a resource-based policy",
+		c.client.Name, r.Action, "arn:aws:s3:::"+r.Resource))
+}
+
+// explain tells a signed client if a denial may come from a policy that fails closed.
+func (c *call) explain(policy *access.Policy, denial *fault.Fault) error {
+	if c.client.Name == "" || !policy.Degraded() {
+		return denial
+	}
+	return denial.With("%s (The bucket policy has an element that is not supported, so it may deny more than intended. "+
+		"Put the policy again to see which element.)", denial.Msg)
+}
+
+// policy returns a bucket's policy, or nil if it has none.
+func (c *call) policy(bucket string) (*access.Policy, error) {
+	v, err := c.setting(c.r.Context(), policyDocument, bucket)
+	policy, _ := v.(*access.Policy)
+	return policy, err
+}
+
+// bucketACL returns the ACL that is in force. BucketOwnerEnforced disables a stored ACL.
+func (c *call) bucketACL(bucket string) (access.ACL, error) {
+	v, err := c.setting(c.r.Context(), aclDocument, bucket)
+	acl, _ := v.(access.ACL)
+	if err != nil || len(acl) == 0 {
+		return nil, err
+	}
+	if owns, err := c.ownership(bucket); err != nil || owns == message.Enforced {
+		return nil, err
+	}
+	return acl, nil
 }
 
 // nameless are calls that need a signature, whatever a policy says.
@@ -89,8 +144,8 @@ var nameless = func() map[string]error {
 	return all
 }()
 
-// value is that of a key in the conditions of policies.
-func (c *call) value(key string) (string, bool) {
+// value returns the value of a condition key. version is the version ID that is accessed.
+func (c *call) value(key, version string) (string, bool) {
 	one := func(values []string) (string, bool) {
 		if len(values) == 0 {
 			return "", false
@@ -114,16 +169,17 @@ func (c *call) value(key string) (string, bool) {
 	case "aws:referer":
 		return one(c.r.Header["Referer"])
 	case "s3:x-amz-acl":
-		return one(c.r.Header["X-Amz-Acl"])
+		name := c.requestedACL()
+		return name, name != ""
 	case "s3:versionid":
-		return one(c.query["versionId"])
+		return version, version != ""
 	}
 	return one(c.query[strings.TrimPrefix(key, "s3:")]) // prefix, delimiter, max-keys
 }
 
 // ownership says whether a bucket may have an ACL: not where message.Enforced.
-func (c *call) ownership() (string, error) {
-	v, err := c.setting(c.r.Context(), ownershipDocument, c.bucket)
+func (c *call) ownership(bucket string) (string, error) {
+	v, err := c.setting(c.r.Context(), ownershipDocument, bucket)
 	if v == nil {
 		return message.Enforced, err
 	}
@@ -135,7 +191,7 @@ func (c *call) getOwnership() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
 	}
-	owns, err := c.ownership()
+	owns, err := c.ownership(c.bucket)
 	if err != nil {
 		return err
 	}
@@ -164,11 +220,10 @@ func (c *call) getBucketACL() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
 	}
-	v, err := c.setting(c.r.Context(), aclDocument, c.bucket)
+	acl, err := c.bucketACL(c.bucket)
 	if err != nil {
 		return err
 	}
-	acl, _ := v.(access.ACL)
 	return c.answer(http.StatusOK, message.NewACL(owner, acl))
 }
 
@@ -177,7 +232,7 @@ func (c *call) putBucketACL() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
 	}
-	owns, err := c.ownership()
+	owns, err := c.ownership(c.bucket)
 	if err != nil {
 		return err
 	}
@@ -228,12 +283,11 @@ func (c *call) getPolicyStatus() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
 	}
-	v, err := c.setting(c.r.Context(), policyDocument, c.bucket)
+	policy, err := c.policy(c.bucket)
 	if err != nil {
 		return err
 	}
-	policy, ok := v.(*access.Policy)
-	if !ok {
+	if policy == nil {
 		return fault.NoSuchPolicy
 	}
 	return c.answer(http.StatusOK, &message.PolicyStatus{IsPublic: policy.Public()})

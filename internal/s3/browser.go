@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"mime/multipart"
@@ -153,10 +154,11 @@ func (c *call) postObject() error {
 		return fault.AccessDenied.Because(err)
 	}
 	c.key = strings.ReplaceAll(fields["key"], "${filename}", file.FileName())
+	fields["x-amz-acl"] = cmp.Or(fields["x-amz-acl"], fields["acl"])
+	c.r.Header.Set(aclHeader, fields["x-amz-acl"]) // a policy condition may test it
 	if err := c.authorize(rights.Write); err != nil {
 		return err
 	}
-	c.r.Header.Set("X-Amz-Acl", fields["acl"])
 	for name, value := range fields { // what a put has in its headers
 		c.r.Header.Set(name, value)
 	}
@@ -168,16 +170,24 @@ func (c *call) postObject() error {
 		return err
 	}
 	if text := fields["tagging"]; text != "" {
-		tags, err := message.ReadTagging(strings.NewReader(text))
-		if err != nil {
-			return err
-		}
-		a.Tags = tags.Encode()
-		if _, err := object.ParseTags(a.Tags); err != nil {
+		if a.Tags, err = c.formTags(text); err != nil {
 			return err
 		}
 	}
 	return c.storeFile(file, p, a, fields)
+}
+
+// formTags authorizes and validates the tagging field of a form, and returns the encoded tags.
+func (c *call) formTags(text string) (string, error) {
+	if err := c.may(rights.Write, "PutObjectTagging", "", c.bucket, c.key); err != nil {
+		return "", err
+	}
+	tags, err := message.ReadTagging(strings.NewReader(text))
+	if err != nil {
+		return "", err
+	}
+	_, err = object.ParseTags(tags.Encode())
+	return tags.Encode(), err
 }
 
 // readForm reads the fields before the file, which must be the last one.

@@ -16,19 +16,18 @@ import (
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // bucketPrefix begins the keys of the records of buckets, which are empty objects.
-const bucketPrefix = "bucket/"
+const bucketPrefix = reserved.Marker
 
-func bucketRecord(name string) foci.Name {
-	return foci.Name{Bucket: upload.Reserved, Key: bucketPrefix + name}
-}
+func bucketRecord(name string) foci.Name { return reserved.Name(bucketPrefix, name) }
 
-// bucketFor is how long a bucket counts as existing after it was seen: so long may a write
-// succeed after another server has deleted the bucket, which makes it anew.
-const bucketFor = time.Second
+// bucketFor is how long a bucket counts as existing after it was seen. For that long, a write
+// can succeed after another server has deleted the bucket, which creates the bucket again.
+const bucketFor = reserved.CacheTime
 
 const maxBuckets = 10_000
 
@@ -36,7 +35,7 @@ const maxBuckets = 10_000
 const seenFor = time.Hour
 
 // wantBucket fails with NoSuchBucket unless a bucket exists: it was created by an S3 client
-// or by foci bucket create, or it has objects.
+// or by foci bucket create, or it has objects or versions.
 func (c *call) wantBucket(name string) error {
 	_, err := c.buckets.Find(c.r.Context(), name, c.cfg.Now(), func(ctx context.Context) (none struct{}, err error) {
 		found, err := c.hasBucket(ctx, name)
@@ -56,7 +55,28 @@ func (c *call) hasBucket(ctx context.Context, name string) (bool, error) {
 	if err == nil || foci.KindOf(err) != foci.NotFound {
 		return err == nil, err
 	}
-	return c.hasObjects(ctx, name)
+	if found, err := c.hasObjects(ctx, name); err != nil || found {
+		return found, err
+	}
+	return c.versions().Any(ctx, name)
+}
+
+// pinBucket writes the bucket's record if it has none. Without the record, a bucket that its
+// first object created would vanish with its last object and leave its settings to the next
+// bucket of that name. pinBucket bypasses the cache, which may still list a removed bucket.
+func (c *call) pinBucket(ctx context.Context) error {
+	if _, err := c.s.Stat(ctx, bucketRecord(c.bucket)); foci.KindOf(err) != foci.NotFound {
+		return err
+	}
+	c.buckets.Forget(c.bucket)
+	if err := c.wantBucket(c.bucket); err != nil {
+		return err
+	}
+	_, err := c.s.Put(ctx, bucketRecord(c.bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return nil
+	}
+	return err
 }
 
 // hasObjects reports whether a bucket has objects. Before the first one there may be very many removed keys, which a
@@ -95,12 +115,8 @@ func (c *call) createBucket() error {
 	if err := checkBucketTags(tags); err != nil {
 		return err
 	}
-	found, err := c.hasBucket(c.r.Context(), c.bucket)
-	if err != nil {
+	if err := c.prepareName(c.r.Context()); err != nil {
 		return err
-	}
-	if found {
-		return fault.BucketOwned
 	}
 	// Of several clients one creates the bucket, and it alone says how it is.
 	made, err := c.s.Put(c.r.Context(), bucketRecord(c.bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
@@ -118,6 +134,22 @@ func (c *call) createBucket() error {
 	c.w.Header().Set("X-Amz-Bucket-Arn", "arn:aws:s3:::"+c.bucket)
 	c.w.WriteHeader(http.StatusOK)
 	return nil
+}
+
+// prepareName fails if the bucket exists, and otherwise removes what an earlier bucket of that name left.
+func (c *call) prepareName(ctx context.Context) error {
+	left, err := c.findLeftovers(ctx)
+	if err != nil {
+		return err
+	}
+	found, err := c.hasBucket(ctx, c.bucket)
+	if err != nil {
+		return err
+	}
+	if found {
+		return fault.BucketOwned
+	}
+	return c.removeLeftovers(ctx, left)
 }
 
 // furnish stores the settings of a new bucket.
@@ -204,10 +236,6 @@ func (c *call) deleteBucket() error {
 	if !found {
 		return fault.NoSuchBucket
 	}
-	record, err := c.s.Stat(ctx, bucketRecord(c.bucket))
-	if err != nil && foci.KindOf(err) != foci.NotFound {
-		return err
-	}
 	used, err := c.hasObjects(ctx, c.bucket)
 	if err != nil {
 		return err
@@ -222,22 +250,19 @@ func (c *call) deleteBucket() error {
 	if old {
 		return fault.BucketNotEmpty.With("The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
 	}
-	if c.s.Client().HasBucket(c.bucket) {
-		if err := c.s.Client().RemoveBucket(ctx, c.bucket, client.BucketOptions{Why: "S3 DeleteBucket"}); err != nil {
-			return err
-		}
-	}
-	for _, d := range documents {
-		if err := c.drop(d); err != nil {
-			return err
-		}
-	}
-	if !record.Version.IsZero() {
-		if err := c.removeRecord(ctx, record.Version); err != nil {
-			return err
-		}
-	}
+	err = c.s.Client().RemoveBucket(ctx, c.bucket, client.BucketOptions{Why: "S3 DeleteBucket"})
 	c.buckets.Forget(c.bucket)
+	for _, prefix := range reserved.Settings {
+		c.settings.Forget(prefix + c.bucket)
+	}
+	switch {
+	case foci.KindOf(err) == foci.NotFound:
+		return fault.NoSuchBucket.Because(err)
+	case foci.KindOf(err) == foci.Invalid: // an object has arrived since the check
+		return fault.BucketNotEmpty.Because(err)
+	case err != nil:
+		return err
+	}
 	c.w.WriteHeader(http.StatusNoContent)
 	return nil
 }

@@ -75,6 +75,9 @@ func (c *call) completeOnce(u *upload.Upload, complete func() (*object.Attribute
 
 // complete makes the parts that a client names the object.
 func (c *call) complete(u *upload.Upload, named []message.Part, when *object.Expected, kind checksum.Algorithm, sum string) (*object.Attributes, error) {
+	if err := c.checkPrivate(u.ACL); err != nil {
+		return nil, err
+	}
 	parts, err := c.choose(u, named)
 	if err != nil {
 		return nil, err

@@ -26,6 +26,8 @@ type source struct {
 	*client.Object
 	info client.Info
 	a    *object.Attributes
+	// version is the version ID in the request, or "".
+	version string
 
 	ticket *limit.Ticket
 }
@@ -67,7 +69,7 @@ func (c *call) openSource() (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.may(rights.Read, "GetObject", id != "", n.Bucket, n.Key); err != nil {
+	if err := c.may(rights.Read, "GetObject", id, n.Bucket, n.Key); err != nil {
 		return nil, err
 	}
 	if owner := c.r.Header.Get("X-Amz-Source-Expected-Bucket-Owner"); owner != "" && owner != ownerID {
@@ -82,7 +84,7 @@ func (c *call) openSource() (*source, error) {
 		}
 		return nil, err
 	}
-	s := &source{Object: o, info: o.Info(), a: a}
+	s := &source{Object: o, info: o.Info(), a: a, version: id}
 	s.info.Name = n // a version is under another one
 	if id != "" {
 		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", id)
@@ -213,7 +215,13 @@ func (c *call) inherit(a *object.Attributes, from *source) error {
 	if tags {
 		a.Tags = given
 	}
-	return nil
+	if tags || a.Tags == "" {
+		return nil
+	}
+	if err := c.notDenied("GetObjectTagging", from.version, from.info.Name.Bucket, from.info.Name.Key); err != nil {
+		return err
+	}
+	return c.notDenied("PutObjectTagging", "", c.bucket, c.key)
 }
 
 // uploadPartCopy answers UploadPartCopy.

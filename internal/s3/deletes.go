@@ -64,7 +64,7 @@ func (c *call) removeOne(v *message.Victim, status string, done *message.Deleted
 	if err := foci.ValidateKey(v.Key); err != nil {
 		return err
 	}
-	if err := c.may(rights.Write, "DeleteObject", v.VersionID != "", c.bucket, v.Key); err != nil {
+	if err := c.may(rights.Write, "DeleteObject", v.VersionID, c.bucket, v.Key); err != nil {
 		return err
 	}
 	when, err := object.ExpectedByDelete(v.ETag, v.Size, v.LastModifiedTime)

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/message"
 	"github.com/foci-store/foci/internal/s3/object"
-	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // document is a setting of a bucket that is kept as the text that a client has sent.
@@ -28,43 +28,45 @@ type document struct {
 	// readStored, unless nil, replaces read for stored text, which an earlier release may have
 	// accepted with fewer checks.
 	readStored func(bucket string, text []byte) (any, error)
+	// trim, unless nil, normalizes a valid text before it is stored.
+	trim func(text []byte) []byte
 }
 
 var (
-	corsDocument = &document{kind: "cors/", missing: fault.NoSuchCORS, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+	corsDocument = &document{kind: reserved.CORS, missing: fault.NoSuchCORS, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		return message.ReadCORS(bytes.NewReader(text))
 	}}
-	tagsDocument = &document{kind: "tags/", missing: fault.NoSuchTagSet, status: http.StatusNoContent, read: func(_ string, text []byte) (any, error) {
+	tagsDocument = &document{kind: reserved.Tags, missing: fault.NoSuchTagSet, status: http.StatusNoContent, read: func(_ string, text []byte) (any, error) {
 		tags, err := message.ReadTagging(bytes.NewReader(text))
 		if err != nil {
 			return nil, err
 		}
 		return tags, checkBucketTags(tags)
 	}}
-	lifecycleDocument = &document{kind: "lifecycle/", missing: fault.NoSuchLifecycle, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+	lifecycleDocument = &document{kind: reserved.Lifecycle, missing: fault.NoSuchLifecycle, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		return message.ReadLifecycle(bytes.NewReader(text))
 	}, readStored: func(_ string, text []byte) (any, error) {
 		return message.ReadStoredLifecycle(bytes.NewReader(text))
 	}}
-	policyDocument = &document{kind: "policy/", missing: fault.NoSuchPolicy, status: http.StatusNoContent, media: "application/json", read: func(bucket string, text []byte) (any, error) {
-		return access.ParsePolicy(bucket, text)
-	}}
-	ownershipDocument = &document{kind: "ownership/", missing: fault.NoSuchOwnership, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+	policyDocument = &document{
+		kind: reserved.Policy, missing: fault.NoSuchPolicy, status: http.StatusNoContent, media: "application/json",
+		read:       func(bucket string, text []byte) (any, error) { return access.ParsePolicy(bucket, text) },
+		readStored: func(bucket string, text []byte) (any, error) { return access.LoadPolicy(bucket, text), nil },
+		trim:       access.TrimPolicy,
+	}
+	ownershipDocument = &document{kind: reserved.Ownership, missing: fault.NoSuchOwnership, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		if len(text) == 0 { // it was removed, which is not the default
 			return "", nil
 		}
 		return message.ReadOwnership(bytes.NewReader(text))
 	}}
-	aclDocument = &document{kind: "acl/", status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+	aclDocument = &document{kind: reserved.ACL, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		return message.ReadACL(bytes.NewReader(text))
 	}}
-	versioningDocument = &document{kind: "versioning/", status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+	versioningDocument = &document{kind: reserved.Versioning, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		return message.ReadVersioning(bytes.NewReader(text))
 	}}
 )
-
-// documents are all of them.
-var documents = [...]*document{corsDocument, tagsDocument, versioningDocument, policyDocument, ownershipDocument, aclDocument, lifecycleDocument}
 
 func checkBucketTags(tags url.Values) error {
 	return object.CheckTags(tags, object.MaxBucketTags, "Bucket tag count cannot be greater than 50")
@@ -74,7 +76,7 @@ func checkBucketTags(tags url.Values) error {
 const maxDocument = 64 << 10
 
 func (d *document) record(bucket string) foci.Name {
-	return foci.Name{Bucket: upload.Reserved, Key: d.kind + bucket}
+	return reserved.Name(d.kind, bucket)
 }
 
 // put stores the setting in the body of a request.
@@ -99,6 +101,9 @@ func (d *document) put(c *call) error {
 	if err != nil {
 		return err
 	}
+	if d.trim != nil {
+		text = d.trim(text)
+	}
 	if err := c.keep(d, text); err != nil {
 		return err
 	}
@@ -108,6 +113,9 @@ func (d *document) put(c *call) error {
 
 // keep stores a setting of the bucket.
 func (c *call) keep(d *document, text []byte) error {
+	if err := c.pinBucket(c.r.Context()); err != nil {
+		return err
+	}
 	_, err := c.s.Put(c.r.Context(), d.record(c.bucket), bytes.NewReader(text), int64(len(text)), client.PutOptions{})
 	c.settings.Forget(d.kind + c.bucket)
 	return err

@@ -82,21 +82,14 @@ func (c *call) newObject() (*object.Attributes, error) {
 	if err := refuse(c.r.Header); err != nil {
 		return nil, err
 	}
-	switch acl := c.r.Header.Get("X-Amz-Acl"); acl {
-	case "", "private", "bucket-owner-full-control", "bucket-owner-read":
-	default:
-		return nil, fault.ACLNotSupported // objects have none
-	}
-	for name := range c.r.Header {
-		if strings.HasPrefix(name, "X-Amz-Grant-") {
-			return nil, fault.ACLNotSupported
-		}
+	if err := c.checkObjectACL(); err != nil {
+		return nil, err
 	}
 	if err := c.wantBucket(c.bucket); err != nil {
 		return nil, err
 	}
 	if c.r.Header.Get("X-Amz-Tagging") != "" {
-		if err := c.may(rights.Write, "PutObjectTagging", false, c.bucket, c.key); err != nil {
+		if err := c.may(rights.Write, "PutObjectTagging", "", c.bucket, c.key); err != nil {
 			return nil, err
 		}
 	}

@@ -93,3 +93,15 @@ func (a ACL) Allows(r *Request) bool {
 			(g.Permission == Write || g.Permission == FullControl) && slices.Contains(writing, r.Action)
 	})
 }
+
+// OtherReader returns a grantee, other than the given user, whom the ACL allows to read the
+// bucket's objects. It returns AllUsers if the objects are public, and "" if there is none.
+func (a ACL) OtherReader(user string) string {
+	reader := ""
+	for _, g := range a {
+		if (g.Permission == Read || g.Permission == FullControl) && g.Grantee != user && reader != AllUsers {
+			reader = g.Grantee
+		}
+	}
+	return reader
+}

@@ -1,6 +1,8 @@
 package access
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/foci-store/foci/internal/s3/operation"
@@ -22,7 +24,7 @@ var renamed = map[string]string{
 }
 
 // versioned are the actions that have another name for one version of an object.
-var versioned = []string{"GetObject", "DeleteObject", "GetObjectAttributes", "GetObjectAcl", "GetObjectTagging", "PutObjectTagging", "DeleteObjectTagging"}
+var versioned = []string{"GetObject", "DeleteObject", "GetObjectAttributes", "GetObjectAcl", "PutObjectAcl", "GetObjectTagging", "PutObjectTagging", "DeleteObjectTagging"}
 
 // Action is what policies call a call, or the same for one version.
 func Action(call string, version bool) string {
@@ -39,48 +41,48 @@ func Action(call string, version bool) string {
 	return "s3:" + call
 }
 
-// ofObjects are all actions, and whether they are about objects.
+// ofObjects maps each action, in lower case, to whether its resource is an object.
 var ofObjects = func() map[string]bool {
-	all := map[string]bool{"s3:BypassGovernanceRetention": true}
+	all := map[string]bool{"s3:bypassgovernanceretention": true}
 	for _, o := range operation.All {
+		if o.Level == operation.Service {
+			continue // no bucket policy is consulted
+		}
 		object := o.Level == operation.Object || o.Name == "DeleteObjects" || o.Name == "PostObject"
-		all[Action(o.Name, false)] = object
-		all[Action(o.Name, true)] = object
+		all[strings.ToLower(Action(o.Name, false))] = object
+		all[strings.ToLower(Action(o.Name, true))] = object
 	}
 	return all
 }()
 
-const allActions = "s3:*"
+const invalidAction = "Policy has invalid action"
 
-// applies reports whether a pattern stands for an action, and for one about objects.
-func applies(pattern string) (known, object bool) {
-	for action, of := range ofObjects {
-		if strings.HasPrefix(pattern, "s3:") && matches(pattern, action) {
-			known, object = true, object || of
+// actionName matches a well-formed action without wildcards, in lower case.
+var actionName = regexp.MustCompile(`^s3:[a-z]+$`)
+
+// checkAction fails unless an action, which may have wildcards, matches a known action and
+// applies to at least one of the resources.
+func checkAction(text string, resources []string) error {
+	name := strings.ToLower(text)
+	if name == "*" || name == "s3:*" {
+		return nil
+	}
+	known, object, p := false, false, glob(name)
+	for action, ofObject := range ofObjects {
+		if strings.HasPrefix(name, "s3:") && p.match(action) {
+			known, object = true, object || ofObject
 		}
 	}
-	return known, object
-}
-
-// matches compares with a pattern in which "*" stands for any text, and "?" for one
-// character. It takes time in proportion to the product of both lengths at most.
-func matches(pattern, text string) bool {
-	star, from := -1, 0
-	p, t := 0, 0
-	for t < len(text) {
-		switch {
-		case p < len(pattern) && pattern[p] == '*':
-			star, from = p, t
-			p++
-		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == text[t]):
-			p++
-			t++
-		case star >= 0:
-			from++
-			p, t = star+1, from
-		default:
-			return false
-		}
+	applies := func(r string) bool {
+		return strings.HasSuffix(r, "*") && !strings.Contains(r, "/") || strings.Contains(r, "/") == object
 	}
-	return strings.Trim(pattern[p:], "*") == ""
+	switch {
+	case !known && actionName.MatchString(name):
+		return malformed("The action %.100s is not supported in a bucket policy: remove it or correct its name", text)
+	case !known:
+		return invalid(invalidAction, text)
+	case !slices.ContainsFunc(resources, applies):
+		return invalid("Action does not apply to any resource(s) in statement", text)
+	}
+	return nil
 }

@@ -1,200 +1,118 @@
 package access
 
 import (
-	"bytes"
 	"encoding/json"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
-// values are those of a condition: a string, number or boolean, or several.
-type values []string
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (v *values) UnmarshalJSON(b []byte) error {
-	var all []any
-	if !bytes.HasPrefix(b, []byte("[")) {
-		b = slices.Concat([]byte("["), b, []byte("]"))
-	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.UseNumber()
-	if err := d.Decode(&all); err != nil {
-		return err
-	}
-	for _, one := range all {
-		switch one := one.(type) {
-		case string:
-			*v = append(*v, one)
-		case json.Number:
-			*v = append(*v, one.String())
-		case bool:
-			*v = append(*v, strconv.FormatBool(one))
-		default:
-			return &json.UnmarshalTypeError{Value: "value of a condition"}
-		}
-	}
-	return nil
-}
-
-// condition compares one value of a request.
+// A condition compares one key of a request with a list of values.
 type condition struct {
-	key      string // in lower case
-	want     []string
-	equal    func(want, got string) bool // of one value; nil: whether there is none
-	not      bool                        // none may be equal
-	ifExists bool                        // it holds if there is no value
+	operator
+	key string // in lower case
+	// tests has one test for each value. The condition matches if any test passes.
+	tests []test
 }
 
-// operators compare; those with "Not" are derived from them.
-var operators = map[string]func(want, got string) bool{
-	"StringEquals":             func(want, got string) bool { return want == got },
-	"StringEqualsIgnoreCase":   strings.EqualFold,
-	"StringLike":               matches,
-	"ArnEquals":                matches,
-	"ArnLike":                  matches,
-	"BinaryEquals":             func(want, got string) bool { return want == got },
-	"Bool":                     strings.EqualFold,
-	"IpAddress":                inNetwork,
-	"NumericEquals":            numbers(func(c int) bool { return c == 0 }),
-	"NumericLessThan":          numbers(func(c int) bool { return c < 0 }),
-	"NumericLessThanEquals":    numbers(func(c int) bool { return c <= 0 }),
-	"NumericGreaterThan":       numbers(func(c int) bool { return c > 0 }),
-	"NumericGreaterThanEquals": numbers(func(c int) bool { return c >= 0 }),
-	"DateEquals":               dates(func(c int) bool { return c == 0 }),
-	"DateLessThan":             dates(func(c int) bool { return c < 0 }),
-	"DateLessThanEquals":       dates(func(c int) bool { return c <= 0 }),
-	"DateGreaterThan":          dates(func(c int) bool { return c > 0 }),
-	"DateGreaterThanEquals":    dates(func(c int) bool { return c >= 0 }),
+// holds evaluates the condition. If the request lacks the key, only negated operators and
+// operators with IfExists hold.
+func (c *condition) holds(r *Request) bool {
+	got, ok := r.lookup(c.key)
+	switch {
+	case c.null:
+		got = strconv.FormatBool(!ok)
+	case !ok:
+		return c.not || c.ifExists
+	}
+	return slices.ContainsFunc(c.tests, func(t test) bool { return t(r, got) }) != c.not
 }
 
-// negated are the operators with "Not", by name.
-var negated = map[string]string{
-	"StringNotEquals": "StringEquals", "StringNotEqualsIgnoreCase": "StringEqualsIgnoreCase", "StringNotLike": "StringLike", "ArnNotEquals": "ArnEquals",
-	"ArnNotLike": "ArnLike", "NotIpAddress": "IpAddress", "NumericNotEquals": "NumericEquals", "DateNotEquals": "DateEquals",
-}
-
-// keys are those whose values a request has, with the actions that they are for; nil: all.
-var keys = map[string][]string{
-	"aws:sourceip": nil, "aws:securetransport": nil, "aws:useragent": nil, "aws:referer": nil, "aws:currenttime": nil, "aws:epochtime": nil, "aws:username": nil,
-	"s3:prefix":    {"s3:ListBucket", "s3:ListBucketVersions"},
-	"s3:delimiter": {"s3:ListBucket", "s3:ListBucketVersions"},
-	"s3:max-keys":  {"s3:ListBucket", "s3:ListBucketVersions"},
-	"s3:x-amz-acl": {"s3:PutObject", "s3:PutBucketAcl", "s3:PutObjectAcl"},
-	"s3:versionid": {"s3:GetObjectVersion", "s3:DeleteObjectVersion", "s3:GetObjectVersionAttributes", "s3:GetObjectVersionTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectVersionTagging"},
-}
-
-const sourceIP = "aws:sourceip"
-
-func parseConditions(in map[string]map[string]values, actions []string) ([]condition, error) {
-	var all []condition
-	for name, block := range in {
-		c, ok := parseOperator(name)
-		if !ok {
-			return nil, malformed("Invalid Condition type : %.100s", name)
+// conditions parses the values of Condition. It leaves out each condition that it refuses,
+// which widens the statement, and reports whether it left out none.
+func (p *parser) conditions(values []json.RawMessage, actions []string) (all []condition, complete bool) {
+	if len(values) != 1 || isNull(values[0]) {
+		return nil, len(values) <= 1 // checkMembers reports a repeated Condition
+	}
+	blocks, complete := parseObject(values[0])
+	if !complete {
+		p.failed(malformed("Condition must be a JSON object"))
+	}
+	for _, block := range blocks {
+		op, members, err := parseBlock(block)
+		if p.failed(err) {
+			complete = false
+			continue
 		}
-		for key, want := range block {
-			c.key, c.want = strings.ToLower(key), want
-			if err := c.check(actions); err != nil {
-				return nil, err
+		for _, m := range members {
+			c, err := p.condition(op, m, actions)
+			if p.failed(err) {
+				complete = false
+				continue
 			}
 			all = append(all, c)
 		}
 	}
-	return all, nil
+	return all, complete
 }
 
-func parseOperator(name string) (c condition, ok bool) {
-	if name == "Null" {
-		return c, true
+// parseBlock parses an operator and returns its keys.
+func parseBlock(block member) (operator, object, error) {
+	op, err := parseOperator(block.name)
+	if err != nil {
+		return op, nil, err
 	}
-	name, c.ifExists = strings.CutSuffix(name, "IfExists")
-	if positive := negated[name]; positive != "" {
-		name, c.not = positive, true
+	members, ok := parseObject(block.values[0])
+	if !ok {
+		return op, nil, malformed("The value of %s must be a JSON object of condition keys", op.name)
 	}
-	c.equal = operators[name]
-	return c, c.equal != nil
+	return op, members, block.checkOnce()
 }
 
-func (c *condition) check(actions []string) error {
-	of, known := keys[c.key]
+func (p *parser) condition(op operator, m member, actions []string) (condition, error) {
+	c := condition{operator: op, key: strings.ToLower(m.name)}
+	if err := c.checkKey(m, actions); err != nil {
+		return c, err
+	}
+	values := elements(m.values[0])
+	if len(values) == 0 {
+		return c, malformed("The condition %s on %s has no value", op.name, m.name)
+	}
+	for _, text := range values {
+		want, isString := stringOf(text) // a number or a boolean means the same as its text
+		if !isString && (isNull(text) || text[0] == '{' || text[0] == '[') {
+			return c, malformed("The value %.100s of %s must be a string, a number or a boolean", want, m.name)
+		}
+		if c.key == sourceIP {
+			if _, err := parseNetwork(want); err != nil {
+				return c, invalid("Invalid IP address in Conditions", want)
+			}
+			if op.compares != addressType && strings.Contains(want, "/") {
+				return c, malformed("%s cannot compare %s with the network %s: use IpAddress or NotIpAddress", op.name, m.name, want)
+			}
+		}
+		t, err := op.compile(want, p.variables)
+		if err != nil {
+			return c, malformed("The value %.100q of %s on %s is invalid: %s", want, op.name, m.name, reason(err))
+		}
+		c.tests = append(c.tests, t)
+	}
+	return c, nil
+}
+
+// checkKey fails unless the key is supported and fits the operator and the actions.
+func (c *condition) checkKey(m member, actions []string) error {
+	info, known := keys[c.key]
 	if !known {
-		return malformed("Policy has an invalid condition key")
+		return unknownKey(m.name)
 	}
 	for _, a := range actions {
-		if of != nil && !strings.ContainsAny(a, "*?") && !slices.Contains(of, a) {
-			return malformed("Conditions do not apply to combination of actions and resources in statement")
+		if !strings.ContainsAny(a, "*?") && !info.definedFor(a) {
+			return invalid("Conditions do not apply to combination of actions and resources in statement", m.name+" with "+a)
 		}
 	}
-	for _, want := range c.want {
-		if _, ok := network(want); c.key == sourceIP && !ok {
-			return malformed("Invalid IP address in Conditions")
-		}
+	if c.compares&(info.types|stringType) == 0 {
+		return malformed("The operator %s does not apply to the type of %s: use an operator of the key's type, or a String operator", c.name, m.name)
 	}
-	return nil
-}
-
-// holds judges a request. Without a value only a negated condition holds.
-func (c *condition) holds(r *Request) bool {
-	got, ok := r.Value(c.key)
-	switch {
-	case c.equal == nil:
-		return slices.Contains(c.want, strconv.FormatBool(!ok))
-	case !ok:
-		return c.not || c.ifExists
-	}
-	return slices.ContainsFunc(c.want, func(want string) bool { return c.equal(want, got) }) != c.not
-}
-
-func network(text string) (netip.Prefix, bool) {
-	if p, err := netip.ParsePrefix(text); err == nil {
-		return p.Masked(), true
-	}
-	a, err := netip.ParseAddr(text)
-	if err != nil {
-		return netip.Prefix{}, false
-	}
-	return netip.PrefixFrom(a, a.BitLen()), true
-}
-
-func inNetwork(want, got string) bool {
-	p, ok := network(want)
-	a, err := netip.ParseAddr(got)
-	return ok && err == nil && p.Contains(a.Unmap())
-}
-
-func numbers(ok func(int) bool) func(want, got string) bool {
-	return func(want, got string) bool {
-		w, err1 := strconv.ParseFloat(want, 64)
-		g, err2 := strconv.ParseFloat(got, 64)
-		return err1 == nil && err2 == nil && ok(compare(g, w))
-	}
-}
-
-func compare(a, b float64) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
-}
-
-func dates(ok func(int) bool) func(want, got string) bool {
-	return func(want, got string) bool {
-		w, err1 := date(want)
-		g, err2 := date(got)
-		return err1 == nil && err2 == nil && ok(g.Compare(w))
-	}
-}
-
-// date reads a time of ISO 8601, or seconds since 1970.
-func date(text string) (time.Time, error) {
-	if s, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return time.Unix(s, 0), nil
-	}
-	return time.Parse(time.RFC3339, text)
+	return m.checkOnce()
 }

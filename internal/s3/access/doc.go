@@ -1,6 +1,7 @@
-// Package access judges who may do what by the policy and the ACL of a bucket. The rights of
-// an access key are judged by package rights; a policy can allow more, and deny all.
+// Package access evaluates bucket policies and ACLs. Package rights evaluates the rights of
+// an access key; a policy can allow more than those rights, and can deny anything.
 //
-// What it cannot judge it refuses when the policy is stored, so that no request is judged by
-// half of one. The package has no state.
+// [ParsePolicy] validates a policy before it is stored, and refuses every element that it
+// cannot enforce. [LoadPolicy] reads a stored policy and fails closed on such elements.
+// The package has no state.
 package access

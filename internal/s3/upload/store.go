@@ -29,6 +29,9 @@ type Upload struct {
 	Object    json.RawMessage    `json:"object"` // attributes of the object to be
 	Algorithm checksum.Algorithm `json:"checksum,omitempty"`
 	Whole     bool               `json:"whole,omitempty"` // the object's checksum is to be that of its content
+
+	// ACL is the canned ACL that the client asked for, if any.
+	ACL string `json:"acl,omitempty"`
 }
 
 // Begin records a new upload and gives it an id.
