@@ -75,6 +75,7 @@ func userAdd(a *app) *cobra.Command {
 	var r remoteFlags
 	var secret secretFlag
 	var text string
+	var inherit bool
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user and print its key pair",
@@ -82,6 +83,9 @@ func userAdd(a *app) *cobra.Command {
 
 --rights are *=OPS on all buckets and BUCKET=OPS on one, with OPS r, w or rw. With "" the user may do only what the policies
 and ACLs of buckets allow.
+
+Policies and ACLs identify users by name. The name of a removed user is therefore refused while a bucket still grants access
+to it, unless you pass --inherit-grants.
 
   foci user add alice
   foci user add reader --rights photos=r,music=r
@@ -98,13 +102,18 @@ and ACLs of buckets allow.
 			return err
 		}
 		return r.session(c.Context(), a, func(s *client.Session) error {
-			if err := (account.Users{Session: s}).Add(c.Context(), pair.AccessKey, may, pair.SecretKey); err != nil {
+			add := account.Users.Add
+			if inherit {
+				add = account.Users.AddWithGrants
+			}
+			if err := add(account.Users{Session: s}, c.Context(), pair.AccessKey, may, pair.SecretKey); err != nil {
 				return err
 			}
 			return a.printPair(pair)
 		})
 	}
 	c.Flags().StringVar(&text, "rights", rights.Data().String(), "rights of the user")
+	c.Flags().BoolVar(&inherit, "inherit-grants", false, "keep the access that policies and ACLs grant to a removed user of this name")
 	secret.add(c)
 	r.add(a, c)
 	return c
