@@ -2,13 +2,14 @@ package client
 
 import (
 	"context"
+	"errors"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/wire"
@@ -78,30 +79,28 @@ func (o *GetOptions) finder() finder {
 // get makes r read found, which it resolves first if nil. Otherwise r.votes has a reference
 // for it.
 func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions, found *quorum.Found) error {
-	return s.pin(ctx, n, o.Version, found, o.finder(), &r.votes, func(found quorum.Found) (torn bool, err error) {
+	return s.pin(ctx, n, o.Version, found, o.finder(), &r.votes, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
 		if o.Offset > r.Size {
-			return false, foci.Errorf(foci.Invalid, "offset %d is beyond the end of its %d bytes", o.Offset, r.Size)
+			return foci.Errorf(foci.Invalid, "offset %d is beyond the end of its %d bytes", o.Offset, r.Size)
 		}
 		left := r.Size - o.Offset
 		if o.Length > 0 {
 			left = min(left, o.Length)
 		}
-		r.content = newContent(s, n, found, o.Offset, left)
-		torn, err = r.first(ctx, &r.votes)
-		if r.Meta = r.meta; err != nil || torn {
+		r.content = content{s: s, name: n, found: found}
+		if r.Meta, err = r.begin(ctx, &r.votes, o.Offset, left); err != nil {
 			_ = r.Close() // never fails
 		}
-		return torn, err
+		return err
 	})
 }
 
-// pin resolves an object and calls begin to read the first part of it. It repeats
-// both when begin fails with Gone, because the version was destroyed meanwhile, or
-// reports torn, because the log is not the resolved one: an append was added. first
-// is the object if it is resolved already, else nil. votes owns the content in what begin
-// gets, which releases it once for each call.
-func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *quorum.Found, by finder, votes *peer.Bodies, begin func(quorum.Found) (torn bool, err error)) error {
+// pin resolves an object and calls begin to start reading it. It repeats both steps
+// when begin fails with Gone, because the version was destroyed meanwhile, or with
+// [paging.ErrChanged]. first is the object if it is already resolved, and otherwise nil.
+// votes owns the content that begin receives, and begin must release it once per call.
+func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *quorum.Found, by finder, votes *peer.Bodies, begin func(quorum.Found) error) error {
 	const tries = 16
 	for try := 1; ; try++ {
 		var found quorum.Found
@@ -117,14 +116,15 @@ func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *
 		}
 		if !at.IsZero() {
 			// The first group may lack a part of an old version.
-			found.Holders = rotated(found.Holders, try-1)
+			found.Holders = paging.Rotate(found.Holders, try-1)
 		}
-		torn, err := begin(found)
+		err = begin(found)
+		changed := errors.Is(err, paging.ErrChanged)
 		switch {
-		case err == nil && !torn, err != nil && foci.KindOf(err) != foci.Gone:
+		case err == nil, !changed && foci.KindOf(err) != foci.Gone:
 			return err
 		case try < tries:
-		case err != nil:
+		case !changed:
 			return err
 		case !at.IsZero():
 			return foci.Errorf(foci.NoQuorum, "no group that answers holds all of version %v", at)
@@ -134,35 +134,26 @@ func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *
 	}
 }
 
-// rotated returns the groups with another one first for each turn.
-func rotated(groups []foci.Group, turn int) []foci.Group {
-	if len(groups) == 0 {
-		return groups
-	}
-	turn %= len(groups)
-	return slices.Concat(groups[turn:], groups[:turn])
-}
-
 // Stat describes an object without reading its content: promise P1. It fails as Get
 // does.
 func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 	if err := n.Validate(); err != nil {
 		return Info{}, err
 	}
-	found, err := s.find(ctx, n, quorum.NewStat, nil)
+	var info Info
+	err := s.pin(ctx, n, foci.Version{}, nil, quorum.NewStat, nil, func(found quorum.Found) error {
+		info = infoOf(n, &found)
+		if found.Inline || found.Stat || found.Vote.Base.IsZero() {
+			return nil
+		}
+		page, _, err := s.fetch(ctx, n, resolved(n, &found).Record(found.Vote.Base, 0), nil)
+		if err == nil {
+			info.Meta = record.ContentMeta(page.Entries[0].Op, page.Entries[0].Meta)
+		}
+		return err
+	})
 	if err != nil {
 		return Info{}, about("stat", n, err)
-	}
-	info := infoOf(n, &found)
-	if !found.Inline && !found.Stat && !found.Vote.Base.IsZero() {
-		c := newContent(s, n, found, 0, 0)
-		page, _, err := c.fetch(ctx, nil, found.Vote.Base, found.Vote.Newest, 1, 0, 0)
-		if err != nil {
-			return Info{}, about("stat", n, err)
-		}
-		if e := &page.Entries[0]; e.Version == found.Vote.Base {
-			info.Meta = record.ContentMeta(e.Op, e.Meta)
-		}
 	}
 	return info, nil
 }

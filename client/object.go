@@ -2,13 +2,12 @@ package client
 
 import (
 	"context"
-	"errors"
 	"io"
+	"sync/atomic"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
 )
 
 // OpenOptions choose what to open; the zero value is the newest content.
@@ -24,9 +23,12 @@ type Object struct {
 	s     *Session
 	info  Info
 	found quorum.Found
-	log   outline
-	ctx   context.Context
-	end   context.CancelCauseFunc
+	// snapshot is nil if the bytes came with the version query.
+	snapshot *paging.Snapshot
+	// listed is the span of the snapshot that a reader has listed last.
+	listed atomic.Pointer[paging.Listed]
+	ctx    context.Context
+	end    context.CancelCauseFunc
 }
 
 var (
@@ -42,12 +44,15 @@ func (s *Session) Open(ctx context.Context, n foci.Name, o OpenOptions) (*Object
 	}
 	obj := &Object{s: s}
 	obj.ctx, obj.end = context.WithCancelCause(ctx)
-	err := s.pin(ctx, n, o.Version, nil, readSmall, nil, func(found quorum.Found) (torn bool, err error) {
-		obj.info, obj.found = infoOf(n, &found), found
-		if found.Inline {
-			return false, nil
+	err := s.pin(ctx, n, o.Version, nil, readSmall, nil, func(found quorum.Found) (err error) {
+		obj.info, obj.found, obj.snapshot = infoOf(n, &found), found, nil
+		if found.Inline && !found.Entry.Manifest {
+			return nil
 		}
-		return obj.outline()
+		if obj.snapshot, err = s.scan(obj.ctx, n, &found, firstPage, nil); err == nil {
+			obj.info.Meta = metaOf(obj.snapshot)
+		}
+		return err
 	})
 	if err != nil {
 		obj.end(nil)
@@ -56,42 +61,7 @@ func (s *Session) Open(ctx context.Context, n foci.Name, o OpenOptions) (*Object
 	return obj, nil
 }
 
-// outline reads the log from its base to the newest entry, without content. All later
-// reads are compared with it.
-func (o *Object) outline() (torn bool, err error) {
-	c := newContent(o.s, o.info.Name, o.found, 0, 0)
-	o.log = outline{}
-	next, most, more := o.found.Vote.Base, uint32(firstPage), true
-	for offset := int64(0); more; most = 0 {
-		m, body, err := c.fetch(o.ctx, nil, next, o.found.Vote.Newest, wire.MaxFetchEntries, 0, most)
-		if err != nil {
-			return false, err
-		}
-		if first := &m.Entries[0]; len(o.log.spans) == 0 {
-			if v := o.found.Vote.Base; !v.IsZero() && first.Version != v {
-				return false, destroyed(v)
-			}
-			if first.Manifest && first.Bytes < first.Length && most < first.Length {
-				most = first.Length // all of its head
-				m, body, err = c.fetch(o.ctx, nil, next, o.found.Vote.Newest, wire.MaxFetchEntries, 0, most)
-				if err != nil {
-					return false, err
-				}
-			}
-			o.info.Meta = record.ContentMeta(m.Entries[0].Op, m.Entries[0].Meta)
-		}
-		s := spanOf(&c, m.Entries, offset)
-		offset += int64(s.vote.Size)
-		c.seen.Count += s.vote.Count
-		c.seen.Sum = c.seen.Sum.Add(s.vote.Sum)
-		o.log.spans = append(o.log.spans, s)
-		o.log.keep(len(o.log.spans)-1, m.Entries, body)
-		next, more = s.to.Next(), m.More
-	}
-	return !c.whole(), nil
-}
-
-// firstPage is how many bytes of payload the outline includes: most heads fit.
+// firstPage is how many bytes of payload an open object keeps. Most heads fit.
 const firstPage = 64 << 10
 
 // Info describes the opened version.
@@ -114,7 +84,7 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 	r := o.reader(off, int64(len(p)))
 	defer r.Close()
 	n, err := io.ReadFull(r, p)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
+	if err == io.ErrUnexpectedEOF { // not errors.Is: a failed fetch may wrap this error
 		err = io.EOF
 	}
 	return n, err
@@ -162,14 +132,12 @@ func (o *Object) closed() error {
 func (o *Object) reader(off, length int64) *content {
 	off = min(max(off, 0), o.info.Size) // outside only if the object is closed
 	length = min(length, o.info.Size-off)
-	at := o.log.find(off)
-	c := newContent(o.s, o.info.Name, o.found, off, length)
-	if o.found.Inline {
-		c.inline(o.ctx, nil) // other readers have the bytes too
-		return &c
+	c := &content{s: o.s, name: o.info.Name, found: o.found, listed: &o.listed}
+	if o.snapshot == nil {
+		c.ctx, c.err = o.ctx, c.beginSmall(off, length)
+		return c
 	}
 	c.ctx, c.end = context.WithCancel(o.ctx)
-	c.skip = off - o.log.spans[at].offset
-	c.known = &known{log: &o.log, next: at}
-	return &c
+	c.beginPages(o.snapshot, off, length, o.listed.Load())
+	return c
 }

@@ -29,20 +29,17 @@ func (o *Object) head(ctx context.Context) (record.Head, error) {
 	if err := o.closed(); err != nil || o.found.Inline || o.info.Appends > 0 || o.info.Size == 0 {
 		return nil, err
 	}
-	at := o.found.Vote.Base
-	c := newContent(o.s, o.info.Name, o.found, 0, 0)
-	m, body, err := c.fetch(ctx, nil, at, at, 1, 0, uint32(record.MaxHead))
+	first := o.snapshot.First()
+	if !first.Manifest {
+		return nil, nil
+	}
+	at := first.Version
+	m, body, err := o.s.fetch(ctx, o.info.Name, resolved(o.info.Name, &o.found).Record(at, first.Length), nil)
 	if err != nil {
 		return nil, err
 	}
-	e := &m.Entries[0]
-	switch {
-	case e.Version != at:
-		return nil, destroyed(at)
-	case !e.Manifest:
-		return nil, nil
-	case e.Bytes != e.Length || int(e.Length) > len(body):
-		return nil, foci.Errorf(foci.Corrupt, "version %v: %d of %d bytes of its head came", at, e.Bytes, e.Length)
+	if m.Entries[0].Entry != first.Entry || len(body) != int(first.Length) {
+		return nil, foci.Errorf(foci.Corrupt, "version %v: %d of %d bytes of its head came", at, len(body), first.Length)
 	}
-	return record.DecodeHead(body[:e.Length])
+	return record.DecodeHead(body)
 }

@@ -53,7 +53,8 @@ func (r *Reader) unchanged() (paxos.Condition, error) {
 	var base *record.Entry
 	var meta []byte
 	if !r.found.Vote.Base.IsZero() {
-		base, meta = &r.page[0].Entry, r.page[0].Meta
+		first := r.pages.Snapshot().First()
+		base, meta = &first.Entry, first.Meta
 	}
 	is, err := paxos.StateOf(&r.found.Vote, base, meta)
 	return paxos.Condition{Is: &is}, err

@@ -6,17 +6,24 @@ import (
 	"github.com/foci-store/foci/internal/peer"
 )
 
-// part is a fetched piece of content.
+// part is a fetched range of content.
 type part struct {
 	b   []byte
 	own *peer.Bodies // of b
 	err error
 }
 
-// fetching is a piece that is being fetched; forget detaches it from the context.
+// fetching is a part that is being fetched; forget detaches it from the context.
 type fetching struct {
 	part   chan part
 	forget func() bool
+}
+
+// fetched returns a part that needs no fetching.
+func fetched(p part) fetching {
+	ready := make(chan part, 1)
+	ready <- p
+	return fetching{ready, func() bool { return true }}
 }
 
 // Read implements [io.Reader]. It fails with Gone when the content was destroyed
@@ -52,7 +59,8 @@ func (c *content) wait() error {
 func (c *content) release() {
 	c.now.own.Release()
 	c.now = part{}
-	c.take(nil, nil, nil)
+	c.own.Release()
+	c.own, c.pages, c.small = nil, nil, nil
 	for _, f := range c.ahead {
 		select {
 		case p := <-f.part:

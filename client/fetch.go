@@ -1,0 +1,99 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/peer"
+)
+
+// bulkHedge is the hedging delay for bodies, which take longer than version queries
+// and cost more to send twice.
+const bulkHedge = 500 * time.Millisecond
+
+// resolved describes a found object to package paging.
+func resolved(n foci.Name, f *quorum.Found) *paging.Object {
+	return &paging.Object{ID: foci.ObjectID(n), Vote: f.Vote, Holders: f.Holders, Past: f.Past}
+}
+
+// metaOf returns the user's metadata of a snapshot.
+func metaOf(s *paging.Snapshot) []byte { return record.ContentMeta(s.First().Op, s.First().Meta) }
+
+// scan lists and verifies the records of a found object, and fetches up to prefetch
+// bytes of payload with them. If owner is not nil, that payload is in a pooled buffer:
+// scan releases *owner and replaces it with the buffer's owner.
+func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefetch uint32, owner **peer.Bodies) (*paging.Snapshot, error) {
+	if f.Inline {
+		return paging.Inline(paging.Default(), *resolved(n, f), f.Entry, f.Meta, f.Payload), nil
+	}
+	scanner := paging.NewScanner(paging.Default(), *resolved(n, f), prefetch)
+	for {
+		q := scanner.Request()
+		var own *peer.Bodies
+		if owner != nil && q.Fetch.MaxBytes > 0 {
+			own = new(peer.Bodies)
+		}
+		reply, body, err := s.fetch(ctx, n, q, own)
+		if err != nil {
+			return nil, err
+		}
+		if own != nil {
+			(*owner).Release()
+			*owner = own
+		}
+		if snapshot, err := scanner.Add(reply, body); snapshot != nil || err != nil {
+			return snapshot, err
+		}
+	}
+}
+
+// fetch sends a request for a page of an object's log. It fails with Gone if no group
+// has a record in the requested range. If own is not nil, it owns the returned body, and
+// the caller must release it unless fetch fails.
+func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, own *peer.Bodies) (*wire.FetchReply, []byte, error) {
+	cfg, err := s.config(ctx, n, q.Fetch.ID, foci.Quorum)
+	if err != nil {
+		return nil, nil, err
+	}
+	cfg.Hedge = max(cfg.Hedge, bulkHedge)
+	cfg.Plan.Groups = q.Groups(cfg.Plan.Groups)
+	m := quorum.NewAny(cfg, q.Fetch)
+	op := s.op(q.Fetch.ID, wire.ObjectScope(n), n.Bucket, foci.Bulk, cfg.Deadline)
+	op.Bodies = own
+	own.Hold()
+	s.run(ctx, m, op)
+	reply, body, err := m.Result()
+	if err = givenUp(ctx, err); err != nil {
+		own.Release()
+		if foci.KindOf(err) == foci.NotFound {
+			err = paging.Destroyed(q.Fetch.From)
+		}
+		return nil, nil, err
+	}
+	return reply, body, nil
+}
+
+// fetchChunk starts fetching a range of one chunk.
+func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) fetching {
+	f := c.Fetch(n.Bucket)
+	cfg, err := s.config(ctx, n, f.ID, foci.Quorum)
+	if err != nil {
+		return fetched(part{err: err})
+	}
+	cfg.Hedge = max(cfg.Hedge, bulkHedge)
+	m := quorum.NewAny(cfg, f)
+	op := s.op(f.ID, wire.ChunkScope(n.Bucket, c.Upload, c.Index), n.Bucket, foci.Bulk, cfg.Deadline)
+	op.Trace, op.Bodies = traceOf(ctx), new(peer.Bodies)
+	op.Bodies.Hold()
+	done := make(chan part, 1)
+	op.Done = func() {
+		reply, body, err := m.Result()
+		done <- part{body, op.Bodies, c.Check(reply, body, err)}
+	}
+	return fetching{done, context.AfterFunc(ctx, s.client.peer.Run(m, op))}
+}

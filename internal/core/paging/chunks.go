@@ -1,0 +1,70 @@
+package paging
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+// Chunk is a range of one chunk of a large object.
+type Chunk struct {
+	Upload         foci.UploadID
+	Index          uint32
+	Version        foci.Version
+	Offset, Length uint32
+}
+
+// Fetch returns the request for the range. Any group may serve it.
+func (c *Chunk) Fetch(bucket string) wire.Fetch {
+	return wire.Fetch{ID: foci.ChunkID(bucket, c.Upload, c.Index), From: c.Version, To: c.Version, Limit: 1, Offset: c.Offset, MaxBytes: c.Length}
+}
+
+// Check validates the result of the fetch. It returns Gone if no group has the chunk.
+func (c *Chunk) Check(reply *wire.FetchReply, body []byte, err error) error {
+	switch {
+	case err != nil && foci.KindOf(err) == foci.NotFound:
+		return foci.Errorf(foci.Gone, "chunk %d is in no group", c.Index)
+	case err == nil && (reply.Entries[0].Version != c.Version || len(body) != int(c.Length)):
+		return foci.Errorf(foci.Corrupt, "chunk %d: %d bytes of version %v came, %d of %v were asked for", c.Index, len(body), reply.Entries[0].Version, c.Length, c.Version)
+	}
+	return err
+}
+
+// chunks is a position in the chunks that a head names.
+type chunks struct {
+	// head holds the manifests that have unread chunks.
+	head record.Head
+	// offset is the position within the content of head[0].
+	offset uint64
+}
+
+// openChunks decodes the head of a record and seeks to an offset within its content.
+func openChunks(e *record.Entry, payload []byte, offset int64) (chunks, error) {
+	head, err := record.DecodeHead(payload)
+	if err != nil {
+		return chunks{}, foci.Errorf(foci.Corrupt, "version %v: %w", e.Version, err)
+	}
+	if head.Size() != e.Size {
+		return chunks{}, foci.Errorf(foci.Corrupt, "version %v: a head of %d bytes of content, its record says %d", e.Version, head.Size(), e.Size)
+	}
+	c := chunks{head: head}
+	c.advance(uint64(offset))
+	return c, nil
+}
+
+func (c *chunks) more() bool { return len(c.head) > 0 }
+
+// next returns the rest of the current chunk, but at most limit bytes.
+func (c *chunks) next(limit int64) Chunk {
+	m := &c.head[0]
+	index, offset := c.offset/uint64(m.Chunk), c.offset%uint64(m.Chunk)
+	length := min(int64(m.ChunkLen(int(index)))-int64(offset), limit)
+	c.advance(uint64(length))
+	return Chunk{Upload: m.Upload, Index: uint32(index), Version: m.Version, Offset: uint32(offset), Length: uint32(length)}
+}
+
+func (c *chunks) advance(n uint64) {
+	for c.offset += n; c.more() && c.offset >= c.head[0].Size; c.head = c.head[1:] {
+		c.offset -= c.head[0].Size
+	}
+}

@@ -1,0 +1,55 @@
+package paging
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+// page is the unread part of a validated reply.
+type page struct {
+	entries []wire.FetchedEntry
+	// body holds the payloads of entries, one after the other.
+	body []byte
+	// offset is where the first entry's bytes begin within its payload.
+	offset uint32
+}
+
+// newPage validates the reply to f.
+func newPage(f *wire.Fetch, reply *wire.FetchReply, body []byte) (page, error) {
+	if len(reply.Entries) == 0 {
+		return page{}, Destroyed(f.From)
+	}
+	total, offset := 0, f.Offset
+	for i := range reply.Entries {
+		e := &reply.Entries[i]
+		if e.Version.Less(f.From) || f.To.Less(e.Version) || i > 0 && !reply.Entries[i-1].Version.Less(e.Version) {
+			return page{}, foci.Errorf(foci.Protocol, "a replica sent version %v out of order", e.Version)
+		}
+		if e.Bytes > e.Length-min(offset, e.Length) {
+			return page{}, foci.Errorf(foci.Protocol, "a replica sent more bytes than version %v has", e.Version)
+		}
+		total, offset = total+int(e.Bytes), 0
+	}
+	if total != len(body) {
+		return page{}, foci.Errorf(foci.Protocol, "a replica announced %d bytes and sent %d", total, len(body))
+	}
+	return page{entries: reply.Entries, body: body, offset: f.Offset}, nil
+}
+
+// seek drops the entries before want, and reports whether the page begins with want.
+func (p *page) seek(want *record.Entry) bool {
+	for len(p.entries) > 0 && p.entries[0].Version.Less(want.Version) {
+		p.body, p.entries, p.offset = p.body[p.entries[0].Bytes:], p.entries[1:], 0
+	}
+	return len(p.entries) > 0 && p.entries[0].Entry == *want
+}
+
+// payload returns the bytes of want's payload that the page has from an offset on.
+// It drops the entries before want.
+func (p *page) payload(want *record.Entry, from uint32) []byte {
+	if !p.seek(want) || from < p.offset || from >= p.offset+p.entries[0].Bytes {
+		return nil
+	}
+	return p.body[from-p.offset : p.entries[0].Bytes]
+}

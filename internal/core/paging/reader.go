@@ -1,0 +1,255 @@
+package paging
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+// Action is what the caller of [Reader.Next] must do.
+type Action uint8
+
+// The actions.
+const (
+	// End means that the whole range has been returned.
+	End Action = iota
+	// Deliver means that Step.Data is the next content.
+	Deliver
+	// FetchChunk means that Step.Chunk is the next content. Chunks are immutable, so
+	// the caller may go on to later steps while it fetches the chunk.
+	FetchChunk
+	// Fetch means that the caller must send [Reader.Request] and pass the reply to
+	// [Reader.Add]. Until then, Next returns this step again.
+	Fetch
+)
+
+// Step is the result of [Reader.Next].
+type Step struct {
+	Do Action
+	// Data is part of the body that was last passed to [Reader.Add], or, before the
+	// first call of Add, of the body that the snapshot refers to.
+	Data  []byte
+	Chunk Chunk
+}
+
+// Reader reads one range of a snapshot.
+type Reader struct {
+	snapshot *Snapshot
+	// groups is the number of groups that may be asked.
+	groups int
+	// skip is the number of content bytes between the start of records and the next
+	// byte to return.
+	skip int64
+	// left is the number of bytes that are still to be returned.
+	left int64
+
+	// nextSpan is the index of the span that follows records.
+	nextSpan int
+	// listed is the span that was listed last, by this reader or an earlier one.
+	listed *Listed
+	// records are the unread records of the current span.
+	records []record.Entry
+	// page is the last reply with payload.
+	page page
+	// chunks are the unread chunks of the last record, which had a head.
+	chunks chunks
+
+	// request is the pending request.
+	request wire.Fetch
+	// listing is the part of the next span that has been listed again, or nil.
+	listing *listing
+	// single reports that the next record must be requested alone.
+	single bool
+	// passed counts the groups whose replies were wrong.
+	passed int
+}
+
+// listing is the state of listing a span again.
+type listing struct {
+	Listed
+	vote record.Vote
+	from foci.Version
+	// tries counts the listings that differed from the span's summary.
+	tries int
+}
+
+// Reader returns a reader for length bytes from offset, or fewer if the content ends
+// before. groups is the number of the bucket's groups. cached may be nil, or the
+// result of [Reader.Listed] of an earlier reader of the same snapshot; it saves a
+// request when this reader begins in the same span.
+func (s *Snapshot) Reader(offset, length int64, groups int, cached *Listed) Reader {
+	at := s.spanAt(offset)
+	return Reader{
+		snapshot: s, groups: groups, skip: offset - s.spans[at].offset, left: max(min(length, s.Size()-offset), 0),
+		nextSpan: at, listed: cached, page: s.first,
+	}
+}
+
+// Snapshot returns the snapshot that the reader reads.
+func (r *Reader) Snapshot() *Snapshot { return r.snapshot }
+
+// Listed returns the span that was listed last, or nil.
+func (r *Reader) Listed() *Listed { return r.listed }
+
+// Request returns the request of a [Fetch] step.
+func (r *Reader) Request() Request {
+	return Request{Fetch: r.request, holders: r.snapshot.object.Holders, anyGroup: true, passed: r.passed}
+}
+
+// Next returns the next step. It fails with Corrupt if a record contradicts itself.
+func (r *Reader) Next() (Step, error) {
+	for r.left > 0 {
+		switch {
+		case r.chunks.more():
+			c := r.chunks.next(r.left)
+			r.left -= int64(c.Length)
+			return Step{Do: FetchChunk, Chunk: c}, nil
+		case len(r.records) == 0:
+			if !r.enterSpan() {
+				return Step{Do: Fetch}, nil
+			}
+		case r.skip >= int64(r.records[0].Size):
+			r.skip -= int64(r.records[0].Size)
+			r.records = r.records[1:]
+		case r.records[0].Manifest:
+			if ready, err := r.enterHead(); err != nil || !ready {
+				return Step{Do: Fetch}, err
+			}
+		default:
+			return r.deliver()
+		}
+	}
+	return Step{Do: End}, nil
+}
+
+// enterSpan moves on to the next span if its records are known. Otherwise it prepares
+// the request that lists them.
+func (r *Reader) enterSpan() bool {
+	s := &r.snapshot.spans[r.nextSpan] // left > 0, so the content goes on
+	known := s.listed
+	if known == nil && r.listed != nil && r.listed.span == r.nextSpan {
+		known = r.listed
+	}
+	if known != nil {
+		r.records = known.records
+		r.nextSpan++
+		return true
+	}
+	if r.listing == nil {
+		r.listing = &listing{Listed: Listed{span: r.nextSpan}, from: s.from}
+	}
+	r.request = wire.Fetch{ID: r.snapshot.object.ID, From: r.listing.from, To: s.to, Limit: r.snapshot.cfg.Entries}
+	if r.skip == 0 && r.listing.from == s.from {
+		r.request.MaxBytes = r.budget()
+	}
+	return false
+}
+
+// enterHead moves on to the chunks of the next record if the page has its head.
+// Otherwise it prepares the request for the head.
+func (r *Reader) enterHead() (bool, error) {
+	e := &r.records[0]
+	if int(e.Length) > record.MaxHead {
+		return false, foci.Errorf(foci.Corrupt, "version %v: a head of %d bytes, want at most %d", e.Version, e.Length, record.MaxHead)
+	}
+	head := r.page.payload(e, 0)
+	if len(head) < int(e.Length) {
+		r.requestPayload(0, max(r.budget(), e.Length))
+		return false, nil
+	}
+	var err error
+	if r.chunks, err = openChunks(e, head, r.skip); err != nil {
+		return false, err
+	}
+	r.skip, r.records = 0, r.records[1:]
+	return true, nil
+}
+
+// deliver returns the bytes of the next record that the page has, or else asks for them.
+func (r *Reader) deliver() (Step, error) {
+	e := &r.records[0]
+	if e.Size != uint64(e.Length) {
+		return Step{}, foci.Errorf(foci.Corrupt, "version %v: a payload of %d bytes, its record says %d", e.Version, e.Length, e.Size)
+	}
+	data := r.page.payload(e, uint32(r.skip))
+	if len(data) == 0 {
+		r.requestPayload(uint32(r.skip), r.budget())
+		return Step{Do: Fetch}, nil
+	}
+	data = data[:min(int64(len(data)), r.left)]
+	r.skip += int64(len(data))
+	r.left -= int64(len(data))
+	return Step{Do: Deliver, Data: data}, nil
+}
+
+// budget returns how much payload to ask for.
+func (r *Reader) budget() uint32 { return Prefetch(r.snapshot.cfg, r.left) }
+
+// Prefetch returns how much payload to ask for when length bytes of content are wanted.
+func Prefetch(cfg Config, length int64) uint32 {
+	const mostHeads = 1 << 10 // a head's length does not depend on the wanted range
+	return uint32(min(max(length, mostHeads), int64(cfg.Bytes)))
+}
+
+// requestPayload prepares the request for the next record from an offset on, and for
+// the following records that fit into maxBytes.
+func (r *Reader) requestPayload(offset, maxBytes uint32) {
+	last, bytes := 0, int64(r.records[0].Length-offset)
+	for !r.single && last+1 < len(r.records) && bytes+int64(r.records[last+1].Length) <= int64(maxBytes) {
+		last++
+		bytes += int64(r.records[last].Length)
+	}
+	r.request = wire.Fetch{
+		ID: r.snapshot.object.ID, From: r.records[0].Version, To: r.records[last].Version,
+		Limit: r.snapshot.cfg.Entries, Offset: offset, MaxBytes: maxBytes,
+	}
+}
+
+// Add takes the reply to a [Fetch] step. It reports whether the reader keeps body in
+// place of the previous body. It fails with Gone if no group has the records of the
+// snapshot any more.
+func (r *Reader) Add(reply *wire.FetchReply, body []byte) (kept bool, err error) {
+	p, err := newPage(&r.request, reply, body)
+	if err != nil {
+		return false, err
+	}
+	if kept = r.request.MaxBytes > 0; kept {
+		r.page = p
+	}
+	if r.listing != nil {
+		return kept, r.addListing(p.entries, reply.More)
+	}
+	e := &r.records[0]
+	got := len(r.page.payload(e, r.request.Offset))
+	switch {
+	case got > 0 && (!e.Manifest || got == int(e.Length)):
+		r.single = false
+	case r.request.From == r.request.To:
+		return kept, foci.Errorf(foci.Corrupt, "version %v: a replica did not send the bytes that were requested", e.Version)
+	default:
+		// The group lacks the record and sent later ones. When a request names only
+		// that record, such a group has nothing to send, and the next group is asked.
+		r.single = true
+		r.passed++
+	}
+	return kept, nil
+}
+
+// addListing takes a part of the span that is being listed again.
+func (r *Reader) addListing(entries []wire.FetchedEntry, more bool) error {
+	l, s := r.listing, &r.snapshot.spans[r.nextSpan]
+	l.add(&r.snapshot.object, &l.vote, entries)
+	last := entries[len(entries)-1].Version
+	switch {
+	case more && last != s.to && l.vote.Count <= s.vote.Count:
+		l.from = last.Next()
+	case sameRecords(&l.vote, &s.vote) || r.snapshot.cfg.Mutants.UnverifiedAgain && l.vote.Size >= s.vote.Size:
+		r.listed, r.listing = &l.Listed, nil
+	case l.tries+1 < r.groups:
+		r.listing = &listing{Listed: Listed{span: r.nextSpan}, from: s.from, tries: l.tries + 1}
+		r.passed++
+	default:
+		return foci.Errorf(foci.Gone, "a part of version %v was destroyed, or an append was ordered below its end: read it again", r.snapshot.object.Vote.Newest)
+	}
+	return nil
+}

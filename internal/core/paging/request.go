@@ -1,0 +1,102 @@
+package paging
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+// Object is an object as a quorum read has resolved it.
+type Object struct {
+	ID foci.ID
+	// Vote describes the records of the content.
+	Vote record.Vote
+	// Holders are the groups that are expected to hold all of those records, best first.
+	Holders []foci.Group
+	// Past reports that Vote describes an earlier version, and so leaves out voids.
+	Past bool
+}
+
+// includes reports whether a record between the base and the newest record counts
+// in the vote. Any other base in that range arrived after the object was resolved.
+func (o *Object) includes(e *record.Entry) bool {
+	if e.Op == record.OpVoid {
+		return !o.Past
+	}
+	return !e.Op.IsBase() || e.Version == o.Vote.Base
+}
+
+// Record returns the request for one record, with up to maxBytes of its payload.
+func (o *Object) Record(v foci.Version, maxBytes uint32) Request {
+	return Request{Fetch: wire.Fetch{ID: o.ID, From: v, To: v, Limit: 1, MaxBytes: maxBytes}, holders: o.Holders, anyGroup: true}
+}
+
+// Config sets the size of pages.
+type Config struct {
+	// Entries is the most records in one request.
+	Entries uint32
+	// Bytes is the most payload in one request. A head of chunks is always fetched whole.
+	Bytes uint32
+	// Mutants is zero outside the simulator.
+	Mutants Mutants
+}
+
+// Default returns the largest pages that the protocol allows.
+func Default() Config { return Config{Entries: wire.MaxFetchEntries, Bytes: foci.MaxPayload} }
+
+// Mutants switch off rules, so that the simulator can show that each rule is needed.
+type Mutants struct {
+	// Unverified accepts a listing that differs from the resolved records.
+	Unverified bool
+	// UnverifiedAgain accepts a page that differs from its summary when it is listed again.
+	UnverifiedAgain bool
+}
+
+// Request is a fetch that one of several groups must serve. The caller asks the
+// groups in order, and goes on to the next group when a group fails or has no record
+// in the range.
+type Request struct {
+	Fetch wire.Fetch
+
+	holders []foci.Group
+	// anyGroup reports that a wrong reply is detected at once, so that groups other
+	// than the holders may be asked.
+	anyGroup bool
+	// passed is the number of groups that go last because they gave a wrong reply.
+	passed int
+}
+
+// Groups returns the groups to ask. all lists the bucket's groups, nearest first.
+func (q *Request) Groups(all []foci.Group) []foci.Group {
+	if len(q.holders) == 0 {
+		return Rotate(all, q.passed)
+	}
+	if !q.anyGroup {
+		return q.holders
+	}
+	groups := make([]foci.Group, 0, len(all))
+	for _, holds := range []bool{true, false} {
+		for _, g := range all {
+			if slices.Contains(q.holders, g) == holds {
+				groups = append(groups, g)
+			}
+		}
+	}
+	return Rotate(groups, q.passed)
+}
+
+// Rotate returns groups with the first n moved to the end. It does not modify groups.
+func Rotate(groups []foci.Group, n int) []foci.Group {
+	if len(groups) == 0 || n%len(groups) == 0 {
+		return groups
+	}
+	n %= len(groups)
+	return slices.Concat(groups[n:], groups[:n])
+}
+
+// Destroyed returns the error for a record that no group holds any more.
+func Destroyed(v foci.Version) error {
+	return foci.Errorf(foci.Gone, "version %v was destroyed meanwhile", v)
+}

@@ -1,0 +1,77 @@
+package paging
+
+import (
+	"errors"
+
+	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+// ErrChanged reports that a holder's log differs from the resolved records, usually
+// because an append was ordered below the newest record after the version query.
+var ErrChanged = errors.New("the log changed after the object was resolved")
+
+// Scanner lists the log of an object from its base to its newest record, and
+// compares the listing with the resolved vote.
+type Scanner struct {
+	snapshot *Snapshot
+	next     wire.Fetch
+	total    record.Vote
+}
+
+// NewScanner returns a scanner whose first request also asks for up to prefetch
+// bytes of payload.
+func NewScanner(cfg Config, o Object, prefetch uint32) Scanner {
+	return Scanner{
+		snapshot: &Snapshot{cfg: cfg, object: o},
+		next:     wire.Fetch{ID: o.ID, From: o.Vote.Base, To: o.Vote.Newest, Limit: cfg.Entries, MaxBytes: min(prefetch, cfg.Bytes)},
+	}
+}
+
+// Request returns the next request. A group that is not a holder may lack an append
+// without knowing it, so such a group is asked only for a single record.
+func (s *Scanner) Request() Request {
+	return Request{Fetch: s.next, holders: s.snapshot.object.Holders, anyGroup: s.next.From == s.next.To}
+}
+
+// Add takes the reply to the request. It returns the snapshot when the listing is
+// complete, and nil while more requests are needed. The snapshot refers to the last
+// non-empty body, which must stay valid for as long as a reader may use it.
+//
+// Add fails with [ErrChanged] if the listing is not the resolved set of records, and
+// with Gone if the base has been destroyed.
+func (s *Scanner) Add(reply *wire.FetchReply, body []byte) (*Snapshot, error) {
+	snap, want := s.snapshot, &s.snapshot.object.Vote
+	p, err := newPage(&s.next, reply, body)
+	if err != nil {
+		return nil, err
+	}
+	if len(snap.spans) == 0 {
+		e := &p.entries[0]
+		if !want.Base.IsZero() && e.Version != want.Base {
+			return nil, Destroyed(want.Base)
+		}
+		if e.Manifest && 0 < s.next.MaxBytes && s.next.MaxBytes < e.Length && int(e.Length) <= record.MaxHead {
+			s.next.MaxBytes = e.Length // every reader needs the whole head, so fetch it once
+			return nil, nil
+		}
+		snap.first = p
+	}
+	vote := snap.addSpan(p.entries)
+	s.total.Count += vote.Count
+	s.total.Size += vote.Size
+	s.total.Sum = s.total.Sum.Add(vote.Sum)
+	if last := p.entries[len(p.entries)-1].Version; reply.More && last != s.next.To {
+		s.next.From, s.next.MaxBytes = last.Next(), 0
+		return nil, nil
+	}
+	if !sameRecords(&s.total, want) && !snap.cfg.Mutants.Unverified {
+		return nil, ErrChanged
+	}
+	return snap, nil
+}
+
+// sameRecords reports whether two votes describe the same set of records.
+func sameRecords(a, b *record.Vote) bool {
+	return a.Count == b.Count && a.Sum == b.Sum && a.Size == b.Size
+}

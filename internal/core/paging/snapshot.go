@@ -1,0 +1,90 @@
+package paging
+
+import (
+	"sort"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+// Snapshot is the verified set of records of one version of an object.
+type Snapshot struct {
+	cfg    Config
+	object Object
+	spans  []span
+	// first is the first page of the listing, with its payload.
+	first page
+}
+
+// span summarizes one page of the listing.
+type span struct {
+	from, to foci.Version
+	// offset is where the span's content begins within the object.
+	offset int64
+	// vote has the count, sum and size of the span's records.
+	vote record.Vote
+	// listed holds the records themselves, or is nil if they must be listed again.
+	listed *Listed
+}
+
+// Listed holds the verified records of one page of a snapshot. It is immutable.
+type Listed struct {
+	span int
+	// records leaves out the records without content.
+	records []record.Entry
+}
+
+// add adds the entries that belong to the object to the vote and to the list.
+func (l *Listed) add(o *Object, vote *record.Vote, entries []wire.FetchedEntry) {
+	for i := range entries {
+		e := &entries[i].Entry
+		if !o.includes(e) {
+			continue
+		}
+		vote.Include(e)
+		if e.Size > 0 && e.Op != record.OpVoid && !e.Op.IsTombstone() {
+			l.records = append(l.records, *e)
+		}
+	}
+}
+
+// Inline returns the snapshot of an object whose only record came with the version query.
+func Inline(cfg Config, o Object, e record.Entry, meta, payload []byte) *Snapshot {
+	entries := []wire.FetchedEntry{{Entry: e, Bytes: uint32(len(payload)), Meta: meta}}
+	s := &Snapshot{cfg: cfg, object: o, first: page{entries: entries, body: payload}}
+	s.addSpan(entries)
+	return s
+}
+
+// addSpan appends the summary of the next page of the listing, and returns its vote.
+func (s *Snapshot) addSpan(entries []wire.FetchedEntry) record.Vote {
+	next := span{from: entries[0].Version, to: entries[len(entries)-1].Version, offset: s.Size(), listed: &Listed{span: len(s.spans)}}
+	next.listed.add(&s.object, &next.vote, entries)
+	s.spans = append(s.spans, next)
+	// Keep the records of the first span, where most reads begin, and of the last
+	// two. Late appends are ordered near the end, and a span that has gained an
+	// append cannot be listed again.
+	if old := len(s.spans) - 3; old > 0 {
+		s.spans[old].listed = nil
+	}
+	return next.vote
+}
+
+// Size returns the length of the content.
+func (s *Snapshot) Size() int64 {
+	if len(s.spans) == 0 {
+		return 0
+	}
+	last := &s.spans[len(s.spans)-1]
+	return last.offset + int64(last.vote.Size)
+}
+
+// First returns the first record of the listing with its metadata. That record is
+// the base, if the object has one.
+func (s *Snapshot) First() *wire.FetchedEntry { return &s.first.entries[0] }
+
+// spanAt returns the index of the span that holds the byte at an offset.
+func (s *Snapshot) spanAt(offset int64) int {
+	return max(sort.Search(len(s.spans), func(i int) bool { return s.spans[i].offset > offset })-1, 0)
+}
