@@ -107,6 +107,7 @@ func (u *Upload) store(ctx context.Context, p *Part, r io.Reader, size int64) er
 	if at := rereadable(r, size); at != nil {
 		return w.allFrom(at, size)
 	}
+	r = streamOf(r, size)
 	first, more, err := w.first(r, size)
 	if err != nil {
 		return err

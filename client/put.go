@@ -330,7 +330,7 @@ func rereadable(r io.Reader, size int64) io.ReaderAt {
 
 // shortRead is the error of content that ends early or cannot be read.
 func shortRead(err error, size int64) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if size >= 0 && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
 		return foci.Errorf(foci.Invalid, "the content ended before its %d bytes, nothing was stored", size)
 	}
 	if foci.KindOf(err) == foci.Canceled {

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -39,13 +38,14 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	} else {
 		var first source
 		var more bool
-		first, more, err = u.first(c.from, c.size)
+		from := streamOf(c.from, c.size)
+		first, more, err = u.first(from, c.size)
 		if err == nil && !more {
 			rec.Payload, rec.Size = first.memory.B, uint64(len(first.memory.B))
 			return s.commit(ctx, rec, c.when, c.meta)
 		}
 		if err == nil {
-			err = u.all(first, more, c.from, c.size)
+			err = u.all(first, more, from, c.size)
 		}
 	}
 	if err != nil {
@@ -226,7 +226,7 @@ func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, more bool, er
 	switch {
 	case err == nil:
 		more = size < 0 || int64(u.manifest.Size)+int64(k) < size
-	case size < 0 && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)):
+	case size < 0 && (err == io.EOF || err == io.ErrUnexpectedEOF): // see [stream]
 	default:
 		return source{}, false, shortRead(err, size)
 	}
