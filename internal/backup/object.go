@@ -26,27 +26,78 @@ type listed struct {
 	in []foci.Group
 }
 
-// object writes what the cluster has of an object from a version on, record by record. It is
-// for objects of which the owners have different records, or many. It ends at the newest
-// version that there is when it begins: an object may be written to faster than it is read.
+// object writes the records of an object from a version on, one by one. It is for objects
+// whose owners hold different records, or many records.
+//
+// If the object is replaced while it is read, compaction may drop records that have not been
+// saved yet, and the saved ones would be only a part of the old content. So object then
+// continues with the new content.
 func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error {
-	var newest foci.Version
+	for {
+		p := pass{id: id, from: from}
+		if err := s.pass(ctx, &p); err != nil || p.listings == 1 || p.newest.IsZero() {
+			return err
+		}
+		var now record.Vote
+		err := s.read(ctx, p.String, func() (err error) {
+			now, err = s.current(ctx, id, p.name)
+			return err
+		})
+		if err != nil || !p.newest.Less(now.Base) {
+			return err
+		}
+		from = now.Base
+	}
+}
+
+// pass is one reading of an object's log. It ends at the record that is the newest when it
+// begins, because an object may be written faster than it is read.
+type pass struct {
+	id   foci.ID
+	name foci.Name
+	// from is the version where the reading continues.
+	from   foci.Version
+	newest foci.Version
+	// listings counts the parts of the log that were listed.
+	listings int
+}
+
+// String names the object in messages.
+func (p *pass) String() string { return "object " + p.id.Short() }
+
+// list lists the next part of the log, up to the end of the pass.
+func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
+	o, err := s.settled(ctx, p.id, p.from)
+	if err == nil && p.newest.IsZero() && len(o.entries) > 0 {
+		var now record.Vote
+		now, err = s.current(ctx, p.id, o.name)
+		p.name, p.newest = o.name, now.Newest
+		if err == nil && o.more {
+			// A late append may have been stored in this part just now. Later parts
+			// may hold records that were written after it, so list this part again.
+			p.listings++
+			o, err = s.settled(ctx, p.id, p.from)
+		}
+	}
+	p.listings++
+	o.end(p.newest, false)
+	return o, err
+}
+
+// pass writes the records of one pass.
+func (s *saver) pass(ctx context.Context, p *pass) error {
 	for lost := 0; ; {
 		var o outline
-		err := s.read(ctx, func() string { return "object " + id.Short() }, func() (err error) {
-			o, err = s.settled(ctx, id, from)
-			if err == nil && newest.IsZero() && len(o.entries) > 0 {
-				newest, err = s.newest(ctx, id, o.name)
-			}
+		err := s.read(ctx, p.String, func() (err error) {
+			o, err = s.list(ctx, p)
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		o.end(newest, false)
-		next, err := s.records(ctx, id, &o)
+		next, err := s.records(ctx, p.id, &o)
 		if !next.IsZero() {
-			from, lost = next, 0
+			p.from, lost = next, 0
 		}
 		switch {
 		case foci.KindOf(err) == foci.NotFound && err != nil:
@@ -65,20 +116,23 @@ func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error
 	}
 }
 
-// newest returns the newest version of an object that enough owners have.
-func (s *saver) newest(ctx context.Context, id foci.ID, n foci.Name) (newest foci.Version, err error) {
+// current returns the newest base and the newest version that enough owners of an object hold.
+func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now record.Vote, err error) {
 	o := s.owners(id.Prefix())
 	for i := range o.all {
 		m, _, err := ask[wire.QueryReply](ctx, s.reader, &wire.Query{Target: o.target(i), ID: id, Scope: wire.ObjectScope(n), For: wire.ForRead})
 		s.observe(o.all[i].Group, err)
 		if err != nil {
-			return newest, err
+			return record.Vote{}, err
 		}
-		if newest.Less(m.Vote.Newest) {
-			newest = m.Vote.Newest
+		if now.Base.Less(m.Vote.Base) {
+			now.Base = m.Vote.Base
+		}
+		if now.Newest.Less(m.Vote.Newest) {
+			now.Newest = m.Vote.Newest
 		}
 	}
-	return newest, nil
+	return now, nil
 }
 
 // settled reads a part of the log of an object as it was at one moment. The owners are asked
