@@ -15,6 +15,8 @@
 //  3. Call [Reader.Next] and carry out the [Step], until the step is [End]. Pass
 //     the reply to each [Fetch] step to [Reader.Add].
 //
+// Every reply must have passed quorum.Verify, which checks its order, lengths and hashes.
+//
 // The package keeps these invariants:
 //
 //  1. No byte is returned before the whole log has been listed and found equal to

@@ -1,12 +1,11 @@
 package paging
 
 import (
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/wire"
 )
 
-// page is the unread part of a validated reply.
+// page is the unread part of a reply.
 type page struct {
 	entries []wire.FetchedEntry
 	// body holds the payloads of entries, one after the other.
@@ -15,24 +14,10 @@ type page struct {
 	offset uint32
 }
 
-// newPage validates the reply to f.
+// newPage returns the page of the reply to f.
 func newPage(f *wire.Fetch, reply *wire.FetchReply, body []byte) (page, error) {
 	if len(reply.Entries) == 0 {
 		return page{}, Destroyed(f.From)
-	}
-	total, offset := 0, f.Offset
-	for i := range reply.Entries {
-		e := &reply.Entries[i]
-		if e.Version.Less(f.From) || f.To.Less(e.Version) || i > 0 && !reply.Entries[i-1].Version.Less(e.Version) {
-			return page{}, foci.Errorf(foci.Protocol, "a replica sent version %v out of order", e.Version)
-		}
-		if e.Bytes > e.Length-min(offset, e.Length) {
-			return page{}, foci.Errorf(foci.Protocol, "a replica sent more bytes than version %v has", e.Version)
-		}
-		total, offset = total+int(e.Bytes), 0
-	}
-	if total != len(body) {
-		return page{}, foci.Errorf(foci.Protocol, "a replica announced %d bytes and sent %d", total, len(body))
 	}
 	return page{entries: reply.Entries, body: body, offset: f.Offset}, nil
 }

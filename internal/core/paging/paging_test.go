@@ -194,30 +194,6 @@ func TestReadsReturnResolvedRecords(t *testing.T) {
 	}
 }
 
-// TestMalformedRepliesAreRefused checks the replies that would make a reader loop or
-// return the bytes of another record.
-func TestMalformedRepliesAreRefused(t *testing.T) {
-	entry := func(time int64, n uint32) wire.FetchedEntry {
-		return wire.FetchedEntry{Entry: sealed(record.OpAppend, time, []byte("abc")).Entry, Bytes: n}
-	}
-	f := wire.Fetch{From: entry(2, 0).Version, To: entry(5, 0).Version, Offset: 1}
-	for name, c := range map[string]struct {
-		entries []wire.FetchedEntry
-		body    string
-	}{
-		"below the range": {[]wire.FetchedEntry{entry(1, 0)}, ""},
-		"above the range": {[]wire.FetchedEntry{entry(6, 0)}, ""},
-		"repeated":        {[]wire.FetchedEntry{entry(3, 0), entry(3, 0)}, ""},
-		"offset ignored":  {[]wire.FetchedEntry{entry(2, 3)}, "abc"},
-		"short body":      {[]wire.FetchedEntry{entry(2, 2), entry(3, 3)}, "bcab"},
-		"long body":       {[]wire.FetchedEntry{entry(2, 2)}, "abc"},
-	} {
-		if _, err := newPage(&f, &wire.FetchReply{Entries: c.entries}, []byte(c.body)); err == nil || foci.KindOf(err) != foci.Protocol {
-			t.Errorf("%s: got %v, want a protocol error", name, err)
-		}
-	}
-}
-
 // TestSnapshotKeepsFewRecords checks that a snapshot of a long log holds summaries only.
 func TestSnapshotKeepsFewRecords(t *testing.T) {
 	s := &Snapshot{}

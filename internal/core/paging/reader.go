@@ -116,7 +116,7 @@ func (r *Reader) Next() (Step, error) {
 				return Step{Do: Fetch}, err
 			}
 		default:
-			return r.deliver()
+			return r.deliver(), nil
 		}
 	}
 	return Step{Do: End}, nil
@@ -166,20 +166,16 @@ func (r *Reader) enterHead() (bool, error) {
 }
 
 // deliver returns the bytes of the next record that the page has, or else asks for them.
-func (r *Reader) deliver() (Step, error) {
-	e := &r.records[0]
-	if e.Size != uint64(e.Length) {
-		return Step{}, foci.Errorf(foci.Corrupt, "version %v: a payload of %d bytes, its record says %d", e.Version, e.Length, e.Size)
-	}
-	data := r.page.payload(e, uint32(r.skip))
+func (r *Reader) deliver() Step {
+	data := r.page.payload(&r.records[0], uint32(r.skip))
 	if len(data) == 0 {
 		r.requestPayload(uint32(r.skip), r.budget())
-		return Step{Do: Fetch}, nil
+		return Step{Do: Fetch}
 	}
 	data = data[:min(int64(len(data)), r.left)]
 	r.skip += int64(len(data))
 	r.left -= int64(len(data))
-	return Step{Do: Deliver, Data: data}, nil
+	return Step{Do: Deliver, Data: data}
 }
 
 // budget returns how much payload to ask for.
