@@ -2,6 +2,7 @@ package sim
 
 import (
 	"github.com/foci-store/foci/internal/core/link"
+	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
 	"github.com/foci-store/foci/internal/core/quorum"
@@ -36,6 +37,7 @@ const (
 	VoidForgotten       Mutant = "void-forgotten"        // a restart forgets the voids of older versions
 	VoidByOne           Mutant = "void-by-one"           // one replica acknowledges a void
 	VersionOfOne        Mutant = "version-of-one"        // a read by version asks one replica
+	UnverifiedListing   Mutant = "unverified-listing"    // a get reads a log that differs from the resolved records
 
 	SealAtDoor       Mutant = "seal-at-door"      // a record's epoch is checked when it arrives, not in the order of the log
 	SealForgotten    Mutant = "seal-forgotten"    // a crash forgets the epoch record
@@ -116,7 +118,7 @@ var Mutants = []Mutant{
 	AckBeforeSync, ReadBeforeSync, NoWriteBack, OneRound, SharedVersions, NewestOnly, TwoEpochs, NoContentHash, RepairPastWatermark,
 	UnsettledWatermarks, ForgetAttempts, HintIsVote, RelayAcks, LossIsRefusal, MovedIsOnce,
 	SeenBelieved, RepairUnchecked, OwnersNotAsked,
-	VoidRemoves, VoidForgotten, VoidByOne, VersionOfOne,
+	VoidRemoves, VoidForgotten, VoidByOne, VersionOfOne, UnverifiedListing,
 	SealAtDoor, SealForgotten, ShortSeal, EmptyDirVotes, SnapshotVotes, VoteBeforeDone, OverlappingMoves, AmnesicDonor, UnreadyDonor, CorruptDonor,
 	MergeNewestOnly, OwnGroupOnly, EpochUnchecked, ProgressAhead, HintsLeft,
 	WatermarksLeft, TombstonesLeft, BelowWatermark, DestroyOnQuorum, DestroyMoving,
@@ -149,6 +151,12 @@ func (v Mutant) operations() quorum.Mutants {
 		HeldByFewer:         v == HeldByFewer,
 		StrictUnseen:        v == StrictAppends,
 	}
+}
+
+// pages returns the mutants of paged reads that v switches on. The votes of NewestOnly
+// and NoWriteBack do not describe the holders' logs, so those reads cannot be verified.
+func (v Mutant) pages() paging.Mutants {
+	return paging.Mutants{Unverified: v == UnverifiedListing || v == NewestOnly || v == NoWriteBack}
 }
 
 // proposals returns the mutants of compare-and-set that v switches on.

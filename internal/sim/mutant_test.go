@@ -37,6 +37,7 @@ var caughtBy = map[Mutant]uint64{
 	VoidForgotten:         1,
 	VoidByOne:             12,
 	VersionOfOne:          1049,
+	UnverifiedListing:     94,
 	SealAtDoor:            94,
 	SealForgotten:         145,
 	ShortSeal:             3,

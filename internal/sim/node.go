@@ -217,6 +217,7 @@ func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 	rep := &wire.FetchReply{Epoch: f.Epoch}
 	var body []byte
 	limit := min(int(f.Limit), n.page)
+	offset, room := f.Offset, f.MaxBytes
 	for _, r := range n.disk.from(f.ID, f.From) {
 		if !f.To.IsZero() && f.To.Less(r.Version) {
 			break
@@ -232,14 +233,16 @@ func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 			}
 			continue
 		}
-		e := wire.FetchedEntry{Entry: r.Entry}
-		if f.MaxBytes > 0 {
-			e.Bytes = r.Length
-			body = append(body, r.Payload...)
+		e := wire.FetchedEntry{Entry: r.Entry, Meta: record.Standing(r.Op, r.Meta)}
+		// As in a real store, only the first payload is cut, and none follows a cut one.
+		rest := r.Payload[min(offset, r.Length):]
+		first, fits := len(rep.Entries) == 0, room > 0 && len(rest) <= int(room)
+		if first || fits {
+			e.Bytes, e.Meta = min(uint32(len(rest)), room), r.Meta
+			body = append(body, rest[:e.Bytes]...)
 		}
-		e.Meta = record.Standing(r.Op, r.Meta)
-		if f.MaxBytes > 0 {
-			e.Meta = r.Meta
+		if offset, room = 0, room-e.Bytes; !fits {
+			room = 0
 		}
 		rep.Name = r.Name
 		rep.Entries = append(rep.Entries, e)

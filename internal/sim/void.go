@@ -137,7 +137,6 @@ type versionGet struct {
 	op    int
 	found *object.AsOf
 	pages quorum.Pager
-	parts []record.Entry // content up to the version, from its base up
 	read  []string
 	then  func()
 }
@@ -153,7 +152,7 @@ func (g *versionGet) resolve() {
 			g.end(err)
 			return
 		}
-		g.found, g.parts, g.pages = object.NewAsOf(g.history[g.op].Of, &found.Vote), nil, quorum.Pager{}
+		g.found, g.pages = object.NewAsOf(g.history[g.op].Of, &found.Vote), quorum.Pager{}
 		g.survey()
 	})
 }
@@ -178,10 +177,10 @@ func (g *versionGet) survey() {
 			if err == nil {
 				err = g.found.Add(&e.Entry, e.Meta)
 			}
-			g.part(&e.Entry)
 		}
+		var vote record.Vote
 		if err == nil && !more {
-			_, err = g.found.Result()
+			vote, err = g.found.Result()
 		}
 		switch {
 		case err != nil && foci.KindOf(err) == foci.Gone:
@@ -191,47 +190,30 @@ func (g *versionGet) survey() {
 		case more:
 			g.survey()
 		default:
-			g.fetch(0)
+			g.fetch(vote, 0)
 		}
 	})
 }
 
-func (g *versionGet) part(e *record.Entry) {
-	if g.history[g.op].Of.Less(e.Version) || e.Op == record.OpVoid {
-		return
+// fetch downloads the content that vote describes. Read repair does not restore old
+// versions, so fetch tries each group in turn as the first holder.
+func (g *versionGet) fetch(vote record.Vote, try int) {
+	found := quorum.Found{Vote: vote, Past: true}
+	for k := range g.groups {
+		found.Holders = append(found.Holders, foci.Group(1+(try+k)%g.groups))
 	}
-	if e.Op.IsBase() {
-		g.parts = nil
-	}
-	g.parts = append(g.parts, *e)
-}
-
-// fetch fetches the content from part i on.
-func (g *versionGet) fetch(i int) {
-	if i == len(g.parts) {
-		g.end(nil)
-		return
-	}
-	e := &g.parts[i]
-	cfg := g.config(foci.Quorum)
-	y := quorum.NewAny(cfg, wire.Fetch{ID: objectID(g.history[g.op].Key), From: e.Version, To: e.Version, Limit: 1, MaxBytes: foci.MaxPayload})
-	g.run(y, cfg.Deadline, func() {
-		_, body, err := y.Result()
+	g.download(objectID(g.history[g.op].Key), &found, func(base *wire.FetchedEntry, content string, err error) {
 		switch {
-		case err != nil && foci.KindOf(err) == foci.NotFound:
-			g.end(foci.Errorf(foci.NoQuorum, "a part was destroyed meanwhile"))
-			return
+		case changed(err) && try+1 < g.groups:
+			g.fetch(vote, try+1)
+		case changed(err):
+			g.end(foci.Errorf(foci.NoQuorum, "no group holds all of the version"))
 		case err != nil:
 			g.end(err)
-			return
-		case e.Op.IsBase():
-			g.read = g.values(string(body))
-		case i == 0:
-			g.read = []string{"", string(body)}
 		default:
-			g.read = append(g.read, string(body))
+			g.read = g.split(base, content)
+			g.end(nil)
 		}
-		g.fetch(i + 1)
 	})
 }
 

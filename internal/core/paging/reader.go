@@ -239,7 +239,7 @@ func (r *Reader) addListing(entries []wire.FetchedEntry, more bool) error {
 	switch {
 	case more && last != s.to && l.vote.Count <= s.vote.Count:
 		l.from = last.Next()
-	case sameRecords(&l.vote, &s.vote) || r.snapshot.cfg.Mutants.UnverifiedAgain && l.vote.Size >= s.vote.Size:
+	case sameRecords(&l.vote, &s.vote):
 		r.listed, r.listing = &l.Listed, nil
 	case l.tries+1 < r.groups:
 		r.listing = &listing{Listed: Listed{span: r.nextSpan}, from: s.from, tries: l.tries + 1}

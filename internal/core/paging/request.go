@@ -50,8 +50,6 @@ func Default() Config { return Config{Entries: wire.MaxFetchEntries, Bytes: foci
 type Mutants struct {
 	// Unverified accepts a listing that differs from the resolved records.
 	Unverified bool
-	// UnverifiedAgain accepts a page that differs from its summary when it is listed again.
-	UnverifiedAgain bool
 }
 
 // Request is a fetch that one of several groups must serve. The caller asks the
