@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
@@ -50,6 +51,7 @@ func (d *Direct) Append(f File, at int64, parts [][]byte) (zeros int64, err erro
 // direct writes and cached reads of one file overlap. POSIX does not promise that, so only
 // the file systems count that were tested, with blocks of one page.
 func coherent(f File) bool {
+	defer beginOn(f, diskhealth.Read).end()
 	var fs unix.Statfs_t
 	if fd := f.Fd(); fd == pebblevfs.InvalidFd || unix.Fstatfs(int(fd), &fs) != nil {
 		return false
@@ -65,7 +67,7 @@ func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err erro
 	}
 	memory := buffer.New(min(max(length+2*Page, leastStage), mostStage))
 	defer memory.Free()
-	s := stage{fd: int(f.Fd()), at: at - at%Page, b: aligned(memory.B)[:at%Page]}
+	s := stage{file: f, fd: int(f.Fd()), at: at - at%Page, b: aligned(memory.B)[:at%Page]}
 	if d.end == at || mutant.On(mutant.StaleLastPage) {
 		copy(s.b, d.last)
 	} else if _, err := f.ReadAt(s.b, s.at); err != nil {
@@ -82,9 +84,10 @@ func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err erro
 
 // stage is the memory from which direct writes go to the disk.
 type stage struct {
-	fd int
-	at int64  // of b in the file: the beginning of a page
-	b  []byte // begins at a page of memory; its capacity is whole pages
+	file File
+	fd   int
+	at   int64  // of b in the file: the beginning of a page
+	b    []byte // begins at a page of memory; its capacity is whole pages
 }
 
 // bypassing calls write while the file bypasses the page cache.
@@ -117,6 +120,7 @@ func (s *stage) write(parts [][]byte) error {
 
 // flush writes the stage, and zeros up to the end of its last page.
 func (s *stage) flush() error {
+	defer beginOn(s.file, diskhealth.Write).end()
 	b := s.b[:wholePages(int64(len(s.b)))]
 	if !mutant.On(mutant.PageUnpadded) {
 		clear(b[len(s.b):])

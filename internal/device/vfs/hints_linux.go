@@ -6,6 +6,8 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/foci-store/foci/internal/core/diskhealth"
 )
 
 // Cached reports whether the byte of a file at a position is in the page cache, or
@@ -16,6 +18,7 @@ func Cached(f File, off int64) bool {
 	if fd == pebblevfs.InvalidFd {
 		return true
 	}
+	defer beginOn(f, diskhealth.Read).end()
 	page, err := unix.Mmap(int(fd), off-off%int64(os.Getpagesize()), 1, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return true
@@ -30,6 +33,7 @@ func Cached(f File, off int64) bool {
 // written to the disk. It is a hint.
 func DropCache(f File, off, n int64) {
 	if fd := f.Fd(); fd != pebblevfs.InvalidFd {
+		defer beginOn(f, diskhealth.Read).end()
 		_ = unix.Fadvise(int(fd), off, n, unix.FADV_DONTNEED)
 	}
 }
@@ -37,6 +41,7 @@ func DropCache(f File, off, n int64) {
 // Truncate gives back what a file has behind its first n bytes. It is a hint.
 func Truncate(f File, n int64) {
 	if fd := f.Fd(); fd != pebblevfs.InvalidFd {
+		defer beginOn(f, diskhealth.Write).end()
 		_ = unix.Ftruncate(int(fd), n)
 	}
 }

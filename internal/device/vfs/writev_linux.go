@@ -5,6 +5,8 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/foci-store/foci/internal/core/diskhealth"
 )
 
 // maxParts is how many parts one system call takes: IOV_MAX.
@@ -16,6 +18,7 @@ func writeSome(f File, parts [][]byte) (int, error) {
 	if fd == pebblevfs.InvalidFd || len(parts) == 1 {
 		return f.Write(parts[0])
 	}
+	defer beginOn(f, diskhealth.Write).end()
 	for {
 		n, err := unix.Writev(int(fd), parts[:min(len(parts), maxParts)])
 		if err != unix.EINTR {

@@ -1,0 +1,106 @@
+package diskhealth
+
+// These limits are in ticks.
+const (
+	// Patience is how long a call may be in flight on a disk that shows no progress.
+	Patience = 20
+	// Ceiling is how long a call may be in flight on a disk that completes other calls.
+	Ceiling = 6 * Patience
+	// probeAfter is how long a disk may go without a sync before it is probed.
+	probeAfter = 4
+	// waited is the age from which a call has certainly waited for the disk. A younger read or
+	// write may have been served by the page cache, which works even when the disk is hung.
+	waited = 2
+)
+
+// Op is a kind of I/O call.
+type Op uint8
+
+// These are the kinds of I/O calls.
+const (
+	Read  Op = iota // reads content or metadata
+	Write           // changes content or metadata
+	Sync            // makes changes durable
+)
+
+// String returns "read", "write" or "sync".
+func (o Op) String() string { return [...]string{"read", "write", "sync"}[o] }
+
+// Call is an I/O call.
+type Call struct {
+	Op   Op
+	Path string
+}
+
+// Verdict is the state of a disk at a tick.
+type Verdict struct {
+	// Hung reports whether the disk is hung.
+	Hung bool
+	// Stuck is the oldest call that makes the disk hung, and Ticks is its age.
+	Stuck Call
+	Ticks int64
+	// Probe asks the caller to probe the disk.
+	Probe bool
+}
+
+// Machine tracks the calls of one disk. The zero value is ready for use.
+type Machine struct {
+	calls Pending[Call]
+
+	// These fields are the ticks of the latest events.
+	synced        int64
+	readProgress  int64
+	writeProgress int64
+	hungAt        int64 // 0 while the disk is not hung
+}
+
+// Begin records the start of a call. The caller passes the ticket to End.
+func (m *Machine) Begin(c Call) Ticket { return m.calls.Add(c) }
+
+// End records that a call has returned.
+//
+// A frozen file system still serves reads, so a read says nothing about writes. A quick sync
+// shows that writes get through, but it does not explain why a read would wait.
+func (m *Machine) End(t Ticket) {
+	c, age := m.calls.Remove(t)
+	now := m.calls.now
+	if c.Op == Sync {
+		m.synced, m.writeProgress = now, now
+	}
+	if age >= waited {
+		m.readProgress = now
+		if c.Op != Read {
+			m.writeProgress = now
+		}
+	}
+}
+
+// Tick advances the time by one tick and returns the state of the disk.
+func (m *Machine) Tick() Verdict {
+	m.calls.Tick()
+	now := m.calls.now
+	var v Verdict
+	for c, age := range m.calls.All() {
+		stillStuck := now-age < m.hungAt
+		if (stillStuck || m.overdue(c.Op, age)) && age > v.Ticks {
+			v = Verdict{Hung: true, Stuck: *c, Ticks: age}
+		}
+	}
+	switch {
+	case !v.Hung:
+		m.hungAt = 0
+	case m.hungAt == 0:
+		m.hungAt = now
+	}
+	v.Probe = now-m.synced >= probeAfter
+	return v
+}
+
+// overdue reports whether a call of this age makes the disk hung.
+func (m *Machine) overdue(op Op, age int64) bool {
+	progress := m.writeProgress
+	if op == Read {
+		progress = m.readProgress
+	}
+	return age >= Ceiling || age >= Patience && m.calls.now-progress >= Patience
+}
