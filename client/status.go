@@ -51,6 +51,7 @@ type NodeReport struct {
 	Served      []ServedClass    `json:"served,omitempty"`          // requests of peers that it has answered, by class
 	NotVoting   string           `json:"not_voting,omitempty"`      // why the node answers no version queries and stores nothing; empty: it does
 	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public: secrets that are sealed for it are opened with the cluster key
+	DirHung     string           `json:"dir_hung,omitempty"`        // why the disk of the node's own directory counts as hung; empty: it responds
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // its clock minus the other nodes' clocks; 0: they agree, as far as is known
 }
 
@@ -69,15 +70,16 @@ type BackendReport struct {
 	ID       foci.BackendID `json:"id"`
 	Group    foci.Group     `json:"group"`
 	Dir      string         `json:"dir"`
-	Records  uint64         `json:"records"`   // transactions, of objects and chunks
-	Objects  uint64         `json:"objects"`   // objects and chunks that have at least one transaction
-	Bytes    uint64         `json:"bytes"`     // of the payloads of objects and chunks
-	Segments int            `json:"segments"`  // files of the log
-	Queued   int            `json:"queued"`    // records that wait for their fsync
-	Hints    int            `json:"hints"`     // pending hints (hinted handoff): pairs of object and group
-	Unhinted uint64         `json:"unhinted"`  // hints refused because there were too many, since the start
-	ReadOnly string         `json:"read_only"` // why writes are refused; empty: they are not
-	NotReady string         `json:"not_ready"` // why requests are refused; empty: they are not
+	Records  uint64         `json:"records"`        // transactions, of objects and chunks
+	Objects  uint64         `json:"objects"`        // objects and chunks that have at least one transaction
+	Bytes    uint64         `json:"bytes"`          // of the payloads of objects and chunks
+	Segments int            `json:"segments"`       // files of the log
+	Queued   int            `json:"queued"`         // records that wait for their fsync
+	Hints    int            `json:"hints"`          // pending hints (hinted handoff): pairs of object and group
+	Unhinted uint64         `json:"unhinted"`       // hints refused because there were too many, since the start
+	ReadOnly string         `json:"read_only"`      // why writes are refused; empty: they are not
+	NotReady string         `json:"not_ready"`      // why requests are refused; empty: they are not
+	Hung     bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
 
 	Damaged    uint64  `json:"damaged"`          // records found to be damaged
 	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0: none has

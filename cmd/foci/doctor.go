@@ -28,7 +28,7 @@ that it uses, and say what is wrong and what to do:
   class table         a class prefers tables in which a node has no address
   clock               the clock of a node differs from the others by a second or more
   layout              a node works by an old layout, or the layout cannot be changed
-  disk                a disk is full or nearly so, has failed, or has returned wrong bytes
+  disk                a disk is full or nearly so, is hung, has failed, or has returned wrong bytes
   certificate         the certificate of a node ends within 14 days
   deny list           the deny file of a node cannot be read, has an invalid line, or is missing
   open files          a node may open too few files and connections

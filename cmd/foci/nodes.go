@@ -88,16 +88,21 @@ func (a *app) nodes(ctx context.Context, c *client.Client) error {
 }
 
 // worse combines a node's state with that of one more backend.
-func worse(state string, notReady, readOnly bool) string {
+func worse(state string, b *client.BackendReport) string {
 	switch {
-	case notReady:
+	case b.Hung || state == diskHung:
+		return diskHung
+	case b.NotReady != "":
 		return "not ready"
-	case readOnly && state == "up":
+	case b.ReadOnly != "" && state == "up":
 		return "read only"
 	default:
 		return state
 	}
 }
+
+// diskHung is the state of a node or backend whose disk does not respond.
+const diskHung = "disk hung"
 
 // complain prints why a reachable node does not vote, or a backend of it is not ready
 // or read-only.
@@ -106,6 +111,9 @@ func (a *app) complain(n *client.NodeStatus) {
 		return
 	}
 	if why := n.Node.NotVoting; why != "" {
+		a.message("node %s: %s", n.Name, why)
+	}
+	if why := n.Node.DirHung; why != "" {
 		a.message("node %s: %s", n.Name, why)
 	}
 	for i := range n.Node.Moves {
@@ -149,11 +157,14 @@ func nodeRow(n *client.NodeStatus) []string {
 		return append(row, "down for "+formatAge(time.Since(n.Lost))+": "+n.Error)
 	}
 	state := "up"
+	if s.DirHung != "" {
+		state = diskHung
+	}
 	var count, bytes uint64
 	least := uint64(math.MaxUint64) // of its disks: the fullest one stops it
 	for _, b := range s.Backends {
 		count, bytes, least = count+b.Objects, bytes+b.Bytes, min(least, b.Free)
-		state = worse(state, b.NotReady != "", b.ReadOnly != "")
+		state = worse(state, &b)
 	}
 	if len(s.Moves) > 0 && state == "up" {
 		state = "filling"

@@ -57,3 +57,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: c}
             exp_annotations: {summary: "c takes no part in reads and writes. Its clock may be wrong: see foci nodes."}
+  - name: a hung disk raises one alert, which ends when the disk recovers
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_disk_hung{instance="a", group="1"}', values: '0x10 1x20 0x30'}
+      - {series: 'foci_backend_not_ready{instance="a", group="1"}', values: '0x10 1x20 0x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: FociDiskHung
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, group: "1"}
+            exp_annotations: {summary: "A disk on a does not respond: see foci doctor."}
+      - {alertname: FociBackendNotReady, eval_time: 20m}
+      - {alertname: FociDiskHung, eval_time: 40m}

@@ -28,8 +28,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off. From 60 s on the node does not vote."
+      - alert: FociDiskHung
+        expr: foci_backend_disk_hung == 1 or foci_node_dir_hung == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "A disk on {{ $labels.instance }} does not respond: see foci doctor."
       - alert: FociBackendNotReady
-        expr: foci_backend_not_ready == 1
+        expr: foci_backend_not_ready == 1 unless foci_backend_disk_hung == 1
         for: 5m
         labels: {severity: page}
         annotations:

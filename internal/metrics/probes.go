@@ -31,8 +31,13 @@ func unready(s *status.Node) string {
 	if s.NotVoting != "" {
 		why = "not voting"
 	}
+	if s.DirHung != "" {
+		why = "a disk is hung"
+	}
 	for i := range s.Backends {
 		switch b := &s.Backends[i]; {
+		case b.Hung:
+			why = cmp.Or(why, "a disk is hung")
 		case b.NotReady != "":
 			why = cmp.Or(why, "a backend is not ready")
 		case b.ReadOnly != "":

@@ -44,6 +44,7 @@ func TestUnready(t *testing.T) {
 		"no layout yet":             {},
 		"not voting":                {Epoch: 1, NotVoting: "its clock is wrong", Backends: backend(status.Stats{NotReady: "damaged"})},
 		"a backend is not ready":    {Epoch: 1, Backends: backend(status.Stats{NotReady: "damaged", ReadOnly: "damaged"})},
+		"a disk is hung":            {Epoch: 1, Backends: []status.Backend{{Hung: true, Stats: status.Stats{NotReady: "hung"}}}},
 		"a backend takes no writes": {Epoch: 1, Backends: backend(status.Stats{ReadOnly: "the disk is full"})},
 	} {
 		if got := unready(&s); got != want {

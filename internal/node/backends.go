@@ -45,7 +45,7 @@ func (n *Node) openBackends(s *layout.Snapshot) error {
 		b, err := n.open(dirs[i], lb, s)
 		switch {
 		case err == nil:
-			n.serveBackend(b, dirs[i], s, false)
+			n.serveBackend(b, s, false)
 		case n.lives == nil && !ofDisk(err): // the node is starting
 			return err
 		default:
@@ -75,14 +75,17 @@ func ofDisk(err error) bool {
 
 // serveBackend serves a backend that was opened; lost says that it had another directory
 // before.
-func (n *Node) serveBackend(b *store.Backend, dir string, s *layout.Snapshot, lost bool) {
-	n.adoptLayout(b, s)
+func (n *Node) serveBackend(b opened, s *layout.Snapshot, lost bool) {
+	n.adoptLayout(b.Backend, s)
 	if n.lives != nil { // it is made with those that are open when the node starts
-		n.lives.Add(b, dir, lost) // first: who is not judged votes
+		n.lives.Add(b.Backend, b.dir, lost) // first: who is not judged votes
 	}
-	n.served.add(b.ID(), opened{b, dir})
-	if st := b.Stats(); st.NotReady != "" {
-		event.Of(n.log, event.Disk).Error("backend is not ready", "dir", dir, "why", st.NotReady)
+	st := b.Stats()
+	b.cache.latest.Store(&st)
+	b.disk.Start(b.Shed)
+	n.served.add(b.ID(), b)
+	if st.NotReady != "" {
+		event.Of(n.log, event.Disk).Error("backend is not ready", "dir", b.dir, "why", st.NotReady)
 	}
 }
 
@@ -117,7 +120,10 @@ func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[fo
 		}
 	}
 	for i, lb := range mine { // the node's identity may be lost, and its disks not
-		if dir := n.heldDir(lb); dirs[i] == "" && dir != "" {
+		if dirs[i] != "" {
+			continue
+		}
+		if dir := n.heldDir(lb); dir != "" {
 			dirs[i], taken[dir] = dir, true
 		}
 	}
@@ -162,10 +168,11 @@ func (n *Node) checkGroups(mine []*layout.Backend, dirs []string) error {
 }
 
 // heldDir is the directory, configured or named by the layout, that holds a backend already;
-// "" if none does.
+// "" if none does. It does not read the directories of served backends, whose disks may be hung.
 func (n *Node) heldDir(lb *layout.Backend) string {
+	served := slices.Collect(maps.Values(n.served.dirs()))
 	for _, b := range n.cfg.Backends {
-		if store.Held(n.cfg.FS, b.Dir) == lb.ID {
+		if !slices.Contains(served, b.Dir) && store.Held(n.cfg.FS, b.Dir) == lb.ID {
 			return b.Dir
 		}
 	}
@@ -247,24 +254,25 @@ func (n *Node) emptied(dir string, id foci.BackendID) error {
 
 // open opens a backend of a layout, which is perhaps not adopted yet. It refuses a directory that has lost the backend's
 // identity: the backend would vote that its objects never existed.
-func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (*store.Backend, error) {
+func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened, error) {
 	kept := n.keptAs(dir)
 	if n.id.Backends[kept] == lb.ID && !store.Exists(n.cfg.FS, dir) {
 		what, _ := n.whatIsIn(dir)
-		return nil, &foci.Error{
+		return opened{}, &foci.Error{
 			Kind: foci.NotReady, Where: dir, Msg: "held backend " + lb.ID.String() + " and " + what,
 			Fix: "mount its disk; if that is lost, empty the directory, start the node, and have it filled by foci backend refill " + lb.ID.Short(),
 		}
 	}
 	if l, held := n.layout.Load(), store.Held(n.cfg.FS, dir); held != lb.ID && l.Backend(held) != nil {
-		return nil, &foci.Error{
+		return opened{}, &foci.Error{
 			Kind: foci.Denied, Where: dir,
 			Msg: fmt.Sprintf("is the directory of backend %s of node %s, not of %s of node %s", held.Short(), n.NameOf(l.Backend(held).Node), lb.ID.Short(), n.NameOf(lb.Node)),
 			Fix: "give each backend its own disk again: nothing was changed on it",
 		}
 	}
+	disk := n.newDisk(dir)
 	b, err := store.Open(store.Options{
-		FS: n.cfg.FS, Dir: dir, Cluster: n.cfg.Cluster, ID: lb.ID, Now: n.cfg.Now, Logger: event.Of(n.log, event.Disk),
+		FS: disk.FS(), Dir: dir, Cluster: n.cfg.Cluster, ID: lb.ID, Now: n.cfg.Now, Logger: event.Of(n.log, event.Disk),
 		ScrubEvery: n.cfg.ScrubEvery, ScrubRate: n.rates.scrub.Load(),
 		HistoryVersions: n.cfg.HistoryVersions, HistoryAge: n.cfg.HistoryAge,
 		Buckets:      n.bucketsOf(s),
@@ -273,13 +281,13 @@ func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (*store.
 		Changed:      n.awaiting.Changed,
 	})
 	if err != nil {
-		return nil, err
+		return opened{}, err
 	}
 	if n.id.Backends == nil {
 		n.id.Backends = map[string]foci.BackendID{}
 	}
 	n.id.Backends[kept] = lb.ID
-	return b, nil
+	return opened{Backend: b, dir: dir, disk: disk, cache: new(statsCache)}, nil
 }
 
 // bucketsOf is what a backend must know of buckets: by a layout, or the newer one that the node

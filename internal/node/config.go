@@ -38,6 +38,10 @@ type Config struct {
 	Resends  int           // maximum of resends; 0 = 5, < 0 = none
 	Deadline time.Duration // of one repair; 0 = 30 s
 
+	// HungAfter is how long an I/O call may be in flight on a disk that shows no progress, before
+	// the disk is taken out of service. Zero means 10 s.
+	HungAfter time.Duration
+
 	ScrubEvery time.Duration // between the beginnings of two scrubs of all that is stored; 0 = 14 days, < 0 = only when asked for
 	ScrubRate  int64         // bytes a second that the scrub of a backend reads, at most; 0 = 5 % of the rate measured at its start
 

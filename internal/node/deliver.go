@@ -57,7 +57,8 @@ func (n *Node) deliverHints(ctx context.Context) {
 		}
 		pause := deliverPause
 		for _, b := range n.served.list() {
-			if !n.deliverAll(ctx, b.Backend, budget) {
+			var complete bool
+			if err := b.disk.Run(func() { complete = n.deliverAll(ctx, b, budget) }); err != nil || !complete {
 				pause = deliverRest
 			}
 		}
@@ -71,8 +72,9 @@ func (n *Node) deliverHints(ctx context.Context) {
 // deliverAll delivers the hints of one backend whose owner is reachable, up to
 // maxDeliveries at a time; those of a lost backend wait, and long ones of a principal over its budget.
 // It reports whether all deliveries succeeded and none was postponed for the budget.
-func (n *Node) deliverAll(ctx context.Context, b *store.Backend, budget *hintBudget) bool {
-	if b.Stats().Hints == 0 || n.lost(b.ID()) != nil {
+func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) bool {
+	b := o.Backend
+	if o.stats().Hints == 0 || n.lost(b.ID()) != nil {
 		return true
 	}
 	own, ok := n.groupOf(b.ID())

@@ -26,7 +26,7 @@ const (
 // damaged file must not keep the node from starting.
 func (n *Node) remembered() []route.Remote {
 	path := filepath.Join(n.cfg.Dir, peersFile)
-	text, err := vfs.ReadTextFile(n.cfg.FS, path, maxPeers)
+	text, err := vfs.ReadTextFile(n.home.FS(), path, maxPeers)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			n.log.Warn("the peers of the last run cannot be read", "path", path, "err", err)
@@ -55,7 +55,7 @@ func (n *Node) remember(peers []route.Remote) {
 		text = append(append(text, r.String()...), '\n')
 	}
 	path := filepath.Join(n.cfg.Dir, peersFile)
-	if err := vfs.WriteFile(n.cfg.FS, path, text); err != nil {
+	if err := vfs.WriteFile(n.home.FS(), path, text); err != nil {
 		n.log.Warn("the known peers cannot be remembered", "path", path, "err", err)
 	}
 }

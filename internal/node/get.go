@@ -20,6 +20,7 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	if b == nil {
 		return
 	}
+	defer n.holdChannel(in, b).end()
 	vote, rec, err := lookUp(in, b, visible(in, b, &m.Scope, m.ID), m)
 	if err != nil {
 		in.Fail(err)
@@ -78,7 +79,7 @@ func (n *Node) fetch(in *mesh.Incoming, m *wire.Fetch) {
 		in.Reply(reply.Append(nil), body)
 		return
 	}
-	in.ReplySource(reply.Append(nil), content)
+	in.ReplySource(reply.Append(nil), &streamedContent{content, in, n.diskOf(b)})
 }
 
 // await answers when the replica has a newer transaction of an object, or when the time is over.
@@ -88,6 +89,7 @@ func (n *Node) await(in *mesh.Incoming, m *wire.Await) {
 	if b == nil {
 		return
 	}
+	defer n.holdChannel(in, b).end()
 	epoch, id := m.Epoch, visible(in, b, &m.Scope, m.ID)
 	w := n.awaiting.Enter(in.From.Who(), id, m.After, m.Wait, func(newest foci.Version, err error) {
 		if err != nil {

@@ -39,7 +39,7 @@ func (n *Node) startKeeper() {
 		idle = 0
 	}
 	n.keeper.Store(keeper.Start(keeper.Config{
-		FS: n.cfg.FS, Dir: n.cfg.Dir, Node: n.id.Node, Log: event.Of(n.log, event.Keeper), Idle: idle,
+		FS: n.home.FS(), Dir: n.cfg.Dir, Node: n.id.Node, Log: event.Of(n.log, event.Keeper), Idle: idle,
 		Layout: n.layout.Load, Call: n.callKeeper, Adopt: n.adoptCommitted, Worked: n.worked, Doubt: n.disagrees,
 	}))
 }
@@ -111,26 +111,6 @@ func (n *Node) adoptCommitted(l *layout.Layout) {
 	if err := n.peer.Load().Adopt(l); err != nil {
 		event.Of(n.log, event.Layout).Error("a new layout cannot be adopted", "epoch", l.Epoch, "err", err)
 	}
-}
-
-// callKeeper sends a message to the keeper of another node.
-func (n *Node) callKeeper(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
-	l := n.peer.Load().Paths().Link(to)
-	if l == nil {
-		return nil, foci.Errorf(foci.Unreachable, "there is no link to node %s", n.NameOf(to))
-	}
-	r, err := l.Call(ctx, foci.State, wire.MethodKeep, nil, q)
-	if err != nil {
-		return nil, err
-	}
-	return r.Body, nil
-}
-
-// serveKeeper answers a message of another node's keeper.
-func (n *Node) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
-	n.collected(in, func(ctx context.Context, body []byte) ([]byte, error) {
-		return n.keeper.Load().Serve(ctx, in.From.Node, body)
-	})
 }
 
 // collected collects a request, and answers it on a goroutine of its own.
@@ -348,7 +328,7 @@ func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error)
 		n.id.Backends[kept] = id
 		return false, err
 	}
-	n.serveBackend(b, r.dir, l, true)
+	n.serveBackend(b, l, true)
 	left := maps.Clone(n.served.refusals())
 	delete(left, id)
 	n.served.refused.Store(&left)

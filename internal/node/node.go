@@ -20,12 +20,14 @@ import (
 	"github.com/foci-store/foci/internal/core/version"
 	"github.com/foci-store/foci/internal/device/beacon"
 	"github.com/foci-store/foci/internal/device/mesh"
+	"github.com/foci-store/foci/internal/device/store"
 	"github.com/foci-store/foci/internal/event"
 	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/layout/keeper"
 	"github.com/foci-store/foci/internal/node/awaiting"
 	"github.com/foci-store/foci/internal/node/buckets"
 	"github.com/foci-store/foci/internal/node/collect"
+	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/node/handover"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/node/lives"
@@ -36,28 +38,31 @@ import (
 
 // Node is a running server.
 type Node struct {
-	cfg        Config
-	log        *slog.Logger
-	lock       io.Closer
-	id         identity.Identity
-	binds      []route.Bind
-	layout     layout.Holder
-	peer       atomic.Pointer[peer.Peer] // set once it serves
-	beacon     *beacon.Beacon            // nil: no multicast
-	reads      *slots                    // one for each request that is served apart
-	writeBacks *slots                    // one for each write-back for a reader
-	tasks      sync.WaitGroup            // goroutines of requests and of the node
-	traces     status.Traces
-	hinted     chan struct{} // there may be hints to deliver
-	repairer   *repair.Repairer
-	collector  *collect.Collector
-	lives      *lives.Lives
-	awaiting   *awaiting.Room // clients that wait for changes
-	filler     *handover.Filler
-	settler    *buckets.Settler
-	keeper     atomic.Pointer[keeper.Keeper] // set once it serves
-	running    context.Context               // ends with the node
-	stop       context.CancelFunc
+	cfg          Config
+	log          *slog.Logger
+	lock         io.Closer
+	id           identity.Identity
+	binds        []route.Bind
+	layout       layout.Holder
+	peer         atomic.Pointer[peer.Peer] // set once it serves
+	beacon       *beacon.Beacon            // nil: no multicast
+	reads        *slots                    // one for each request that is served apart
+	reports      *slots                    // one for each status request, so that blocked reads cannot starve them
+	runningApart apartRequests
+	home         *diskwatch.Disk // the disk of the node's own directory
+	writeBacks   *slots          // one for each write-back for a reader
+	tasks        sync.WaitGroup  // goroutines of requests and of the node
+	traces       status.Traces
+	hinted       chan struct{} // there may be hints to deliver
+	repairer     *repair.Repairer
+	collector    *collect.Collector
+	lives        *lives.Lives
+	awaiting     *awaiting.Room // clients that wait for changes
+	filler       *handover.Filler
+	settler      *buckets.Settler
+	keeper       atomic.Pointer[keeper.Keeper] // set once it serves
+	running      context.Context               // ends with the node
+	stop         context.CancelFunc
 
 	inquiries inquiries
 	astray    atomic.Pointer[version.Astray] // nil: it votes
@@ -84,18 +89,21 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, hinted: make(chan struct{}, 1),
 		reads:      readSlots(maxReads),
+		reports:    readSlots(maxReports),
 		awaiting:   awaiting.New(awaiting.MostWaiting),
 		writeBacks: newSlots(maxWriteBacks, "too many write-backs for readers run here", 20*time.Millisecond, mutant.BringShare),
 	}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())
 	n.inquiries.init()
+	n.home = n.newDisk(cfg.Dir)
 	n.SetRates(cfg.ScrubRate, cfg.FillRate, cfg.CompactRate)
 	n.filler, n.settler = n.newFiller(), n.newSettler()
 	reachable := func(g foci.Group, id foci.ID) bool { return n.peer.Load().Reachable(g, id) }
 	n.repairer = repair.New(repair.Config{
 		Every: cfg.CompareEvery, Log: event.Of(n.log, event.Repair), Layout: n.layout.Load, Own: n.own,
 		Lost:      func(b foci.BackendID) error { return n.lost(b) },
+		OnDisk:    n.onDisk,
 		Reachable: reachable,
 		Call:      n.askReplica,
 		Copy: func(id foci.ID, v foci.Version, own foci.Group, patience time.Duration, done func(*record.Record, error)) {
@@ -176,22 +184,31 @@ func (n *Node) adopt(s *layout.Snapshot) error {
 	if err := n.refuseLayout(s.Layout); err != nil {
 		return err
 	}
-	if err := identity.SaveLayout(n.cfg.FS, n.cfg.Dir, identity.LayoutFile, s.Layout); err != nil {
+	if err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile, s.Layout); err != nil {
 		return err
 	}
 	n.adopting.Store(uint64(s.Epoch))
 	n.openNew(s)
 	var forgotten error // by a backend that was opened just now
+	was := n.layout.Load()
 	for _, b := range n.served.list() {
-		sealed := b.Epoch()
-		n.adoptLayout(b.Backend, s)
-		buckets.ForgetFormer(n.running, n.log, b.Backend, n.layout.Load(), s, sealed)
+		b.disk.Apply(func() { n.moveOn(b.Backend, was, s) })
 		forgotten = cmp.Or(forgotten, s.Forgets(b.Epoch()))
 	}
 	if forgotten == nil && n.parted.Swap(nil) != nil {
-		_ = n.cfg.FS.Remove(filepath.Join(n.cfg.Dir, identity.RefusedFile)) // there may be none
+		_ = n.home.FS().Remove(filepath.Join(n.cfg.Dir, identity.RefusedFile)) // there may be none
 	}
 	return nil
+}
+
+// moveOn takes a backend from one layout to the next. If the backend's disk is hung, this happens
+// when the disk recovers, and the node may work by a later layout by then.
+func (n *Node) moveOn(b *store.Backend, was, next *layout.Snapshot) {
+	sealed := b.Epoch()
+	n.adoptLayout(b, next)
+	if now := n.layout.Load(); now == nil || now.MoveTo(b.ID()) == nil { // else it may hold newer objects
+		buckets.ForgetFormer(n.running, n.log, b, was, next, sealed)
+	}
 }
 
 // parted is why the cluster may work by another layout than this node, which does not vote
@@ -230,7 +247,7 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 	case foci.KindOf(err) != foci.NotReady || n.cfg.Role != foci.RoleData:
 		n.log.Warn("another node's layout is refused", "epoch", now.Epoch, "other", l.Epoch, "err", err)
 	case n.part(err, l.Epoch):
-		if err := identity.SaveLayout(n.cfg.FS, n.cfg.Dir, identity.RefusedFile, l); err != nil {
+		if err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.RefusedFile, l); err != nil {
 			n.log.Warn("after a restart this node votes until it meets the other layout again", "err", err)
 		}
 	}
@@ -248,7 +265,7 @@ func (n *Node) part(err error, other foci.Epoch) bool {
 
 // refuseAgain looks at the layout for which the node did not vote before it was restarted.
 func (n *Node) refuseAgain() {
-	l, err := identity.LoadLayout(n.cfg.FS, n.cfg.Dir, identity.RefusedFile)
+	l, err := identity.LoadLayout(n.home.FS(), n.cfg.Dir, identity.RefusedFile)
 	now := n.layout.Load()
 	switch {
 	case err != nil:
@@ -280,8 +297,10 @@ func (n *Node) Close() error {
 		}
 		n.tasks.Wait()
 		for _, b := range n.served.list() {
+			b.disk.Close()
 			errs = append(errs, b.Close())
 		}
+		n.home.Close()
 		if n.lock != nil {
 			errs = append(errs, n.lock.Close())
 		}

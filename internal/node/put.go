@@ -61,6 +61,8 @@ func (n *Node) keep(in *mesh.Incoming, m *wire.Store) {
 	if b == nil {
 		return
 	}
+	defer n.holdChannel(in, b).end()
+	write := n.beginWrite(b)
 	end, err := n.collector.Admit(b, m)
 	if err != nil {
 		in.Fail(err)
@@ -70,6 +72,7 @@ func (n *Node) keep(in *mesh.Incoming, m *wire.Store) {
 	since := time.Now()
 	b.Put(m, func(dup bool, err error) {
 		end()
+		err = write.outcome(err)
 		if n.needsEvidence(m, err) {
 			n.inquire(in.From.Who(), m, func(held int64, err error) {
 				if err != nil {
@@ -104,7 +107,9 @@ func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "a condition on an object takes the right to read its bucket, too", Fix: "use a credential with the rights to read and write"})
 		return
 	}
+	write := n.beginWrite(b)
 	reply, err := b.Prepare(m, in.From.Who())
+	err = write.outcome(err)
 	doubted := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
 	switch {
 	case n.needsEvidence(&doubted, err):
@@ -152,6 +157,7 @@ func (n *Node) have(in *mesh.Incoming, m *wire.Have) {
 	if b == nil {
 		return
 	}
+	defer n.holdChannel(in, b).end()
 	state, err := b.Have(visible(in, b, &m.Scope, m.ID), m.Version, m.Hash)
 	if err != nil {
 		in.Fail(err)

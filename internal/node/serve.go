@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/device/mesh"
 	"github.com/foci-store/foci/internal/device/store"
+	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/peer"
 	"github.com/foci-store/foci/internal/serve"
 )
@@ -20,8 +21,8 @@ import (
 // member.
 func (n *Node) handlers() []serve.Handler {
 	return []serve.Handler{
-		serve.On(n.query), serve.On(n.fetch), serve.On(n.list), serve.On(n.buckets), serve.On(n.await), // get.go
-		serve.On(n.put), serve.On(n.have), serve.On(n.prepare), // put.go
+		serve.On(offCaller(n.query)), serve.On(n.fetch), serve.On(n.list), serve.On(n.buckets), serve.On(offCaller(n.await)), // get.go
+		serve.On(offCaller(n.put)), serve.On(offCaller(n.have)), serve.On(n.prepare), // put.go
 		serve.On(n.hint), serve.On(n.sums), serve.On(n.objects), serve.On(n.pull), serve.On(n.unnamed), serve.On(n.removed), // repair.go
 		serve.On(n.serveKeeper), serve.On(n.change), // layouts.go
 		serve.On(func(in *mesh.Incoming, m *wire.Lives) { n.lives.Serve(in, m) }),
@@ -31,18 +32,23 @@ func (n *Node) handlers() []serve.Handler {
 // apart serves a request that may wait for a disk, or take long, on a goroutine of its
 // own. If too many run, it refuses the request.
 func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
-	slot, err := n.reads.take(in.From.Who())
+	pool := n.reads
+	if in.Method == wire.MethodStatus {
+		pool = n.reports
+	}
+	slot, err := pool.take(in.From.Who())
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	n.tasks.Go(func() {
-		defer n.reads.release(slot)
+		free := func() { pool.release(slot) }
 		if in.Canceled() && !mutant.On(mutant.ReadsUnwanted) { // a copy has taken its place, or its asker is gone
 			in.Fail(foci.Errorf(foci.Canceled, "no longer wanted"))
+			free()
 			return
 		}
-		serve(in)
+		n.runningApart.serve(in, serve, free)
 	})
 }
 
@@ -126,6 +132,10 @@ func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 		in.FailWith(&wire.Error{Kind: foci.StaleLayout, Epoch: s.Epoch, Text: "the layout here is of epoch " + strconv.FormatUint(uint64(s.Epoch), 10)})
 		return nil
 	case t.Epoch > s.Epoch:
+		if err := n.home.Refusal(); err != nil { // the newer layout cannot be saved
+			in.Fail(err)
+			return nil
+		}
 		n.fetchLayout()
 		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is fetching the newer layout", RetryAfter: 50 * time.Millisecond})
 		return nil
@@ -137,9 +147,18 @@ func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 	if id != nil {
 		which, _, _ = s.Owner(t.Group, *id)
 	}
-	b := n.served.find(which).Backend
-	if b == nil {
-		in.Fail(foci.Errorf(foci.NotReady, "backend %v of group %d is not served by this node", which, t.Group))
+	return n.usable(in, which, t.Group, s)
+}
+
+// usable returns a backend that can serve a request by layout s, or fails the request.
+func (n *Node) usable(in *mesh.Incoming, which foci.BackendID, g foci.Group, s *layout.Snapshot) *store.Backend {
+	b := n.served.find(which)
+	if b.Backend == nil {
+		in.Fail(foci.Errorf(foci.NotReady, "backend %v of group %d is not served by this node", which, g))
+		return nil
+	}
+	if err := b.disk.Refusal(); err != nil {
+		in.Fail(err)
 		return nil
 	}
 	if e := b.Epoch(); e > s.Epoch {
@@ -151,7 +170,8 @@ func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 		})
 		return nil
 	}
-	return b
+	n.runningApart.bind(in, b.disk)
+	return b.Backend
 }
 
 // fetchLayout starts a search for a newer layout.

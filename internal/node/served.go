@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/device/store"
 	"github.com/foci-store/foci/internal/event"
+	"github.com/foci-store/foci/internal/node/diskwatch"
 )
 
 // served is the backends that this node serves. It is read without a lock.
@@ -40,7 +41,9 @@ func (s *served) refusals() map[foci.BackendID]refused {
 // opened is an open backend and where it is.
 type opened struct {
 	*store.Backend
-	dir string
+	dir   string
+	disk  *diskwatch.Disk
+	cache *statsCache
 }
 
 // find returns a backend; its Backend is nil if this node does not serve it.
@@ -78,11 +81,15 @@ func (n *Node) retire(id foci.BackendID) {
 	n.served.all.Store(&all)
 	maps.DeleteFunc(n.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
 	n.id.Anew = slices.DeleteFunc(n.id.Anew, func(has foci.BackendID) bool { return has == id })
-	if err := errors.Join(b.Close(), n.save()); err != nil {
-		n.log.Warn("a backend that has left the layout is not closed well", "backend", id.Short(), "dir", b.dir, "err", err)
-		return
-	}
-	event.Of(n.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)
+	saveErr := n.save()
+	b.disk.Apply(func() {
+		if err := errors.Join(b.Close(), saveErr); err != nil {
+			n.log.Warn("a backend that has left the layout is not closed well", "backend", id.Short(), "dir", b.dir, "err", err)
+			return
+		}
+		event.Of(n.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)
+	})
+	n.tasks.Go(b.disk.Close)
 }
 
 func (s *served) backends() map[foci.BackendID]*store.Backend {

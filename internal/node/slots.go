@@ -13,6 +13,9 @@ import (
 // a goroutine that may wait for a disk.
 const maxReads = 128
 
+// maxReports bounds the status requests that are served at a time.
+const maxReports = 32
+
 // slots bound what runs at a time, divided among principals.
 type slots struct {
 	full   foci.Error  // the answer when all are taken

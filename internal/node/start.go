@@ -39,18 +39,19 @@ func (n *Node) start() error {
 	}
 	n.refuseAgain()
 	n.lives = lives.New(lives.Config{
-		FS: n.cfg.FS, Dir: n.cfg.Dir, Self: n.id.Node, Layout: n.layout.Load, Backends: n.served.backends(), Dirs: n.served.dirs(), Anew: n.id.Anew,
+		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.id.Node, Layout: n.layout.Load, Backends: n.served.backends(), Dirs: n.served.dirs(), Anew: n.id.Anew,
 		Tell: n.tellLives, Lost: n.reclaim, Log: n.log,
 	})
+	n.home.Start(nil)
 	return n.serve()
 }
 
 // lockDir makes the node's directory and keeps other processes out of it.
 func (n *Node) lockDir() error {
-	if err := vfs.MkdirAll(n.cfg.FS, n.cfg.Dir); err != nil {
+	if err := vfs.MkdirAll(n.home.FS(), n.cfg.Dir); err != nil {
 		return notWritable(n.cfg.Dir, "cannot be made", err)
 	}
-	lock, err := n.cfg.FS.Lock(filepath.Join(n.cfg.Dir, lockFile))
+	lock, err := n.home.FS().Lock(filepath.Join(n.cfg.Dir, lockFile))
 	switch {
 	case err == nil:
 		n.lock = lock
@@ -65,16 +66,16 @@ func (n *Node) lockDir() error {
 // is full.
 func (n *Node) save() error {
 	n.id.Saved++
-	err := n.id.Save(n.cfg.FS, n.cfg.Dir)
+	err := n.id.Save(n.home.FS(), n.cfg.Dir)
 	if err == nil {
-		if err := identity.MakeSpare(n.cfg.FS, n.cfg.Dir); err != nil {
+		if err := identity.MakeSpare(n.home.FS(), n.cfg.Dir); err != nil {
 			n.log.Warn("the node has no spare file: it could not start on a full disk", "err", err)
 		}
 		return nil
 	}
 	if vfs.IsFull(err) {
 		n.log.Error("the disk is full: the node's identity goes into the spare file", "dir", n.cfg.Dir, "err", err)
-		spareErr := n.id.SaveSpare(n.cfg.FS, n.cfg.Dir)
+		spareErr := n.id.SaveSpare(n.home.FS(), n.cfg.Dir)
 		if spareErr == nil {
 			return nil
 		}
@@ -89,12 +90,12 @@ func notWritable(where, what string, err error) error {
 
 // identify determines the node's identity and its layout.
 func (n *Node) identify() error {
-	id, found, err := identity.Load(n.cfg.FS, n.cfg.Dir)
+	id, found, err := identity.Load(n.home.FS(), n.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	if found {
-		spare, err := identity.LoadSpare(n.cfg.FS, n.cfg.Dir)
+		spare, err := identity.LoadSpare(n.home.FS(), n.cfg.Dir)
 		if err != nil {
 			return err
 		}
@@ -156,7 +157,7 @@ func (n *Node) begin(id *identity.Identity) {
 // newestLayout is the kept layout or the given one, whichever is newer; the
 // newer one is kept. nil when there is none.
 func (n *Node) newestLayout() (*layout.Layout, error) {
-	kept, err := identity.LoadLayout(n.cfg.FS, n.cfg.Dir, identity.LayoutFile)
+	kept, err := identity.LoadLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +188,7 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 		return nil, err
 	}
 	if best != kept {
-		err := identity.SaveLayout(n.cfg.FS, n.cfg.Dir, identity.LayoutFile, best)
+		err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile, best)
 		if vfs.IsFull(err) && kept != nil {
 			n.log.Error("the disk is full: the layout given is not adopted", "epoch", best.Epoch, "kept", kept.Epoch, "err", err)
 			best = kept

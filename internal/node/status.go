@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -32,14 +33,18 @@ func (n *Node) describe(s *status.Node) {
 	if all, err := n.cfg.Auth.Keys().SealingKeys(time.Now()); err == nil { // it never fails for derived keys
 		s.SealingKey = all[0].PublicKey().Bytes()
 	}
+	if err := n.home.Refusal(); err != nil {
+		s.DirHung = err.Error()
+	}
 	s.Moves = n.moves()
 	s.Freed, s.Destroyed = n.collector.Freed(), n.collector.Destroyed()
 	n.own(func(lb *layout.Backend, b *store.Backend) {
-		stats := status.Stats(b.Stats())
-		if err := n.lives.Refusal(lb.ID); err != nil && stats.NotReady == "" {
+		o, hung := n.served.find(lb.ID), n.diskOf(b).Refusal()
+		stats := status.Stats(o.stats())
+		if err := cmp.Or(hung, n.lives.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
 			stats.NotReady = err.Error()
 		}
-		s.Backends = append(s.Backends, status.Backend{ID: lb.ID, Group: lb.Group, Dir: n.served.find(lb.ID).dir, Stats: stats})
+		s.Backends = append(s.Backends, status.Backend{ID: lb.ID, Group: lb.Group, Dir: o.dir, Hung: hung != nil, Stats: stats})
 	})
 	l := n.layout.Load()
 	for id, r := range n.served.refusals() {

@@ -61,11 +61,16 @@ func (n *Node) own(f func(*layout.Backend, *store.Backend)) {
 }
 
 // ownSure is own, but for none while the node's layout may be a wrong one: what objects and
-// chunks have no place in that may be nowhere else.
+// chunks have no place in that may be nowhere else. It also skips backends whose disk is hung.
 func (n *Node) ownSure(f func(*layout.Backend, *store.Backend)) {
-	if n.disagrees() == nil {
-		n.own(f)
+	if n.disagrees() != nil {
+		return
 	}
+	n.own(func(lb *layout.Backend, b *store.Backend) {
+		if n.diskOf(b).Refusal() == nil {
+			f(lb, b)
+		}
+	})
 }
 
 // run is own, with a task that is started before if start is set, and why it could not
@@ -74,7 +79,11 @@ func (n *Node) run(start bool, task func(*store.Backend) error, f func(lb *layou
 	n.own(func(lb *layout.Backend, b *store.Backend) {
 		var why string
 		if start {
-			if err := task(b); err != nil {
+			err := n.diskOf(b).Refusal()
+			if err == nil {
+				err = task(b)
+			}
+			if err != nil {
 				why = err.Error()
 			}
 		}
@@ -98,9 +107,10 @@ func (n *Node) compactions(start bool) []status.Compaction {
 	all := []status.Compaction{}
 	n.run(start, (*store.Backend).CompactSoon, func(lb *layout.Backend, b *store.Backend, why string) {
 		c := b.CompactionStats()
+		segments := n.served.find(lb.ID).stats().Segments
 		all = append(all, status.Compaction{
 			Backend: lb.ID, Group: lb.Group, Dir: n.served.find(lb.ID).dir, Error: why,
-			Asked: c.Asked, Ended: moment(time.Duration(c.Ended)), Segment: c.Running, Paused: c.Paused, Segments: b.Stats().Segments, Log: c.Log, Live: c.Live,
+			Asked: c.Asked, Ended: moment(time.Duration(c.Ended)), Segment: c.Running, Paused: c.Paused, Segments: segments, Log: c.Log, Live: c.Live,
 			Copied: c.Copied, Freed: c.Freed, Removed: c.Removed, Dropped: c.Dropped, Left: c.Left, Why: c.Why,
 		})
 	})

@@ -33,6 +33,7 @@ type Node struct {
 	Destroyed   uint64           `json:"destroyed,omitempty"`    // tombstones, likewise
 	Served      []Served         `json:"served,omitempty"`       // by class
 	NotVoting   string           `json:"not_voting,omitempty"`   // why it answers no version queries and stores nothing; empty: it votes
+	DirHung     string           `json:"dir_hung,omitempty"`     // why the disk of the node's own directory counts as hung; empty: it responds
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"` // its clock minus the others'; 0: they agree, as far as is known
 }
 
@@ -41,6 +42,7 @@ type Backend struct {
 	ID    foci.BackendID `json:"id"`
 	Group foci.Group     `json:"group"`
 	Dir   string         `json:"dir"`
+	Hung  bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
 	Stats
 }
 

@@ -47,5 +47,9 @@ func (c *Repairer) mend(b *store.Backend, own foci.Group, bad *damage.Record) er
 	if got.err != nil {
 		return got.err
 	}
-	return b.Mend(bad, got.rec)
+	var mendErr error
+	if err := c.cfg.OnDisk(b.ID(), func() { mendErr = b.Mend(bad, got.rec) }); err != nil {
+		return err
+	}
+	return mendErr
 }

@@ -23,7 +23,16 @@ type difference struct {
 }
 
 // compare compares the two backends, and finds at most so many objects.
-func (c *Repairer) compare(ctx context.Context, t *task, most int) (d difference) {
+func (c *Repairer) compare(ctx context.Context, t *task, most int) difference {
+	var d difference
+	if err := c.cfg.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, most) }); err != nil {
+		return difference{err: err}
+	}
+	return d
+}
+
+// compareSets does the work of compare, and may block on the disk.
+func (c *Repairer) compareSets(ctx context.Context, t *task, most int) (d difference) {
 	d.err = c.comparable(t)
 	for i := 0; i < len(t.sets) && d.err == nil; i++ {
 		if len(d.ids) == most {

@@ -39,6 +39,9 @@ type Config struct {
 	Own func(f func(*layout.Backend, *store.Backend))
 	// Lost returns why a backend of the node is not compared; nil if it may be.
 	Lost func(foci.BackendID) error
+	// OnDisk calls f, which uses a backend of the node. It returns an error instead of waiting for
+	// a hung disk; f may still be running then.
+	OnDisk func(id foci.BackendID, f func()) error
 	// Reachable reports whether the owner of an id in a group has an open channel.
 	Reachable func(foci.Group, foci.ID) bool
 	// Call asks a backend, by the recovery class.

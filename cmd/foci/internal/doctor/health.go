@@ -30,6 +30,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		}
 		e.clock(n)
 		e.epoch(n, l)
+		e.hungDisks(n)
 		e.disks(n)
 		e.certificate(n, now)
 		e.denyList(n)
@@ -86,6 +87,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 		b := &n.Node.Backends[i]
 		thing := n.Name + " " + b.Dir
 		switch free, used := float64(b.Free), float64(b.LogBytes); {
+		case b.Hung: // reported by hungDisks
 		case b.NotReady != "":
 			e.add(Disk, thing, "it is not served: "+b.NotReady, "mount or repair the disk and restart the node; foci backend add and remove replace a lost one")
 		case b.ReadOnly != "":

@@ -52,6 +52,9 @@ func (c *Node) Complete() error {
 	if err := c.Txn.check(); err != nil {
 		return err
 	}
+	if err := c.Disk.check(); err != nil {
+		return err
+	}
 	if err := c.Scrub.check(); err != nil {
 		return err
 	}

@@ -76,6 +76,9 @@ foci.toml; every setting is optional:
   resends = 5                 # how often; -1: never
   deadline = "30s"            # of one transaction in all
 
+  [disk]
+  hung_after = "10s"          # a disk that completes no I/O for this long is taken out of service
+
   [scrub]                     # all that is stored is read and verified, in the background
   every = "336h"              # from the beginning of one scrub to the next; -1s: only when foci scrub asks
   rate = "20MiB"              # read in a second by each backend, at most; 0: 5 % of the measured rate, and of the time

@@ -108,6 +108,9 @@ type Node struct {
 	// Txn is for this node's own transactions: its repairs of what others have missed.
 	Txn Txn `toml:"txn,omitempty"`
 
+	// Disk is how hung disks are detected.
+	Disk Disk `toml:"disk,omitempty"`
+
 	// Scrub is how all that is stored is read again and verified.
 	Scrub Scrub `toml:"scrub,omitempty"`
 

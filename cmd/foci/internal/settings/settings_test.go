@@ -140,6 +140,7 @@ func TestConfigRules(t *testing.T) {
 		"txn.stall":              {Addresses: addr, Txn: Txn{Stall: 1}},
 		"txn.resends":            {Addresses: addr, Txn: Txn{Resends: -2}},
 		"txn.deadline":           {Addresses: addr, Txn: Txn{Deadline: -1}},
+		"disk.hung_after":        {Addresses: addr, Disk: Disk{HungAfter: Duration(time.Millisecond)}},
 		"scrub.every":            {Addresses: addr, Scrub: Scrub{Every: Duration(time.Second)}},
 		"repair.every":           {Addresses: addr, Repair: Repair{Every: 1}},
 		"repair.rate":            {Addresses: addr, Repair: Repair{Rate: 1<<40 + 1}},

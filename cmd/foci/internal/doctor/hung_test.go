@@ -1,0 +1,21 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+)
+
+func TestHungDisks(t *testing.T) {
+	for want, report := range map[string]client.NodeReport{
+		"out of quorum: no response":              {Backends: []client.BackendReport{{Dir: "/data", Hung: true, NotReady: "no response"}}},
+		"cannot save layout changes: no response": {DirHung: "no response"},
+	} {
+		found := Health([]client.NodeStatus{{Name: "n2", Node: &report}}, new(client.LayoutStatus), time.Now())
+		if len(found) != 1 || found[0].Kind != Disk || !strings.Contains(found[0].Why, want) || !strings.Contains(found[0].Remedy, "dmesg") {
+			t.Errorf("found %+v, want one finding that says %q", found, want)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package node
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/device/mesh"
+	"github.com/foci-store/foci/internal/device/store"
+	"github.com/foci-store/foci/internal/event"
+	"github.com/foci-store/foci/internal/node/diskwatch"
+)
+
+// This file keeps a hung disk from blocking requests that do not need it.
+// See docs/adr/0080-a-hung-disk-leaves-the-quorum.md.
+
+// newDisk returns the watcher of a directory.
+func (n *Node) newDisk(dir string) *diskwatch.Disk {
+	return diskwatch.New(diskwatch.Config{FS: n.cfg.FS, Dir: dir, HungAfter: n.cfg.HungAfter, Log: event.Of(n.log, event.Disk)})
+}
+
+// onDisk is [diskwatch.Disk.Run] for a backend's disk.
+func (n *Node) onDisk(id foci.BackendID, f func()) error {
+	b := n.served.find(id)
+	if b.Backend == nil {
+		return foci.Errorf(foci.NotReady, "backend %s is not served by this node", id.Short())
+	}
+	return b.disk.Run(f)
+}
+
+// diskOf returns a backend's disk. For a backend that has just been retired, and so fails every
+// call, it returns the disk of the node's directory.
+func (n *Node) diskOf(b *store.Backend) *diskwatch.Disk {
+	return cmp.Or(n.served.find(b.ID()).disk, n.home)
+}
+
+// pendingWrite is a write that a backend has not completed.
+type pendingWrite struct {
+	disk  *diskwatch.Disk
+	hangs uint64 // of the disk, when the write began
+	late  bool   // the disk was already hung then
+}
+
+func (n *Node) beginWrite(b *store.Backend) pendingWrite {
+	d := n.diskOf(b)
+	return pendingWrite{disk: d, hangs: d.Hangs(), late: d.Refusal() != nil}
+}
+
+// outcome turns the backend's result into the result for the client.
+func (w pendingWrite) outcome(err error) error {
+	if err == nil && (w.late || w.disk.Hangs() != w.hangs) {
+		return errLate
+	}
+	return err
+}
+
+// errLate is the response to a write that was in flight while its disk was hung. The node may have
+// adopted a layout meanwhile without sealing the backend, so the write must not count towards a
+// quorum. The write may be stored, so the kind must not mean "not applied".
+var errLate = &foci.Error{
+	Kind: foci.ReadOnly, Msg: "the disk hung during the write, which may have been stored on this replica",
+	Fix: "read the object back, or repeat the write",
+}
+
+// hold is a [diskwatch.Disk.Hold] that has not ended.
+type hold struct {
+	disk   *diskwatch.Disk
+	ticket diskhealth.Ticket
+}
+
+func (h hold) end() { h.disk.Unhold(h.ticket) }
+
+// holdChannel records that a request uses a backend on the goroutine that reads its channel.
+func (n *Node) holdChannel(in *mesh.Incoming, b *store.Backend) hold {
+	d := n.diskOf(b)
+	return hold{d, d.Hold(channelHolder{in})}
+}
+
+// channelHolder is a request that uses a disk on the goroutine that reads or writes its channel.
+type channelHolder struct{ in *mesh.Incoming }
+
+// Release closes the channel, whose other requests would wait for the disk too.
+func (h channelHolder) Release(why error) {
+	h.in.CloseChannel(foci.Errorf(foci.Closed, "a request blocks the channel: %v", why))
+}
+
+// slotHolder is a request that uses a disk while it occupies a slot.
+type slotHolder struct{ free func() }
+
+// Release frees the slot.
+func (h *slotHolder) Release(error) { h.free() }
+
+// apartRequests are the requests that [Node.apart] is serving.
+type apartRequests struct {
+	mu  sync.Mutex
+	all map[*mesh.Incoming]*apartRequest // guarded by mu
+}
+
+// apartRequest is one of them.
+type apartRequest struct {
+	slot slotHolder
+	hold hold // zero until the request has found its backend
+}
+
+// serve calls the handler and then free. It calls free earlier if the request's disk hangs.
+func (a *apartRequests) serve(in *mesh.Incoming, handler func(*mesh.Incoming), free func()) {
+	r := &apartRequest{slot: slotHolder{sync.OnceFunc(free)}}
+	a.mu.Lock()
+	if a.all == nil {
+		a.all = map[*mesh.Incoming]*apartRequest{}
+	}
+	a.all[in] = r
+	a.mu.Unlock()
+
+	handler(in)
+
+	a.mu.Lock()
+	delete(a.all, in)
+	h := r.hold
+	a.mu.Unlock()
+	if h.disk != nil {
+		h.end()
+	}
+	r.slot.free()
+}
+
+// bind records which disk a request is about to use. It ignores requests that occupy no slot.
+func (a *apartRequests) bind(in *mesh.Incoming, d *diskwatch.Disk) {
+	if !in.Method.Row().Slow {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if r := a.all[in]; r != nil && r.hold.disk == nil {
+		r.hold = hold{d, d.Hold(&r.slot)}
+	}
+}
+
+// offCaller returns a handler that serves this process's own requests on a new goroutine. A hung
+// disk would otherwise block the caller, such as an S3 request, before it asks the other replicas.
+func offCaller[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M) {
+	return func(in *mesh.Incoming, m M) {
+		if in.IsLocal() {
+			go handler(in, m)
+			return
+		}
+		handler(in, m)
+	}
+}
+
+// streamedContent is content that the writer of a channel reads from the disk.
+type streamedContent struct {
+	*store.Content
+	in   *mesh.Incoming
+	disk *diskwatch.Disk
+}
+
+// ReadAt fails instead of reading from a hung disk.
+func (c *streamedContent) ReadAt(p []byte, off int64) (int, error) {
+	if err := c.disk.Refusal(); err != nil {
+		return 0, err
+	}
+	defer c.disk.Unhold(c.disk.Hold(channelHolder{c.in}))
+	return c.Content.ReadAt(p, off)
+}
+
+// statsTimeout is how long a status request waits for a backend's statistics.
+const statsTimeout = time.Second
+
+// statsCache holds a backend's latest statistics. Collecting them takes the backend's locks and
+// asks the disk for its free space, so it can block on a hung disk.
+type statsCache struct {
+	latest  atomic.Pointer[store.Stats]
+	overdue atomic.Int32 // number of collections that have timed out and not returned
+}
+
+// stats returns the backend's statistics, or the latest ones if collecting them blocks.
+func (b opened) stats() store.Stats {
+	c := b.cache
+	if c == nil { // the backend has just been retired
+		return store.Stats{}
+	}
+	if c.overdue.Load() > 0 {
+		return *c.latest.Load()
+	}
+	done := make(chan struct{})
+	var fresh store.Stats
+	go func() {
+		defer close(done)
+		fresh = b.Stats()
+		c.latest.Store(&fresh)
+	}()
+	select {
+	case <-done:
+		return fresh
+	case <-time.After(statsTimeout):
+	}
+	c.overdue.Add(1)
+	go func() {
+		<-done
+		c.overdue.Add(-1)
+	}()
+	return *c.latest.Load()
+}

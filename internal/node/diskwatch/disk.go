@@ -1,0 +1,190 @@
+package diskwatch
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/device/vfs"
+)
+
+// DefaultHungAfter is the default of [Config.HungAfter].
+const DefaultHungAfter = 10 * time.Second
+
+// Config describes the directory to watch.
+type Config struct {
+	FS  vfs.FS
+	Dir string
+	// HungAfter is how long a call may be in flight on a disk that shows no progress.
+	// Zero means DefaultHungAfter.
+	HungAfter time.Duration
+	Log       *slog.Logger
+}
+
+// Disk is the disk of one directory. All methods may be called concurrently.
+type Disk struct {
+	cfg      Config
+	interval time.Duration // between two ticks
+	monitor  monitor
+	fs       vfs.FS
+	probeNow chan struct{}
+	stop     chan struct{}
+	tasks    sync.WaitGroup
+
+	refusal atomic.Pointer[foci.Error] // nil while the disk is in service; written under mu
+	hangs   atomic.Uint64
+
+	mu        sync.Mutex // guards the fields below
+	closed    bool
+	holds     diskhealth.Pending[Holder]
+	hung      chan struct{} // closed while refusal is set
+	applied   chan struct{} // closed when the latest Apply has finished
+	unapplied int           // number of Apply calls that have not finished
+}
+
+// monitor makes the machine safe for concurrent use.
+type monitor struct {
+	mu      sync.Mutex
+	machine diskhealth.Machine // guarded by mu
+}
+
+func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.Begin(c)
+}
+
+func (m *monitor) End(t diskhealth.Ticket) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.machine.End(t)
+}
+
+func (m *monitor) tick() diskhealth.Verdict {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.machine.Tick()
+}
+
+// New returns a Disk that does nothing until Start.
+func New(cfg Config) *Disk {
+	d := &Disk{
+		cfg: cfg, interval: max(cmp.Or(cfg.HungAfter, DefaultHungAfter)/diskhealth.Patience, time.Millisecond),
+		probeNow: make(chan struct{}), stop: make(chan struct{}), hung: make(chan struct{}), applied: make(chan struct{}),
+	}
+	close(d.applied)
+	d.fs = vfs.Observe(cfg.FS, &d.monitor)
+	return d
+}
+
+// FS returns the file system through which all I/O in the directory must go.
+func (d *Disk) FS() vfs.FS { return d.fs }
+
+// Start begins to watch and probe the directory, which must exist. While the disk is hung, shed is
+// called at each tick with the refusal, to fail queued work. It may be nil.
+func (d *Disk) Start(shed func(error)) {
+	d.tasks.Go(d.probe)
+	d.tasks.Go(func() {
+		ticker := time.NewTicker(d.interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-d.stop:
+				return
+			case <-ticker.C:
+				d.tick(shed)
+			}
+		}
+	})
+}
+
+// Close stops watching and waits for the Disk's goroutines. It blocks while the disk is hung.
+func (d *Disk) Close() {
+	d.mu.Lock()
+	d.closed = true
+	d.mu.Unlock()
+	close(d.stop)
+	d.tasks.Wait()
+}
+
+// spawn runs f on a new goroutine. Close waits for it unless Close has already been called.
+func (d *Disk) spawn(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		go f()
+		return
+	}
+	d.tasks.Go(f)
+}
+
+// Refusal returns a NotReady error while the disk is hung, and nil otherwise. NotReady means "not
+// applied", so answer with it only a request that has not reached the disk.
+func (d *Disk) Refusal() error {
+	if e := d.refusal.Load(); e != nil {
+		return e
+	}
+	return nil
+}
+
+// Hangs returns how often the disk has been declared hung.
+func (d *Disk) Hangs() uint64 { return d.hangs.Load() }
+
+func (d *Disk) tick(shed func(error)) {
+	v := d.monitor.tick()
+	if v.Probe {
+		select {
+		case d.probeNow <- struct{}{}:
+		default: // the previous probe is still running
+		}
+	}
+	if !v.Hung {
+		if d.resume() {
+			d.cfg.Log.Warn("the disk has recovered and is back in service", "dir", d.cfg.Dir)
+		}
+		return
+	}
+	why := &foci.Error{
+		Kind: foci.NotReady, Where: d.cfg.Dir,
+		Msg: fmt.Sprintf("the disk is hung: a %v of %s has not returned for %v", v.Stuck.Op, v.Stuck.Path, time.Duration(v.Ticks)*d.interval),
+		Fix: "check the disk and the kernel log; service resumes when the disk responds",
+	}
+	first := d.suspend(why)
+	for _, h := range d.blockedHolders() {
+		h.Release(why)
+	}
+	if shed != nil {
+		shed(why)
+	}
+	if first { // This comes last because the log may be on the hung disk.
+		d.cfg.Log.Error("the disk is hung and out of service", "dir", d.cfg.Dir, "call", v.Stuck.Op.String(), "file", v.Stuck.Path)
+	}
+}
+
+// suspend takes the disk out of service, and reports whether it was in service.
+func (d *Disk) suspend(why *foci.Error) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.refusal.Swap(why) != nil {
+		return false
+	}
+	d.hangs.Add(1)
+	close(d.hung)
+	return true
+}
+
+// resume puts the disk back in service unless an Apply is pending, and reports whether it did.
+func (d *Disk) resume() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.unapplied > 0 || d.refusal.Swap(nil) == nil {
+		return false
+	}
+	d.hung = make(chan struct{})
+	return true
+}

@@ -1,0 +1,36 @@
+package diskwatch
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/foci-store/foci/internal/device/vfs"
+)
+
+// ProbeFile is the name of the file that is overwritten to test an idle disk. Nothing reads it.
+const ProbeFile = "PROBE"
+
+// probe writes and syncs the probe file on request, until the Disk is closed. It ignores errors:
+// a disk that returns an error is not hung, and the store reports the errors of its own calls.
+func (d *Disk) probe() {
+	var f vfs.File
+	for {
+		select {
+		case <-d.stop:
+			if f != nil {
+				_ = f.Close()
+			}
+			return
+		case <-d.probeNow:
+		}
+		if f == nil {
+			var err error
+			if f, err = d.fs.OpenReadWrite(d.fs.PathJoin(d.cfg.Dir, ProbeFile), ""); err != nil {
+				continue
+			}
+		}
+		// The content changes, so that no layer can skip the write.
+		_, _ = f.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(time.Now().UnixNano())), 0)
+		_ = f.SyncData()
+	}
+}

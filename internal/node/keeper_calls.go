@@ -1,0 +1,45 @@
+package node
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/device/mesh"
+)
+
+// callKeeper sends a message to the keeper of another node.
+func (n *Node) callKeeper(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
+	if err := n.keeperSilenced(); err != nil {
+		return nil, err
+	}
+	l := n.peer.Load().Paths().Link(to)
+	if l == nil {
+		return nil, foci.Errorf(foci.Unreachable, "there is no link to node %s", n.NameOf(to))
+	}
+	r, err := l.Call(ctx, foci.State, wire.MethodKeep, nil, q)
+	if err != nil {
+		return nil, err
+	}
+	return r.Body, nil
+}
+
+// serveKeeper answers a message of another node's keeper.
+func (n *Node) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
+	if err := n.keeperSilenced(); err != nil {
+		in.Fail(err)
+		return
+	}
+	n.collected(in, func(ctx context.Context, body []byte) ([]byte, error) {
+		return n.keeper.Load().Serve(ctx, in.From.Node, body)
+	})
+}
+
+// keeperSilenced returns an error while the disk of the keeper's log is hung. A leader on that disk
+// would keep sending heartbeats without committing anything, and prevent the election of another.
+func (n *Node) keeperSilenced() error {
+	if err := n.home.Refusal(); err != nil {
+		return foci.Errorf(foci.Unreachable, "the keeper of node %s is out of service: %v", n.NameOf(n.id.Node), err)
+	}
+	return nil
+}
