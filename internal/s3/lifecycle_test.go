@@ -45,6 +45,23 @@ func TestNoncurrentExpirationKeepsRestoredVersion(t *testing.T) {
 	}
 }
 
+// A version that was restored counts once among the versions to keep, and only while it is noncurrent.
+func TestNoncurrentExpirationCountsRestoredVersionOnce(t *testing.T) {
+	s := newSandbox(t)
+	s.setVersioning("Enabled")
+	oldest := s.put("a", "oldest")
+	s.setVersioning("Suspended")
+	s.put("a", "restored")
+	s.setVersioning("Enabled")
+	s.must("DELETE", "a", "versionId="+s.put("a", "x"), "")
+	for _, keep := range []string{"1", "2"} {
+		s.must("PUT", "", "lifecycle", oneRule(xmlElement("NoncurrentVersionExpiration", "<NoncurrentDays>1</NoncurrentDays>"+xmlElement("NewerNoncurrentVersions", keep))))
+		s.runRulesAfter(3)
+		s.wantContent("a", "versionId="+oldest, "oldest")
+		s.put("a", "x")
+	}
+}
+
 func TestNoncurrentExpirationUsesLatestTags(t *testing.T) {
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
