@@ -14,6 +14,8 @@ const (
 	minCharge = 64 << 10
 	// reviewEvery is how often a gate looks for slow senders while requests wait.
 	reviewEvery = 100 * time.Millisecond
+	// busyPeriod is the period over which a request in the slow pool is measured.
+	busyPeriod = 500 * time.Millisecond
 	// A sender is evicted if it sends less than evictBytes while the gateway waits for evictAfter.
 	evictAfter = 5 * time.Second
 	evictBytes = 5 * 256 << 10
@@ -38,12 +40,16 @@ type GateConfig struct {
 //  2. If the slow pool is full, a request that sends less than 256 KiB/s is evicted.
 //
 // Requests in the slow pool are never evicted, so some uploads finish even if all senders are slow.
+// While such a request spends most of its time waiting for the cluster, it counts as busy and
+// delays further admissions as if it had not moved.
 type Gate struct {
 	cfg GateConfig
 
 	mu       sync.Mutex
 	held     int64     // held is the memory of the tickets in admitted.
 	slowHeld int64     // slowHeld is the memory of the tickets in the slow pool.
+	busyHeld int64     // busyHeld is the part of slowHeld that belongs to busy tickets.
+	slow     list.List // slow holds the tickets in the slow pool.
 	admitted list.List // admitted holds the tickets outside the slow pool, oldest first.
 	waiting  list.List // waiting holds the queued tickets, oldest first.
 	timerSet bool      // timerSet reports whether a review is scheduled.
@@ -59,6 +65,7 @@ type Ticket struct {
 	size    int64
 	element *list.Element
 	pool    *int64    // pool is the counter that includes size, or nil while the ticket waits.
+	busy    bool      // busy reports whether busyHeld includes size.
 	since   time.Time // since is the start of the period in which the sender is measured.
 	mark    progress  // mark is the progress of body at since.
 }
@@ -92,7 +99,7 @@ func (g *Gate) enter(t *Ticket) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case g.waiting.Len() == 0 && g.held+t.size <= g.cfg.Memory:
+	case g.waiting.Len() == 0 && g.fits(t):
 		g.admit(t)
 	case g.waiting.Len() >= g.cfg.Queue:
 		return fault.SlowDown
@@ -110,6 +117,8 @@ func (g *Gate) Usage() (reserved int64, waiting int) {
 	return g.held + g.slowHeld, g.waiting.Len()
 }
 
+func (g *Gate) fits(t *Ticket) bool { return g.held+g.busyHeld+t.size <= g.cfg.Memory }
+
 func (g *Gate) admit(t *Ticket) {
 	g.held += t.size
 	t.pool, t.element = &g.held, g.admitted.PushBack(t)
@@ -120,7 +129,7 @@ func (g *Gate) admit(t *Ticket) {
 }
 
 func (g *Gate) admitWaiting() {
-	for e := g.waiting.Front(); e != nil && g.held+e.Value.(*Ticket).size <= g.cfg.Memory; e = g.waiting.Front() {
+	for e := g.waiting.Front(); e != nil && g.fits(e.Value.(*Ticket)); e = g.waiting.Front() {
 		t := g.waiting.Remove(e).(*Ticket)
 		g.admit(t)
 		close(t.ready)
@@ -138,7 +147,10 @@ func (g *Gate) scheduleReview() {
 func (g *Gate) review() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	missing := g.held - g.cfg.Memory
+	for e := g.slow.Front(); e != nil; e = e.Next() {
+		e.Value.(*Ticket).measure()
+	}
+	missing := g.held + g.busyHeld - g.cfg.Memory
 	for e := g.waiting.Front(); e != nil; e = e.Next() {
 		missing += e.Value.(*Ticket).size
 	}
@@ -167,7 +179,8 @@ func (g *Gate) displace(t *Ticket) bool {
 		g.admitted.Remove(t.element)
 		g.held -= t.size
 		g.slowHeld += t.size
-		t.pool = &g.slowHeld
+		t.pool, t.element = &g.slowHeld, g.slow.PushBack(t)
+		t.mark, t.since = total, time.Now()
 		return true
 	case recent.waited < evictAfter:
 		return false
@@ -179,12 +192,32 @@ func (g *Gate) displace(t *Ticket) bool {
 	return false
 }
 
+// measure decides whether a ticket in the slow pool is busy.
+func (t *Ticket) measure() {
+	if elapsed := time.Since(t.since); elapsed >= busyPeriod {
+		total, _ := t.body.state()
+		t.setBusy(total.since(t.mark).waited < elapsed/2)
+		t.mark, t.since = total, time.Now()
+	}
+}
+
+func (t *Ticket) setBusy(busy bool) {
+	switch {
+	case busy && !t.busy:
+		t.gate.busyHeld += t.size
+	case !busy && t.busy:
+		t.gate.busyHeld -= t.size
+	}
+	t.busy = busy
+}
+
 // Shrink reduces the reservation to size bytes. It never increases the reservation.
 func (t *Ticket) Shrink(size int64) {
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if size = max(size, minCharge); size < t.size {
+		t.setBusy(false)
 		*t.pool -= t.size - size
 		t.size = size
 		g.admitWaiting()
@@ -196,11 +229,16 @@ func (t *Ticket) Release() {
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if t.pool == nil {
+	switch t.pool {
+	case nil:
 		g.waiting.Remove(t.element)
-	} else {
-		*t.pool -= t.size
-		g.admitted.Remove(t.element) // This does nothing for a ticket in the slow pool.
+	case &g.held:
+		g.held -= t.size
+		g.admitted.Remove(t.element)
+	default:
+		t.setBusy(false)
+		g.slowHeld -= t.size
+		g.slow.Remove(t.element)
 	}
 	g.admitWaiting()
 }

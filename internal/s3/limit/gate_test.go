@@ -151,3 +151,30 @@ func TestVersionCopyOutwaitsOverload(t *testing.T) {
 		}
 	})
 }
+
+// A sender that was slow only at first must not raise the load on the cluster for good.
+func TestBusyUploadInSlowPoolDelaysAdmission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(GateConfig{Memory: mib, Slow: mib, Queue: 1, Timeout: time.Hour})
+		c := serve(t, 10, "", func(w *Writer, r *http.Request, body *Body) error {
+			ticket, err := g.Admit(r.Context(), mib, body)
+			if err != nil {
+				return err
+			}
+			defer ticket.Release()
+			err = discard(w, r, body)
+			<-time.After(time.Minute)
+			return err
+		})
+		synctest.Wait()
+		second := <-request(t.Context(), t, g, mib)
+		c.send(1, 10, 0)
+		third := request(t.Context(), t, g, mib)
+		<-time.After(2 * busyPeriod)
+		second.Release()
+		wantUsage(t, g, mib, 1)
+		c.want(t, http.StatusOK)
+		(<-third).Release()
+		wantUsage(t, g, 0, 0)
+	})
+}
