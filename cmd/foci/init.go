@@ -78,6 +78,9 @@ func (i *initFlags) run(a *app) error {
 	if err != nil {
 		return err
 	}
+	if plan.Cluster == "" {
+		return foci.Errorf(foci.Invalid, `the nodes file has no cluster name: begin it with a line such as cluster = "home"`)
+	}
 	for _, n := range plan.Nodes {
 		for _, b := range n.Backends {
 			if err := checkLocalPath("the dir of node "+foci.Clip(n.Name), b.Dir); err != nil {

@@ -122,6 +122,25 @@ func TestSettingsFromEveryEditor(t *testing.T) {
 	sameFromEveryEditor(t, filepath.Join(config, "foci", "contexts.json"), func() (any, error) { return contexts.Load() })
 }
 
+func TestSyntaxErrorsNameTheirCause(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for text, want := range map[string]string{
+		"#\ncluster =\u00a0\"home\"\n": "no-break space",
+		"#\ncluster = “home”\n":        "typographic quotes",
+		"c\x00l\x00":                   "UTF-16 without a byte order mark",
+	} {
+		write(t, "file.toml", []byte(text))
+		for _, command := range []string{"init --nodes file.toml", "serve --config file.toml"} {
+			if status, _, errs := fociCommand(t, strings.Fields(command)...); status == statusDone || !strings.Contains(errs, want) {
+				t.Errorf("foci %s with %q: status %d: %s", command, text, status, errs)
+			}
+		}
+	}
+	if _, _, errs := fociCommand(t, "init", "--nodes", "-"); !strings.Contains(errs, "no cluster name") {
+		t.Errorf("an empty nodes file: %s", errs)
+	}
+}
+
 func TestSecretsFromEveryEditor(t *testing.T) {
 	initTLS(t)
 	sameFromEveryEditor(t, "cluster.key", func() (any, error) { return auth.LoadKey(files.OS(), "cluster.key") })

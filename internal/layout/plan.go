@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/device/files"
 )
 
 // Plan is what an operator writes to make a cluster: the nodes file.
@@ -65,7 +66,7 @@ func ParsePlan(b []byte) (*Plan, error) {
 		return nil, foci.Errorf(foci.Invalid, "nodes file, line %d: unknown key %q", line, strings.Join(unknown.Errors[0].Key(), "."))
 	case errors.As(err, &bad):
 		line, _ := bad.Position()
-		return nil, foci.Errorf(foci.Invalid, "nodes file, line %d: %w", line, err)
+		return nil, foci.Errorf(foci.Invalid, "nodes file, line %d: %w%s", line, err, files.PastedHint(b, line))
 	default:
 		return nil, foci.Errorf(foci.Invalid, "nodes file: %w", err)
 	}

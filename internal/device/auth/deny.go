@@ -39,7 +39,8 @@ func parseDenied(text []byte) (*denied, error) {
 	}
 	d := &denied{map[string]bool{}, map[rights.Principal]bool{}}
 	n := 0
-	for line := range strings.Lines(string(text)) {
+	// A lone CR ends a line too: otherwise a comment would hide the entries after it.
+	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))) {
 		n++
 		line, _, _ = strings.Cut(line, "#")
 		words := strings.Fields(strings.Replace(line, "=", " ", 1)) // openssl prints serial=HEX

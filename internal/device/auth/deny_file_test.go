@@ -20,6 +20,7 @@ func TestDenyFileAsPeopleWriteIt(t *testing.T) {
 	for _, text := range []string{
 		"\ufeffname client/Bob \r\n\r\n\ufeffserial 0a",
 		"# stolen\rname client/Bob\rserial 0a\r",
+		"# stolen\rname client/Bob\nserial 0a\n",
 		"Name Client/Bob\nSERIAL\t0A\n",
 		"name\u00a0client/Bob\nserial=0A\n",
 		"\xff\xfe" + strings.Join(strings.Split("name client/Bob\r\nserial 0a\r\n", ""), "\x00") + "\x00",

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -52,7 +53,11 @@ func Parse(text []byte) (Node, error) {
 		return Node{}, foci.Errorf(foci.Invalid, "line %d: unknown key %.80q; foci help serve lists them", line, strings.Join(e.Key(), "."))
 	case errors.As(err, &bad):
 		line, _ := bad.Position()
-		return Node{}, foci.Errorf(foci.Invalid, "line %d, key %.80q: %w", line, strings.Join(bad.Key(), "."), err)
+		where := fmt.Sprint("line ", line)
+		if key := bad.Key(); len(key) > 0 {
+			where += fmt.Sprintf(", key %.80q", strings.Join(key, "."))
+		}
+		return Node{}, foci.Errorf(foci.Invalid, "%s: %w%s", where, err, files.PastedHint(text, line))
 	}
 	return Node{}, foci.Errorf(foci.Invalid, "%w", err)
 }
