@@ -27,6 +27,8 @@ const maxProgress = 1 << 20 // bytes of JSON
 type progress struct {
 	Backup archive.ID `json:"backup"`
 	Done   []byte     `json:"done"` // a bit for each file of the manifest, in order
+	// Counted reports that all files are loaded and the number of objects has been checked.
+	Counted bool `json:"counted,omitempty"`
 
 	s  *client.Session
 	mu sync.Mutex // guards Done, and orders the writes

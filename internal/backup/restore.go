@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/archive"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // Restore loads a backup into a cluster that was newly founded and has no objects. The cluster
@@ -50,11 +51,33 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 	if err := r.all(ctx); err != nil {
 		return Report{}, givenUp(ctx, err)
 	}
-	if err := r.count(ctx); err != nil {
+	if err := r.finish(ctx); err != nil {
 		return Report{}, err
 	}
-	_, err = r.done.s.Remove(ctx, marker)
-	return sum, err
+	return sum, nil
+}
+
+// finish ends a restore whose files are all loaded.
+//
+// A backup has the records of the parts of open S3 uploads, but not their chunks, which no object
+// names yet. The records are removed: completing an upload with them would replace the object by
+// one that cannot be read. The removal lowers the number of objects, so a repeated run must not
+// count them again.
+func (r *restoring) finish(ctx context.Context) error {
+	if !r.done.Counted {
+		if err := r.count(ctx); err != nil {
+			return err
+		}
+		r.done.Counted = true
+		if err := r.done.write(ctx); err != nil {
+			return err
+		}
+	}
+	if err := (upload.Store{Session: r.done.s}).ForgetAll(ctx); err != nil {
+		return err
+	}
+	_, err := r.done.s.Remove(ctx, marker)
+	return err
 }
 
 // restoring is one run of [Restore].

@@ -113,6 +113,7 @@ var sideways = map[string]string{
 	"internal/status -> internal/layout":                   "what a change of the layout moves",
 	"internal/node -> internal/node/*":                     "a node is its handlers and what runs in the background",
 	"internal/peer -> internal/peer/*":                     "a process is wired of its parts",
+	"internal/backup -> internal/s3/upload":                "a restore removes the records of parts whose chunks a backup lacks",
 	"internal/s3 -> internal/s3/*":                         "calls are answered by their parts",
 	"internal/s3/account -> internal/s3/*":                 "users are records in the bucket of all records",
 	"internal/s3/version -> internal/s3/*":                 "earlier versions are objects, named by records",

@@ -140,6 +140,11 @@ func (s Store) Forget(ctx context.Context, id string) error {
 	return s.removeAll(ctx, parts+id+"/", time.Time{})
 }
 
+// ForgetAll removes the records of the parts of all uploads. The uploads stay open.
+func (s Store) ForgetAll(ctx context.Context) error {
+	return s.removeAll(ctx, parts, time.Time{})
+}
+
 // Expire removes the records of uploads and parts that are older than a time.
 func (s Store) Expire(ctx context.Context, before time.Time) error {
 	for _, prefix := range [...]string{uploads, parts} {
