@@ -2,9 +2,9 @@ package wire
 
 import "strconv"
 
-// The protocol versions that this code speaks: the present one and the one
-// before it, so that a cluster can be upgraded node by node. docs/upgrade.md
-// says what each has brought.
+// The protocol versions that this code speaks. MinProtocol must never rise above 2:
+// every release that speaks protocol 2 can be upgraded node by node to every later
+// build. See docs/upgrade.md.
 const (
 	MinProtocol = 1
 	MaxProtocol = 2

@@ -10,8 +10,25 @@ import (
 	"github.com/foci-store/foci/internal/device/mesh/handshake"
 )
 
-// TestProtocolVersions: sides of adjacent versions work together by the newest
-// that both speak; others are refused with what each side speaks.
+// TestProtocol2IsSpoken fails if a build drops protocol 2, the protocol of the releases
+// 5ae06f98 and 4d0204f6. It connects in both directions to a peer that speaks nothing else.
+func TestProtocol2IsSpoken(t *testing.T) {
+	release := func(c *Config) { c.Protocols = wire.Protocols{Min: 2, Max: 2} }
+	current := func(*Config) {}
+	for name, sides := range map[string][2]func(*Config){"old client": {current, release}, "old node": {release, current}} {
+		nd := startNode(t, 1, sides[0])
+		l, err := startClient(t, sides[1]).Dial(testContext(t), addrOf(nd.addr), false)
+		if err == nil {
+			_, err = l.Call(testContext(t), foci.Reg, methodEcho, []byte("x"), nil)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestProtocolVersions checks that two sides use the newest version that both speak, and
+// that sides without a common version are refused with the versions of each.
 func TestProtocolVersions(t *testing.T) {
 	speaks := func(lo, hi uint16) func(*Config) {
 		return func(c *Config) { c.Protocols = wire.Protocols{Min: lo, Max: hi} }

@@ -103,7 +103,7 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 	return hello, protocol, nil
 }
 
-const upgradeOlder = "upgrade the older side; only adjacent versions work together (docs/upgrade.md)"
+const upgradeOlder = "upgrade the older side to a build that speaks protocol 2; see docs/upgrade.md"
 
 // checkHello validates an unauthenticated hello; who is the name in the
 // peer's certificate, under TLS.
