@@ -1,6 +1,11 @@
-// Package upgrade runs a cluster of an older foci, built from the commit that the
-// file FROM names, and upgrades it node by node, under load, to this tree's: no
-// operation may fail and nothing may be lost. FROM is moved on only by a release.
+// Package upgrade tests upgrades with real binaries, which it builds from the git history.
 //
-// The nodes are plain processes on loopback: nothing here needs root.
+// TestUpgrade upgrades a cluster of the commit in the file FROM, a build that speaks only
+// protocol 1, node by node under load.
+//
+// TestReleases runs only if FOCI_RELEASES is set. It has each release store everything that it
+// supports, opens that data with this tree's build, and compares. It also runs mixed clusters
+// with the releases that speak protocol 2.
+//
+// The nodes are plain processes on loopback, so nothing here needs root.
 package upgrade

@@ -25,6 +25,11 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("-short: it builds foci twice")
 	}
 	old, fresh := build(t)
+	upgradeUnderLoad(t, old, fresh)
+}
+
+// upgradeUnderLoad upgrades a cluster node by node while clients of both builds use it.
+func upgradeUnderLoad(t *testing.T, old, fresh string) {
 	c := process.StartCluster(t, old, 3, "", patience)
 	load := startLoad(t, c.Remotes())
 	cli := startCLI(t, old, c.Remotes())

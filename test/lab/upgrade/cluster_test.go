@@ -1,0 +1,144 @@
+package upgrade
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/test/process"
+)
+
+// cluster is three nodes with a cluster key. The first node serves S3 if the release can.
+type cluster struct {
+	*process.Cluster
+	t          *testing.T
+	keys       string // directory with the files that foci init made
+	credential string
+	s3         string // host:port
+	restored   bool   // the data comes from a backup, which omits chunks that no record names
+}
+
+// startRelease starts a cluster whose layout, key and credentials the release has made.
+func startRelease(t *testing.T, r release) *cluster {
+	keys := t.TempDir()
+	init := exec.Command(r.binary, "init", "--nodes", "-", "--out", filepath.Join(keys, "unused.json"))
+	init.Stdin = strings.NewReader("cluster = \"test\"\n[[node]]\nname = \"n\"\naddr = [\"127.0.0.1:1025:2-0\"]\n[[node.backend]]\ngroup = 1\n")
+	if out, err := init.CombinedOutput(); err != nil {
+		t.Fatalf("foci init: %v\n%s", err, out)
+	}
+	c := newCluster(t, r, keys)
+	c.start(r.binary)
+	return c
+}
+
+// newCluster makes the directories of a cluster that uses existing keys.
+func newCluster(t *testing.T, r release, keys string) *cluster {
+	const nodes = 3
+	port := testports.Reserve(t, nodes+1)
+	c := &cluster{t: t, keys: keys, credential: filepath.Join(keys, "client.credential"), s3: fmt.Sprintf("127.0.0.1:%d", port+nodes)}
+	settings := fmt.Sprintf("key = %q\n", filepath.Join(keys, "cluster.key"))
+	if r.has >= protocol2 {
+		c.credential = filepath.Join(keys, "admin.credential")
+		settings += "[retention]\nage = \"24h\"\n" // the history must outlast the test
+	}
+	var err error
+	c.Cluster, err = process.NewCluster(r.binary, t.TempDir(), port, nodes, settings)
+	must(t, err)
+	t.Cleanup(func() {
+		if c.Kill(); t.Failed() {
+			t.Logf("the nodes said:\n%s", c.Said())
+		}
+	})
+	if r.has >= s3 {
+		c.configure(c.Nodes[0], fmt.Sprintf("[s3]\nlisten = %q\n", c.s3))
+	}
+	return c
+}
+
+// configure appends to a node's foci.toml.
+func (c *cluster) configure(n *process.Member, text string) {
+	path := filepath.Join(n.Dir, "foci.toml")
+	was, err := os.ReadFile(path)
+	must(c.t, err)
+	must(c.t, os.WriteFile(path, append(was, text...), 0o600))
+}
+
+func (c *cluster) start(binary string) {
+	for _, n := range c.Nodes {
+		must(c.t, n.Start(binary, patience))
+	}
+}
+
+func (c *cluster) stop() {
+	for _, n := range c.Nodes {
+		must(c.t, n.Stop(patience))
+	}
+}
+
+func (c *cluster) restart(n *process.Member, binary string) {
+	must(c.t, n.Stop(patience))
+	must(c.t, n.Start(binary, patience))
+}
+
+// issueCredential replaces a credential of protocol 1, as docs/upgrade.md describes.
+func (c *cluster) issueCredential(binary string) {
+	c.credential = filepath.Join(c.keys, "new.credential")
+	c.run(binary, nil, "credential", "admin", "--key", filepath.Join(c.keys, "cluster.key"), "--rights", "admin,*=rw", "--out", c.credential)
+}
+
+// backendDir returns the directory of a node's only backend.
+func backendDir(t *testing.T, n *process.Member) string {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join(n.Dir, "*", "backend.json"))
+	if err != nil || len(found) != 1 {
+		t.Fatalf("backends in %s: %v, %v", n.Dir, found, err)
+	}
+	return filepath.Dir(found[0])
+}
+
+// outcome is how a command ended.
+type outcome struct {
+	stdout, stderr []byte
+	status         int
+}
+
+// try runs a program as a client of the cluster.
+func (c *cluster) try(binary string, stdin []byte, args ...string) outcome {
+	c.t.Helper()
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(c.t.Context(), binary, args...)
+	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.Remotes(), ","), "FOCI_CREDENTIAL="+c.credential)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &stdout, &stderr
+	if err := cmd.Run(); !errors.As(err, new(*exec.ExitError)) {
+		must(c.t, err)
+	}
+	return outcome{stdout.Bytes(), stderr.Bytes(), cmd.ProcessState.ExitCode()}
+}
+
+// run is try for a program that must succeed. It returns the standard output.
+func (c *cluster) run(binary string, stdin []byte, args ...string) []byte {
+	c.t.Helper()
+	o := c.try(binary, stdin, args...)
+	if o.status != 0 {
+		c.t.Fatalf("%s %q: exit status %d\n%s%s", filepath.Base(binary), args, o.status, o.stdout, o.stderr)
+	}
+	return o.stdout
+}
+
+// lines decodes the output of a command with --json.
+func lines[T any](t *testing.T, out []byte) (all []T) {
+	t.Helper()
+	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
+		var line T
+		must(t, d.Decode(&line))
+		all = append(all, line)
+	}
+	return all
+}

@@ -1,0 +1,229 @@
+package upgrade
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+const (
+	bucket   = "stored"
+	large    = foci.MaxPayload + 4321 // stored in two chunks
+	metadata = "opaque \x01\xff metadata"
+	notFound = 3 // exit status
+)
+
+// data is what a release has stored, and how the release itself described it.
+type data struct {
+	has     features
+	content map[string][]byte // by bucket/key; nil for a removed object
+	seen    map[string]string // see observe
+	part    []byte            // text of the first part of an upload that the Go client left open
+	fences  [2]string         // of two holders of a lock, in order
+	gateway *gatewayData
+}
+
+// random returns content that depends only on its size.
+func random(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(size), byte(size >> 8)}).Read(b) // never fails
+	return b
+}
+
+func digest(b []byte) string { return fmt.Sprintf("%d bytes, SHA-256 %x", len(b), sha256.Sum256(b)) }
+
+// store has a release store everything that it supports.
+func store(c *cluster, r release) *data {
+	d := &data{has: r.has, content: map[string][]byte{}}
+	// change runs put, append or rm, updates the expected content and returns the new version.
+	change := func(op, key string, size int, flags ...string) string {
+		name := key
+		if !strings.HasPrefix(key, "papers/") {
+			name = bucket + "/" + key
+		}
+		out := c.run(r.binary, random(size), append([]string{op, name, "--json"}, flags...)...)
+		switch op {
+		case "put":
+			d.content[name] = random(size)
+		case "append":
+			d.content[name] = slices.Concat(d.content[name], random(size))
+		case "rm":
+			d.content[name] = nil
+		}
+		return lines[struct{ Version string }](c.t, out)[0].Version
+	}
+	for key, steps := range map[string][]step{
+		"empty":         {{"put", 0}},
+		"folder/ü &?.x": {{"put", 200_000}},
+		"replaced":      {{"put", 10}, {"append", 11}, {"put", 12}, {"put", 13}},
+		"large":         {{"put", large}, {"put", large + 1}, {"append", 14}},
+		"log":           {{"append", 15}, {"append", large}, {"append", 16}},
+		"removed":       {{"put", large + 2}, {"rm", 0}},
+		"recreated":     {{"put", 17}, {"rm", 0}, {"put", 18}},
+	} {
+		for _, s := range steps {
+			change(s.op, key, s.size)
+		}
+	}
+	d.part = c.run(r.writer, random(large), c.Remotes()[0], c.credential, bucket, metadata)
+	d.content[bucket+"/go-metadata"] = []byte("content")
+	if r.has >= protocol2 {
+		first := change("put", "voided", 20)
+		change("put", "voided", 21)
+		change("rm", "voided", 0, "--version", change("put", "voided", 22))
+		change("rm", "voided", 0, "--version", first)
+		d.content[bucket+"/voided"] = random(21)
+	}
+	if r.has >= s3 {
+		change("put", "described", 30, "--content-type", "text/html", "--meta", "author=ada")
+		change("put", "swapped", 32, "--if-version", change("put", "swapped", 31, "--if-absent"))
+		d.fences = [2]string{c.lock(r.binary), c.lock(r.binary)}
+		change("put", "fenced", 33, "--fence", d.fences[1])
+		c.run(r.binary, nil, "bucket", "create", "papers", "--groups", "1,2", "--versions", "5")
+		change("put", "papers/draft", 34)
+		change("put", "papers/draft", 35)
+		d.gateway = storeByS3(c, r.binary)
+	}
+	d.seen = d.observe(c, r.binary)
+	return d
+}
+
+// step is a command that changes an object, and the size of its input.
+type step struct {
+	op   string
+	size int
+}
+
+// lock takes and releases a lock, and returns its fence, NAME:TOKEN.
+func (c *cluster) lock(binary string) string {
+	return strings.TrimSpace(string(c.run(binary, nil, "lock", "locks/job", "--", "printenv", "FOCI_FENCE")))
+}
+
+// described has the fields of stat, ls and history that must survive an upgrade.
+type described struct {
+	Key, Version, Base, Op, Voids string
+	Size, Appends                 int
+	Void                          bool
+}
+
+// observe checks the current content of all objects, and returns what a client reports of them:
+// listing, status, history, and the content as of each version.
+func (d *data) observe(c *cluster, binary string) map[string]string {
+	c.t.Helper()
+	seen := map[string]string{}
+	describe := func(args ...string) []described {
+		all := lines[described](c.t, c.run(binary, nil, append(args, "--json")...))
+		seen[strings.Join(args, " ")] = fmt.Sprintf("%+v", all)
+		return all
+	}
+	describe("ls", "-r", bucket)
+	for name, want := range d.content {
+		got := c.try(binary, nil, "get", name)
+		if want == nil && got.status != notFound || want != nil && (got.status != 0 || !bytes.Equal(got.stdout, want)) {
+			c.t.Errorf("get %s: status %d, %s, want %s\n%s", name, got.status, digest(got.stdout), digest(want), got.stderr)
+		}
+		if want != nil {
+			describe("stat", name)
+		}
+		for _, h := range describe("history", name) {
+			if h.Op == "put" && !h.Void || h.Op == "append" {
+				seen["get "+name+" --version "+h.Version] = digest(c.run(binary, nil, "get", name, "--version", h.Version))
+			}
+		}
+	}
+	if d.has >= s3 {
+		type meta struct {
+			ContentType string `json:"content_type"`
+			Metadata    map[string]string
+		}
+		got := lines[meta](c.t, c.run(binary, nil, "stat", bucket+"/described", "--json"))[0]
+		if got.ContentType != "text/html" || got.Metadata["author"] != "ada" {
+			c.t.Errorf("the metadata is %+v", got)
+		}
+		seen["user ls"] = fmt.Sprint(lines[struct{ Name, Rights string }](c.t, c.run(binary, nil, "user", "ls", "--json")))
+		d.gateway.observe(c, seen)
+	}
+	return seen
+}
+
+// compare fails unless a client sees what the release saw after storing the data.
+func (d *data) compare(c *cluster, binary string) {
+	c.t.Helper()
+	got := d.observe(c, binary)
+	for _, what := range slices.Sorted(maps.Keys(d.seen)) {
+		if got[what] != d.seen[what] {
+			c.t.Errorf("%s:\n got %s\nwant %s", what, got[what], d.seen[what])
+		}
+	}
+	s, done := c.session()
+	defer done()
+	info, err := s.Stat(c.t.Context(), foci.Name{Bucket: bucket, Key: "go-metadata"})
+	if err != nil || string(info.Meta) != metadata {
+		c.t.Errorf("the metadata is %q (%v), want %q", info.Meta, err, metadata)
+	}
+}
+
+// session connects this tree's Go client.
+func (c *cluster) session() (s *client.Session, done func()) {
+	cl, err := client.Dial(c.t.Context(), client.Config{Remotes: c.Remotes(), Credential: c.credential})
+	must(c.t, err)
+	return cl.Session(client.SessionOptions{}), func() { _ = cl.Close() }
+}
+
+// resume continues the work that the release began: it appends, completes the open uploads, and
+// takes the lock again.
+func (d *data) resume(c *cluster, binary string) {
+	reads := func(key string, want ...[]byte) {
+		if got := c.run(binary, nil, "get", bucket+"/"+key); !bytes.Equal(got, slices.Concat(want...)) {
+			c.t.Errorf("%s has %s, want %s", key, digest(got), digest(slices.Concat(want...)))
+		}
+	}
+	c.run(binary, random(40), "append", bucket+"/log")
+	reads("log", d.content[bucket+"/log"], random(40))
+	if d.has >= protocol2 && !c.restored {
+		d.completeUpload(c, random(41))
+		reads("go-upload", random(large), random(41))
+	}
+	if d.has < s3 {
+		return
+	}
+	if o := c.try(binary, nil, "put", bucket+"/fenced", "--fence", d.fences[0]); o.status == 0 {
+		c.t.Errorf("a put with the fence %s succeeded after one with %s", d.fences[0], d.fences[1])
+	}
+	reads("fenced", d.content[bucket+"/fenced"])
+	fence := c.lock(binary)
+	if c.token(fence) <= c.token(d.fences[1]) {
+		c.t.Errorf("the fence %s follows %s", fence, d.fences[1])
+	}
+	c.run(binary, random(42), "put", bucket+"/fenced", "--fence", fence)
+	reads("fenced", random(42))
+	d.gateway.completeUpload(c)
+}
+
+func (c *cluster) token(fence string) uint64 {
+	n, err := strconv.ParseUint(fence[strings.LastIndex(fence, ":")+1:], 10, 64)
+	must(c.t, err)
+	return n
+}
+
+// completeUpload adds a second part to the upload that the release's Go client left open.
+func (d *data) completeUpload(c *cluster, content []byte) {
+	s, done := c.session()
+	defer done()
+	var first client.Part
+	must(c.t, first.UnmarshalText(d.part))
+	upload, err := s.Upload(foci.Name{Bucket: bucket, Key: "go-upload"})
+	must(c.t, err)
+	second, err := upload.Part(c.t.Context(), 2, bytes.NewReader(content), int64(len(content)))
+	must(c.t, err)
+	_, err = upload.Complete(c.t.Context(), []client.Part{first, second}, client.PutOptions{})
+	must(c.t, err)
+}

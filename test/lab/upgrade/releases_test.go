@@ -1,0 +1,154 @@
+package upgrade
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/foci-store/foci/test/process"
+)
+
+// releases lists every release. Never remove a line: each build must open the data of all of them.
+var releases = []struct {
+	commit string
+	has    features
+}{
+	{"2a03f4d15c7a96a7c91a9ae4f0c51b77eba55d1b", objects},
+	{"5ae06f981fa566642f00ff7a5c3c657728addcc4", protocol2},
+	{"4d0204f609e3630ab9ebd7d659a879e2c2916c88", s3},
+}
+
+// features names what a release supports. Each value includes the earlier ones.
+type features int
+
+const (
+	objects   features = iota // puts, appends, removes, large objects, metadata, unlimited history
+	protocol2                 // protocol 2, [retention], removal of one version, uploads in parts
+	s3                        // S3, users, conditional puts, locks, created buckets, backups
+)
+
+// release is a release that has been built.
+type release struct {
+	has    features
+	binary string
+	writer string // the program from testdata that uses the release's Go client
+}
+
+// TestReleases upgrades each release directly to this tree's build.
+func TestReleases(t *testing.T) {
+	if os.Getenv("FOCI_RELEASES") == "" {
+		t.Skip("it builds every release from the git history; set FOCI_RELEASES=1 to run it")
+	}
+	current, err := process.Build(t.TempDir())
+	must(t, err)
+	built := make([]release, len(releases))
+	for i, r := range releases {
+		built[i] = buildRelease(t, r.commit, r.has)
+	}
+	for i, old := range built {
+		run := func(name string, test func(*testing.T)) {
+			t.Run(releases[i].commit[:8]+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				test(t)
+			})
+		}
+		run("stopped", func(t *testing.T) { opensData(t, old, current, (*cluster).stop) })
+		run("killed", func(t *testing.T) { opensData(t, old, current, (*cluster).Kill) })
+		if old.has < protocol2 {
+			run("history", func(t *testing.T) { keepsHistory(t, old, current, built) })
+			continue
+		}
+		run("mixed", func(t *testing.T) { runsMixed(t, old, current) })
+		run("under load", func(t *testing.T) { upgradeUnderLoad(t, old.binary, current) })
+		if old.has >= s3 {
+			run("backup", func(t *testing.T) { restoresBackup(t, old, current) })
+		}
+	}
+}
+
+// buildRelease builds a release. A missing commit is a failure, so that CI cannot pass by skipping.
+func buildRelease(t *testing.T, commit string, has features) release {
+	t.Helper()
+	dir := t.TempDir()
+	binary, why, err := process.BuildAt(commit, dir)
+	must(t, err)
+	if why != "" {
+		t.Fatalf("%s; the test needs a clone with the full history", why)
+	}
+	source := "testdata/writer_5ae06f98.go"
+	if has < protocol2 {
+		source = "testdata/writer_2a03f4d1.go"
+	}
+	text, err := os.ReadFile(source)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, "writer.go"), text, 0o600))
+	r := release{has: has, binary: binary, writer: filepath.Join(dir, "writer")}
+	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", r.writer, filepath.Join(dir, "writer.go"))
+	build.Dir = filepath.Join(dir, "src") // where BuildAt has put the release's module
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building %s at commit %s: %v\n%s", source, commit, err, out)
+	}
+	return r
+}
+
+// opensData ends all nodes of a release and starts the current build on their directories.
+func opensData(t *testing.T, old release, current string, end func(*cluster)) {
+	c := startRelease(t, old)
+	d := store(c, old)
+	end(c)
+	c.start(current)
+	if old.has < protocol2 {
+		c.issueCredential(current)
+	}
+	d.compare(c, current)
+	c.run(current, nil, "scrub", "--wait")
+	if got := c.keepingHistory(current); (got != "") != (old.has < protocol2) {
+		t.Errorf("foci doctor says that these nodes keep all history: %q", got)
+	}
+
+	// The log alone must be enough, in the formats of both builds.
+	c.run(current, []byte("new"), "put", "other/new")
+	c.Kill()
+	for _, n := range c.Nodes {
+		must(t, os.RemoveAll(filepath.Join(backendDir(t, n), "index")))
+	}
+	c.start(current)
+	d.compare(c, current)
+	d.resume(c, current)
+}
+
+// runsMixed upgrades one node after the other and reads with the clients of both builds. At the
+// end it takes a node back to the release, if that can open the current formats.
+func runsMixed(t *testing.T, old release, current string) {
+	c := startRelease(t, old)
+	d := store(c, old)
+	for _, n := range c.Nodes {
+		c.restart(n, current)
+		d.compare(c, old.binary)
+		d.compare(c, current)
+	}
+	if old.has >= s3 {
+		c.restart(c.Nodes[0], old.binary) // this node serves S3
+		d.compare(c, current)
+	}
+	d.resume(c, old.binary)
+}
+
+// restoresBackup restores the backup of a release into a new cluster of the current build.
+func restoresBackup(t *testing.T, old release, current string) {
+	c := startRelease(t, old)
+	d := store(c, old)
+	backup := filepath.Join(t.TempDir(), "backup")
+	c.run(old.binary, nil, "backup", backup)
+	c.Kill()
+
+	restored := newCluster(t, release{has: s3, binary: current}, c.keys)
+	restored.restored = true
+	restored.start(current)
+	restored.run(current, nil, "backup", "--verify", backup)
+	restored.run(current, nil, "restore", backup)
+	d.gateway.uploadPartAgain(restored, d.seen)
+	d.compare(restored, current)
+	d.resume(restored, current)
+}
