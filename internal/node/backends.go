@@ -277,8 +277,8 @@ func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened,
 		HistoryVersions: n.cfg.HistoryVersions, HistoryAge: n.cfg.HistoryAge,
 		Buckets:      n.bucketsOf(s),
 		NoCompaction: n.cfg.NoCompaction, CompactGarbage: n.cfg.CompactGarbage, CompactRate: n.rates.compact.Load(),
-		SegmentBytes: n.cfg.SegmentBytes,
-		Changed:      n.awaiting.Changed,
+		SegmentBytes: n.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
+		Changed: n.awaiting.Changed,
 	})
 	if err != nil {
 		return opened{}, err

@@ -15,23 +15,25 @@ import (
 	"github.com/foci-store/foci/internal/serve"
 )
 
-// put is the replica's part of a put, append or remove. Once the whole record has
-// arrived, put checks it, appends it to the log and acknowledges it when it is
-// fsynced and visible. A repeat of a stored record is acknowledged too.
+// put is the replica's part of a put, append or remove. A long body first waits for
+// admission. Once the whole record has arrived, put checks it, appends it to the log and
+// acknowledges it when it is fsynced and visible. A repeat of a stored record is
+// acknowledged too.
 func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 	n.noteArrival(in, &m.Target)
 	if int64(m.Record.Length) != in.BodyLen() {
 		in.Fail(foci.Errorf(foci.Protocol, "record %v: %d bytes of payload in the body, the header says %d", m.Record.Version, in.BodyLen(), m.Record.Length))
 		return
 	}
-	if n.voter(in, &m.Target, &m.Record.ID) == nil {
+	b := n.voter(in, &m.Target, &m.Record.ID)
+	if b == nil {
 		return
 	}
 	if err := n.misplaced(m); err != nil {
 		in.Fail(err)
 		return
 	}
-	in.Collect(func(err error) {
+	in.CollectFor(b.ID(), func(err error) {
 		if err == nil {
 			m.Record.Payload, m.Sums = in.Body, in.Sums
 			err = arrived(m.Record.Check())
@@ -48,6 +50,11 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 		n.keep(in, m)
 	})
 }
+
+// backendQueueBytes bounds the records that wait for the fsync of one backend. Besides the
+// admitted bodies it has room for those that bypass admission: short and relayed bodies, and
+// those of a gateway in this process.
+const backendQueueBytes = 128 << 20
 
 // The checksums of frames serve as those of the log's blocks, so both must be equally long.
 var _ *[segment.Block]byte = (*[frame.MaxPiece]byte)(nil)

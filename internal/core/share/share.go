@@ -3,7 +3,8 @@
 // and a quarter is kept for members of the cluster.
 //
 // A [Pool] is one limit, of bytes or of things. It is a pure value without locks:
-// its owner guards it. A [Budget] bounds a rate of work instead.
+// its owner guards it. A [Budget] bounds a rate of work instead. An [Intake] queues
+// long request bodies instead of refusing them.
 package share
 
 import (

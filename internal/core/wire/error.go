@@ -17,14 +17,29 @@ type Error struct {
 	RetryAfter time.Duration
 	Text       string
 	From       foci.NodeID // the node that failed, when a relay passes the error on; zero: the sender
+	Overload   Overload    // with Busy; left out of the encoding when zero
 }
+
+// Overload says which kind of overload made a node refuse a request. Zero means that the
+// refusal has another reason, or that the node does not report it.
+type Overload uint8
+
+// The kinds of overload. After either of them a client sends the node fewer long bodies at a time.
+const (
+	MemoryFull Overload = 1 // The memory for requests is used up.
+	QueueFull  Overload = 2 // The node is storing bodies, and its queue has no place for this one.
+)
 
 // Append encodes.
 func (e *Error) Append(b []byte) []byte {
 	b = codec.AppendU64(append(b, byte(e.Kind)), uint64(e.Epoch))
 	b = codec.AppendU32(b, uint32(min(e.RetryAfter/time.Millisecond, 1<<31)))
 	b = codec.AppendString(b, e.Text[:min(len(e.Text), MaxErrorText)])
-	return append(b, e.From[:]...)
+	b = append(b, e.From[:]...)
+	if e.Overload != 0 {
+		b = append(b, byte(e.Overload))
+	}
+	return b
 }
 
 // Decode decodes; a kind from the future becomes Internal.
@@ -37,4 +52,7 @@ func (e *Error) Decode(r *codec.Reader) {
 	e.RetryAfter = time.Duration(r.U32()) * time.Millisecond
 	e.Text = r.String(MaxErrorText)
 	r.Fixed(e.From[:])
+	if e.Overload = 0; r.More() {
+		e.Overload = Overload(r.U8())
+	}
 }

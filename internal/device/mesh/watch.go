@@ -26,6 +26,7 @@ func (m *Mesh) watch() {
 			return
 		case <-tick.C:
 		}
+		m.shares.TickIntake()
 		if n%beatsPerPing == beatsPerPing/2 {
 			m.trim()
 		}

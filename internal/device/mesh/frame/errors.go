@@ -18,7 +18,9 @@ type PeerError struct {
 	// Moved reports whether an earlier copy of the request was sent on another channel,
 	// which was lost. The peer may have treated that copy differently.
 	Moved bool
-	err   *foci.Error
+	// Overload says which overload made the peer refuse the request; zero: none.
+	Overload wire.Overload
+	err      *foci.Error
 }
 
 func (e *PeerError) Error() string { return e.err.Error() }
@@ -33,7 +35,7 @@ func DecodeError(who foci.NodeID, head []byte) error {
 	if err := codec.Unmarshal(head, &w); err != nil {
 		return err
 	}
-	e := &PeerError{Node: who, Epoch: w.Epoch}
+	e := &PeerError{Node: who, Epoch: w.Epoch, Overload: w.Overload}
 	if !w.From.IsZero() && w.From != who {
 		e.Node, e.Via = w.From, who
 	}
@@ -44,6 +46,16 @@ func DecodeError(who foci.NodeID, head []byte) error {
 	e.err = &foci.Error{Kind: w.Kind, Where: where, Msg: w.Text, RetryAfter: w.RetryAfter}
 	return e
 }
+
+// Overloaded marks an error of kind Busy, so that [EncodeError] reports the overload to the peer.
+func Overloaded(kind wire.Overload, err error) error { return overloaded{err, kind} }
+
+type overloaded struct {
+	error
+	kind wire.Overload
+}
+
+func (o overloaded) Unwrap() error { return o.error }
 
 // EncodeError is the part of err that is sent to a peer.
 func EncodeError(err error) wire.Error {
@@ -56,8 +68,11 @@ func EncodeError(err error) wire.Error {
 	if errors.As(err, &p) {
 		w.Epoch = p.Epoch
 		if e == p.err { // a relay passes it on unchanged
-			w.Text, w.From = e.Msg, p.Node
+			w.Text, w.From, w.Overload = e.Msg, p.Node, p.Overload
 		}
+	}
+	if o, ok := err.(overloaded); ok {
+		w.Overload = o.kind
 	}
 	return w
 }

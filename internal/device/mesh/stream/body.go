@@ -26,6 +26,9 @@ type Body struct {
 	served atomic.Bool // the head was delivered, or the request was answered before that
 	owed   int64       // consumed, not yet granted; guarded by ch.mu
 
+	received atomic.Int64 // received counts the bytes that have arrived, for readers without mu.
+	withheld bool         // withheld reports whether the body is queued and gets no credit; guarded by ch.mu
+
 	mu      sync.Mutex // guards what follows
 	more    sync.Cond
 	queue   queue[*buffer.Buffer] // arrived and not read

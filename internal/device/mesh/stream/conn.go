@@ -209,7 +209,7 @@ func (c *conn) grantRest(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.streams.get(b.id)
-	if c.err != nil || s == nil || s.body != b {
+	if c.err != nil || s == nil || s.body != b || b.withheld {
 		return
 	}
 	n := s.left - s.credit
@@ -217,10 +217,9 @@ func (c *conn) grantRest(b *Body) {
 		return
 	}
 	c.control(frame.Header{Type: frame.Credit, Body: uint32(n)}, nil)
-	c.control(frame.Header{Type: frame.Credit, Stream: b.id, Body: uint32(n)}, nil)
+	c.grantStream(s, n)
 	c.credit += n
 	c.ahead += n
-	s.credit += n
 }
 
 // consumed returns credit for n bytes that were received, of a stream when b
@@ -247,11 +246,10 @@ func (c *conn) consumed(b *Body, n int) {
 	}
 	b.owed += int64(n)
 	s := c.streams.get(b.id)
-	if s == nil || s.body != b || s.left <= s.credit || b.owed < enough {
+	if s == nil || s.body != b || s.left <= s.credit || b.owed < enough || b.withheld {
 		return
 	}
-	c.control(frame.Header{Type: frame.Credit, Stream: b.id, Body: uint32(b.owed)}, nil)
-	s.credit += b.owed
+	c.grantStream(s, b.owed)
 	b.owed = 0
 }
 

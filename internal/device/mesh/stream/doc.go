@@ -7,7 +7,7 @@
 // received and sent, credit (backpressure) in both directions, and the limits shared by
 // the peers that dial this process ([Shares]). The files of a request: client.go (queued),
 // write.go (written), server.go (received and served), reply.go (answered), client.go
-// (the reply), request.go (Done).
+// (the reply), request.go (Done). Long bodies wait for admission in intake.go.
 //
 // Goroutines: each channel has one that reads, on which handlers and Done are called,
 // and one that writes. The writer ends while the channel is idle.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/device/auth"
 	"github.com/foci-store/foci/internal/device/mesh/frame"
@@ -41,6 +42,7 @@ type Incoming struct {
 	collect     atomic.Pointer[buffer.Buffer]
 	lent        *buffer.Buffer
 	stream      *Body
+	ticket      *share.Ticket // set by CollectFor
 	answered    atomic.Bool
 	canceled    atomic.Bool
 	cancelRelay atomic.Pointer[func()] // called when the request is canceled, of a relayed one
@@ -106,6 +108,7 @@ func (in *Incoming) give(a answer) {
 		return
 	}
 	in.ch.reply(in, a)
+	in.leaveIntake()
 }
 
 // ReplySource answers with a body that is read while it is sent.

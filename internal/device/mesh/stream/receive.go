@@ -179,6 +179,7 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 	if n == 0 {
 		return
 	}
+	b.received.Add(int64(n))
 	b.mu.Lock()
 	if b.err == nil { // what arrives after that is thrown away
 		b.arrived += int64(n)

@@ -18,6 +18,7 @@ import (
 type Server struct {
 	conn
 	account *account // what the peer holds of the shares
+	serial  uint64   // identifies the channel in the intake
 	inUse   Budget   // requests in hand of this channel
 
 	clogged atomic.Bool // too many replies wait to read more requests; set under mu
@@ -33,7 +34,7 @@ func NewServer(cfg *Config, o *handshake.Opened) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{account: a}
+	s := &Server{account: a, serial: cfg.Shares.channels.Add(1)}
 	s.init(cfg, o, s)
 	s.flows.L = &s.mu
 	s.inUse.Limit(int64(o.Streams), cfg.ChannelBytes)

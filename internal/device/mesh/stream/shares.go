@@ -2,11 +2,14 @@ package stream
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/device/mesh/frame"
 )
 
 // Shares are the limits of this process that are divided among the peers that
@@ -14,13 +17,15 @@ import (
 type Shares struct {
 	mu       sync.Mutex // guards what follows, and Incoming.held; no other lock is taken under it
 	conns    *share.Pool
-	requests *share.Pool // in flight here
-	bytes    *share.Pool // of these that are in memory
-	replies  *share.Pool // bytes of replies in memory
-	relays   *share.Pool // requests that are relayed for others
-	relayed  *share.Pool // bytes of these that may wait here
-	self     account     // of requests that this process asks itself
+	requests *share.Pool   // in flight here
+	bytes    *share.Pool   // of these that are in memory
+	replies  *share.Pool   // bytes of replies in memory
+	relays   *share.Pool   // requests that are relayed for others
+	relayed  *share.Pool   // bytes of these that may wait here
+	self     account       // of requests that this process asks itself
+	intake   *share.Intake // admits long bodies
 
+	channels atomic.Uint64 // channels counts the channels that were ever accepted.
 	relayStats
 }
 
@@ -51,7 +56,7 @@ type Limits struct {
 func NewShares(l *Limits) *Shares {
 	s := &Shares{
 		conns: share.New(l.Conns), requests: share.New(l.Requests), bytes: share.New(l.Bytes), replies: share.New(l.ReplyBytes),
-		relays: share.New(l.Relays), relayed: share.New(l.RelayBytes),
+		relays: share.New(l.Relays), relayed: share.New(l.RelayBytes), intake: share.NewIntake(l.Bytes, backendIntake),
 	}
 	s.self = s.join(share.Who{Member: true})
 	return s
@@ -139,14 +144,17 @@ func (s *Shares) local(n int64) (give func(), err error) {
 	}, nil
 }
 
+// outOfMemory is the error of a request that exceeds the limits of this process.
+func outOfMemory(what string) error { return frame.Overloaded(wire.MemoryFull, busy(what)) }
+
 // admit counts an incoming request, with the n bytes of it that have arrived.
 func (s *Server) admit(in *Incoming, n int64) error {
 	if !s.inUse.take(n) {
-		return busy("node " + s.cfg.Node.Short() + " is serving too many requests of this channel")
+		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests of this channel")
 	}
 	if why, ok := s.cfg.Shares.take(in.account, n); !ok {
 		s.inUse.give(n)
-		return busy("node " + s.cfg.Node.Short() + " is serving too many requests, " + why)
+		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests, " + why)
 	}
 	in.held, in.counted = n, true
 	return nil
@@ -161,12 +169,12 @@ func (in *Incoming) grow(n int64) error {
 	case n <= in.held || !in.counted: // an answered request counts for nothing
 		return nil
 	case !ch.inUse.raise(in.held, n):
-		return busy("node " + ch.cfg.Node.Short() + " holds too many bytes of requests of this channel")
+		return outOfMemory("node " + ch.cfg.Node.Short() + " holds too many bytes of requests of this channel")
 	case in.account.vital:
 		shares.bytes.Force(in.account.bytes, n-in.held)
 	case !shares.bytes.Grow(in.account.bytes, in.held, n):
 		ch.inUse.bytes.Add(in.held - n)
-		return busy("node " + ch.cfg.Node.Short() + " holds too many bytes of requests: " + shares.bytes.Why(in.account.bytes, n-in.held))
+		return outOfMemory("node " + ch.cfg.Node.Short() + " holds too many bytes of requests: " + shares.bytes.Why(in.account.bytes, n-in.held))
 	}
 	in.held = n
 	return nil
@@ -213,7 +221,7 @@ func (in *Incoming) Rebill(asker share.Who) error {
 		s.settle(a)
 		in.counted = false
 		ch.inUse.give(in.held)
-		return busy("node " + ch.cfg.Node.Short() + " is serving too many requests, " + why)
+		return outOfMemory("node " + ch.cfg.Node.Short() + " is serving too many requests, " + why)
 	}
 	in.account = a
 	return nil

@@ -1,0 +1,314 @@
+package share
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+// Intake is the admission control of a node for long request bodies. It admits a few bodies
+// for each backend, and queues the others until an admitted body has been stored. The sender
+// of a queued body gets no credit, so the rest of the body waits at the sender.
+//
+// The caller must:
+//
+//  1. call Enter when the head of a request has arrived, and follow the verdict;
+//  2. call Arrived when the body is complete;
+//  3. call Leave when the request is answered, for whatever reason;
+//  4. call Tick several times a second;
+//  5. carry out the decisions that Leave and Tick return.
+//
+// Invariants:
+//
+//  1. An admitted body needs only its sender and the local disk to finish. It never waits
+//     for another body or node, so replicas that admit in different orders cannot deadlock.
+//  2. No queued body has room: room that becomes free is handed out in the same call.
+//  3. Each Tick admits, refuses or reassures every queued body. A body stays queued only
+//     while the bodies that it waits for make progress.
+//
+// Like a [Pool], an Intake has no lock.
+type Intake struct {
+	perBackend int64
+	admitted   *Pool // announced bytes of admitted bodies
+	queued     *Pool // bytes that queued bodies may send without credit
+	lanes      map[foci.BackendID]*lane
+	queue      []*Ticket      // oldest first
+	open       []*Ticket      // admitted
+	waiters    map[uint64]int // queued tickets by sender
+}
+
+const (
+	// slowSender is how long an admitted body that is still arriving counts against its backend.
+	// Afterwards it counts against its principal only, so a slow link does not keep a disk idle.
+	// A body of which nothing arrives for this long counts against neither until more arrives,
+	// so a sender that has vanished does not block the others of its principal.
+	slowSender = 2 * time.Second
+
+	// stuckAfter is how long a backend may hold complete bodies without answering one.
+	// Afterwards no body is queued for the backend.
+	stuckAfter = 8 * time.Second
+)
+
+// Ticket is one request body in an [Intake]. The caller sets the exported fields.
+type Ticket struct {
+	Who      Who
+	Sender   uint64 // Sender identifies the connection.
+	Backend  foci.BackendID
+	Size     int64 // Size is the announced length in bytes.
+	Buffered int64 // Buffered is how many bytes arrive while the body is queued.
+	Ref      any   // Ref is for the caller's use.
+
+	stage    stage
+	lane     *lane
+	part     *Part         // in Intake.admitted
+	waiting  *Part         // in Intake.queued
+	since    time.Duration // since is when the body was admitted.
+	heard    time.Duration // heard is when received last changed.
+	received int64
+	counted  bool // counted reports whether Size is included in lane.used.
+	reserved bool // reserved reports whether Size is taken from part.
+}
+
+type stage uint8
+
+const (
+	outside stage = iota
+	queued
+	arriving
+	storing
+)
+
+// lane is the state of one backend.
+type lane struct {
+	tickets     int
+	used        int64
+	storing     int           // storing is the number of complete bodies.
+	moved       time.Duration // moved is when the backend last answered, or was last idle.
+	byPrincipal map[Who]int64 // admitted bytes
+	bySender    map[uint64]int64
+}
+
+func (l *lane) stuck(now time.Duration) bool { return l.storing > 0 && now-l.moved >= stuckAfter }
+
+// Verdict says what to do with a body.
+type Verdict uint8
+
+// The verdicts. After QueueFull and Stuck the ticket has left the intake.
+const (
+	Admit     Verdict = iota + 1 // Grant credit for the rest of the body.
+	Wait                         // Grant no credit. From Tick: show the sender that the queue is alive.
+	QueueFull                    // Refuse the request. The queue moves, but has no place for it.
+	Stuck                        // Refuse the request. The bodies ahead of it make no progress.
+)
+
+// Decision is the verdict on a ticket that was queued.
+type Decision struct {
+	Ticket  *Ticket
+	Verdict Verdict
+}
+
+// NewIntake returns an intake for a process that holds at most memory bytes of requests, and
+// admits perBackend bytes for each backend. Admitted bodies get five eighths of the memory
+// and queued ones a quarter, both divided among principals as in a [Pool]. The last admitted
+// body may exceed a limit, so that short bodies cannot starve a long one.
+func NewIntake(memory, perBackend int64) *Intake {
+	return &Intake{
+		perBackend: perBackend, admitted: New(memory / 8 * 5), queued: New(memory / 4),
+		lanes: map[foci.BackendID]*lane{}, waiters: map[uint64]int{},
+	}
+}
+
+// Enter decides on a body whose head has arrived.
+func (n *Intake) Enter(now time.Duration, t *Ticket) Verdict {
+	if t.lane = n.lanes[t.Backend]; t.lane == nil {
+		t.lane = &lane{byPrincipal: map[Who]int64{}, bySender: map[uint64]int64{}}
+		n.lanes[t.Backend] = t.lane
+	}
+	t.lane.tickets++
+	t.part, t.waiting = n.admitted.Join(t.Who), n.queued.Join(t.Who)
+	switch {
+	case n.hasRoom(t):
+		n.admit(now, t)
+		return Admit
+	case !n.advances(now, t):
+		n.forget(t)
+		return Stuck
+	case !n.enqueue(t):
+		n.forget(t)
+		return QueueFull
+	}
+	return Wait
+}
+
+// Arrived reports that a body is complete. A queued body that is complete counts as admitted.
+func (n *Intake) Arrived(now time.Duration, t *Ticket) {
+	if t.stage == queued {
+		n.dequeue(t)
+		n.admit(now, t)
+	}
+	if t.stage != arriving {
+		return
+	}
+	t.stage = storing
+	n.charge(t, true, true)
+	if t.lane.storing++; t.lane.storing == 1 {
+		t.lane.moved = now
+	}
+}
+
+// Leave reports that a request is answered, and appends the bodies that are admitted in its
+// place. It does nothing for a ticket that has left.
+func (n *Intake) Leave(out []Decision, now time.Duration, t *Ticket) []Decision {
+	switch t.stage {
+	case outside:
+		return out
+	case queued:
+		n.dequeue(t)
+		n.forget(t)
+		return out
+	case storing:
+		t.lane.storing--
+		t.lane.moved = now
+	}
+	n.charge(t, false, false)
+	add(t.lane.byPrincipal, t.Who, -t.Size)
+	add(t.lane.bySender, t.Sender, -t.Size)
+	n.open = without(n.open, t)
+	n.forget(t)
+	return n.fill(out, now)
+}
+
+// Tick appends a decision for every queued body. received returns how many bytes of a body
+// have arrived.
+func (n *Intake) Tick(out []Decision, now time.Duration, received func(*Ticket) int64) []Decision {
+	for _, t := range n.open {
+		if t.stage != arriving {
+			continue
+		}
+		if got := received(t); got != t.received {
+			t.received, t.heard = got, now
+		}
+		n.charge(t, now-t.since < slowSender, now-t.heard < slowSender)
+	}
+	out = n.fill(out, now)
+	for _, t := range slices.Clone(n.queue) {
+		verdict := Wait
+		if !n.advances(now, t) {
+			verdict = Stuck
+			n.dequeue(t)
+			n.forget(t)
+		}
+		out = append(out, Decision{t, verdict})
+	}
+	return out
+}
+
+// Len returns the numbers of admitted and of queued bodies.
+func (n *Intake) Len() (admitted, queued int) { return len(n.open), len(n.queue) }
+
+func (n *Intake) hasRoom(t *Ticket) bool {
+	return t.lane.used < n.perBackend && !n.admitted.Over(t.part)
+}
+
+// advances reports whether t can expect its turn: its backend works, and so does the backend
+// of a body that holds room which t needs.
+func (n *Intake) advances(now time.Duration, t *Ticket) bool {
+	ownShare := t.part.used >= t.part.most
+	return !t.lane.stuck(now) && slices.ContainsFunc(n.open, func(ahead *Ticket) bool {
+		return !ahead.lane.stuck(now) && (!ownShare || ahead.part == t.part)
+	})
+}
+
+// fill admits queued bodies while there is room. The principal, and then the sender, with the
+// fewest admitted bytes at the backend goes first; among equals the oldest body does.
+func (n *Intake) fill(out []Decision, now time.Duration) []Decision {
+	for {
+		var next *Ticket
+		for _, t := range n.queue {
+			if n.hasRoom(t) && (next == nil || t.precedes(next)) {
+				next = t
+			}
+		}
+		if next == nil {
+			return out
+		}
+		n.dequeue(next)
+		n.admit(now, next)
+		out = append(out, Decision{next, Admit})
+	}
+}
+
+func (t *Ticket) precedes(u *Ticket) bool {
+	return cmp.Or(
+		cmp.Compare(t.lane.byPrincipal[t.Who], u.lane.byPrincipal[u.Who]),
+		cmp.Compare(t.lane.bySender[t.Sender], u.lane.bySender[u.Sender]),
+	) < 0
+}
+
+func (n *Intake) admit(now time.Duration, t *Ticket) {
+	t.stage, t.since, t.heard = arriving, now, now
+	n.charge(t, true, true)
+	add(t.lane.byPrincipal, t.Who, t.Size)
+	add(t.lane.bySender, t.Sender, t.Size)
+	n.open = append(n.open, t)
+}
+
+// enqueue queues a body if there is a place. The second half of the places is kept for senders
+// that have none, so that busy senders cannot keep a new sender out.
+func (n *Intake) enqueue(t *Ticket) bool {
+	crowded := 2*t.waiting.used >= t.waiting.most || 2*n.queued.used >= t.waiting.open
+	if crowded && n.waiters[t.Sender] > 0 || !n.queued.Take(t.waiting, t.Buffered) {
+		return false
+	}
+	t.stage = queued
+	add(n.waiters, t.Sender, 1)
+	n.queue = append(n.queue, t)
+	return true
+}
+
+func (n *Intake) dequeue(t *Ticket) {
+	n.queued.Give(t.waiting, t.Buffered)
+	add(n.waiters, t.Sender, -1)
+	n.queue = without(n.queue, t)
+}
+
+// forget releases the lane and the parts of a ticket that is neither queued nor admitted.
+func (n *Intake) forget(t *Ticket) {
+	n.admitted.Leave(t.part)
+	n.queued.Leave(t.waiting)
+	if t.lane.tickets--; t.lane.tickets == 0 {
+		delete(n.lanes, t.Backend)
+	}
+	t.stage = outside
+}
+
+// charge sets whether a body counts against its backend, and against its principal.
+func (n *Intake) charge(t *Ticket, backend, principal bool) {
+	switch {
+	case backend && !t.counted:
+		t.lane.used += t.Size
+	case !backend && t.counted:
+		t.lane.used -= t.Size
+	}
+	switch {
+	case principal && !t.reserved:
+		n.admitted.Force(t.part, t.Size)
+	case !principal && t.reserved:
+		n.admitted.Give(t.part, t.Size)
+	}
+	t.counted, t.reserved = backend, principal
+}
+
+// add changes a counter, and deletes it at zero.
+func add[K comparable, V int | int64](counters map[K]V, key K, n V) {
+	if counters[key] += n; counters[key] == 0 {
+		delete(counters, key)
+	}
+}
+
+func without(all []*Ticket, t *Ticket) []*Ticket {
+	at := slices.Index(all, t)
+	return slices.Delete(all, at, at+1)
+}
