@@ -39,7 +39,8 @@ type Config struct {
 	Stall time.Duration
 	// Resends is how often one stalled request is resent. Zero: 5; Off: never.
 	Resends int
-	// Timeout limits one operation. Zero: 30 s; Off: only the context limits it.
+	// Timeout limits one operation. Off: only the context limits it. Zero: 30 s, which start
+	// over while a write of more than 64 KiB makes progress, or is queued behind writes that do.
 	Timeout time.Duration
 	// Pending is the maximum of pending operations; more are refused with Busy
 	// (backpressure). Zero: 65,536.
@@ -56,13 +57,15 @@ const defaultTimeout = 30 * time.Second
 // Client is this process in a cluster: a transport client, made by [Dial], or a
 // node client, made by [Join]. It is safe for concurrent use.
 type Client struct {
-	peer     *peer.Peer
-	borrowed bool // peer belongs to a node of this process, which closes it
-	layout   *layout.Holder
-	defaults SessionOptions // of its sessions; none is zero
-	lasts    lasts
+	peer         *peer.Peer
+	borrowed     bool // peer belongs to a node of this process, which closes it
+	layout       *layout.Holder
+	defaults     SessionOptions // of its sessions; none is zero
+	fixedTimeout bool           // fixedTimeout reports whether Config.Timeout was set.
+	lasts        lasts
 
 	snapshots snapshots
+	line      chunkLine
 
 	callbacks callbacks
 	readers   callbacks     // of GetAsync: they begin to read what the votes did not bring
@@ -91,6 +94,7 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{layout: new(layout.Holder), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), ahead: aheadWindow * cfg.Tables.Widest()}
+	c.fixedTimeout = cfg.Timeout != 0
 	pc.Mesh.Cluster = cfg.Cluster
 	pc.Tables, pc.Layout, pc.Stall, pc.Resends, pc.Logger = cfg.Tables, c.layout, cfg.Stall, cfg.Resends, cfg.Logger
 	pc.MaxOps, pc.MaxHeld = cfg.Pending, cfg.MaxHeld

@@ -25,11 +25,13 @@ type mutation struct {
 	target   foci.Version // of a void: what it takes away
 	when     paxos.Condition
 	from     source
-	payload  peer.Payload // held until the callback has returned
-	verb     string       // for errors
-	deadline time.Duration
+	payload  peer.Payload  // held until the callback has returned
+	verb     string        // for errors
+	deadline time.Duration // by the session's timeout and the context
+	limit    time.Duration // by the context alone; progress extends deadline up to it
 	asked    time.Duration // when the caller began
 	trace    foci.TraceID
+	transfer bool    // transfer reports whether the mutation runs under a progress timeout.
 	by       writing // that runs, or ran last
 	future   *Future[Result]
 	own      Future[Result] // of a blocking call: see await
@@ -92,7 +94,10 @@ func (m *mutation) begin(ctx context.Context, held int64) {
 		m.payload.Reread(m.from.again, int64(rec.Length))
 	}
 	m.rec.ID = foci.ObjectID(rec.Name)
-	m.deadline, m.asked = s.deadline(ctx), s.client.peer.Now()
+	m.asked, m.limit = s.client.peer.Now(), s.deadlineAfter(ctx, Off)
+	if m.deadline = m.limit; s.opts.Timeout >= 0 {
+		m.deadline = min(m.limit, m.asked+min(s.opts.Timeout, endless))
+	}
 	if m.future != &m.own { // else await cancels it
 		m.future.onCancel(m.cancel)
 	}
@@ -120,7 +125,7 @@ func (m *mutation) queue() {
 	default:
 		m.mu.Lock()
 		if !m.over && m.running == nil && !m.starting {
-			m.late = time.AfterFunc(m.deadline-m.s.client.peer.Now(), func() { m.withdraw(errNoTurn) })
+			m.late = time.AfterFunc(m.deadline-m.s.client.peer.Now(), m.overdue)
 		}
 		m.mu.Unlock()
 	}
@@ -165,19 +170,24 @@ func (m *mutation) start() bool {
 	why := m.canceled
 	m.mu.Unlock()
 	s := m.s
-	cfg, err := s.configBy(m.rec.Name, m.rec.ID, s.opts.Ack, m.deadline)
+	deadline, _ := m.turnDeadline()
+	cfg, err := s.configBy(m.rec.Name, m.rec.ID, s.opts.Ack, deadline)
 	switch {
 	case why != nil:
 		err = canceled(why)
-	case err == nil && s.client.peer.Now() >= m.deadline:
+	case err == nil && s.client.peer.Now() >= deadline:
 		err = errNoTurn
 	}
 	if err != nil {
 		m.end(Result{}, err)
 		return false
 	}
-	w := m.machine(cfg)
-	running := m.run(w, &m.payload, cfg.Deadline)
+	timeout := s.extendOnProgress(&cfg, int64(m.rec.Length), m.limit)
+	if timeout.Length > 0 {
+		m.transfer = true
+		s.turns.transferBegan(m.rec.Name)
+	}
+	running := m.run(m.machine(cfg), &m.payload, cfg.Deadline, timeout)
 	m.mu.Lock()
 	m.starting = false
 	over := m.over
@@ -192,9 +202,9 @@ func (m *mutation) start() bool {
 	return !over
 }
 
-func (m *mutation) run(w writing, payload *peer.Payload, deadline time.Duration) *peer.Running {
+func (m *mutation) run(w writing, payload *peer.Payload, deadline time.Duration, timeout peer.ProgressTimeout) *peer.Running {
 	op := m.s.op(m.rec.ID, wire.Scope{}, m.rec.Name.Bucket, foci.Reg, deadline)
-	op.Object, op.Payload, op.Trace, op.Owner = m.rec.Name, payload, m.trace, m
+	op.Object, op.Payload, op.Trace, op.Owner, op.Timeout = m.rec.Name, payload, m.trace, m, timeout
 	m.by = w
 	return m.s.client.peer.Start(w, op)
 }
@@ -210,11 +220,16 @@ func (m *mutation) settle(tried foci.Version) bool {
 			return false
 		}
 	}
-	cfg, err := m.s.configBy(rec.Name, rec.ID, m.s.opts.Ack, m.deadline)
+	deadline, _ := m.turnDeadline()
+	if m.transfer { // the refusal came after a transfer, which may have taken long
+		deadline = min(m.limit, m.s.client.peer.Now()+m.s.opts.Timeout)
+	}
+	cfg, err := m.s.configBy(rec.Name, rec.ID, m.s.opts.Ack, deadline)
 	if err != nil {
 		return false
 	}
-	running := m.run(paxos.New(cfg, paxos.Change{Record: rec, Tried: tried}, paxos.Mutants{}), nil, m.deadline)
+	timeout := m.s.extendOnProgress(&cfg, int64(rec.Length), m.limit)
+	running := m.run(paxos.New(cfg, paxos.Change{Record: rec, Tried: tried}, paxos.Mutants{}), nil, cfg.Deadline, timeout)
 	m.mu.Lock()
 	canceled := m.canceled != nil
 	if !m.over {
@@ -251,11 +266,14 @@ func (m *mutation) Ended() {
 	if plain, ok := w.(*quorum.Write); ok && plain.Outbid() && m.settle(plain.Version()) {
 		return
 	}
+	v, err := w.Result()
+	if m.transfer {
+		m.s.turns.transferEnded(m.rec.Name, m.s.client.peer.Now(), err == nil)
+	}
 	m.mu.Lock()
 	starting, why := m.starting, m.canceled
 	m.over, m.running = true, nil
 	m.mu.Unlock()
-	v, err := w.Result()
 	if err != nil && why != nil && foci.KindOf(err) == foci.NoQuorum && !errors.Is(why, context.DeadlineExceeded) {
 		err = canceled(why) // nothing has happened, and the caller knows why
 	}

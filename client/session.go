@@ -45,7 +45,8 @@ type SessionOptions struct {
 	// Ask says which groups are asked first. Default: AskNearest.
 	Ask AskMode
 	// Timeout limits one operation, and each chunk of large content. Off: only the
-	// context limits it. Default: Config.Timeout.
+	// context limits it. Progress does not extend a timeout that is set here.
+	// Default: Config.Timeout.
 	Timeout time.Duration
 	// Stall is the time without an answer after which a request is resent, by another
 	// channel or relay if there is one. Less than 1 ms counts as 1 ms; a negative
@@ -64,11 +65,14 @@ type Session struct {
 	client *Client
 	opts   SessionOptions
 	turns  *turns
+
+	// fixedTimeout reports whether the caller has set the timeout, so that progress does not extend it.
+	fixedTimeout bool
 }
 
 // Session starts a session.
 func (c *Client) Session(o SessionOptions) *Session {
-	return (&Session{client: c, opts: c.defaults, turns: newTurns()}).With(o)
+	return (&Session{client: c, opts: c.defaults, turns: newTurns(), fixedTimeout: c.fixedTimeout}).With(o)
 }
 
 // With returns the same session with other settings, for single calls. A zero field of
@@ -87,6 +91,7 @@ func (s *Session) With(o SessionOptions) *Session {
 		set(&next.opts.Ask, o.Ask)
 	}
 	set(&next.opts.Timeout, o.Timeout)
+	next.fixedTimeout = s.fixedTimeout || o.Timeout != 0
 	if o.Stall > 0 {
 		next.opts.Stall = max(o.Stall, minStall)
 	}
@@ -118,7 +123,12 @@ const endless = math.MaxInt64 / 4
 
 // deadline is the latest end of an operation that begins now.
 func (s *Session) deadline(ctx context.Context) time.Duration {
-	left := s.opts.Timeout
+	return s.deadlineAfter(ctx, s.opts.Timeout)
+}
+
+// deadlineAfter returns the end of a timeout that begins now, or the deadline of ctx if that
+// is earlier. A negative timeout never ends.
+func (s *Session) deadlineAfter(ctx context.Context, left time.Duration) time.Duration {
 	if left < 0 {
 		left = endless
 	}

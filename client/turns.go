@@ -13,10 +13,11 @@ import (
 // key.
 const maxQueued = 16384
 
-// turns runs the changes of one key one at a time. mu guards order.
+// turns runs the changes of one key one at a time. mu guards the other fields.
 type turns struct {
-	mu    sync.Mutex
-	order *txn.Order[foci.Name, turn]
+	mu        sync.Mutex
+	order     *txn.Order[foci.Name, turn]
+	transfers map[foci.Name]transfers // of keys whose turn is held, once a long write has held it
 }
 
 // turn is what waits for the turn of a key: a mutation, or the caller of [Session.Update].
@@ -25,7 +26,9 @@ type turn interface {
 	start() bool
 }
 
-func newTurns() *turns { return &turns{order: txn.NewOrder[foci.Name, turn](maxQueued)} }
+func newTurns() *turns {
+	return &turns{order: txn.NewOrder[foci.Name, turn](maxQueued)}
+}
 
 // wait waits for the turn of a key, which the caller must release. Timeout is that of the session.
 func (t *turns) wait(ctx context.Context, n foci.Name, timeout time.Duration) error {
@@ -74,6 +77,9 @@ func (t *turns) release(n foci.Name) {
 	for {
 		t.mu.Lock()
 		next, ok := t.order.Release(n)
+		if !ok {
+			delete(t.transfers, n)
+		}
 		t.mu.Unlock()
 		if !ok || next.start() {
 			return

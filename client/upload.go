@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/buffer"
@@ -83,6 +84,7 @@ type chunkWriter struct {
 	ctx      context.Context
 	name     foci.Name
 	manifest record.Manifest
+	since    time.Duration // since ranks the upload in the client's line.
 	slots    chan struct{} // one for each further chunk that may be under way
 	failed   chan error    // the first error
 	over     byte          // read to see whether there is a second chunk
@@ -186,8 +188,13 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 		}
 		from := int64(u.manifest.Size)
 		n := min(foci.MaxPayload, size-from)
+		turn, err := u.awaitTurn(index, n)
+		if err != nil {
+			return err
+		}
 		rec := u.chunk(index, n)
 		if err := sealFrom(&rec, io.NewSectionReader(at, from, n), n); err != nil {
+			turn.end(false)
 			return shortRead(err, size)
 		}
 		payload := peer.RereadPayload(io.NewSectionReader(at, from, n), n, func() {
@@ -200,7 +207,7 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 		u.read[index] = payload
 		u.mu.Unlock()
 		u.manifest.Size += uint64(n)
-		if err := u.send(index, rec, payload); err != nil {
+		if err := u.send(index, rec, payload, turn); err != nil {
 			return err
 		}
 	}
@@ -250,12 +257,17 @@ func (u *chunkWriter) slot() error {
 	case err := <-u.failed:
 		return err
 	case <-u.ctx.Done():
-		return foci.Errorf(foci.Canceled, "given up before all chunks were stored, the object is unchanged: %w", context.Cause(u.ctx))
+		return uploadCanceled(u.ctx)
 	}
 }
 
 // store sends one chunk. Its buffer is free again when no attempt reads it.
 func (u *chunkWriter) store(index uint32, chunk source) error {
+	turn, err := u.awaitTurn(index, int64(len(chunk.memory.B)))
+	if err != nil {
+		chunk.memory.Free()
+		return err
+	}
 	rec := u.chunk(index, int64(len(chunk.memory.B)))
 	rec.Payload = chunk.memory.B
 	rec.Seal()
@@ -264,7 +276,7 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 		u.slots <- struct{}{}
 	})
 	payload.Summed(rec.Payload, chunk.sums)
-	return u.send(index, rec, payload)
+	return u.send(index, rec, payload, turn)
 }
 
 // chunk is the record of a chunk without content.
@@ -276,24 +288,29 @@ func (u *chunkWriter) chunk(index uint32, size int64) record.Record {
 	}
 }
 
-// send runs a chunk's transaction, which owns the payload from now on.
-func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payload) error {
+// send runs a chunk's transaction, which owns the payload and the turn from now on.
+func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payload, turn *chunkTurn) error {
 	defer payload.Release()
 	cfg, err := u.config(u.ctx, u.name, rec.ID, u.opts.Ack)
 	if err != nil {
+		turn.end(false)
 		return err
 	}
+	cfg.Deadline = turn.deadline
+	timeout := u.extendOnProgress(&cfg, int64(rec.Size), u.deadlineAfter(u.ctx, Off))
 	w := quorum.NewChunk(cfg, rec)
 	u.mu.Lock()
 	u.open[index] = func() {}
 	u.mu.Unlock()
 	op := u.op(rec.ID, wire.ChunkScope(u.name.Bucket, u.manifest.Upload, index), u.name.Bucket, foci.Bulk, cfg.Deadline)
-	op.Payload, op.Trace = payload, traceOf(u.ctx)
+	op.Payload, op.Trace, op.Timeout = payload, traceOf(u.ctx), timeout
 	op.Done = func() {
 		u.mu.Lock()
 		delete(u.open, index)
 		u.mu.Unlock()
-		if _, err := w.Result(); err != nil {
+		_, err := w.Result()
+		turn.end(err == nil)
+		if err != nil {
 			select {
 			case u.failed <- noHead(index, err):
 			default:

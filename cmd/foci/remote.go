@@ -38,6 +38,7 @@ type remoteFlags struct {
 	span       *otlp.Call   // the command in the trace of its caller; nil: it is in none
 
 	each    bool            // --timeout bounds each of many operations, not the command
+	given   bool            // --timeout was given
 	bounded bool            // --timeout was given, and bounds the command
 	signals context.Context // of the command, without the bound of --timeout
 
@@ -86,7 +87,8 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		r.signals = c.Context()
-		if r.each || !c.Flags().Changed("timeout") || r.timeout <= 0 {
+		r.given = c.Flags().Changed("timeout")
+		if r.each || !r.given || r.timeout <= 0 {
 			return run(c, args)
 		}
 		ctx, cancel := context.WithTimeoutCause(r.signals, r.timeout, errTimeout)
@@ -98,6 +100,15 @@ func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) 
 		}
 		return run(c, args)
 	}
+}
+
+// operationTimeout returns the client's timeout. Without --timeout it is zero, the client's
+// default, which does not end an upload that makes progress.
+func (r *remoteFlags) operationTimeout() time.Duration {
+	if !r.given && r.timeout == defaultTimeout {
+		return 0
+	}
+	return r.timeout
 }
 
 // afterTimeout returns how long a command may continue after its --timeout.
@@ -166,7 +177,7 @@ func (r *remoteFlags) config() (client.Config, error) {
 	if err != nil {
 		return client.Config{}, err
 	}
-	return client.Config{Remotes: append(t.Remotes, t.Members...), Tables: tables, Cluster: t.Cluster, Credential: t.Credential, Timeout: r.timeout, Stall: r.stall, Resends: resends, Stay: !r.sniff}, nil
+	return client.Config{Remotes: append(t.Remotes, t.Members...), Tables: tables, Cluster: t.Cluster, Credential: t.Credential, Timeout: r.operationTimeout(), Stall: r.stall, Resends: resends, Stay: !r.sniff}, nil
 }
 
 // parseTables reads --tables.
@@ -215,7 +226,7 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 	if r.read.Level == foci.One {
 		a.message("--read one: what is read may be old")
 	}
-	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask], Timeout: r.timeout}))
+	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask]}))
 	if r.traced && r.signals.Err() == nil {
 		a.showTrace(r.signals, c, r.trace)
 	}

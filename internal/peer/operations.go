@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/codec"
+	core "github.com/foci-store/foci/internal/core/operation"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/peer/operation"
@@ -16,6 +17,8 @@ import (
 type (
 	// Op describes an operation to run.
 	Op = operation.Op
+	// ProgressTimeout is a timeout that starts over while an operation makes progress.
+	ProgressTimeout = core.ProgressTimeout
 	// Running is an operation that was started.
 	Running = operation.Running
 	// Payload is the content of one record while it may be sent.

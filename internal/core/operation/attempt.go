@@ -30,6 +30,7 @@ type Attempt struct {
 	delivered bool
 
 	// Of long attempts: see Look.
+	sent   time.Duration // when it was sent
 	last   time.Duration // when moved has changed; at first, when it was sent
 	moved  int64         // as in the last Progress
 	others int64         // as in the last Progress
@@ -63,7 +64,7 @@ func (m *Machine) send(l *leg, e *txn.Effect) {
 		if l.op.answered && a.Number == 1 { // its turn has come late
 			l.op.progress = true
 		}
-		a.last = m.now
+		a.sent, a.last = m.now, m.now
 		m.long.add(a)
 	}
 	m.out = append(m.out, Effect{Do: Send, Attempt: a})

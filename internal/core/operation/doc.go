@@ -24,6 +24,11 @@
 //	Idle        an operation has no open attempt and leg: its payload may be freed; its last effect
 //	NeedLayout  an operation rests until Replan gives it a layout of at least this epoch
 //
+// # Timeouts
+//
+// An operation ends at its deadline. One that stores a long payload may also have a
+// [ProgressTimeout], which starts over while enough replicas make progress.
+//
 // # The fate of an attempt
 //
 // A link reports one of four fates of each attempt ([txn.Fate]): not sent, refused,

@@ -44,6 +44,9 @@ func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 		l := &room[0]
 		room = room[1:]
 		target := l.init(o, &asks[i])
+		if l.transfers() {
+			o.acks = 0
+		}
 		deadline := o.Deadline
 		if l.hint {
 			deadline = m.now + HintPatience
@@ -109,6 +112,9 @@ func (m *Machine) ended(l *leg, o *txn.Outcome) {
 	}
 	if m.cfg.Ended != nil {
 		m.cfg.Ended(l.msg, *o)
+	}
+	if l.transfers() && o.Err == nil {
+		l.op.acknowledged(m.now)
 	}
 	a := quorum.Answer{Node: o.Peer, Msg: o.Msg, Body: o.Body}
 	switch {

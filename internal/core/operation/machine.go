@@ -57,10 +57,11 @@ const (
 // Effect is one thing to do.
 type Effect struct {
 	Do      Action
-	Op      *Operation // of Answer, Idle and NeedLayout
-	Attempt *Attempt   // of Send and Cancel
-	Epoch   foci.Epoch // of NeedLayout
-	Ref     any        // for the shell's use
+	Op      *Operation    // of Answer, Idle and NeedLayout
+	Attempt *Attempt      // of Send and Cancel
+	Epoch   foci.Epoch    // of NeedLayout
+	Until   time.Duration // of NeedLayout: a later layout is of no use
+	Ref     any           // for the shell's use
 }
 
 // Machine runs the operations of one process. It is not safe for concurrent use.

@@ -24,7 +24,9 @@ type Op struct {
 	// Reread is the length of a payload that is not in the record: the shell reads
 	// it for each attempt. 0: the payload is in the record.
 	Reread int64
-	Ref    any // for the shell's use
+	// Timeout ends the operation before its deadline when it makes no progress.
+	Timeout ProgressTimeout
+	Ref     any // for the shell's use
 }
 
 // Operation is a running operation.
@@ -38,6 +40,8 @@ type Operation struct {
 	progress bool          // an attempt made progress since the last wake of the quorum machine
 	arrives  bool          // a part of an answer arrived since then
 	wake     time.Duration // time of the next wake; 0 = none
+	wanted   time.Duration // wanted is when the quorum machine wants to be woken; 0 = never
+	acks     int           // acks counts the replicas that have acknowledged the long payload that was sent last
 	lingers  time.Duration // once answered: how long legs may go on that make progress
 	place    int           // index in the heap of wakes; -1 = not in it
 }
@@ -84,8 +88,11 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 	switch {
 	case q.Done && !mutant.On(mutant.EndlessLinger):
 		m.wakes.set(o, m.now+m.cfg.Linger)
-	case q.Done || !o.answered:
+	case q.Done:
 		m.wakes.set(o, q.Wake)
+	case !o.answered:
+		o.wanted = q.Wake
+		m.wakes.set(o, o.nextWake(m.now))
 	}
 	if q.Done {
 		m.settle(o, false)
@@ -96,7 +103,7 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 	case m.closed:
 		m.giveUp(o) // Replan is not called any more
 	default:
-		m.out = append(m.out, Effect{Do: NeedLayout, Op: o, Epoch: q.Layout})
+		m.out = append(m.out, Effect{Do: NeedLayout, Op: o, Epoch: q.Layout, Until: o.end()})
 	}
 }
 
@@ -128,6 +135,9 @@ func (m *Machine) woken(o *Operation) {
 			return
 		}
 		m.settle(o, true)
+		return
+	}
+	if o.Timeout.Length > 0 && m.checkProgress(o) {
 		return
 	}
 	if m.now >= o.Deadline {

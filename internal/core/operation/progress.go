@@ -88,6 +88,9 @@ func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
 	if own != a.moved {
 		a.last = now
 		a.Op.arrives = true
+		if a.leg.transfers() && now-a.sent >= quickRefusal {
+			m.txns.Advanced(now, a.leg.id)
+		}
 	}
 	if a.Method == wire.MethodQuery {
 		others = 0

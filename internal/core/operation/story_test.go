@@ -22,10 +22,12 @@ import (
 //
 //	config [stall=D] [resends=N]                           before the first event
 //	T up|down NODE · T tick · T closing · T close
-//	T put|get|ask OP [deadline=D] [hedge=D] [reread=N] [level=one|all]
-//	                  a Write, an Any of one record, a Single of node a
+//	T put|chunk|get|ask OP [deadline=D] [hedge=D] [reread=N] [level=one|all] [timeout=D]
+//	                  a Write with or without its first phase, an Any of one record, a Single of node a
 //	T sent ATTEMPT CHANNEL · T moves|waits ATTEMPT
-//	T ok|lost|unsent|relaylost ATTEMPT · T refused ATTEMPT KIND [EPOCH] · T have ATTEMPT no|storing|stored
+//	T ok|lost|unsent|relaylost ATTEMPT · T refused ATTEMPT KIND [EPOCH] · T queuefull ATTEMPT
+//	 T have ATTEMPT no|storing|stored
+//	until T                                                every tick that is due up to T
 //	T replan OP EPOCH · T giveup OP
 //	T wake                                                 when the machine wants its next tick
 //
@@ -69,6 +71,9 @@ func (s *player) event(words []string) []string {
 		}
 		return nil
 	}
+	if words[0] == "until" {
+		return s.until(s.Duration(words[1]))
+	}
 	if s.m == nil {
 		s.m = New(s.cfg)
 	}
@@ -87,6 +92,8 @@ func (s *player) event(words []string) []string {
 		out = s.m.Closing(nil, now)
 	case "wake":
 		return []string{story.Wake(s.m.NextWake())}
+	case "chunk": // it may be queued without any effect
+		out = s.start(verb, words[2], story.Options(words[3:]))
 	case "put", "get", "read", "ask":
 		return s.render(s.start(verb, words[2], story.Options(words[3:])), words[2])
 	case "replan":
@@ -98,6 +105,16 @@ func (s *player) event(words []string) []string {
 		out = s.attempt(verb, words[2], words[3:])
 	}
 	return s.render(out, "")
+}
+
+// until runs the ticks that are due up to a time, and returns their effects with their times.
+func (s *player) until(end time.Duration) (lines []string) {
+	for due, ok := s.m.NextWake(); ok && due <= end; due, ok = s.m.NextWake() {
+		for _, line := range s.render(s.m.Tick(nil, due), "") {
+			lines = append(lines, due.String()+": "+line)
+		}
+	}
+	return lines
 }
 
 func (s *player) plan() quorum.Plan {
@@ -115,6 +132,8 @@ func (s *player) start(verb, name string, options map[string]string) []Effect {
 		switch o {
 		case "deadline":
 			op.Deadline = s.Duration(value)
+		case "timeout":
+			op.Timeout = ProgressTimeout{Length: s.Duration(value), Ends: s.Now + s.Duration(value), Need: 2}
 		case "hedge":
 			cfg.Hedge = s.Duration(value)
 		case "reread":
@@ -128,7 +147,7 @@ func (s *player) start(verb, name string, options map[string]string) []Effect {
 	cfg.Deadline = op.Deadline
 	id := foci.ObjectID(foci.Name{Bucket: "books", Key: name})
 	switch verb {
-	case "put":
+	case "put", "chunk":
 		rec := record.Record{ID: id, Name: foci.Name{Bucket: "books", Key: name}, Payload: []byte("x")}
 		rec.Op, rec.Size = record.OpPut, 1
 		if op.Reread > 0 {
@@ -136,7 +155,7 @@ func (s *player) start(verb, name string, options map[string]string) []Effect {
 		} else {
 			rec.Seal()
 		}
-		w := quorum.NewWrite(cfg, rec)
+		w := map[string]func(quorum.Config, record.Record) *quorum.Write{"put": quorum.NewWrite, "chunk": quorum.NewChunk}[verb](cfg, rec)
 		op.Quorum, s.results[name] = w, func() error { _, err := w.Result(); return err }
 	case "get":
 		y := quorum.NewAny(cfg, wire.Fetch{ID: id, Limit: 1, MaxBytes: 1 << 20})
@@ -188,6 +207,8 @@ func (s *player) attempt(verb, name string, words []string) []Effect {
 		d = txn.Delivery{Fate: txn.NotSent, Err: err}
 	case "canceled":
 		d = txn.Delivery{Fate: txn.Lost, Err: foci.Errorf(foci.Canceled, "not wanted")}
+	case "queuefull":
+		d = txn.Delivery{Fate: txn.Refused, Err: &foci.Error{Kind: foci.Busy, RetryAfter: 4 * time.Second}, Overload: wire.QueueFull}
 	case "refused":
 		d = txn.Delivery{Fate: txn.Refused, Err: foci.Errorf(s.Kind(words[0]), "no")}
 		if len(words) > 1 {

@@ -3,6 +3,7 @@ package txn
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/codec"
+	"github.com/foci-store/foci/internal/core/wire"
 )
 
 // Fate is the end of one attempt, as far as the sender can tell.
@@ -34,6 +35,8 @@ type Delivery struct {
 	Body  []byte        // that came with Msg
 	Err   error         // unless Answered
 	Epoch foci.Epoch    // of the layout of who refused, with StaleLayout
+	// Overload is the overload that the replica gave as the reason for Busy; zero: none.
+	Overload wire.Overload
 	// Relayed: the relay itself failed, not the replica behind it.
 	Relayed bool
 	// Moved: the attempt was sent twice, because its first channel was lost. The

@@ -11,7 +11,8 @@
 // and replicas keep no window of recent requests.
 //
 // Long payloads take turns in a send window for each peer and class. A leg that waits
-// for its turn does not stall.
+// for its turn does not stall. The window shrinks while the peer reports overload.
+// A [Line] decides which upload of a process submits its next chunk.
 //
 // The [Machine] is pure: no goroutine, lock or clock. It takes events and the time, and
 // appends effects to a slice. The shell calls it under one lock, carries out the

@@ -62,6 +62,7 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, id LegID, attempt u
 	case d.Fate == Answered && asked:
 		return m.haveAnswered(out, p, attempt, have.State)
 	case d.Fate == Answered:
+		m.acknowledged(p)
 		return m.finish(out, p, Outcome{Msg: d.Msg, Body: d.Body})
 	}
 	if e := p.log.entry(attempt); d.Moved && !mutant.On(mutant.FailoverForgets) && (e == nil || e.flags&wasAsk == 0) {
@@ -73,6 +74,7 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, id LegID, attempt u
 // haveAnswered continues a leg whose replica has answered a Have.
 func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wire.HaveState) []Effect {
 	if has == wire.HaveStored {
+		m.acknowledged(p)
 		return m.finish(out, p, Outcome{Stored: true})
 	}
 	if attempt != p.attempt || p.state != asking {
@@ -110,12 +112,18 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	if d.notApplied() {
 		p.undone |= bit(attempt)
 	}
+	p.setBack(d.Overload)
 	if attempt != p.attempt || !p.waiting() {
 		return out
 	}
 	p.cause = kind
 	switch kind {
 	case foci.Busy:
+		if d.Overload != 0 && p.room == hasRoom {
+			m.overloaded(p, d.Overload)
+			m.backOff(p, retryAfter(d.Err)) // it keeps its room, or the next leg would be refused too
+			return out
+		}
 		return m.retryLater(out, p, retryAfter(d.Err))
 	case foci.Closed:
 		if p.losses < quickResends {

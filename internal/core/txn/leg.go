@@ -115,7 +115,7 @@ const (
 	DefaultResends  = 5
 	DefaultGrowth   = 3
 	DefaultAskAbove = 16 << 10
-	DefaultWindow   = 32 << 20 // half of what a node holds for one principal, and a backend for its fsync
+	DefaultWindow   = 32 << 20 // what a node admits for one backend
 
 	minStall      = time.Millisecond
 	firstBackoff  = 10 * time.Millisecond

@@ -31,6 +31,7 @@ type pending struct {
 	deadline   time.Duration
 	stall      time.Duration
 	due        time.Duration // of its timer
+	moved      time.Duration // see Machine.LastProgress
 	size       int64
 	channel    Channel  // of the last attempt that a channel took
 	prev, next *pending // among the legs of first
@@ -50,6 +51,9 @@ type pending struct {
 	losses     uint8 // channels lost
 	grown      uint8 // how often its stall time has doubled
 	refunds    uint8 // resends that cost nothing, as the replica was storing
+	setbacks   uint8 // failed attempts: see maxSetbacks
+	shrinks    uint8 // of its window when the leg was last sent
+	advanced   bool  // bytes of the present attempt have moved
 	mutation   bool
 	reread     bool // its payload is not in memory
 	canAsk     bool

@@ -85,7 +85,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	if relay != noPeer {
 		next = relay
 	}
-	if p.state != queued || p.peer != to { // else its turn has come
+	if p.peer != to || !m.keepsRoom(p) {
 		m.leaveWindow(p)
 	}
 	p.peer = to
@@ -101,6 +101,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 		return out
 	}
 	p.attempt++
+	p.shrinks = m.windowOf(p).shrinks
 	p.log.begin(m.now-p.submitted, to, relay, p.asked)
 	e := Effect{
 		Do: Transmit, Class: p.class, Attempt: p.attempt, Leg: p.id, Ref: p.ref,
@@ -130,9 +131,15 @@ func (m *Machine) park(p *pending, at uint16) {
 	m.schedule(p, p.deadline)
 }
 
-// retryLater delays a leg for the given time and longer each time, with jitter.
+// retryLater takes a leg out of its send window and delays it.
 func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Effect {
 	m.leaveWindow(p)
+	m.backOff(p, after)
+	return out
+}
+
+// backOff delays a leg for the given time and longer each time, with jitter.
+func (m *Machine) backOff(p *pending, after time.Duration) {
 	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)
 	wait = max(wait, min(after, maxRetryAfter))
 	spread := uint64(p.id) * 0x9e3779b97f4a7c15 >> 54 // 0..1023
@@ -141,7 +148,6 @@ func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Ef
 	p.state = backoff
 	m.stats.Backoffs++
 	m.schedule(p, m.now+wait)
-	return out
 }
 
 // retryAfter is the RetryAfter of an error.

@@ -21,7 +21,7 @@ import (
 //	T up|down NODE · T routes                              (after a route line) · T tick · T close
 //	T put|get LEG TARGET [size=N] [stall=D] [resends=N] [deadline=D]
 //	T sent LEG ATTEMPT CHANNEL TABLE · T reply LEG ATTEMPT · T have LEG ATTEMPT no|storing|stored|conflict
-//	T progress LEG ATTEMPT
+//	T progress LEG ATTEMPT · T overloaded LEG ATTEMPT
 //	T fail LEG ATTEMPT KIND [D|moved] · T cancel LEG
 //	T wake D|never                                         when the machine wants its next tick
 //	T pending                                              what it holds
@@ -124,6 +124,10 @@ func (s *player) answer(now time.Duration, words []string) []Effect {
 		default:
 			d.Err.(*foci.Error).RetryAfter = s.Duration(words[4])
 		}
+		return s.m.Delivered(nil, now, id, n, d)
+	case "overloaded":
+		d := failure(&foci.Error{Kind: foci.Busy, RetryAfter: 500 * time.Millisecond})
+		d.Overload = wire.MemoryFull
 		return s.m.Delivered(nil, now, id, n, d)
 	}
 	s.T.Fatalf("%v: no such event", words)

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
@@ -9,11 +10,14 @@ import (
 )
 
 // window is the send window of one class to one peer: it bounds the long payloads that the
-// peer has not answered (backpressure). A peer refuses what exceeds its memory only after
-// the bytes have arrived, so without a window most of a link carries bodies that are refused.
+// peer has not answered (backpressure). The other payloads wait here, where they cost the
+// peer nothing. The window shrinks when the peer reports overload: see progress.go.
 type window struct {
-	used  int64      // bytes of the legs that have room
-	queue []*pending // legs that wait for room, oldest first
+	used    int64         // bytes of the legs that have room
+	queue   []*pending    // legs that wait for room, oldest first
+	cut     int64         // bytes by which the window is smaller than Config.Window
+	shrinks uint8         // how often it has shrunk, modulo 256
+	moved   time.Duration // when a leg last made progress
 }
 
 // room is the relation of a leg to the window of its replica's node, by whichever path. A leg
@@ -40,7 +44,17 @@ func (m *Machine) windowOf(p *pending) *window { return &m.peers[p.peer].windows
 
 // fits reports whether a window has room for a leg. An empty one takes any.
 func (m *Machine) fits(w *window, p *pending) bool {
-	return w.used == 0 || w.used+p.size <= m.cfg.Window
+	return w.used == 0 || w.used+p.size <= m.cfg.Window-w.cut
+}
+
+// keepsRoom reports whether a leg that is about to be sent uses the room that it has: its turn
+// has come, or an overloaded peer refused it and the shrunken window still holds it.
+func (m *Machine) keepsRoom(p *pending) bool {
+	if p.state != backoff {
+		return p.state == queued
+	}
+	w := m.windowOf(p)
+	return w.used == p.size || w.used <= m.cfg.Window-w.cut
 }
 
 // enterWindow reports whether a leg may be sent now. If not, the leg is queued, and only
@@ -51,12 +65,15 @@ func (m *Machine) enterWindow(p *pending) bool {
 		return true
 	}
 	w := m.windowOf(p)
-	if len(w.queue) == 0 && m.fits(w, p) {
-		w.used += p.size
-		p.room = hasRoom
+	at := len(w.queue)
+	for at > 0 && w.queue[at-1].seq > p.seq { // a leg that is resent keeps its place
+		at--
+	}
+	if at == 0 && m.fits(w, p) {
+		w.give(p)
 		return true
 	}
-	w.queue = append(w.queue, p)
+	w.queue = slices.Insert(w.queue, at, p)
 	p.room, p.state, p.cause = awaitsRoom, queued, foci.Busy
 	m.schedule(p, p.deadline)
 	return false
@@ -78,10 +95,16 @@ func (m *Machine) leaveWindow(p *pending) {
 	for len(w.queue) > 0 && m.fits(w, w.queue[0]) {
 		next := w.queue[0]
 		w.remove(0)
-		w.used += next.size
-		next.room = hasRoom
+		w.give(next)
+		next.moved = max(next.moved, w.moved)
 		m.schedule(next, m.now)
 	}
+}
+
+// give gives a leg its room.
+func (w *window) give(p *pending) {
+	w.used += p.size
+	p.room = hasRoom
 }
 
 // remove takes a leg out of the queue. It moves the older ones, of which there are mostly none.

@@ -193,7 +193,7 @@ func failure(err error, sent bool) txn.Delivery {
 	var said *mesh.PeerError
 	switch k := foci.KindOf(err); {
 	case errors.As(err, &said):
-		d.Epoch, d.Moved = said.Epoch, said.Moved
+		d.Epoch, d.Moved, d.Overload = said.Epoch, said.Moved, said.Overload
 	case !sent && !mutant.On(mutant.UnsentMayApply):
 		d.Fate = txn.NotSent
 	case k == foci.Unreachable, k == foci.Busy, k == foci.Closed:

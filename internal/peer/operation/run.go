@@ -26,6 +26,8 @@ type Op struct {
 	Among    []foci.Group  // the only groups to ask; nil: all of the bucket
 	Stall    time.Duration // a leg without an answer for this long is stalled; 0 = Config.Stall
 	Resends  int           // of a stalled leg; 0 = Config.Resends, < 0 = none
+	// Timeout ends an operation with a long payload when it makes no progress.
+	Timeout core.ProgressTimeout
 	// Payload is that of the operation's record. The operation holds it until it is
 	// idle. It may be nil.
 	Payload *Payload
@@ -75,7 +77,7 @@ func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 	}
 	o.core.Op = core.Op{
 		Quorum: m, Scope: op.Scope, Class: op.Class, Deadline: op.Deadline, Trace: o.Trace, Stall: op.Stall, Resends: op.Resends,
-		Ref: o,
+		Timeout: op.Timeout, Ref: o,
 	}
 	if op.Payload != nil {
 		op.Payload.hold()

@@ -139,19 +139,19 @@ func (r *Runner) carryOut(e *core.Effect) {
 	case core.Idle:
 		e.Op.Ref.(*Running).release()
 	case core.NeedLayout:
-		o := e.Op // e is used again
-		r.cfg.Layouts.Need(e.Epoch, o.Deadline, func(s *layout.Snapshot) { r.replan(o, s) })
+		o, until := e.Op, e.Until // e is used again
+		r.cfg.Layouts.Need(e.Epoch, until, func(s *layout.Snapshot) { r.replan(o, until, s) })
 	}
 }
 
 // replan passes the layout that an operation needs. While its bucket is being created, that is
 // a later one.
-func (r *Runner) replan(o *core.Operation, s *layout.Snapshot) {
+func (r *Runner) replan(o *core.Operation, until time.Duration, s *layout.Snapshot) {
 	run := o.Ref.(*Running)
 	groups := run.Among
 	if groups == nil {
 		if _, created := s.PlannedBy(run.Bucket); !created {
-			r.cfg.Layouts.Need(s.Epoch+1, o.Deadline, func(s *layout.Snapshot) { r.replan(o, s) })
+			r.cfg.Layouts.Need(s.Epoch+1, until, func(s *layout.Snapshot) { r.replan(o, until, s) })
 			return
 		}
 		groups = r.cfg.Layouts.Nearest(s, run.Bucket, run.ID)

@@ -1,0 +1,113 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/operation"
+	"github.com/foci-store/foci/internal/core/txn"
+)
+
+const (
+	// lineChunks is how many chunks a client stores at a time for each set of replicas: one
+	// and a half send windows, so that a window is never empty while a chunk is hashed.
+	lineChunks = txn.DefaultWindow / foci.MaxPayload * 3 / 2
+
+	// turnChunks is how many chunks an upload stores before it goes to the end of the line, so
+	// that a huge upload does not starve the others.
+	turnChunks = 16
+)
+
+// chunkLine is the shell of a client's [txn.Line]. Each place refers to a channel that is
+// closed when the chunk may go.
+type chunkLine struct {
+	mu   sync.Mutex
+	line txn.Line // guarded by mu
+}
+
+// step runs an event of the line and lets the chunks go that it returns. It returns when the
+// next tick is due.
+func (l *chunkLine) step(event func(*txn.Line) []*txn.Place) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range event(&l.line) {
+		close(p.Ref.(chan struct{}))
+	}
+	return l.line.Due()
+}
+
+// chunkTurn is the permission to send one chunk.
+type chunkTurn struct {
+	client   *Client
+	place    txn.Place
+	deadline time.Duration // of the chunk's transaction
+}
+
+// end gives the turn back.
+func (t *chunkTurn) end(stored bool) {
+	t.client.line.step(func(l *txn.Line) []*txn.Place { return l.Leave(t.client.peer.Now(), &t.place, stored) })
+}
+
+var errNoChunkTurn = &foci.Error{
+	Kind: foci.Busy, Msg: "earlier uploads of this client took all of its time, the object is unchanged",
+	Fix: "run fewer at a time, or allow more time",
+}
+
+// awaitTurn waits until a chunk of size bytes may be sent. The wait counts against a timeout that
+// the caller has set, but not against the default one.
+func (u *chunkWriter) awaitTurn(index uint32, size int64) (*chunkTurn, error) {
+	c, ready := u.client, make(chan struct{})
+	// With a timeout of its own an upload must not wait long, so it keeps its rank only briefly.
+	if index%turnChunks == 0 || u.fixedTimeout && u.opts.Timeout > 0 && index%chunkWindow == 0 {
+		u.since = c.peer.Now()
+	}
+	t := &chunkTurn{client: c, place: txn.Place{Since: u.since, Ref: ready}, deadline: u.deadline(u.ctx)}
+	if size <= operation.LongPayload {
+		return t, nil
+	}
+	snapshot := c.layout.Load()
+	limit := lineChunks * max(1, len(snapshot.Nodes)/max(1, len(snapshot.GroupsOf(u.name.Bucket))))
+	due := c.line.step(func(l *txn.Line) []*txn.Place {
+		if l.Join(c.peer.Now(), &t.place, limit) {
+			return []*txn.Place{&t.place}
+		}
+		return nil
+	})
+	if err := u.waitInLine(t, ready, due); err != nil {
+		t.end(false)
+		return nil, err
+	}
+	if !u.fixedTimeout {
+		t.deadline = u.deadline(u.ctx)
+	}
+	return t, nil
+}
+
+// waitInLine waits until ready is closed, and runs the ticks of the line meanwhile.
+func (u *chunkWriter) waitInLine(t *chunkTurn, ready <-chan struct{}, due time.Duration) error {
+	now := u.client.peer.Now
+	for {
+		if u.fixedTimeout {
+			due = min(due, t.deadline)
+		}
+		select {
+		case <-ready:
+			return nil
+		case err := <-u.failed:
+			return err
+		case <-u.ctx.Done():
+			return uploadCanceled(u.ctx)
+		case <-time.After(due - now()):
+		}
+		if u.fixedTimeout && now() >= t.deadline {
+			return errNoChunkTurn
+		}
+		due = u.client.line.step(func(l *txn.Line) []*txn.Place { return l.Tick(now()) })
+	}
+}
+
+func uploadCanceled(ctx context.Context) error {
+	return foci.Errorf(foci.Canceled, "given up before all chunks were stored, the object is unchanged: %w", context.Cause(ctx))
+}

@@ -1,0 +1,94 @@
+package txn
+
+import (
+	"slices"
+	"time"
+)
+
+// Line orders the chunks of the uploads of one process. It lets a few chunks be stored at a
+// time, and gives a free place to the upload that began first. So uploads finish one after the
+// other, and an interrupted batch leaves few chunks that belong to no object.
+//
+// The line holds chunks back only while others are being stored. When no chunk has been stored
+// for [LinePatience], every waiting chunk goes ahead and meets its own timeout. So chunks that
+// have no quorum delay the others only briefly.
+//
+// A Line is pure. The caller calls Join before it sends a chunk, Leave when the chunk has ended
+// or stops waiting, and Tick at the time of Due. The zero value is an empty line.
+type Line struct {
+	limit   int
+	running int
+	round   uint64        // round counts how often the running chunks were written off.
+	moved   time.Duration // moved is when a chunk was last stored, or the line was last empty.
+	waiting []*Place      // by Since
+}
+
+// LinePatience is how long a [Line] holds chunks back while none is stored.
+const LinePatience = 5 * time.Second
+
+// Place is one chunk in a [Line].
+type Place struct {
+	Since time.Duration // Since is when the chunk's upload began. Earlier uploads go first.
+	Ref   any           // Ref is for the caller's use.
+
+	round   uint64
+	counted bool
+}
+
+// Join reports whether a chunk may go at once. If not, a later Leave or Tick returns it.
+// limit is the number of chunks that may run at a time.
+func (l *Line) Join(now time.Duration, p *Place, limit int) bool {
+	l.limit = limit
+	if l.running == 0 {
+		l.moved = now
+	}
+	if len(l.waiting) == 0 && l.running < limit {
+		l.run(p)
+		return true
+	}
+	at := len(l.waiting)
+	for at > 0 && l.waiting[at-1].Since > p.Since {
+		at--
+	}
+	l.waiting = slices.Insert(l.waiting, at, p)
+	return false
+}
+
+// Leave removes a chunk, and returns the chunks that may go in its place.
+func (l *Line) Leave(now time.Duration, p *Place, stored bool) (next []*Place) {
+	if stored {
+		l.moved = now
+	}
+	if p.counted && p.round == l.round {
+		l.running--
+	} else if at := slices.Index(l.waiting, p); at >= 0 {
+		l.waiting = slices.Delete(l.waiting, at, at+1)
+	}
+	p.counted = false
+	for len(l.waiting) > 0 && l.running < l.limit {
+		l.run(l.waiting[0])
+		next = append(next, l.waiting[0])
+		l.waiting = slices.Delete(l.waiting, 0, 1)
+	}
+	return next
+}
+
+// Due returns when Tick must be called, if chunks wait.
+func (l *Line) Due() time.Duration { return l.moved + LinePatience }
+
+// Tick returns all waiting chunks if none has been stored for LinePatience. Neither they nor
+// the running chunks count against the limit afterwards.
+func (l *Line) Tick(now time.Duration) (next []*Place) {
+	if now < l.Due() {
+		return nil
+	}
+	next, l.waiting = l.waiting, nil
+	l.running, l.moved = 0, now
+	l.round++
+	return next
+}
+
+func (l *Line) run(p *Place) {
+	l.running++
+	p.round, p.counted = l.round, true
+}

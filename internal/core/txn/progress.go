@@ -1,0 +1,73 @@
+package txn
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+const (
+	// maxSetbacks is how many attempts of a leg may fail before its progress stops counting.
+	// Without this bound a body that is sent and refused over and over would never time out.
+	maxSetbacks = 4
+
+	// regrowth divides the size of an acknowledged payload to give the bytes by which a
+	// shrunken window grows.
+	regrowth = 8
+)
+
+// Advanced reports that the replica has taken more bytes of a leg's long payload. The
+// legs that are queued behind it make progress, too.
+func (m *Machine) Advanced(now time.Duration, id LegID) {
+	m.advance(now)
+	if p := m.find(id); p != nil && p.setbacks <= maxSetbacks {
+		p.moved, p.advanced = m.now, true
+		m.windowOf(p).moved = m.now
+	}
+}
+
+// LastProgress returns when a leg with a long payload last came closer to its end: when its own
+// bytes moved or, while it waits for its turn at a reachable peer, when another leg of its window
+// made progress. It returns 0 if that has not happened.
+func (m *Machine) LastProgress(id LegID) time.Duration {
+	p := m.find(id)
+	if p == nil {
+		return 0
+	}
+	waits := p.state == queued || p.state == backoff && p.cause == foci.Busy
+	if waits && p.setbacks <= maxSetbacks {
+		return max(p.moved, m.windowOf(p).moved)
+	}
+	return p.moved
+}
+
+// acknowledged records that the replica has stored the payload of a leg.
+func (m *Machine) acknowledged(p *pending) {
+	if p.size > longPayload {
+		w := m.windowOf(p)
+		w.moved, w.cut = m.now, max(0, w.cut-p.size/regrowth)
+	}
+}
+
+// setBack records a failed attempt. An overloaded peer that refuses a body right away
+// only delays the leg, which is no setback.
+func (p *pending) setBack(overload wire.Overload) {
+	if overload == 0 || p.advanced {
+		p.setbacks = min(p.setbacks+1, maxSetbacks+1)
+	}
+	p.advanced = false
+}
+
+// overloaded halves the window of a leg that an overloaded peer has refused. The refusals of
+// legs that were in the window together halve it once.
+func (m *Machine) overloaded(p *pending, overload wire.Overload) {
+	w := m.windowOf(p)
+	if p.shrinks == w.shrinks {
+		w.shrinks++
+		w.cut = m.cfg.Window - min(m.cfg.Window-w.cut, w.used)/2
+	}
+	if overload == wire.QueueFull { // the peer is storing the bodies of other senders
+		p.moved, w.moved = m.now, m.now
+	}
+}
