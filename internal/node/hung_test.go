@@ -206,7 +206,8 @@ func TestHungReadDoesNotBlockItsChannel(t *testing.T) {
 	for _, side := range []string{"reader", "writer"} {
 		t.Run(side, func(t *testing.T) {
 			d := startTwoDisks(t)
-			l := dial(t, d.Node)
+			// The client would otherwise close the channel itself, after three missed pings.
+			l := dialWith(t, d.Node, mesh.Config{Cluster: "test", Role: foci.RoleTransport, Timing: mesh.Timing{PingMisses: 1000}})
 			var blocked <-chan error
 			if side == "reader" {
 				d.put(l, 1, "content")
