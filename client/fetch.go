@@ -22,7 +22,13 @@ func resolved(n foci.Name, f *quorum.Found) *paging.Object {
 }
 
 // metaOf returns the user's metadata of a snapshot.
-func metaOf(s *paging.Snapshot) []byte { return record.ContentMeta(s.First().Op, s.First().Meta) }
+func metaOf(s *paging.Snapshot) []byte {
+	base := s.Base()
+	if base == nil {
+		return nil
+	}
+	return record.ContentMeta(base.Op, base.Meta)
+}
 
 // scan lists and verifies the records of a found object, and fetches up to prefetch
 // bytes of payload with them. If owner is not nil, that payload is in a pooled buffer:

@@ -212,7 +212,7 @@ func (l *logServer) fetch(f *wire.Fetch) (r wire.FetchReply, body []byte) {
 		b = b[:min(len(b), left)]
 		offset, left = 0, left-len(b)
 		body = append(body, b...)
-		r.Entries = append(r.Entries, wire.FetchedEntry{Entry: e.Entry, Bytes: uint32(len(b))})
+		r.Entries = append(r.Entries, wire.FetchedEntry{Entry: e.Entry, Bytes: uint32(len(b)), Meta: e.Meta})
 	}
 	return r, body
 }

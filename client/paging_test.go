@@ -95,3 +95,31 @@ func TestStatOfReplacedObject(t *testing.T) {
 		t.Errorf("got %+v, want the new version: %v", info, err)
 	}
 }
+
+// TestGetIgnoresMetadataOfLatePut stores a put below the appends of an object without a
+// base, between the version query and the first fetch. The get leaves out the put's
+// content, so it must leave out its metadata too.
+func TestGetIgnoresMetadataOfLatePut(t *testing.T) {
+	t.Parallel()
+	l := &logServer{}
+	l.add(record.OpAppend, 10, "a")
+	l.add(record.OpAppend, 20, "b")
+	s := liar(t, func(in *mesh.Incoming) {
+		l.mu.Lock()
+		if in.Method == wire.MethodFetch && l.fetches.Load() == 0 {
+			l.add(record.OpPut, 5, "late")
+			l.log[0].Meta = []byte("late")
+			l.log[0].Seal()
+		}
+		l.mu.Unlock()
+		l.answer(in)
+	})
+	r, err := s.Get(t.Context(), name("k"), client.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if got, err := io.ReadAll(r); err != nil || string(got) != "ab" || len(r.Meta) > 0 {
+		t.Errorf("got %q with metadata %q, want \"ab\" and no metadata: %v", got, r.Meta, err)
+	}
+}

@@ -29,7 +29,7 @@ func (o *Object) head(ctx context.Context) (record.Head, error) {
 	if err := o.closed(); err != nil || o.found.Inline || o.info.Appends > 0 || o.info.Size == 0 {
 		return nil, err
 	}
-	first := o.snapshot.First()
+	first := o.snapshot.Base()
 	if !first.Manifest {
 		return nil, nil
 	}

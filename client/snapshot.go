@@ -53,7 +53,7 @@ func (r *Reader) unchanged() (paxos.Condition, error) {
 	var base *record.Entry
 	var meta []byte
 	if !r.found.Vote.Base.IsZero() {
-		first := r.pages.Snapshot().First()
+		first := r.pages.Snapshot().Base()
 		base, meta = &first.Entry, first.Meta
 	}
 	is, err := paxos.StateOf(&r.found.Vote, base, meta)
@@ -61,7 +61,7 @@ func (r *Reader) unchanged() (paxos.Condition, error) {
 }
 
 // ofContent are the fields of the metadata of S3 that are about the content, not the object.
-var ofContent = []string{"size", "md5", "checksum", "sum", "etag", "parts", "upload", "version", "written", "long_key"}
+var ofContent = []string{"size", "md5", "checksum", "sum", "etag", "parts", "upload", "version", "written", "written_for", "long_key"}
 
 // inherited is the metadata that new content takes over from the old one.
 func inherited(meta []byte) []byte {

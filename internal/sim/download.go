@@ -125,11 +125,7 @@ func (d *download) read(r *paging.Reader, then func()) {
 }
 
 func (d *download) finish() {
-	var base *wire.FetchedEntry
-	if !d.found.Vote.Base.IsZero() {
-		base = d.snapshot.First()
-	}
-	d.done(base, string(d.content), nil)
+	d.done(d.snapshot.Base(), string(d.content), nil)
 }
 
 // split cuts content into the values of [check.Op].Read. Each value ends with a dot,

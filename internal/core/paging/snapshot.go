@@ -80,9 +80,14 @@ func (s *Snapshot) Size() int64 {
 	return last.offset + int64(last.vote.Size)
 }
 
-// First returns the first record of the listing with its metadata. That record is
-// the base, if the object has one.
-func (s *Snapshot) First() *wire.FetchedEntry { return &s.first.entries[0] }
+// Base returns the object's base with its metadata, or nil if the object has only
+// appends. The listing of such an object may begin with a base that arrived late.
+func (s *Snapshot) Base() *wire.FetchedEntry {
+	if s.object.Vote.Base.IsZero() {
+		return nil
+	}
+	return &s.first.entries[0]
+}
 
 // spanAt returns the index of the span that holds the byte at an offset.
 func (s *Snapshot) spanAt(offset int64) int {
