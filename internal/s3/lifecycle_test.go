@@ -167,6 +167,8 @@ func TestLifecycleAcceptsCommonForms(t *testing.T) {
 		"\ufeff<?xml version=\"1.0\"?>\r\n" + strings.ReplaceAll(oneRule("<Filter><!-- all --></Filter>"+expireInADay), "><", ">\r\n  <"),
 		strings.Replace(oneRule(`<ID>r</ID><Filter xmlns=""/>`+expireInADay), ">", ` xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`, 1),
 		oneRule("<Expiration><Days> 1 </Days><ExpiredObjectDeleteMarker>false</ExpiredObjectDeleteMarker></Expiration>"),
+		oneRule("<Expiration><ExpiredObjectDeleteMarker>false</ExpiredObjectDeleteMarker></Expiration>" + expireNoncurrent),
+		oneRule("<Expiration/>" + abortInADay),
 		oneRule("<Filter><Prefix/>" + tagA + "</Filter><Expiration><Date>2030-01-01T00:00:00.000Z</Date></Expiration>"),
 		oneRule("<Filter><Prefix/><And><Prefix>a</Prefix><Tag><Key>a</Key><Value/></Tag></And></Filter>" + expireInADay),
 		oneRule("<Filter><And><Prefix>a</Prefix><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan></And></Filter>" + expireNoncurrent),

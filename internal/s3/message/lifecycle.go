@@ -186,7 +186,7 @@ func (r *LifecycleRule) parseActions(rule *element) {
 }
 
 // parseExpiration treats zero days, an empty date and "false" as absent, because some clients
-// write every field.
+// write every field. As in S3, an element that is empty or holds only "false" expires nothing.
 func (r *LifecycleRule) parseExpiration(e *element) {
 	given := 0
 	if r.ExpireDays = int(r.number(e.child("Days"), 32)); r.ExpireDays > 0 {
@@ -207,7 +207,8 @@ func (r *LifecycleRule) parseExpiration(e *element) {
 	if r.ExpireMarkers = markers; markers {
 		given++
 	}
-	if given != 1 {
+	inactive := given == 0 && e.child("Days") == nil && e.child("Date") == nil
+	if given != 1 && !inactive {
 		r.disable(fault.MalformedXML.With("<Expiration> needs exactly one of <Days>, <Date> and <ExpiredObjectDeleteMarker>"))
 	}
 }
