@@ -142,7 +142,7 @@ func (b *store) Copy(ctx context.Context, dstKey, srcKey string, opts *driver.Co
 	if err := before(opts.BeforeCopy); err != nil {
 		return err
 	}
-	from, meta := io.Reader(r), client.Meta(r.Meta)
+	from, meta := io.Reader(r), client.Meta(copiedMeta(r.Meta))
 	if a := attributesOf(r.Meta); a.MD5 != nil && a.md5(&r.Info) == nil {
 		sum := newDigest()
 		from, meta = io.TeeReader(r, sum), func() ([]byte, error) { return a.encode(sum) }

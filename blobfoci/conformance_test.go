@@ -222,3 +222,18 @@ func TestOpenURL(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyDropsS3VersionAndAge(t *testing.T) {
+	_, s := cluster(t)
+	meta := client.Meta([]byte(`{"etag":"e","tags":"a=1","version":"v","written":1,"written_for":2}`))
+	if _, err := s.Put(t.Context(), foci.Name{Bucket: "photos", Key: "k"}, strings.NewReader("x"), 1, client.PutOptions{Meta: meta}); err != nil {
+		t.Fatal(err)
+	}
+	if err := OpenBucket(s, "photos").Copy(t.Context(), "copy", "k", nil); err != nil {
+		t.Fatal(err)
+	}
+	const want = `{"etag":"e","tags":"a=1"}`
+	if info, err := s.Stat(t.Context(), foci.Name{Bucket: "photos", Key: "copy"}); err != nil || string(info.Meta) != want {
+		t.Errorf("the copy has metadata %s, want %s: %v", info.Meta, want, err)
+	}
+}

@@ -41,6 +41,20 @@ func attributesOf(meta []byte) attributes {
 	return a
 }
 
+// copiedMeta returns the metadata for a copy, without the S3 version ID and the age that the
+// S3 gateway may have stored for the source.
+func copiedMeta(meta []byte) []byte {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(meta, &fields) != nil || fields["md5"] == nil && fields["etag"] == nil && fields["written_for"] == nil {
+		return meta
+	}
+	for _, name := range []string{"version", "written", "written_for"} {
+		delete(fields, name)
+	}
+	rest, _ := json.Marshal(fields) // the fields were valid JSON
+	return rest
+}
+
 // digest is the MD5 of what is written to it, and its size.
 type digest struct {
 	hash.Hash

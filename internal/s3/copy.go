@@ -208,7 +208,7 @@ func (c *call) inherit(a *object.Attributes, from *source) error {
 	given, redirect := a.Tags, a.Redirect
 	if !replace {
 		*a = *from.a
-		a.Content, a.Version, a.Written, a.Key = object.Content{}, "", 0, nil
+		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = object.Content{}, "", 0, 0, nil
 	}
 	a.Redirect = redirect // is never copied
 	a.Tags = from.a.Tags

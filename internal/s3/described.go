@@ -139,7 +139,7 @@ func (c *call) tag(tags string, status int) error {
 		}
 		a.Tags = tags
 		info := o.Info()
-		a.Written = a.Modified(&info).UnixNano()
+		a.KeepAge(&info)
 		when := client.PutOptions{}
 		if info.Appends == 0 {
 			when.IfVersion = info.Version // else tags would bring replaced content back

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // Objects is what a copy needs of the store.
@@ -93,7 +94,7 @@ func (o session) Copy(ctx context.Context, from, to foci.Name) (int64, error) {
 		return 0, err
 	}
 	defer obj.Close()
-	meta := obj.Meta
+	meta := reserved.CopiedMeta(obj.Meta)
 	if o.meta != nil {
 		meta = o.meta
 	}

@@ -118,8 +118,8 @@ func selects(f *message.LifecycleFilter, size int64, a *object.Attributes) bool 
 // because it has no version for a compare-and-set.
 func (b *Bucket) expired(r *message.LifecycleRule, info *client.Info) bool {
 	a := object.Of(info)
-	modified := a.Modified(info)
-	due := b.due(modified, r.ExpireDays) || !r.ExpireDate.IsZero() && modified.Before(b.Now)
+	created := a.Created(info)
+	due := b.due(created, r.ExpireDays) || !r.ExpireDate.IsZero() && created.Before(b.Now)
 	return due && info.Appends == 0 && selects(&r.Filter, info.Size, a)
 }
 
@@ -135,7 +135,8 @@ func (b *Bucket) expireCurrent(ctx context.Context, r *message.LifecycleRule) er
 			eg.Go(func() error { return err })
 			break
 		}
-		if !item.Removed && b.expired(r, &client.Info{Version: item.Version, Size: item.Size, Appends: item.Appends, Meta: item.Meta}) {
+		info := client.Info{Name: foci.Name{Bucket: b.Name, Key: item.Key}, Version: item.Version, Size: item.Size, Appends: item.Appends, Meta: item.Meta}
+		if !item.Removed && b.expired(r, &info) {
 			eg.Go(func() error { return b.removeCurrent(ctx, r, &item) })
 		}
 	}

@@ -33,6 +33,10 @@ type Attributes struct {
 	Version            string            `json:"version,omitempty"`  // in a bucket with versions; empty: null
 	Written            int64             `json:"written,omitempty"`  // ns since 1970, when content was copied since; 0: its version says so
 	Key                []byte            `json:"long_key,omitempty"` // of a record of an earlier version that cannot have it in its name
+
+	// WrittenFor is a checksum of the name of the object for which Written was set, or zero.
+	WrittenFor uint32 `json:"written_for,omitempty"`
+
 	Content
 }
 

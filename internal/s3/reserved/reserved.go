@@ -1,5 +1,6 @@
 // Package reserved names the records that the S3 gateway keeps about a bucket. The gateway
-// writes the records, and package client removes them together with the bucket.
+// writes the records, and package client removes them together with the bucket. The package
+// also knows the metadata fields that belong to one S3 version and must not be copied.
 package reserved
 
 import (

@@ -36,13 +36,15 @@ func (s Store) History(ctx context.Context, n foci.Name) (History, error) {
 	var h History
 	var successor time.Time
 	if c != nil {
-		successor = c.a.Modified(&c.Info)
+		successor = c.a.Created(&c.Info)
 	}
 	for e, err := range s.Of(ctx, n) {
 		switch {
 		case err != nil:
 			return History{}, err
 		case c != nil && e.Version.Time >= c.version().Time:
+			continue
+		case len(h.Noncurrent) > 0 && sameNull(h.Noncurrent[len(h.Noncurrent)-1].Entry, e):
 			continue
 		case !successor.IsZero():
 			h.Noncurrent = append(h.Noncurrent, Noncurrent{e, successor})
@@ -57,8 +59,24 @@ func (s Store) History(ctx context.Context, n foci.Name) (History, error) {
 // Expire permanently removes an entry of a [History]. Unlike [Store.Drop] it never changes the
 // current object, even if that object has taken over the entry's version ID.
 func (s Store) Expire(ctx context.Context, e *Entry) error {
+	if e.Null && !e.Marker {
+		for other, err := range s.Of(ctx, e.Object) {
+			if err == nil && other.Key != e.Key && sameNull(other, e) {
+				_, err = s.Session.Remove(ctx, other.Record())
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
 	_, err := s.Session.Remove(ctx, e.Record())
 	return err
+}
+
+// sameNull reports whether two records of a key hold the same null version. Gateways of earlier
+// releases store a second record when they replace a null version that was restored.
+func sameNull(a, b *Entry) bool {
+	return a.Null && b.Null && !a.Marker && !b.Marker && a.Version.Time == b.Version.Time
 }
 
 // Shadowed reports whether a newer null version hides the null version e. A key has several

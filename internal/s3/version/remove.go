@@ -114,7 +114,7 @@ func (s Store) Drop(ctx context.Context, n foci.Name, id string) (wasMarker bool
 		}
 		if e != nil {
 			found, wasMarker = true, e.Marker
-			if _, err := s.Session.Remove(ctx, e.Record()); err != nil {
+			if err := s.Expire(ctx, e); err != nil {
 				return false, err
 			}
 		}

@@ -177,7 +177,8 @@ func (s Store) copy(ctx context.Context, from *client.Object, to foci.Name, key 
 	if a.MD5 == nil && a.Joined == "" {
 		a.Content = object.Content{Size: &info.Size, Joined: a.ETag(&info)} // it would change with the version
 	}
-	a.Written, a.Key = a.Modified(&info).UnixNano(), nil
+	a.KeepAge(&info)
+	a.Key = nil
 	if upload.Clipped(to) {
 		a.Key = []byte(key)
 	}
