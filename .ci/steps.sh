@@ -40,6 +40,20 @@ generated() {
 # environment variable or metric of a release in test/compat/releases.txt. It needs the git history.
 compatible() { FOCI_APIDIFF=1 go test -timeout 15m ./test/compat; }
 
+# cross_compiled builds for the platforms in docs/install.md on which no test runs. On Windows
+# only the public packages and the command are supported.
+cross_compiled() {
+  build_for linux arm64 ./... &&
+    build_for darwin arm64 ./... &&
+    build_for windows amd64 . ./client/... ./cmd/foci
+}
+
+# build_for OS ARCH PACKAGE… compiles the packages and the module blobfoci for one platform.
+build_for() {
+  echo "build for $1/$2"
+  GOOS=$1 GOARCH=$2 go build "${@:3}" && GOOS=$1 GOARCH=$2 go -C blobfoci build ./...
+}
+
 # raced runs packages with goroutines of their own under the race detector,
 # which needs cgo and so a C compiler: without one it says so and goes on. The
 # invariants of the machines are checked there too, and free buffers overwritten.

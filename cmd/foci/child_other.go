@@ -4,5 +4,6 @@ package main
 
 import "syscall"
 
-// endsWithParent needs Linux: elsewhere a command goes on when its parent was killed.
+// endsWithParent needs Linux. Windows gets the same effect from guardProcess. On other
+// systems a command keeps running if its parent is killed.
 func endsWithParent() *syscall.SysProcAttr { return nil }

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"golang.org/x/sys/unix"
 )
 
 // minor marks a column in the header of a table: it is left out where there is no room.
@@ -25,9 +23,7 @@ func (a *app) width() int {
 		return n
 	}
 	if f, ok := a.stdout.(*os.File); ok {
-		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil {
-			return int(size.Col)
-		}
+		return terminalWidth(f)
 	}
 	return 0
 }

@@ -111,14 +111,16 @@ func (l *locking) acquire(ctx context.Context, m *lock.Mutex) (*lock.Held, error
 func (l *locking) child(held *lock.Held, path string, command []string) error {
 	l.allow(24 * 365 * time.Hour) // after a signal the command decides when it ends
 	signals := make(chan os.Signal, 8)
-	signal.Notify(signals, passed...)
+	signal.Notify(signals, forwardedSignals...)
 	defer signal.Stop(signals)
 	cmd := &exec.Cmd{Path: path, Args: command, Stdin: l.stdin, Stdout: l.stdout, Stderr: l.stderr, SysProcAttr: endsWithParent()}
 	cmd.Env = append(os.Environ(), "FOCI_FENCE="+held.Fence().String())
 	ended, started := make(chan error, 1), make(chan error)
+	var guarded guardedProcess
 	go func() {
 		runtime.LockOSThread() // the command is told when this thread ends, not the process
-		err := cmd.Start()
+		var err error
+		guarded, err = startGuarded(cmd)
 		started <- err
 		if err == nil {
 			ended <- cmd.Wait()
@@ -127,18 +129,19 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 	if err := <-started; err != nil {
 		return usagef("%w", err)
 	}
+	defer guarded.release()
 	lost := held.Done()
 	for {
 		select {
 		case s := <-signals:
-			signal.Notify(signals, passed...) // main resets them after the first
+			signal.Notify(signals, forwardedSignals...) // main resets them after the first
 			if s != os.Interrupt || !onTerminal() {
 				_ = cmd.Process.Signal(s) // it may have ended
 			}
 		case <-lost:
 			l.message("the lock is lost, so the command is ended: this process reached too few nodes for %v", l.ttl)
 			lost = nil
-			_ = cmd.Process.Signal(syscall.SIGTERM)
+			guarded.terminate()
 			defer time.AfterFunc(killAfter, func() { _ = cmd.Process.Kill() }).Stop()
 		case err := <-ended:
 			var exit *exec.ExitError
@@ -153,8 +156,19 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 	}
 }
 
-// passed are the signals that the command gets, too.
-var passed = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
+// startGuarded starts a command. It kills the command if it could not be stopped later.
+func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
+	if err := cmd.Start(); err != nil {
+		return guardedProcess{}, err
+	}
+	guarded, err := guardProcess(cmd.Process)
+	if err != nil {
+		_ = cmd.Process.Kill() // it may have ended
+		_ = cmd.Wait()         // reports the kill
+		return guarded, fmt.Errorf("%s was stopped, because it cannot be tied to the lock: %w", cmd.Path, err)
+	}
+	return guarded, nil
+}
 
 // onTerminal reports whether a terminal has sent Ctrl-C to the command as well.
 func onTerminal() bool {

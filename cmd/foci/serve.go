@@ -28,7 +28,9 @@ func serveCommand(a *app) *cobra.Command {
 		Short: "Run one node until it is told to stop",
 		Long:  settings.Help,
 		Args:  usageArgs(cobra.NoArgs),
-		RunE:  func(c *cobra.Command, _ []string) error { return a.serve(c.Context(), &s) },
+
+		PreRunE: requireServerPlatform,
+		RunE:    func(c *cobra.Command, _ []string) error { return a.serve(c.Context(), &s) },
 	}
 	f := c.Flags()
 	f.StringVar(&s.config, "config", "", "configuration file (default foci.toml, if there is one)")

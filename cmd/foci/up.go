@@ -46,7 +46,8 @@ ends up at once, and its nodes end on their own.
 
   foci up
   foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000`,
-		Args: usageArgs(cobra.NoArgs),
+		Args:    usageArgs(cobra.NoArgs),
+		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, _ []string) error {
 			l.Key = !insecure
 			if err := l.Validate(); err != nil {
@@ -75,7 +76,8 @@ func downCommand(a *app) *cobra.Command {
 		Long: `End the cluster that foci up runs in --dir, and wait until its nodes have ended. Its data stays: foci up starts it again.
 
   foci down --dir /tmp/six`,
-		Args: usageArgs(cobra.NoArgs),
+		Args:    usageArgs(cobra.NoArgs),
+		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), upWithin+endWithin)
 			defer cancel()

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/rogpeppe/go-internal/lockedfile"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/credential"
@@ -26,6 +28,9 @@ const (
 	maxFile  = 4 << 20 // bytes
 )
 
+// lockSuffix is appended to the path of the file to name its lock file.
+const lockSuffix = ".lock"
+
 // Load returns the user's contexts; none where the system does not know the user's
 // configuration directory.
 //
@@ -35,7 +40,9 @@ func Load() (*All, error) {
 	if err != nil {
 		return &All{}, nil
 	}
-	return load(filepath.Join(dir, folder, fileName))
+	path := filepath.Join(dir, folder, fileName)
+	defer lockForReading(path)()
+	return load(path)
 }
 
 // Change changes the user's contexts. The file is there whole, or as it was. A damaged one is
@@ -55,7 +62,7 @@ func load(path string) (*All, error) {
 			Fix: "remove it, and foci up or foci context add makes a new one; or name the cluster with --remote and --credential",
 		}
 	}
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	f, err := os.OpenFile(path, os.O_RDONLY|noFollow|syscall.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return &All{}, nil
@@ -63,11 +70,7 @@ func load(path string) (*All, error) {
 		return nil, refuse(err)
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err == nil {
-		err = checkOwn(info)
-	}
-	if err != nil {
+	if err := checkOwn(f); err != nil {
 		return nil, refuse(err)
 	}
 	text, err := files.ReadText(f, maxFile)
@@ -108,18 +111,17 @@ func parse(text []byte) (*All, error) {
 
 // checkOwn refuses a file that another user owns, reads or writes: who writes it
 // chooses what this user's commands send where.
-func checkOwn(info fs.FileInfo) error {
-	owner, known := info.Sys().(*syscall.Stat_t)
+func checkOwn(f *os.File) error {
+	info, err := f.Stat()
 	switch {
+	case err != nil:
+		return err
 	case !info.Mode().IsRegular():
 		return errors.New("it is no regular file")
 	case mutant.On(mutant.LooseIndex):
-	case info.Mode().Perm()&0o077 != 0:
-		return fmt.Errorf("other users can reach it (mode %#o)", info.Mode().Perm())
-	case known && int(owner.Uid) != os.Geteuid():
-		return fmt.Errorf("it belongs to user %d", owner.Uid)
+		return nil
 	}
-	return nil
+	return checkPrivate(f, info)
 }
 
 // update changes the file. Local clusters whose directory is gone leave it.
@@ -128,14 +130,11 @@ func update(path string, change func(*All) error) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	lock, err := os.OpenFile(path+".lock", os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
+	lock, err := lockedfile.OpenFile(path+lockSuffix, os.O_RDWR|os.O_CREATE|noFollow, 0o600)
 	if err != nil {
 		return err
 	}
 	defer lock.Close() // which unlocks it
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return err
-	}
 	a, err := load(path)
 	if err != nil {
 		a = &All{}

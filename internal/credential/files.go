@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/rights"
 	"github.com/foci-store/foci/internal/device/auth"
+	"github.com/foci-store/foci/internal/device/files"
 	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/layout"
 )
@@ -139,7 +140,11 @@ func WriteNew(op, dir string, files []File) error {
 // WriteFile replaces a file so that after a crash it is there whole, old or new. At
 // no time is it there with wider permissions than mode.
 func WriteFile(path string, text []byte, mode fs.FileMode) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), ".part-*")
+	create := os.CreateTemp
+	if mode&0o077 == 0 {
+		create = files.CreatePrivateTemp // on Windows the mode does not restrict access
+	}
+	f, err := create(filepath.Dir(path), ".part-*")
 	if err != nil {
 		return err
 	}

@@ -37,6 +37,7 @@ var layers = []layer{
 	{"internal/sim/mesh", 3},
 	{"internal/sim", 4},
 	{"internal/device/nowait", 3}, // raw system calls on sockets
+	{"internal/device/errno", 3},
 	{"internal/device", 4},
 	{"internal/archive", 5},
 	{"internal/layout", 5},

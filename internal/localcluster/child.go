@@ -32,7 +32,7 @@ type child struct {
 func spawn(n Node, command func(Node) *exec.Cmd, onLine func(Node, string)) (*child, error) {
 	cmd := command(n)
 	// Ctrl-C goes to up alone, which then stops its children in order.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = ownProcessGroup()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ func (l *Spec) idle() error {
 // hold says that this process runs the cluster of the directory, until release is called or the
 // process ends.
 func (l *Spec) hold() (release func() error, err error) {
-	f, err := os.OpenFile(filepath.Join(l.Dir, runFile), os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
+	f, err := os.OpenFile(filepath.Join(l.Dir, runFile), os.O_RDWR|os.O_CREATE|noFollow, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -55,11 +55,6 @@ func write(f *os.File, text string) error {
 	return err
 }
 
-// locked locks a file unless another process has.
-func locked(f *os.File) bool {
-	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil
-}
-
 // runner is the process that a file names; 0: none.
 func runner(f *os.File) int {
 	var text [20]byte
@@ -76,7 +71,7 @@ func runner(f *os.File) int {
 // Kinds of errors: NotFound if none runs there.
 func Down(ctx context.Context, dir string) error {
 	none := &foci.Error{Kind: foci.NotFound, Op: "down", Where: dir, Msg: "no cluster of foci up runs here", Fix: "name its --dir"}
-	f, err := os.OpenFile(filepath.Join(dir, runFile), os.O_RDWR|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	f, err := os.OpenFile(filepath.Join(dir, runFile), os.O_RDWR|noFollow|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return none
 	}
@@ -88,7 +83,7 @@ func Down(ctx context.Context, dir string) error {
 	if pid == 0 || locked(f) {
 		return none
 	}
-	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+	if err := terminate(pid); err != nil {
 		return foci.Errorf(foci.Denied, "process %d of %s: %w", pid, dir, err)
 	}
 	for again := time.NewTicker(50 * time.Millisecond); !locked(f); {

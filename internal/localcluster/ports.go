@@ -1,13 +1,8 @@
 package localcluster
 
 import (
-	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"strconv"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci"
 )
@@ -32,18 +27,4 @@ func portsFree(nodes []Node) error {
 		l.Close()
 	}
 	return nil
-}
-
-// serves returns the process that has locked the directory of a node; 0: none has.
-func serves(dir string) int {
-	f, err := os.Open(filepath.Join(dir, "LOCK"))
-	if err != nil {
-		return 0
-	}
-	defer f.Close()
-	lock := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
-	if err := unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock); err != nil || lock.Type == unix.F_UNLCK {
-		return 0
-	}
-	return int(lock.Pid)
 }

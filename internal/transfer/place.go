@@ -4,6 +4,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 
@@ -75,7 +76,7 @@ func (p Place) keyFor(localPath string) string {
 // target: the place itself, or a file in it when it is a folder.
 func (p Place) fileFor(key string) (string, error) {
 	info, err := os.Stat(p.Path)
-	folder := strings.HasSuffix(p.Path, string(filepath.Separator)) || err == nil && info.IsDir()
+	folder := strings.HasSuffix(filepath.ToSlash(p.Path), "/") || err == nil && info.IsDir()
 	if !folder {
 		return p.Path, nil
 	}
@@ -105,6 +106,9 @@ func safeRelative(rel string) error {
 			return refuse("would leave the target folder, or name another file in it")
 		case "":
 			return refuse("has an empty folder name")
+		}
+		if runtime.GOOS == "windows" && strings.TrimRight(part, ". ") != part {
+			return refuse("has a name that ends in a dot or a space, which Windows would drop")
 		}
 	}
 	if !filepath.IsLocal(filepath.FromSlash(rel)) || filepath.Separator != '/' && strings.ContainsRune(rel, filepath.Separator) {

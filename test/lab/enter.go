@@ -68,6 +68,9 @@ func lacking() string {
 	if os.Getenv("FOCI_LAB") == "off" {
 		return "FOCI_LAB is off"
 	}
+	if runtime.GOOS != "linux" {
+		return "network namespaces need Linux"
+	}
 	for _, name := range []string{"ip", "nft"} {
 		if _, err := exec.LookPath(name); err != nil {
 			return "program " + name + " is missing: install iproute2 and nftables"
@@ -84,14 +87,7 @@ func again() (int, error) {
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL,
-	}
-	if uid, gid := os.Getuid(), os.Getgid(); uid != 0 {
-		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: uid, Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: gid, Size: 1}}
-	}
+	cmd.SysProcAttr = newNamespaces()
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
@@ -121,10 +117,10 @@ func btoi(b bool) int {
 // sees, for the names of network namespaces and for files of /etc that differ
 // from host to host.
 func furnish() error {
-	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
+	if err := makeMountsPrivate(); err != nil {
 		return fmt.Errorf("mounts cannot be made private: %w", err)
 	}
-	if err := syscall.Mount("proc", "/proc", "proc", 0, ""); err != nil {
+	if err := mount("proc", "/proc", ""); err != nil {
 		return fmt.Errorf("mounting /proc: %w", err)
 	}
 	run, err := filepath.EvalSymlinks("/var/run")
@@ -135,7 +131,7 @@ func furnish() error {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
-		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=16m"); err != nil {
+		if err := mount("tmpfs", dir, "size=16m"); err != nil {
 			return fmt.Errorf("mounting %s: %w", dir, err)
 		}
 	}

@@ -158,7 +158,7 @@ func (h *Host) SmallDisk(size int) {
 		err = os.Mkdir(dir, 0o755)
 	}
 	if err == nil {
-		err = syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", size))
+		err = mount("tmpfs", dir, fmt.Sprintf("size=%d", size))
 	}
 	if err == nil {
 		err = os.CopyFS(dir, kept) // which lets others read what it copies
@@ -172,7 +172,7 @@ func (h *Host) SmallDisk(size int) {
 		h.lab.t.Fatal(err)
 	}
 	h.lab.t.Cleanup(func() {
-		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+		if err := unmount(dir); err != nil {
 			h.lab.t.Error(err)
 		}
 	})

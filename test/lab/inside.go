@@ -6,8 +6,6 @@ import (
 	"net"
 	"os"
 	"runtime"
-
-	"golang.org/x/sys/unix"
 )
 
 // Listen is a TCP listener of the test's own on the host, without keepalive.
@@ -42,7 +40,7 @@ func (h *Host) enter(f func() error) error {
 		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
 		ns, err := os.Open("/var/run/netns/" + h.ns)
 		if err == nil {
-			err = unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET)
+			err = enterNetwork(ns)
 			_ = ns.Close() // the thread is there, or not
 		}
 		if err == nil {

@@ -3,52 +3,8 @@ package process
 import (
 	"errors"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"syscall"
-	"testing"
 )
-
-// inMounts marks a process of a test that has mounts of its own.
-const inMounts = "FOCI_TEST_MOUNTS"
-
-// SmallDisk mounts a small disk and returns its directory. It returns "" when the test has run
-// in another process, with mounts of its own.
-func SmallDisk(t *testing.T) string {
-	t.Helper()
-	if os.Getenv(inMounts) == "" {
-		againWithMounts(t)
-		return ""
-	}
-	disk := filepath.Join(t.TempDir(), "disk")
-	if err := os.Mkdir(disk, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=100m"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
-	return disk
-}
-
-// againWithMounts runs the test in a process with mounts of its own, which end
-// with it.
-func againWithMounts(t *testing.T) {
-	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to mount a small disk")
-	}
-	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), inMounts+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.CombinedOutput()
-	if errors.Is(err, syscall.EPERM) {
-		t.Skip("may not have mounts of its own: ", err)
-	}
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-}
 
 // FillDisk leaves no space on the disk of a file that it makes.
 func FillDisk(ballast string) error {

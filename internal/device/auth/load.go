@@ -100,12 +100,12 @@ func readFile(fsys files.FS, path string, limit int64, secret bool) ([]byte, err
 
 // checkMode refuses an open file that all users of the machine can reach.
 func checkMode(f fs.File, path string) error {
-	info, err := f.Stat()
+	exposure, err := files.Exposed(f, path)
 	if err != nil {
 		return unreadable(path, err)
 	}
-	if info.Mode().Perm()&0o007 != 0 && !mutant.On(mutant.ReadableKey) {
-		return &foci.Error{Kind: foci.Denied, Where: path, Msg: fmt.Sprintf("other users of this machine can read this secret (mode %#o)", info.Mode().Perm()), Fix: "chmod 600 " + path}
+	if exposure != nil && !mutant.On(mutant.ReadableKey) {
+		return &foci.Error{Kind: foci.Denied, Where: path, Msg: "other users of this machine can read this secret (" + exposure.Detail + ")", Fix: exposure.Fix}
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
+
+	"github.com/foci-store/foci/internal/device/errno"
 )
 
 // hops is how many routers a packet may pass: those of a site.
@@ -26,7 +28,7 @@ type socket interface {
 func listen(ctx context.Context, group netip.AddrPort) (socket, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error
-		if e := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) }); e != nil {
+		if e := c.Control(func(fd uintptr) { err = reuseAddress(fd) }); e != nil {
 			return e
 		}
 		return err
@@ -75,7 +77,7 @@ func each(f func(*net.Interface) error) error {
 
 // joined takes an interface that is in the group already for a success.
 func joined(err error) error {
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errors.Is(err, errno.AddressInUse) {
 		return nil
 	}
 	return err

@@ -40,7 +40,7 @@ func (system) WriteSecret(name string, data []byte) error {
 		name = real
 	}
 	return replace(name, data, func() (*os.File, error) {
-		return os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp") // mode 0600
+		return CreatePrivateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp")
 	})
 }
 
@@ -61,11 +61,7 @@ func replace(name string, data []byte, create func() (*os.File, error)) error {
 		_ = os.Remove(f.Name()) // it is of no use
 		return err
 	}
-	d, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return SyncDir(filepath.Dir(name))
 }
 
 // ErrTooLong is the answer to a file over its limit.

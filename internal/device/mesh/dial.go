@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/device/errno"
 	"github.com/foci-store/foci/internal/device/mesh/frame"
 	"github.com/foci-store/foci/internal/device/mesh/handshake"
 	"github.com/foci-store/foci/internal/device/mesh/stream"
@@ -78,7 +78,7 @@ func dialError(k foci.Kind, addr, msg string, err error) *foci.Error {
 	e := &foci.Error{Kind: k, Op: "dial", Where: addr, Msg: msg, Err: err}
 	var op *net.OpError
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, errno.ConnectionRefused):
 		e.Msg, e.Err, e.Fix = "connection refused", foci.Cause(err), "is a node running there?"
 	case errors.As(err, &op) && op.Err != nil: // the rest repeats the address
 		e.Err = op.Err

@@ -5,17 +5,17 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/device/errno"
 )
 
 // IsFull reports whether err says that a disk or a quota has no space left.
 func IsFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return errors.Is(err, errno.DiskFull) || errors.Is(err, errno.QuotaExceeded)
 }
 
 // Waiting is a file system whose changes wait while the disk is full: a change

@@ -24,9 +24,6 @@ type OpenOption = pebblevfs.OpenOption
 // Op is one operation on a file system, as seen by an injector of errors.
 type Op = errorfs.Op
 
-// OS is the file system of the machine.
-func OS() FS { return pebblevfs.Default }
-
 // WithErrors returns fs with inject called before every operation. If inject returns
 // an error, the operation fails with it and does not happen.
 func WithErrors(fs FS, inject func(Op) error) FS {
@@ -44,7 +41,7 @@ func CreatePrivate(fs FS, name string) (File, error) {
 	if err != nil || f.Fd() == pebblevfs.InvalidFd { // in memory
 		return f, err
 	}
-	if err := os.Chmod(name, 0o600); err != nil {
+	if err := files.MakePrivate(name); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil

@@ -8,11 +8,12 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"syscall"
+
+	"github.com/foci-store/foci/internal/device/errno"
 )
 
 // Lacks reports whether an address could not be bound because this host does not have it.
-func Lacks(err error) bool { return errors.Is(err, syscall.EADDRNOTAVAIL) }
+func Lacks(err error) bool { return errors.Is(err, errno.AddressNotLocal) }
 
 // Has reports whether a listener can be bound to an address now. It asks the kernel, which
 // also knows virtual addresses that no interface lists.

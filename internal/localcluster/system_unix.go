@@ -1,0 +1,40 @@
+//go:build unix
+
+package localcluster
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// noFollow makes opening a symbolic link fail.
+const noFollow = syscall.O_NOFOLLOW
+
+// ownProcessGroup keeps the terminal's Ctrl-C from a child process.
+func ownProcessGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+
+// terminate asks a process to stop.
+func terminate(pid int) error { return syscall.Kill(pid, syscall.SIGTERM) }
+
+// locked locks a file unless another process has.
+func locked(f *os.File) bool {
+	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil
+}
+
+// serves returns the process that has locked the directory of a node; 0: none has.
+func serves(dir string) int {
+	f, err := os.Open(filepath.Join(dir, "LOCK"))
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	lock := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
+	if err := unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock); err != nil || lock.Type == unix.F_UNLCK {
+		return 0
+	}
+	return int(lock.Pid)
+}
