@@ -137,7 +137,8 @@ const awaitAgain = 5 * time.Second
 //
 // RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
 // multipart uploads. If there were settings, it waits a second until no gateway has them cached.
-// The bucket itself goes last, so an interrupted call leaves an empty bucket and can be repeated.
+// It removes nothing before the layout has changed. An interrupted call leaves an empty S3 bucket
+// and can be repeated.
 //
 // An object that is put later creates the bucket again, on the groups that it had.
 func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions) error {
@@ -158,33 +159,41 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	if err := records.refuseVersions("is not removed"); err != nil {
 		return err
 	}
-	if records.marker.IsZero() && !records.hasSettings() && !records.hasUploads {
+	if records.marker.IsZero() && !records.hasSettings() && !records.hasUploads() {
 		return c.changeBucket(ctx, q, &o)
 	}
 	return c.removeS3Bucket(ctx, q, &o, records)
 }
 
 // removeS3Bucket removes an empty bucket that has S3 records. The layout may not list it.
+//
+// The layout changes first, because the keepers may refuse the change, and a bucket that stays
+// must keep its policy and uploads. The marker goes last, so that the bucket exists for S3 while
+// it has any setting.
 func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions, records *s3Records) error {
 	listed := c.HasBucket(q.Name)
-	if listed { // keep the settings if the layout would refuse the change
-		if err := c.changeBucket(ctx, q, &BucketOptions{DryRun: true, Why: o.Why}); err != nil {
+	if o.DryRun {
+		if listed {
+			return c.changeBucket(ctx, q, o)
+		}
+		return nil
+	}
+	if err := records.confirm(ctx); err != nil {
+		return err
+	}
+	if listed {
+		if err := records.ensureMarker(ctx); err != nil {
 			return err
 		}
-	}
-	if o.DryRun {
-		return nil
+		if err := c.changeBucket(ctx, q, o); err != nil {
+			return err
+		}
 	}
 	if err := records.clear(ctx); err != nil {
 		return err
 	}
 	if err := records.removeMarker(ctx); err != nil {
 		return err
-	}
-	if listed {
-		if err := c.changeBucket(ctx, q, o); err != nil {
-			return err
-		}
 	}
 	return records.awaitGateways(ctx)
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,7 +22,8 @@ type s3Records struct {
 	settings [len(reserved.Settings)]foci.Version
 	// hasVersions reports whether the bucket has noncurrent versions or delete markers.
 	hasVersions bool
-	hasUploads  bool
+	// uploads has the keys of the records of the open multipart uploads.
+	uploads []string
 }
 
 // readS3Records takes the snapshot. It reads the marker first, because a removal deletes the
@@ -39,13 +41,20 @@ func (c *Client) readS3Records(ctx context.Context, bucket string) (*s3Records, 
 			return err
 		})
 	}
-	for prefix, found := range map[string]*bool{reserved.Versions: &r.hasVersions, reserved.Uploads: &r.hasUploads} {
-		eg.Go(func() error {
-			page, err := r.s.ListPage(ctx, reserved.Bucket, ListOptions{Prefix: prefix + bucket + "/", Limit: 1})
-			*found = len(page.Items) > 0
-			return err
-		})
-	}
+	eg.Go(func() error {
+		page, err := r.s.ListPage(ctx, reserved.Bucket, ListOptions{Prefix: reserved.Versions + bucket + "/", Limit: 1})
+		r.hasVersions = len(page.Items) > 0
+		return err
+	})
+	eg.Go(func() error {
+		for item, err := range r.s.List(ctx, reserved.Bucket, ListOptions{Prefix: reserved.Uploads + bucket + "/"}) {
+			if err != nil {
+				return err
+			}
+			r.uploads = append(r.uploads, item.Key)
+		}
+		return nil
+	})
 	return r, eg.Wait()
 }
 
@@ -62,6 +71,42 @@ func (r *s3Records) hasSettings() bool {
 	return slices.ContainsFunc(r.settings[:], func(v foci.Version) bool { return !v.IsZero() })
 }
 
+func (r *s3Records) hasUploads() bool { return len(r.uploads) > 0 }
+
+// confirm fails if the marker changed while the snapshot was taken. The snapshot may then hold
+// records of a new bucket of the same name.
+func (r *s3Records) confirm(ctx context.Context) error {
+	marker, err := r.version(ctx, reserved.Marker)
+	switch {
+	case err != nil || marker == r.marker:
+		return err
+	case r.marker.IsZero():
+		return r.changing()
+	}
+	return r.alreadyRemoved()
+}
+
+// ensureMarker writes the marker if the bucket has none.
+func (r *s3Records) ensureMarker(ctx context.Context) error {
+	if !r.marker.IsZero() {
+		return nil
+	}
+	made, err := r.s.Put(ctx, reserved.Name(reserved.Marker, r.bucket), strings.NewReader(""), 0, PutOptions{IfAbsent: true})
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return r.changing()
+	}
+	r.marker = made.Version
+	return err
+}
+
+func (r *s3Records) changing() error {
+	return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "another client is changing its S3 settings", Fix: "try again"}
+}
+
+func (r *s3Records) alreadyRemoved() error {
+	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + r.bucket, Msg: "another client has just removed it"}
+}
+
 // refuseVersions fails if the bucket has S3 versions. They are users' data, so only an
 // explicit S3 request or a lifecycle rule deletes them.
 func (r *s3Records) refuseVersions(msg string) error {
@@ -74,17 +119,12 @@ func (r *s3Records) refuseVersions(msg string) error {
 	}
 }
 
-// clear aborts the bucket's open uploads and removes the settings in the snapshot. The parts
-// of an aborted upload are unreachable and expire by age.
+// clear aborts the uploads and removes the settings in the snapshot. Later records may belong to
+// a new bucket of the same name. The parts of an aborted upload are unreachable and expire by age.
 func (r *s3Records) clear(ctx context.Context) error {
-	if r.hasUploads {
-		for item, err := range r.s.List(ctx, reserved.Bucket, ListOptions{Prefix: reserved.Uploads + r.bucket + "/"}) {
-			if err == nil {
-				_, err = r.s.Remove(ctx, foci.Name{Bucket: reserved.Bucket, Key: item.Key})
-			}
-			if err != nil {
-				return err
-			}
+	for _, key := range r.uploads {
+		if _, err := r.s.Remove(ctx, foci.Name{Bucket: reserved.Bucket, Key: key}); err != nil {
+			return err
 		}
 	}
 	for i, prefix := range reserved.Settings {
@@ -108,7 +148,7 @@ func (r *s3Records) removeSetting(ctx context.Context, prefix string, v foci.Ver
 	if v, err = r.version(ctx, prefix); err != nil || v.IsZero() {
 		return err
 	}
-	return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "another client is changing its S3 settings", Fix: "try again"}
+	return r.changing()
 }
 
 // removeMarker fails with NotFound if another client has removed the bucket first.
@@ -118,7 +158,7 @@ func (r *s3Records) removeMarker(ctx context.Context) error {
 	}
 	_, err := r.s.RemoveIf(ctx, reserved.Name(reserved.Marker, r.bucket), Condition{IfVersion: r.marker})
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return &foci.Error{Kind: foci.NotFound, Where: "bucket " + r.bucket, Msg: "another client has just removed it"}
+		return r.alreadyRemoved()
 	}
 	return err
 }
@@ -144,7 +184,7 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 // behind, as RemoveBucket of release 4d0204f6 does. A bucket that still exists for S3 keeps
 // them. check fails if the layout would refuse the new bucket.
 func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) error {
-	if !r.hasVersions && !r.hasUploads && !r.hasSettings() {
+	if !r.hasVersions && !r.hasUploads() && !r.hasSettings() {
 		return nil
 	}
 	if err := check(); err != nil {

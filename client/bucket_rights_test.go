@@ -1,0 +1,36 @@
+package client_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/device/auth"
+	"github.com/foci-store/foci/internal/node"
+)
+
+// The S3 records of a bucket need no right beyond those that the layout change and the listing need.
+func TestBucketRemovalNeedsOnlyAdminAndRead(t *testing.T) {
+	c := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
+	admin := c.dialWith(client.Config{Credential: credential(t, "photos=r,admin")})
+	user := c.dialWith(client.Config{Credential: credential(t, "*=rw")})
+	s, ctx := admin.Session(client.SessionOptions{}), t.Context()
+	if err := admin.CreateBucket(ctx, "photos", client.BucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	upload := foci.Name{Bucket: "foci.s3", Key: "upload/photos/a"}
+	if _, err := s.Put(ctx, upload, strings.NewReader("{}"), 2, client.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := user.RemoveBucket(ctx, "photos", client.BucketOptions{}); !errors.Is(err, foci.Denied) {
+		t.Errorf("without admin: %v, want %v", err, foci.Denied)
+	}
+	if err := admin.RemoveBucket(ctx, "photos", client.BucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Stat(ctx, upload); !errors.Is(err, foci.NotFound) {
+		t.Errorf("the upload after the removal: %v, want %v", err, foci.NotFound)
+	}
+}

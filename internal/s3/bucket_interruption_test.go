@@ -1,0 +1,98 @@
+package s3
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/reserved"
+)
+
+// watchedContext calls a function whenever an operation consults the context. A test can
+// therefore act between two steps of the operation.
+type watchedContext struct {
+	context.Context
+	consulted func()
+}
+
+func (c watchedContext) Value(key any) any {
+	c.consulted()
+	return c.Context.Value(key)
+}
+
+// when returns a context that calls action once, at the first step at which reached is true.
+func when(ctx context.Context, reached func() bool, action func()) context.Context {
+	var once sync.Once
+	return watchedContext{ctx, func() {
+		if reached() {
+			once.Do(action)
+		}
+	}}
+}
+
+// hasRecord reports whether a bucket's marker or setting is stored.
+func (d *door) hasRecord(prefix, bucket string) bool {
+	_, err := d.s.s.Stat(context.WithoutCancel(d.t.Context()), reserved.Name(prefix, bucket))
+	return foci.KindOf(err) != foci.NotFound
+}
+
+// configuredBucket creates a bucket as release 4d0204f6 did with foci bucket create and S3
+// settings: the layout lists the bucket, and it has no marker.
+func configuredBucket(t *testing.T, bucket string) (*door, *client.Client) {
+	t.Helper()
+	d := newDoor(t)
+	c := d.s.s.Client()
+	d.check(c.CreateBucket(t.Context(), bucket, client.BucketOptions{}))
+	d.configure(bucket)
+	d.orphan(bucket)
+	return d, c
+}
+
+func TestInterruptedBucketRemovalCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	for _, last := range []string{reserved.ACL, reserved.Policy, reserved.Tags} {
+		bucket := "interrupted-" + strings.TrimSuffix(last, "/")
+		t.Run(bucket, func(t *testing.T) {
+			t.Parallel()
+			d, c := configuredBucket(t, bucket)
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+			if c.RemoveBucket(when(ctx, func() bool { return !d.hasRecord(last, bucket) }, interrupt), bucket, client.BucketOptions{}) == nil {
+				t.Fatal("the removal was not interrupted")
+			}
+			// The keepers may refuse the layout change, so nothing may be destroyed before it.
+			if c.HasBucket(bucket) {
+				t.Error("settings were removed while the layout listed the bucket")
+			}
+			if last == reserved.ACL {
+				other := newDoor(t)
+				other.want(other.do("GET", "/"+bucket+"?policy", ""), 200, "Allow")
+			}
+			// After the last setting, the interrupted request for the marker may still succeed.
+			if a := d.do("DELETE", "/"+bucket, ""); a.status != 204 && (last != reserved.Tags || a.status != 404) {
+				t.Errorf("repeating the removal: %d %s", a.status, a.body)
+			}
+			d.putNative(bucket, "secret")
+			newDoor(t).wantPristine(bucket)
+		})
+	}
+}
+
+// A removal that another client overtakes must not abort the uploads of the next bucket.
+func TestOvertakenRemovalSparesTheNextBucket(t *testing.T) {
+	t.Parallel()
+	const bucket = "overtaken"
+	d, c := configuredBucket(t, bucket)
+	ctx := when(t.Context(), func() bool { return !c.HasBucket(bucket) }, func() {
+		d.do("DELETE", "/"+bucket, "")
+		d.do("PUT", "/"+bucket, "")
+		d.do("POST", "/"+bucket+"/next?uploads", "")
+	})
+	if err := c.RemoveBucket(ctx, bucket, client.BucketOptions{}); foci.KindOf(err) != foci.NotFound {
+		t.Errorf("%v, want %v", err, foci.NotFound)
+	}
+	d.want(d.do("GET", "/"+bucket+"?uploads", ""), 200, "<Key>next</Key>")
+}
