@@ -14,7 +14,7 @@ var (
 	accountID = regexp.MustCompile(`^(\d{12}|\d{4}-\d{4}-\d{4})$`)
 	// iamName captures the type and the name in the ARN of a user or a role. A cluster has no
 	// accounts and no paths, so both are ignored.
-	iamName = regexp.MustCompile(`^arn:aws:iam::[^:*?$]*:(user|role)/(?:[^*?$]*/)?([\w.-]+)$`)
+	iamName = regexp.MustCompile(`^arn:aws:iam::(?:\*|[^:*?$]*):(user|role)/(?:[^*?$]*/)?([\w+=,.@-]+)$`)
 )
 
 // principals parses the values of Principal: "*", a user, a list of users, or any of these
@@ -65,6 +65,8 @@ func (p *parser) users(list json.RawMessage, deny bool) []string {
 	for _, text := range all {
 		if name, err := parseUser(text); !p.failed(err) || deny {
 			names = append(names, name)
+		} else if name, ok := stringOf(text); ok && userName.MatchString(name) {
+			names = append(names, name) // a stored Allow keeps a user whose name looks like an account ID
 		}
 	}
 	if len(all) > 1 && slices.Contains(names, everybody) {
