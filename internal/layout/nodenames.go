@@ -53,8 +53,9 @@ func (s *Snapshot) NameNodesIn(err error) error {
 	return named
 }
 
-// NamingLogger returns a logger that adds the names of the current layout to the errors and node
-// IDs that it logs. The function current may return nil.
+// NamingLogger returns a logger that adds the names of the current layout to the errors that it
+// logs. A field with a node ID keeps its value and is followed by a field such as peer_name.
+// The function current may return nil.
 func NamingLogger(log *slog.Logger, current func() *Snapshot) *slog.Logger {
 	return slog.New(namingHandler{log.Handler(), current})
 }
@@ -77,7 +78,8 @@ func (h namingHandler) Handle(ctx context.Context, r slog.Record) error {
 			a.Value = slog.AnyValue(s.NameNodesIn(v))
 		case foci.NodeID:
 			if name := s.NodeName(v); name != "" {
-				a.Value = slog.StringValue(name)
+				named.AddAttrs(a, slog.String(a.Key+"_name", name))
+				return true
 			}
 		}
 		named.AddAttrs(a)

@@ -44,7 +44,7 @@ func TestNamesInErrorsAndLogs(t *testing.T) {
 	var out strings.Builder
 	log := NamingLogger(slog.New(slog.NewTextHandler(&out, nil)), func() *Snapshot { return s })
 	log.With("part", "mesh").Warn("failed", "peer", n.ID, "err", busy)
-	if want := "part=mesh peer=" + n.Name + ` err="` + want; !strings.Contains(out.String(), want) {
+	if want := "part=mesh peer=" + n.ID.String() + " peer_name=" + n.Name + ` err="` + want; !strings.Contains(out.String(), want) {
 		t.Errorf("want %q in %q", want, out.String())
 	}
 }

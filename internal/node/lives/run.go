@@ -74,7 +74,7 @@ func (r *Lives) tellAlways(ctx context.Context, n foci.NodeID, up <-chan struct{
 	for {
 		next := tellEvery
 		if err := r.tell(ctx, n); err != nil {
-			r.cfg.Log.Debug("a node is not told of the backends here yet", "node", n, "err", err)
+			r.cfg.Log.Debug("a node is not told of the backends here yet", "node", n.Short(), "err", err)
 			next, again = again, min(2*again, maxAgain)
 		} else {
 			again = tellAgain
