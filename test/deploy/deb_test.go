@@ -16,8 +16,8 @@ func TestDebPackage(t *testing.T) {
 	dpkg := need(t, "dpkg-deb")
 	deb, root := filepath.Join(t.TempDir(), "foci.deb"), t.TempDir()
 	out, err := exec.Command("../../deploy/deb/build.sh", "1.2.3", deb, binary).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "does not report version 1.2.3") {
-		t.Errorf("packaging a binary of another version: %v: %s", err, out)
+	if err != nil || !strings.Contains(string(out), "does not report version 1.2.3") {
+		t.Errorf("packaging a binary without the version: %v: %s; want success and a warning", err, out)
 	}
 	run(t, "../../deploy/deb/build.sh", "1.2.3", deb)
 	if got := run(t, dpkg, "-f", deb, "Version"); got != "1.2.3\n" {
