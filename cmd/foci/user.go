@@ -75,7 +75,6 @@ func userAdd(a *app) *cobra.Command {
 	var r remoteFlags
 	var secret secretFlag
 	var text string
-	var inherit bool
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user and print its key pair",
@@ -84,8 +83,8 @@ func userAdd(a *app) *cobra.Command {
 --rights are *=OPS on all buckets and BUCKET=OPS on one, with OPS r, w or rw. With "" the user may do only what the policies
 and ACLs of buckets allow.
 
-Policies and ACLs identify users by name. The name of a removed user is therefore refused while a bucket still grants access
-to it, unless you pass --inherit-grants.
+Policies and ACLs identify users by name. A user with the name of a removed user inherits the access that buckets still
+grant to that name, and the command prints a warning.
 
   foci user add alice
   foci user add reader --rights photos=r,music=r
@@ -102,18 +101,21 @@ to it, unless you pass --inherit-grants.
 			return err
 		}
 		return r.session(c.Context(), a, func(s *client.Session) error {
-			add := account.Users.Add
-			if inherit {
-				add = account.Users.AddWithGrants
-			}
-			if err := add(account.Users{Session: s}, c.Context(), pair.AccessKey, may, pair.SecretKey); err != nil {
+			users := account.Users{Session: s}
+			inherited, err := users.LeftGrants(c.Context(), pair.AccessKey)
+			if err != nil {
 				return err
+			}
+			if err := users.Add(c.Context(), pair.AccessKey, may, pair.SecretKey); err != nil {
+				return err
+			}
+			for _, grant := range inherited {
+				a.message("user %s inherits access from %s; remove that grant if it was meant only for the removed user", pair.AccessKey, grant)
 			}
 			return a.printPair(pair)
 		})
 	}
 	c.Flags().StringVar(&text, "rights", rights.Data().String(), "rights of the user")
-	c.Flags().BoolVar(&inherit, "inherit-grants", false, "keep the access that policies and ACLs grant to a removed user of this name")
 	secret.add(c)
 	r.add(a, c)
 	return c

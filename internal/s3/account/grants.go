@@ -14,37 +14,31 @@ import (
 	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
-// refuseGrants fails if a bucket's policy or ACL grants access to a name. Both identify users
-// by name, so a new user would inherit the access of a removed one.
-func (u Users) refuseGrants(ctx context.Context, name string) error {
-	const shown = 5
+// LeftGrants returns the policies and ACLs that still grant access to a removed user, such as
+// "the policy of bucket photos". Both identify users by name, so a new user of that name inherits
+// the access. LeftGrants returns nothing if the user exists or has never existed.
+func (u Users) LeftGrants(ctx context.Context, name string) ([]string, error) {
+	user, _, err := u.read(ctx, name)
+	if err != nil || user == nil || len(user.Secrets) > 0 {
+		return nil, err
+	}
 	var found []string
 	for _, prefix := range [...]string{reserved.Policy, reserved.ACL} {
 		for item, err := range u.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix}) {
 			if err != nil {
-				return err
+				return nil, err
 			}
 			bucket := strings.TrimPrefix(item.Key, prefix)
 			granted, err := u.grants(ctx, prefix, bucket, name)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			if granted {
 				found = append(found, "the "+strings.TrimSuffix(prefix, "/")+" of bucket "+bucket)
 			}
 		}
 	}
-	if len(found) == 0 {
-		return nil
-	}
-	if len(found) > shown {
-		found = append(found[:shown], "others")
-	}
-	return &foci.Error{
-		Kind: foci.PreconditionFailed, Where: "user " + name,
-		Msg: "a removed user of this name still has grants in " + strings.Join(found, ", "),
-		Fix: "remove the grants, choose another name, or pass --inherit-grants",
-	}
+	return found, nil
 }
 
 // grants reports whether a bucket's policy or ACL, as prefix selects, grants access to a name.

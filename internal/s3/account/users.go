@@ -64,18 +64,8 @@ func CheckSecret(text string) error {
 	return nil
 }
 
-// Add creates a user. It fails with PreconditionFailed if the user exists, or if the name
-// belonged to a removed user to whom a policy or an ACL still grants access.
+// Add creates a user. It fails with PreconditionFailed if the user exists.
 func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret string) error {
-	return u.add(ctx, name, r, secret, false)
-}
-
-// AddWithGrants is like Add, but the user inherits the grants of a removed user of that name.
-func (u Users) AddWithGrants(ctx context.Context, name string, r rights.Rights, secret string) error {
-	return u.add(ctx, name, r, secret, true)
-}
-
-func (u Users) add(ctx context.Context, name string, r rights.Rights, secret string, inherit bool) error {
 	if err := auth.CheckName(name); err != nil {
 		return err
 	}
@@ -85,11 +75,6 @@ func (u Users) add(ctx context.Context, name string, r rights.Rights, secret str
 	}
 	if old != nil && len(old.Secrets) > 0 {
 		return &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "exists already", Fix: "foci user key " + name + " makes a new secret"}
-	}
-	if old != nil && !inherit {
-		if err := u.refuseGrants(ctx, name); err != nil {
-			return err
-		}
 	}
 	return u.renew(ctx, &User{Name: name, Rights: r.String()}, secret, version)
 }
