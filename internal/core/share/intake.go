@@ -27,6 +27,7 @@ import (
 //  2. No queued body has room: room that becomes free is handed out in the same call.
 //  3. Each Tick admits, refuses or reassures every queued body. A body stays queued only
 //     while the bodies that it waits for make progress.
+//  4. Stuck backends never keep a body from a backend that works.
 //
 // Like a [Pool], an Intake has no lock.
 type Intake struct {
@@ -100,7 +101,7 @@ const (
 	Admit     Verdict = iota + 1 // Grant credit for the rest of the body.
 	Wait                         // Grant no credit. From Tick: show the sender that the queue is alive.
 	QueueFull                    // Refuse the request. The queue moves, but has no place for it.
-	Stuck                        // Refuse the request. The bodies ahead of it make no progress.
+	Stuck                        // Refuse the request. Its backend makes no progress.
 )
 
 // Decision is the verdict on a ticket that was queued.
@@ -129,10 +130,10 @@ func (n *Intake) Enter(now time.Duration, t *Ticket) Verdict {
 	t.lane.tickets++
 	t.part, t.waiting = n.admitted.Join(t.Who), n.queued.Join(t.Who)
 	switch {
-	case n.hasRoom(t):
+	case n.admits(now, t):
 		n.admit(now, t)
 		return Admit
-	case !n.advances(now, t):
+	case t.lane.stuck(now):
 		n.forget(t)
 		return Stuck
 	case !n.enqueue(t):
@@ -195,7 +196,7 @@ func (n *Intake) Tick(out []Decision, now time.Duration, received func(*Ticket) 
 	out = n.fill(out, now)
 	for _, t := range slices.Clone(n.queue) {
 		verdict := Wait
-		if !n.advances(now, t) {
+		if t.lane.stuck(now) {
 			verdict = Stuck
 			n.dequeue(t)
 			n.forget(t)
@@ -212,12 +213,18 @@ func (n *Intake) hasRoom(t *Ticket) bool {
 	return t.lane.used < n.perBackend && !n.admitted.Over(t.part)
 }
 
-// advances reports whether t can expect its turn: its backend works, and so does the backend
-// of a body that holds room which t needs.
-func (n *Intake) advances(now time.Duration, t *Ticket) bool {
+// admits reports whether t may begin now. If bodies on stuck backends hold all the room that t
+// needs, that room may never become free. Then t begins anyway, and the next body waits for t.
+func (n *Intake) admits(now time.Duration, t *Ticket) bool {
+	if n.hasRoom(t) {
+		return true
+	}
+	if t.lane.used >= n.perBackend || t.lane.stuck(now) {
+		return false
+	}
 	ownShare := t.part.used >= t.part.most
-	return !t.lane.stuck(now) && slices.ContainsFunc(n.open, func(ahead *Ticket) bool {
-		return !ahead.lane.stuck(now) && (!ownShare || ahead.part == t.part)
+	return !slices.ContainsFunc(n.open, func(ahead *Ticket) bool {
+		return ahead.reserved && !ahead.lane.stuck(now) && (!ownShare || ahead.part == t.part)
 	})
 }
 
@@ -227,7 +234,7 @@ func (n *Intake) fill(out []Decision, now time.Duration) []Decision {
 	for {
 		var next *Ticket
 		for _, t := range n.queue {
-			if n.hasRoom(t) && (next == nil || t.precedes(next)) {
+			if n.admits(now, t) && (next == nil || t.precedes(next)) {
 				next = t
 			}
 		}
