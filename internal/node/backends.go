@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/device/store"
 	"github.com/foci-store/foci/internal/event"
 	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/node/diskwatch"
 )
 
 // openBackends opens the directories of the node's backends that are not open yet, each
@@ -302,10 +303,11 @@ func (n *Node) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 }
 
 // whatIsIn describes a directory that has no backend's identity; others reports whether it
-// holds anything else. The lost+found of a new file system is nothing.
+// holds anything else. The lost+found of a new file system does not count. Neither does the probe
+// file, which a running node may create after the directory was emptied or unmounted.
 func (n *Node) whatIsIn(dir string) (what string, others bool) {
 	names, err := n.cfg.FS.List(dir)
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" || name == diskwatch.ProbeFile })
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return "does not exist now", false

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/testports"
 )
 
@@ -231,6 +232,8 @@ func TestEmptiedBackend(t *testing.T) {
 			if err := vfs.MkdirAll(cfg.FS, filepath.Join(dir, "lost+found")); err != nil {
 				t.Fatal(err)
 			}
+			// A running node may have probed the directory after it was emptied.
+			write(t, cfg.FS, filepath.Join(dir, diskwatch.ProbeFile), "12345678")
 		}
 		n := start(t, cfg)
 		all := n.Status().Backends
