@@ -2,7 +2,6 @@ package s3
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"net/http"
 	"net/url"
@@ -45,13 +44,22 @@ func (c *call) listObjectsV2() error {
 	}
 	start := c.query.Get("start-after")
 	out := &message.Listing{StartAfter: encode(start), ContinuationToken: c.query.Get("continuation-token")}
-	// The token overrides start-after, which sorts above a token that is its common prefix.
-	next, err := c.list(out, cmp.Or(after, start), c.query.Get("fetch-owner") == "true", encode)
+	next, err := c.list(out, resumeAfter(after, start, c.query.Get("delimiter")), c.query.Get("fetch-owner") == "true", encode)
 	if err != nil {
 		return err
 	}
 	out.NextContinuationToken = newToken(next)
 	return c.answer(http.StatusOK, out)
+}
+
+// resumeAfter returns the later of two positions: the key in a continuation token, and start-after.
+// A token that is a common prefix stands for the end of that prefix, so it is later than a
+// start-after inside the prefix.
+func resumeAfter(token, start, delimiter string) string {
+	if delimiter != "" && strings.HasSuffix(token, delimiter) && strings.HasPrefix(start, token) {
+		return token
+	}
+	return max(token, start)
 }
 
 // list fills in a page of keys, and returns after which one the next page begins; "" for

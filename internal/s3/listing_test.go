@@ -146,3 +146,14 @@ func TestDeleteObjects(t *testing.T) {
 	}
 	d.want(d.do("DELETE", "/deletes-test", ""), 204, "")
 }
+
+func TestStartAfterBeyondContinuationToken(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("both-markers")
+	for _, key := range []string{"a", "ab", "b"} {
+		d.want(d.do("PUT", "/both-markers/"+key, ""), 200, "")
+	}
+	for _, delimiter := range []string{"", "/"} {
+		d.want(d.do("GET", "/both-markers?list-type=2&continuation-token=a&start-after=ab&delimiter="+delimiter, ""), 200, "<KeyCount>1<")
+	}
+}
