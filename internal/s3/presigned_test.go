@@ -167,3 +167,9 @@ func TestUnsignedInputHasNoEffect(t *testing.T) {
 		t.Errorf("unsigned input took effect: %v", got)
 	}
 }
+
+// Boto3 presigns with version 2 by default, and moves metadata into the query.
+func TestVersion2URLIsRefusedForItsSignature(t *testing.T) {
+	d := newDoor(t)
+	d.want(d.send(d.request("PUT", "/version2/a?AWSAccessKeyId=k&Signature=s&Expires=1&x-amz-meta-a=1", "x")), 400, "AWS4-HMAC-SHA256")
+}

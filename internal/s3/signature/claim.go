@@ -73,7 +73,7 @@ func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
 		if c.payload = r.Header.Get("X-Amz-Content-Sha256"); c.payload == "" {
 			c.payload = unsigned
 		}
-	case query.Has("Signature") && query.Has("AWSAccessKeyId"):
+	case presignedV2(query):
 		return nil, fault.UnsupportedSignature
 	default:
 		return nil, nil

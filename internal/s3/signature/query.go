@@ -15,10 +15,13 @@ const amzPrefix = "x-amz-"
 // signatureParameters carry the signature of a presigned URL and do not stand for headers.
 var signatureParameters = []string{"x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-expires", "x-amz-signature", "x-amz-signedheaders"}
 
-// Signed reports whether a request claims a version 4 signature, which covers its query.
+// Signed reports whether a request claims a signature. [Parse] accepts only version 4, which covers
+// the query.
 func Signed(h http.Header, query url.Values) bool {
-	return h.Get("Authorization") != "" || query.Has("X-Amz-Algorithm")
+	return h.Get("Authorization") != "" || query.Has("X-Amz-Algorithm") || presignedV2(query)
 }
+
+func presignedV2(query url.Values) bool { return query.Has("Signature") && query.Has("AWSAccessKeyId") }
 
 // HeaderParameters returns the sorted names of the query parameters that stand for headers.
 func HeaderParameters(query url.Values) []string {
