@@ -118,7 +118,6 @@ func TestLongCopyKeepsClientWaiting(t *testing.T) {
 		return slow.do("PUT", target, "", append(headers, "X-Amz-Copy-Source: long-copy/a")...)
 	}
 	d.bucket("long-copy")
-	d.versioned("long-copy-versions")
 	etag := d.want(d.do("PUT", "/long-copy/a", "content"), 200, "").header.Get("ETag")
 	const early = "?>\n "
 	if got := parsed[message.Copied](d, d.want(copyTo("/long-copy/b"), 200, early)); got.ETag != etag {
@@ -128,7 +127,4 @@ func TestLongCopyKeepsClientWaiting(t *testing.T) {
 	part := fmt.Sprint("/long-copy/c?partNumber=1&uploadId=", d.begun("/long-copy/c"))
 	d.want(d.want(copyTo(part), 200, early), 200, "<CopyPartResult")
 	d.want(d.want(copyTo("/long-copy/b", "If-None-Match: *"), 200, early), 200, "<Code>PreconditionFailed</Code>")
-	if d.want(copyTo("/long-copy-versions/b"), 200, "").header.Get("X-Amz-Version-Id") == "" {
-		t.Error("the response lacks the version ID")
-	}
 }

@@ -41,6 +41,8 @@ type call struct {
 	placeholder checksum.Algorithm
 	// committed reports whether keepAlive has sent the status and the XML declaration.
 	committed bool
+	// announced is the version whose ID keepAlive has sent, or zero.
+	announced foci.Version
 }
 
 // ServeHTTP implements http.Handler.

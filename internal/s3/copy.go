@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -157,11 +156,7 @@ func (c *call) copyObject() error {
 	if err != nil {
 		return err
 	}
-	var in io.Reader = r
-	if status != message.Enabled { // Otherwise the headers must wait for the new version ID.
-		in = c.keepAlive(r)
-	}
-	d := checksum.NewDigest(in, kind)
+	d := checksum.NewDigest(c.keepAlive(r, status == message.Enabled), kind)
 	res, err := c.store(d, from.info.Size, when.Condition(), a, func() error {
 		a.Content = object.ContentOf(d)
 		return nil
@@ -261,7 +256,7 @@ func (c *call) uploadPartCopy() error {
 	}
 	r := from.Range(at, length)
 	defer r.Close()
-	d := checksum.NewDigest(c.keepAlive(r), cmp.Or(u.Algorithm, checksum.Default))
+	d := checksum.NewDigest(c.keepAlive(r, false), cmp.Or(u.Algorithm, checksum.Default))
 	p, err := c.storePart(u, number, d, length, func() error { return nil })
 	if err != nil {
 		return err

@@ -163,7 +163,12 @@ func (c *call) commit(when version.Condition, a *object.Attributes, put func(cli
 	if err != nil {
 		return client.Result{}, err
 	}
-	return c.versions().Put(c.r.Context(), c.name(), status, when, func(id string, o client.Condition) (client.Result, error) {
+	versions := c.versions()
+	versions.Proposed = c.announced
+	return versions.Put(c.r.Context(), c.name(), status, when, func(id string, o client.Condition) (client.Result, error) {
+		if c.committed && id != c.w.Header().Get("X-Amz-Version-Id") {
+			return client.Result{}, errOvertaken
+		}
 		a.Version = id
 		meta, err := a.Encode()
 		if err != nil {

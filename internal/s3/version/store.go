@@ -17,6 +17,9 @@ type Store struct {
 	*client.Session
 	Now  func() time.Time
 	Hold func(ctx context.Context, size int64) (release func(), err error) // waits for the memory that copying content takes
+
+	// Proposed is a result of Propose, or zero. A write uses it if it is still the newest version.
+	Proposed foci.Version
 }
 
 // Condition judges the current version of an object, nil if there is none.
@@ -66,16 +69,28 @@ func (s Store) now(ctx context.Context, n foci.Name) (*current, error) {
 
 // next makes a version that is newer than all of the object.
 func (s Store) next(ctx context.Context, n foci.Name, c *current) (foci.Version, error) {
-	v := foci.Version{Time: s.Now().UnixNano(), Nonce: rand.Uint64()}
+	var newest int64
 	if c != nil {
-		v.Time = max(v.Time, c.version().Time+1)
-		return v, nil
+		newest = c.version().Time
+	} else if e, err := s.Newest(ctx, n); err != nil {
+		return foci.Version{}, err
+	} else if e != nil {
+		newest = e.Version.Time
 	}
-	e, err := s.Newest(ctx, n)
-	if e != nil {
-		v.Time = max(v.Time, e.Version.Time+1)
+	if s.Proposed.Time > newest {
+		return s.Proposed, nil
 	}
-	return v, err
+	return foci.Version{Time: max(s.Now().UnixNano(), newest+1), Nonce: rand.Uint64()}, nil
+}
+
+// Propose returns a version for a later write of the object. It reserves nothing, so another write
+// may overtake that version.
+func (s Store) Propose(ctx context.Context, n foci.Name) (foci.Version, error) {
+	c, err := s.now(ctx, n)
+	if err != nil {
+		return foci.Version{}, err
+	}
+	return s.next(ctx, n, c)
 }
 
 // Put runs put, which stores an object, after the current version was judged and, where the
