@@ -128,3 +128,21 @@ func TestLongCopyKeepsClientWaiting(t *testing.T) {
 	d.want(d.want(copyTo(part), 200, early), 200, "<CopyPartResult")
 	d.want(d.want(copyTo("/long-copy/b", "If-None-Match: *"), 200, early), 200, "<Code>PreconditionFailed</Code>")
 }
+
+// A download lasts as long as its client wants, so its unread body must not hold the memory of small writes.
+func TestIgnoredBodyReservesNothing(t *testing.T) {
+	budget := limit.NewBudget()
+	budget.Small = limit.NewGate(limit.GateConfig{Memory: limit.MaxSmall})
+	d, full := newDoor(t), newDoorWith(t, func(cfg *Config) { cfg.budget = budget })
+	d.bucket("ignored-body")
+	d.want(d.do("PUT", "/ignored-body/a", "content"), 200, "")
+	all, err := budget.Small.Admit(t.Context(), limit.MaxSmall, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer all.Release()
+	body := strings.Repeat("x", 16<<10)
+	d.want(full.do("GET", "/ignored-body/a", body), 200, "content")
+	d.want(full.do("DELETE", "/ignored-body/a", body), 204, "")
+	d.want(full.do("POST", "/ignored-body?delete", body), 503, "SlowDown")
+}

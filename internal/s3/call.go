@@ -119,9 +119,7 @@ func (c *call) serve() error {
 	if err := c.authorize(h.right); err != nil {
 		return err
 	}
-	switch c.op.Name {
-	case "PutObject", "UploadPart", "CopyObject", "UploadPartCopy": // These are admitted by the size of their content.
-	default:
+	if c.mayReadDocument() {
 		release, err := c.budget.Document(c.r.Context(), c.body)
 		if err != nil {
 			return err
@@ -129,6 +127,15 @@ func (c *call) serve() error {
 		defer release()
 	}
 	return h.run(c)
+}
+
+// mayReadDocument reports whether the operation may decode its body as XML or JSON.
+func (c *call) mayReadDocument() bool {
+	switch c.op.Name {
+	case "PutObject", "UploadPart", "CopyObject", "UploadPartCopy": // These are admitted by the size of their content.
+		return false
+	}
+	return c.r.Method == http.MethodPut || c.r.Method == http.MethodPost
 }
 
 func (c *call) notImplemented() error {
