@@ -217,3 +217,17 @@ func TestRefusedSendingClient(t *testing.T) {
 		}
 	})
 }
+
+// Package http would wait without a limit for the body before it sends such a response.
+func TestImplicitStatusDoesNotWaitForBody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := serve(t, 10, "", func(w *Writer, _ *http.Request, _ *Body) error {
+			w.Header().Set("Content-Length", "2")
+			_, err := io.WriteString(w, "ok")
+			return err
+		})
+		_ = c.SetReadDeadline(time.Now().Add(StallTimeout))
+		c.want(t, http.StatusOK)
+		c.wantClosed(t, lingerIdle)
+	})
+}
