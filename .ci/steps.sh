@@ -114,7 +114,8 @@ need() {
 
 # tools installs what tests skip without. With "helm" it also builds Helm, which takes minutes.
 tools() {
-  need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd || return 1
+  need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
+    mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux || return 1
   if [ "${1:-}" = helm ] && ! command -v helm >/dev/null; then
     go install helm.sh/helm/v3/cmd/helm@v3.22.2 && PATH=$PATH:$(go env GOPATH)/bin
   fi
