@@ -50,8 +50,8 @@ type BucketOptions struct {
 // administrator, and a majority of the keepers.
 //
 // It fails with Invalid if the bucket exists, or has objects, or had some whose removal is not
-// forgotten yet, or has S3 versions. Then nothing has changed. The new bucket inherits no S3
-// settings from a removed bucket of the same name.
+// forgotten yet, or has S3 versions. In these cases it changes nothing. The new bucket inherits no
+// S3 settings from a removed bucket of the same name.
 func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions) error {
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
@@ -75,12 +75,12 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	return c.AwaitBucket(ctx, name)
 }
 
-// quickLook limits how long a creation with NoWait waits for the S3 records of its name.
+// quickLook limits how long CreateBucket with NoWait waits to read the bucket's S3 records.
 const quickLook = 2 * time.Second
 
-// prepareName makes sure that a new bucket inherits nothing from an earlier one. If quick is
-// set, it skips the check when the default groups do not respond: recreating a removed bucket
-// with NoWait has to begin during an outage.
+// prepareName makes sure that a new bucket inherits nothing from an earlier one. If quick is set,
+// it skips the check when the default groups do not respond, so that a removed bucket can be
+// recreated with NoWait even during an outage.
 func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, quick, dryRun bool) error {
 	look := ctx
 	if quick {
@@ -131,9 +131,8 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 const awaitAgain = 5 * time.Second
 
 // RemoveBucket removes an empty bucket that this package or an S3 client created, or cancels a
-// creation that is in progress. It needs the right of an administrator. Of the options only
-// DryRun and Why count. It fails with Invalid if the bucket has objects, S3 versions or delete
-// markers.
+// creation that is in progress. It requires administrator rights and uses only the options DryRun
+// and Why. It fails with Invalid if the bucket has objects, S3 versions or delete markers.
 //
 // RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
 // multipart uploads. If there were settings, it waits a second until no gateway has them cached.

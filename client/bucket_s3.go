@@ -180,9 +180,9 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 	}
 }
 
-// clearLeftovers removes the settings and uploads that an earlier bucket of this name left
-// behind, as RemoveBucket of release 4d0204f6 does. A bucket that still exists for S3 keeps
-// them. check fails if the layout would refuse the new bucket.
+// clearLeftovers removes the settings and uploads that an earlier bucket of this name left behind.
+// RemoveBucket of release 4d0204f6 leaves such records. A bucket that still exists for S3 keeps its
+// records. The function check must fail if the layout would refuse the new bucket.
 func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) error {
 	if !r.hasVersions && !r.hasUploads() && !r.hasSettings() {
 		return nil

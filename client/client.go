@@ -39,8 +39,9 @@ type Config struct {
 	Stall time.Duration
 	// Resends is how often one stalled request is resent. Zero: 5; Off: never.
 	Resends int
-	// Timeout limits one operation. Off: only the context limits it. Zero: 30 s, which start
-	// over while a write of more than 64 KiB makes progress, or is queued behind writes that do.
+	// Timeout limits one operation. With Off, only the context limits the operation. Zero selects
+	// the default of 30 s, which restarts whenever a write of more than 64 KiB makes progress, or
+	// is queued behind other writes that make progress.
 	Timeout time.Duration
 	// Pending is the maximum of pending operations; more are refused with Busy
 	// (backpressure). Zero: 65,536.

@@ -35,7 +35,7 @@ type content struct {
 	// own owns the body that pages or small refers to. It is nil if that body is not pooled.
 	own *peer.Bodies
 
-	// ahead holds the next parts in order, and now the part that is being read.
+	// ahead holds the next parts in order. The part that is being read is in the field named now.
 	ahead []fetching
 	now   part
 	err   error
@@ -44,13 +44,14 @@ type content struct {
 }
 
 // aheadWindow is how many parts of a download are fetched while another part is being
-// read. It keeps a process well under 64 MiB. Each route table that is used together with
-// others adds as many parts, so that no table is idle.
+// read. It keeps a process well under 64 MiB. When several route tables are used together, each
+// table gets this many parts, so that no table is idle.
 const aheadWindow = 2
 
 // begin prepares to read length bytes from offset, and returns the object's metadata.
 // It lists the object's log first, so a changed or destroyed object is noticed before
-// any byte is returned. votes owns the content that came with the version query.
+// any byte is returned. The argument votes owns the buffers of the content that came with the
+// version query.
 func (c *content) begin(ctx context.Context, votes *peer.Bodies, offset, length int64) (meta []byte, err error) {
 	f := &c.found
 	c.own = votes

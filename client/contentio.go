@@ -13,7 +13,7 @@ type part struct {
 	err error
 }
 
-// fetching is a part that is being fetched; forget detaches it from the context.
+// fetching is a part that is being fetched. Calling forget detaches the fetch from the context.
 type fetching struct {
 	part   chan part
 	forget func() bool

@@ -20,15 +20,15 @@ const (
 	turnChunks = 16
 )
 
-// chunkLine is the shell of a client's [txn.Line]. Each place refers to a channel that is
-// closed when the chunk may go.
+// chunkLine makes a client's [txn.Line] safe for concurrent use. The Ref of each place is a channel
+// that is closed when the chunk may be sent.
 type chunkLine struct {
 	mu   sync.Mutex
 	line txn.Line // guarded by mu
 }
 
-// step runs an event of the line and lets the chunks go that it returns. It returns when the
-// next tick is due.
+// step calls event under the lock and wakes the chunks that event returns. The result is the time
+// of the next tick.
 func (l *chunkLine) step(event func(*txn.Line) []*txn.Place) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -42,7 +42,7 @@ func (l *chunkLine) step(event func(*txn.Line) []*txn.Place) time.Duration {
 type chunkTurn struct {
 	client   *Client
 	place    txn.Place
-	deadline time.Duration // of the chunk's transaction
+	deadline time.Duration // deadline is the deadline of the chunk's transaction.
 }
 
 // end gives the turn back.
@@ -59,7 +59,8 @@ var errNoChunkTurn = &foci.Error{
 // the caller has set, but not against the default one.
 func (u *chunkWriter) awaitTurn(index uint32, size int64) (*chunkTurn, error) {
 	c, ready := u.client, make(chan struct{})
-	// With a timeout of its own an upload must not wait long, so it keeps its rank only briefly.
+	// Waiting counts against an explicit timeout, so uploads with such a timeout move to the end of
+	// the line more often. This keeps each wait short.
 	if index%turnChunks == 0 || u.fixedTimeout && u.opts.Timeout > 0 && index%chunkWindow == 0 {
 		u.since = c.peer.Now()
 	}

@@ -27,8 +27,8 @@ type mutation struct {
 	from     source
 	payload  peer.Payload  // held until the callback has returned
 	verb     string        // for errors
-	deadline time.Duration // by the session's timeout and the context
-	limit    time.Duration // by the context alone; progress extends deadline up to it
+	deadline time.Duration // deadline follows from the session's timeout and the context.
+	limit    time.Duration // limit is the context's deadline. Progress extends deadline up to limit.
 	asked    time.Duration // when the caller began
 	trace    foci.TraceID
 	transfer bool    // transfer reports whether the mutation runs under a progress timeout.

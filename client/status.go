@@ -47,11 +47,11 @@ type NodeReport struct {
 	Destroyed   uint64           `json:"destroyed,omitempty"`       // tombstones, likewise
 	Build       string           `json:"build,omitempty"`           // version of its binary
 	Certificate time.Time        `json:"certificate_ends,omitzero"` // when its own certificate does; zero: it has none
-	DenyError   string           `json:"deny_error,omitempty"`      // why its deny file is not in force; empty: it is
+	DenyError   string           `json:"deny_error,omitempty"`      // DenyError says why the deny file is not in force, or is empty.
 	Served      []ServedClass    `json:"served,omitempty"`          // requests of peers that it has answered, by class
 	NotVoting   string           `json:"not_voting,omitempty"`      // why the node answers no version queries and stores nothing; empty: it does
 	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public: secrets that are sealed for it are opened with the cluster key
-	DirHung     string           `json:"dir_hung,omitempty"`        // why the disk of the node's own directory counts as hung; empty: it responds
+	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // its clock minus the other nodes' clocks; 0: they agree, as far as is known
 }
 

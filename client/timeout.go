@@ -25,7 +25,7 @@ func (s *Session) extendOnProgress(cfg *quorum.Config, size int64, limit time.Du
 // of the changes that wait for the turn starts over when one of these writes succeeds.
 type transfers struct {
 	running   bool          // running reports whether a long write holds the turn.
-	succeeded time.Duration // succeeded is when the last one was acknowledged; 0 = never.
+	succeeded time.Duration // succeeded is when the last long write was acknowledged; 0 = never.
 }
 
 func (t *turns) transferBegan(n foci.Name) {
@@ -47,7 +47,8 @@ func (t *turns) transferEnded(n foci.Name, now time.Duration, ok bool) {
 }
 
 // turnDeadline returns the deadline of a mutation that waits for its turn, or has just got it.
-// behind reports whether a long write holds the turn, whose success would move the deadline.
+// The result behind reports whether a long write holds the turn. If that write succeeds, the
+// deadline moves.
 func (m *mutation) turnDeadline() (deadline time.Duration, behind bool) {
 	if m.s.fixedTimeout {
 		return m.deadline, false

@@ -17,7 +17,7 @@ const maxQueued = 16384
 type turns struct {
 	mu        sync.Mutex
 	order     *txn.Order[foci.Name, turn]
-	transfers map[foci.Name]transfers // of keys whose turn is held, once a long write has held it
+	transfers map[foci.Name]transfers // transfers has an entry for each busy key that has had a long write.
 }
 
 // turn is what waits for the turn of a key: a mutation, or the caller of [Session.Update].

@@ -46,7 +46,7 @@ func (f *faces) reload(c *settings.Node) error {
 // maxPEMFile bounds the certificate chain and the private key of the S3 gateway, in bytes.
 const maxPEMFile = 4 << 20
 
-// loadKeyPair is [tls.LoadX509KeyPair] for files as editors save them.
+// loadKeyPair is like [tls.LoadX509KeyPair], but also accepts byte order marks and UTF-16.
 func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	var pem [2][]byte
 	for i, path := range []string{certFile, keyFile} {

@@ -55,7 +55,8 @@ objects over is copying first; then it is merging: it has taken their place, and
 // directoryTimeout bounds how long layout show waits for nodes to report their directories.
 const directoryTimeout = 2 * time.Second
 
-// addDirectories asks the nodes for the directories that the layout leaves to them to choose.
+// addDirectories fills in each backend directory that the layout omits, by asking the backend's
+// node.
 func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStatus) {
 	awaited := map[foci.NodeID]bool{}
 	for _, b := range l.Backends {

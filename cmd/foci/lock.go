@@ -156,7 +156,8 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 	}
 }
 
-// startGuarded starts a command. It kills the command if it could not be stopped later.
+// startGuarded starts a command. If guardProcess fails, startGuarded kills the command, because the
+// command could otherwise keep running after the lock is lost.
 func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
 	if err := cmd.Start(); err != nil {
 		return guardedProcess{}, err

@@ -57,7 +57,7 @@ type app struct {
 	verbose bool   // --verbose: show each attempt behind an error
 	leftOut string // columns of the last table for which there was no room
 
-	knownNodes atomic.Pointer[[]layout.Node] // of the cluster, once the command has connected
+	knownNodes atomic.Pointer[[]layout.Node] // knownNodes lists the cluster's nodes once the command has connected.
 }
 
 // run executes one command line and returns the exit status.
@@ -166,7 +166,7 @@ var commands = []func(*app) *cobra.Command{
 
 // buildInfo says which source this binary was made from.
 type buildInfo struct {
-	Version  string `json:"version"`            // of the package, else of the module; "(devel)" when built from a working tree
+	Version  string `json:"version"`            // Version is the package's version, or else the module's: "(devel)" for a working tree.
 	Revision string `json:"revision,omitempty"` // of the repository
 	Modified bool   `json:"modified,omitempty"` // the working tree differed from it
 	Go       string `json:"go"`

@@ -104,7 +104,8 @@ func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, whe
 	})
 }
 
-// probeTimeout bounds the lookup before a removal, which serves only a warning.
+// probeTimeout bounds the lookup before a removal. The lookup only decides whether to print a
+// warning.
 const probeTimeout = 2 * time.Second
 
 // existenceProbe finds keys without an object. A removal can succeed where a read cannot, with a

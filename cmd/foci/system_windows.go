@@ -54,7 +54,7 @@ func (g guardedProcess) terminate() {
 
 // release is called after the command has ended. Background processes that it started keep running.
 func (g guardedProcess) release() {
-	_ = g.setLimits(0) // on failure they end with the job
+	_ = g.setLimits(0) // if this fails, the background processes end with the job
 	_ = windows.CloseHandle(g.job)
 }
 

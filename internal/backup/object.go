@@ -26,12 +26,12 @@ type listed struct {
 	in []foci.Group
 }
 
-// object writes the records of an object from a version on, one by one. It is for objects
-// whose owners hold different records, or many records.
+// object writes an object's records one by one, starting at the version from. It handles objects
+// that have many records, and objects whose owners hold different records.
 //
 // If the object is replaced while it is read, compaction may drop records that have not been
-// saved yet, and the saved ones would be only a part of the old content. So object then
-// continues with the new content.
+// saved yet, and the backup would hold only part of the old content. In that case the new content
+// is saved too.
 func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error {
 	for {
 		p := pass{id: id, from: from}
@@ -50,8 +50,8 @@ func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error
 	}
 }
 
-// pass is one reading of an object's log. It ends at the record that is the newest when it
-// begins, because an object may be written faster than it is read.
+// pass is one reading of an object's log. The pass ends at the record that was the newest at its
+// start, because an object may be written faster than it is read.
 type pass struct {
 	id   foci.ID
 	name foci.Name

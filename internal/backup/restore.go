@@ -60,9 +60,9 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 // finish ends a restore whose files are all loaded.
 //
 // A backup has the records of the parts of open S3 uploads, but not their chunks, which no object
-// names yet. The records are removed: completing an upload with them would replace the object by
-// one that cannot be read. The removal lowers the number of objects, so a repeated run must not
-// count them again.
+// names yet. finish removes these records, because completing such an upload would create an
+// unreadable object. The removal lowers the number of objects, so a repeated run must not check
+// that number again.
 func (r *restoring) finish(ctx context.Context) error {
 	if !r.done.Counted {
 		if err := r.count(ctx); err != nil {

@@ -14,8 +14,8 @@ import (
 var nodeMention = regexp.MustCompile(`\b(node|relay|keeper|to) ([0-9a-f]{8})(?:(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?\b`)
 
 // NameNodes rewrites "node 12f76309" in a message as "node n2 (12f76309)". The transport and the
-// state machines know only IDs, so names are added where a message leaves for a person. An ID
-// that none of the nodes has, or that several have, stays as it is.
+// state machines know only IDs, so names are added just before a message is shown or logged. An
+// unknown or ambiguous ID is left unchanged.
 func NameNodes(text string, nodes []Node) string {
 	return nodeMention.ReplaceAllStringFunc(text, func(mention string) string {
 		word, id, _ := strings.Cut(mention, " ")

@@ -40,8 +40,8 @@ func (n *Node) diskOf(b *store.Backend) *diskwatch.Disk {
 // pendingWrite is a write that a backend has not completed.
 type pendingWrite struct {
 	disk  *diskwatch.Disk
-	hangs uint64 // of the disk, when the write began
-	late  bool   // the disk was already hung then
+	hangs uint64 // hangs is the result of disk.Hangs when the write began.
+	late  bool   // late reports whether the disk was already hung when the write began.
 }
 
 func (n *Node) beginWrite(b *store.Backend) pendingWrite {
@@ -59,7 +59,7 @@ func (w pendingWrite) outcome(err error) error {
 
 // errLate is the response to a write that was in flight while its disk was hung. The node may have
 // adopted a layout meanwhile without sealing the backend, so the write must not count towards a
-// quorum. The write may be stored, so the kind must not mean "not applied".
+// quorum. The write may be stored, so the error's kind must not mean "not applied".
 var errLate = &foci.Error{
 	Kind: foci.ReadOnly, Msg: "the disk hung during the write, which may have been stored on this replica",
 	Fix: "read the object back, or repeat the write",
@@ -99,7 +99,7 @@ type apartRequests struct {
 	all map[*mesh.Incoming]*apartRequest // guarded by mu
 }
 
-// apartRequest is one of them.
+// apartRequest is one request that [Node.apart] is serving.
 type apartRequest struct {
 	slot slotHolder
 	hold hold // zero until the request has found its backend

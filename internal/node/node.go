@@ -47,7 +47,7 @@ type Node struct {
 	peer         atomic.Pointer[peer.Peer] // set once it serves
 	beacon       *beacon.Beacon            // nil: no multicast
 	reads        *slots                    // one for each request that is served apart
-	reports      *slots                    // one for each status request, so that blocked reads cannot starve them
+	reports      *slots                    // reports has separate slots for status requests, so blocked reads cannot starve them.
 	runningApart apartRequests
 	home         *diskwatch.Disk // the disk of the node's own directory
 	writeBacks   *slots          // one for each write-back for a reader
@@ -201,12 +201,12 @@ func (n *Node) adopt(s *layout.Snapshot) error {
 	return nil
 }
 
-// moveOn takes a backend from one layout to the next. If the backend's disk is hung, this happens
-// when the disk recovers, and the node may work by a later layout by then.
+// moveOn takes a backend from one layout to the next. If the backend's disk is hung, moveOn runs
+// when the disk recovers. By then the node may have adopted a later layout.
 func (n *Node) moveOn(b *store.Backend, was, next *layout.Snapshot) {
 	sealed := b.Epoch()
 	n.adoptLayout(b, next)
-	if now := n.layout.Load(); now == nil || now.MoveTo(b.ID()) == nil { // else it may hold newer objects
+	if now := n.layout.Load(); now == nil || now.MoveTo(b.ID()) == nil { // otherwise the backend may hold newer objects
 		buckets.ForgetFormer(n.running, n.log, b, was, next, sealed)
 	}
 }

@@ -150,7 +150,7 @@ func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 	return n.usable(in, which, t.Group, s)
 }
 
-// usable returns a backend that can serve a request by layout s, or fails the request.
+// usable returns a backend that can serve a request under layout s, or fails the request.
 func (n *Node) usable(in *mesh.Incoming, which foci.BackendID, g foci.Group, s *layout.Snapshot) *store.Backend {
 	b := n.served.find(which)
 	if b.Backend == nil {

@@ -99,7 +99,8 @@ func (c *call) explicitDeny(policy *access.Policy, r *access.Request) error {
 		c.client.Name, r.Action, "arn:aws:s3:::"+r.Resource))
 }
 
-// explain tells a signed client if a denial may come from a policy that fails closed.
+// explain adds a note to the denial of a signed request if the policy has unsupported elements and
+// may therefore deny more than intended.
 func (c *call) explain(policy *access.Policy, denial *fault.Fault) error {
 	if c.client.Name == "" || !policy.Degraded() {
 		return denial

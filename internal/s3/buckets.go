@@ -25,8 +25,8 @@ const bucketPrefix = reserved.Marker
 
 func bucketRecord(name string) foci.Name { return reserved.Name(bucketPrefix, name) }
 
-// bucketFor is how long a bucket counts as existing after it was seen. For that long, a write
-// can succeed after another server has deleted the bucket, which creates the bucket again.
+// bucketFor is how long a bucket counts as existing after it was seen. During that time a write can
+// succeed although another server has deleted the bucket. Such a write creates the bucket again.
 const bucketFor = reserved.CacheTime
 
 const maxBuckets = 10_000

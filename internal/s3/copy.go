@@ -38,7 +38,8 @@ func (s *source) Close() error {
 }
 
 // source admits a copy and opens the object that x-amz-copy-source names. The size is unknown
-// until the object is open, so a large copy first passes as a small one and then starts again.
+// until the object is open, so every copy is first admitted as a small request. A large source is
+// then closed, admitted as a large request and opened again.
 func (c *call) source() (*source, error) {
 	s, err := c.admitSource(c.budget.Small, foci.MaxPayload)
 	if err != nil || s.info.Size <= limit.MaxSmall {

@@ -20,7 +20,8 @@ type leftovers struct {
 const maxLeftoverUploads = 10_000
 
 // findLeftovers must run before the check that the bucket does not exist. A concurrent creator
-// writes the bucket's marker before anything else, so the result then has nothing of the new bucket.
+// writes the bucket's marker before anything else, so if that check passes, the result holds no
+// records of a new bucket.
 func (c *call) findLeftovers(ctx context.Context) (*leftovers, error) {
 	found := new(leftovers)
 	for _, prefix := range reserved.Settings {

@@ -145,8 +145,8 @@ func (c *call) listObjectVersions() error {
 	return c.answer(http.StatusOK, out)
 }
 
-// page takes up to h.limit versions and common prefixes, and writes the latter. It skips the keys
-// of the common prefix group, which an earlier page has listed.
+// page takes up to h.limit versions and common prefixes. It returns the versions and writes the
+// prefixes to out. It skips the keys under group, a common prefix that an earlier page has listed.
 func (h *history) page(out *message.Versions, group, delimiter string, encode func(string) string) (lines []*line, err error) {
 	for {
 		l, err := h.take()

@@ -9,8 +9,8 @@ import (
 
 const aclHeader = "X-Amz-Acl"
 
-// checkObjectACL refuses an ACL in the headers of a new object unless the object will have
-// that effect without one. Objects have no ACLs of their own.
+// checkObjectACL validates the ACL headers of a new object. Objects have no ACLs of their own, so
+// only an ACL that asks for a private object is accepted, subject to checkPrivate.
 func (c *call) checkObjectACL() error {
 	for name := range c.r.Header {
 		if strings.HasPrefix(name, "X-Amz-Grant-") {

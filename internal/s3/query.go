@@ -43,7 +43,8 @@ func (c *call) route(level operation.Level) error {
 	return nil
 }
 
-// refuseUnsignedParameters keeps a write from succeeding without the effect that its query asks for.
+// refuseUnsignedParameters fails if the query has parameters that stand for headers. It is called
+// when no signature covers the query. Otherwise a write would succeed and silently ignore them.
 func (c *call) refuseUnsignedParameters() error {
 	if names := signature.HeaderParameters(c.query); len(names) > 0 {
 		return fault.Argument(names[0], c.query.Get(names[0]), "The query parameter %.100q is not signed. Sign the URL, or send the value as a header or form field.", names[0])

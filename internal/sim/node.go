@@ -234,7 +234,8 @@ func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 			continue
 		}
 		e := wire.FetchedEntry{Entry: r.Entry, Meta: record.Standing(r.Op, r.Meta)}
-		// As in a real store, only the first payload is cut, and none follows a cut one.
+		// As in a real store, only the first payload may be truncated, and then no other follows
+		// it.
 		rest := r.Payload[min(offset, r.Length):]
 		first, fits := len(rep.Entries) == 0, room > 0 && len(rest) <= int(room)
 		if first || fits {

@@ -45,7 +45,7 @@ type Counts struct {
 	Fenced, Outdated     int // changes with a fencing token, and those that had lost the lock
 	Followed, Reserved   int // changes by compare-and-set that needed no promises; those with the ballot of a refused one
 	Outbid, Confirmed    int // other changes, and reads, that a promise got in the way of
-	Paged, Reread        int // requests of gets after the listing; listings or pages that had changed
+	Paged, Reread        int // Paged counts page requests after the listing. Reread counts downloads whose records changed.
 	Astray               int // requests to nodes whose clock differs from most
 	Steps                int
 	Links                mesh.Counts

@@ -24,7 +24,7 @@ type Node struct {
 	Protocols   wire.Protocols   `json:"protocols"`                 // that it speaks; zero: an old process, which speaks 1 only
 	Build       string           `json:"build,omitempty"`           // version of its binary, as Build returns it
 	Certificate time.Time        `json:"certificate_ends,omitzero"` // when its own certificate does; zero: it has none
-	DenyError   string           `json:"deny_error,omitempty"`      // why its deny file is not in force; empty: it is
+	DenyError   string           `json:"deny_error,omitempty"`      // DenyError says why the deny file is not in force, or is empty.
 	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public: secrets that are sealed for it are opened with the cluster key
 	Addrs       []string         `json:"addrs"`
 	Backends    []Backend        `json:"backends"`
@@ -33,7 +33,7 @@ type Node struct {
 	Destroyed   uint64           `json:"destroyed,omitempty"`    // tombstones, likewise
 	Served      []Served         `json:"served,omitempty"`       // by class
 	NotVoting   string           `json:"not_voting,omitempty"`   // why it answers no version queries and stores nothing; empty: it votes
-	DirHung     string           `json:"dir_hung,omitempty"`     // why the disk of the node's own directory counts as hung; empty: it responds
+	DirHung     string           `json:"dir_hung,omitempty"`     // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"` // its clock minus the others'; 0: they agree, as far as is known
 }
 

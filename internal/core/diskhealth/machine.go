@@ -59,8 +59,9 @@ func (m *Machine) Begin(c Call) Ticket { return m.calls.Add(c) }
 
 // End records that a call has returned.
 //
-// A frozen file system still serves reads, so a read says nothing about writes. A quick sync
-// shows that writes get through, but it does not explain why a read would wait.
+// A completed read never counts as write progress, because a frozen file system still serves reads.
+// A quick sync counts as write progress only: it does not show that the disk is busy enough to
+// delay a read.
 func (m *Machine) End(t Ticket) {
 	c, age := m.calls.Remove(t)
 	now := m.calls.now

@@ -30,7 +30,7 @@ type Attempt struct {
 	delivered bool
 
 	// Of long attempts: see Look.
-	sent   time.Duration // when it was sent
+	sent   time.Duration // sent is when the attempt was sent.
 	last   time.Duration // when moved has changed; at first, when it was sent
 	moved  int64         // as in the last Progress
 	others int64         // as in the last Progress

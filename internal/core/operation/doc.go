@@ -26,7 +26,7 @@
 //
 // # Timeouts
 //
-// An operation ends at its deadline. One that stores a long payload may also have a
+// An operation ends at its deadline. An operation that stores a long payload may also have a
 // [ProgressTimeout], which starts over while enough replicas make progress.
 //
 // # The fate of an attempt

@@ -60,7 +60,7 @@ type Effect struct {
 	Op      *Operation    // of Answer, Idle and NeedLayout
 	Attempt *Attempt      // of Send and Cancel
 	Epoch   foci.Epoch    // of NeedLayout
-	Until   time.Duration // of NeedLayout: a later layout is of no use
+	Until   time.Duration // Until is when a NeedLayout effect stops waiting for the layout.
 	Ref     any           // for the shell's use
 }
 

@@ -9,8 +9,8 @@ import (
 
 // ProgressTimeout ends an operation that stores a long payload when too few of its replicas
 // make progress. It starts over whenever Need replicas have each acknowledged the payload or
-// made progress, as [txn.Machine.LastProgress] defines it. So it does not end a slow or queued
-// write, and it ends a write without a quorum however busy the remaining replicas are.
+// made progress, as [txn.Machine.LastProgress] defines it. A slow or queued write therefore does
+// not time out. A write without a quorum does, even if the remaining replicas make progress.
 //
 // The zero value is no timeout.
 type ProgressTimeout struct {
@@ -23,11 +23,11 @@ type ProgressTimeout struct {
 const LongPayload = short
 
 const (
-	// checksPerTimeout is how often progress is examined in the length of a timeout.
+	// checksPerTimeout is the number of progress checks in one timeout period.
 	checksPerTimeout = 8
 
 	// quickRefusal is how long an attempt must have been open for its bytes to count as
-	// progress. A replica that refuses every attempt takes the first bytes of each.
+	// progress. Even a replica that refuses every attempt receives the first bytes of each attempt.
 	quickRefusal = 250 * time.Millisecond
 )
 
@@ -54,8 +54,8 @@ func (o *Operation) nextWake(now time.Duration) time.Duration {
 	return min(o.wanted, check)
 }
 
-// acknowledged counts a replica that has stored the long payload. With enough of them the
-// timeout starts over, for the phases that may follow.
+// acknowledged counts a replica that has stored the long payload. When Need replicas have stored
+// it, the timeout restarts to give later phases their full time.
 func (o *Operation) acknowledged(now time.Duration) {
 	if o.acks++; o.acks == o.Timeout.Need {
 		o.Timeout.restart(now)
@@ -64,8 +64,8 @@ func (o *Operation) acknowledged(now time.Duration) {
 
 func (t *ProgressTimeout) restart(at time.Duration) { t.Ends = max(t.Ends, at+t.Length) }
 
-// checkProgress restarts the timeout of a woken operation, or gives the operation up. It
-// reports whether the wake is dealt with, so that the quorum machine need not be woken.
+// checkProgress restarts the timeout of a woken operation, or gives the operation up. It returns
+// false if the caller must also wake the quorum machine.
 func (m *Machine) checkProgress(o *Operation) bool {
 	times := make([]time.Duration, 0, foci.MaxGroups)
 	for _, l := range o.legs {

@@ -37,8 +37,7 @@ type Reader struct {
 	snapshot *Snapshot
 	// groups is the number of groups that may be asked.
 	groups int
-	// skip is the number of content bytes between the start of records and the next
-	// byte to return.
+	// skip is the number of content bytes from the start of records[0] to the next byte to return.
 	skip int64
 	// left is the number of bytes that are still to be returned.
 	left int64
@@ -60,7 +59,7 @@ type Reader struct {
 	listing *listing
 	// single reports that the next record must be requested alone.
 	single bool
-	// passed counts the groups whose replies were wrong.
+	// passed counts the groups that are asked last because their replies were wrong.
 	passed int
 }
 
@@ -183,7 +182,7 @@ func (r *Reader) budget() uint32 { return Prefetch(r.snapshot.cfg, r.left) }
 
 // Prefetch returns how much payload to ask for when length bytes of content are wanted.
 func Prefetch(cfg Config, length int64) uint32 {
-	const mostHeads = 1 << 10 // a head's length does not depend on the wanted range
+	const mostHeads = 1 << 10 // enough for most heads, which are needed in full even for a short range
 	return uint32(min(max(length, mostHeads), int64(cfg.Bytes)))
 }
 

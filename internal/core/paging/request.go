@@ -35,9 +35,9 @@ func (o *Object) Record(v foci.Version, maxBytes uint32) Request {
 
 // Config sets the size of pages.
 type Config struct {
-	// Entries is the most records in one request.
+	// Entries is the maximum number of records in one request.
 	Entries uint32
-	// Bytes is the most payload in one request. A head of chunks is always fetched whole.
+	// Bytes is the maximum payload of one request. A head of chunks is always fetched in full.
 	Bytes uint32
 	// Mutants is zero outside the simulator.
 	Mutants Mutants

@@ -24,10 +24,10 @@ import (
 //
 //  1. An admitted body needs only its sender and the local disk to finish. It never waits
 //     for another body or node, so replicas that admit in different orders cannot deadlock.
-//  2. No queued body has room: room that becomes free is handed out in the same call.
+//  2. No body stays queued while there is room for it: the call that frees room hands it out.
 //  3. Each Tick admits, refuses or reassures every queued body. A body stays queued only
 //     while the bodies that it waits for make progress.
-//  4. Stuck backends never keep a body from a backend that works.
+//  4. Stuck backends never block a body that is meant for a working backend.
 //
 // Like a [Pool], an Intake has no lock.
 type Intake struct {
@@ -42,9 +42,9 @@ type Intake struct {
 
 const (
 	// slowSender is how long an admitted body that is still arriving counts against its backend.
-	// Afterwards it counts against its principal only, so a slow link does not keep a disk idle.
-	// A body of which nothing arrives for this long counts against neither until more arrives,
-	// so a sender that has vanished does not block the others of its principal.
+	// Afterwards it counts against its principal only, so a slow link does not keep a disk idle. If
+	// no bytes arrive for this long, the body counts against neither until more bytes arrive. A
+	// vanished sender therefore does not block other senders of the same principal.
 	slowSender = 2 * time.Second
 
 	// stuckAfter is how long a backend may hold complete bodies without answering one.
@@ -63,8 +63,8 @@ type Ticket struct {
 
 	stage    stage
 	lane     *lane
-	part     *Part         // in Intake.admitted
-	waiting  *Part         // in Intake.queued
+	part     *Part         // part is the principal's share of Intake.admitted.
+	waiting  *Part         // waiting is the principal's share of Intake.queued.
 	since    time.Duration // since is when the body was admitted.
 	heard    time.Duration // heard is when received last changed.
 	received int64
@@ -228,8 +228,8 @@ func (n *Intake) admits(now time.Duration, t *Ticket) bool {
 	})
 }
 
-// fill admits queued bodies while there is room. The principal, and then the sender, with the
-// fewest admitted bytes at the backend goes first; among equals the oldest body does.
+// fill admits queued bodies while there is room. It prefers the principal with the fewest admitted
+// bytes at the backend, then the sender with the fewest, then the oldest body.
 func (n *Intake) fill(out []Decision, now time.Duration) []Decision {
 	for {
 		var next *Ticket
@@ -262,8 +262,8 @@ func (n *Intake) admit(now time.Duration, t *Ticket) {
 	n.open = append(n.open, t)
 }
 
-// enqueue queues a body if there is a place. The second half of the places is kept for senders
-// that have none, so that busy senders cannot keep a new sender out.
+// enqueue queues a body if the queue has space. Once the queue is half full, it accepts only
+// senders with no queued body, so that busy senders cannot keep a new sender out.
 func (n *Intake) enqueue(t *Ticket) bool {
 	crowded := 2*t.waiting.used >= t.waiting.most || 2*n.queued.used >= t.waiting.open
 	if crowded && n.waiters[t.Sender] > 0 || !n.queued.Take(t.waiting, t.Buffered) {

@@ -35,7 +35,7 @@ type Delivery struct {
 	Body  []byte        // that came with Msg
 	Err   error         // unless Answered
 	Epoch foci.Epoch    // of the layout of who refused, with StaleLayout
-	// Overload is the overload that the replica gave as the reason for Busy; zero: none.
+	// Overload is the kind of overload that the replica reported with Busy, or zero.
 	Overload wire.Overload
 	// Relayed: the relay itself failed, not the replica behind it.
 	Relayed bool

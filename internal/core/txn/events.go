@@ -121,7 +121,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	case foci.Busy:
 		if d.Overload != 0 && p.room == hasRoom {
 			m.overloaded(p, d.Overload)
-			m.backOff(p, retryAfter(d.Err)) // it keeps its room, or the next leg would be refused too
+			m.backOff(p, retryAfter(d.Err)) // the leg keeps its room, because a leg sent in its place would be refused too
 			return out
 		}
 		return m.retryLater(out, p, retryAfter(d.Err))

@@ -115,7 +115,7 @@ const (
 	DefaultResends  = 5
 	DefaultGrowth   = 3
 	DefaultAskAbove = 16 << 10
-	DefaultWindow   = 32 << 20 // what a node admits for one backend
+	DefaultWindow   = 32 << 20 // DefaultWindow equals the bytes that a node admits for one backend.
 
 	minStall      = time.Millisecond
 	firstBackoff  = 10 * time.Millisecond

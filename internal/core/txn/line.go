@@ -6,21 +6,21 @@ import (
 )
 
 // Line orders the chunks of the uploads of one process. It lets a few chunks be stored at a
-// time, and gives a free place to the upload that began first. So uploads finish one after the
-// other, and an interrupted batch leaves few chunks that belong to no object.
+// time, and gives a free place to the upload with the earliest [Place.Since]. So uploads finish one
+// after the other, and an interrupted batch leaves few chunks that belong to no object.
 //
 // The line holds chunks back only while others are being stored. When no chunk has been stored
-// for [LinePatience], every waiting chunk goes ahead and meets its own timeout. So chunks that
-// have no quorum delay the others only briefly.
+// for [LinePatience], every waiting chunk is sent and is bounded only by its own timeout. Chunks
+// without a quorum therefore delay the others only briefly.
 //
 // A Line is pure. The caller calls Join before it sends a chunk, Leave when the chunk has ended
 // or stops waiting, and Tick at the time of Due. The zero value is an empty line.
 type Line struct {
 	limit   int
 	running int
-	round   uint64        // round counts how often the running chunks were written off.
+	round   uint64        // round counts how often Tick has stopped counting the running chunks.
 	moved   time.Duration // moved is when a chunk was last stored, or the line was last empty.
-	waiting []*Place      // by Since
+	waiting []*Place      // waiting is sorted by Since.
 }
 
 // LinePatience is how long a [Line] holds chunks back while none is stored.
@@ -28,7 +28,7 @@ const LinePatience = 5 * time.Second
 
 // Place is one chunk in a [Line].
 type Place struct {
-	Since time.Duration // Since is when the chunk's upload began. Earlier uploads go first.
+	Since time.Duration // Since is when the chunk's upload last joined the end of the line. Earlier goes first.
 	Ref   any           // Ref is for the caller's use.
 
 	round   uint64

@@ -52,7 +52,7 @@ type pending struct {
 	grown      uint8 // how often its stall time has doubled
 	refunds    uint8 // resends that cost nothing, as the replica was storing
 	setbacks   uint8 // failed attempts: see maxSetbacks
-	shrinks    uint8 // of its window when the leg was last sent
+	shrinks    uint8 // shrinks is the value of window.shrinks when the leg was last sent.
 	advanced   bool  // bytes of the present attempt have moved
 	mutation   bool
 	reread     bool // its payload is not in memory

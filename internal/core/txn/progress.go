@@ -12,8 +12,8 @@ const (
 	// Without this bound a body that is sent and refused over and over would never time out.
 	maxSetbacks = 4
 
-	// regrowth divides the size of an acknowledged payload to give the bytes by which a
-	// shrunken window grows.
+	// regrowth sets how fast a shrunken window recovers: by size/regrowth bytes for each
+	// acknowledged payload.
 	regrowth = 8
 )
 
@@ -27,9 +27,9 @@ func (m *Machine) Advanced(now time.Duration, id LegID) {
 	}
 }
 
-// LastProgress returns when a leg with a long payload last came closer to its end: when its own
-// bytes moved or, while it waits for its turn at a reachable peer, when another leg of its window
-// made progress. It returns 0 if that has not happened.
+// LastProgress returns when a leg with a long payload last made progress, or 0 if it has made none.
+// A leg makes progress when the replica takes its bytes. While the leg waits for its turn at a
+// reachable peer, the progress of other legs in its window counts too.
 func (m *Machine) LastProgress(id LegID) time.Duration {
 	p := m.find(id)
 	if p == nil {
@@ -50,8 +50,8 @@ func (m *Machine) acknowledged(p *pending) {
 	}
 }
 
-// setBack records a failed attempt. An overloaded peer that refuses a body right away
-// only delays the leg, which is no setback.
+// setBack records a failed attempt. An attempt does not count as failed if an overloaded peer
+// refused it before taking any bytes.
 func (p *pending) setBack(overload wire.Overload) {
 	if overload == 0 || p.advanced {
 		p.setbacks = min(p.setbacks+1, maxSetbacks+1)
@@ -59,8 +59,8 @@ func (p *pending) setBack(overload wire.Overload) {
 	p.advanced = false
 }
 
-// overloaded halves the window of a leg that an overloaded peer has refused. The refusals of
-// legs that were in the window together halve it once.
+// overloaded halves the window of a leg that an overloaded peer has refused. If several legs that
+// were in flight together are refused, the window is halved only once.
 func (m *Machine) overloaded(p *pending, overload wire.Overload) {
 	w := m.windowOf(p)
 	if p.shrinks == w.shrinks {

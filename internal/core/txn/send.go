@@ -138,7 +138,8 @@ func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Ef
 	return out
 }
 
-// backOff delays a leg for the given time and longer each time, with jitter.
+// backOff delays a leg by an exponential backoff with jitter. The delay is at least after, which is
+// capped at maxRetryAfter.
 func (m *Machine) backOff(p *pending, after time.Duration) {
 	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)
 	wait = max(wait, min(after, maxRetryAfter))

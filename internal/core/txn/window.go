@@ -47,8 +47,9 @@ func (m *Machine) fits(w *window, p *pending) bool {
 	return w.used == 0 || w.used+p.size <= m.cfg.Window-w.cut
 }
 
-// keepsRoom reports whether a leg that is about to be sent uses the room that it has: its turn
-// has come, or an overloaded peer refused it and the shrunken window still holds it.
+// keepsRoom reports whether a leg that already has room in the window may be sent in that room. A
+// queued leg always may. A leg that an overloaded peer refused may only if it still fits the
+// shrunken window.
 func (m *Machine) keepsRoom(p *pending) bool {
 	if p.state != backoff {
 		return p.state == queued
@@ -101,7 +102,7 @@ func (m *Machine) leaveWindow(p *pending) {
 	}
 }
 
-// give gives a leg its room.
+// give reserves room in the window for a leg.
 func (w *window) give(p *pending) {
 	w.used += p.size
 	p.room = hasRoom

@@ -124,7 +124,7 @@ type SumsReply struct {
 	Watermark foci.Version
 	Bequest   // if a lone tombstone counts
 	// KeepsHistory reports that the replica keeps all history until a retention is configured.
-	// A backend that takes over the arcs must do the same.
+	// A backend that takes over the token ranges must do the same.
 	KeepsHistory bool
 }
 

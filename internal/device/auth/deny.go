@@ -123,8 +123,8 @@ func (c *Certificates) watchDenied(w *denyFile) error {
 	return nil
 }
 
-// DenyError says why the deny file is not in force, or returns "" if it is. It does no I/O: the
-// file is checked whenever a certificate is, at most once a second.
+// DenyError says why the deny file is not in force, or returns "" if it is. It does no I/O.
+// Certificate checks reload the file, at most once a second.
 func (c *Certificates) DenyError() string {
 	text, _ := c.denyError.Load().(string)
 	return text

@@ -26,7 +26,8 @@ func CreatePrivateTemp(dir, pattern string) (*os.File, error) {
 // MakePrivate removes the access of other users to a file.
 func MakePrivate(name string) error { return os.Chmod(name, 0o600) }
 
-// Exposed returns nil unless every user of the machine can access the open file f, whose path is name.
+// Exposed returns an Exposure if every user of the machine can access the open file f, and nil
+// otherwise. name is the path of f.
 func Exposed(f fs.File, name string) (*Exposure, error) {
 	info, err := f.Stat()
 	if err != nil || info.Mode().Perm()&0o007 == 0 {

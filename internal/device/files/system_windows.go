@@ -67,7 +67,8 @@ func privateDescriptor() (*windows.SECURITY_DESCRIPTOR, error) {
 	return windows.SecurityDescriptorFromString("D:P(A;;FA;;;" + user.User.Sid.String() + ")(A;;FA;;;SY)(A;;FA;;;BA)")
 }
 
-// Exposed returns nil unless every user of the machine can access the open file f, whose path is name.
+// Exposed returns an Exposure if every user of the machine can access the open file f, and nil
+// otherwise. name is the path of f.
 // Windows has no permission bits, so Exposed reads the access control list of the file.
 func Exposed(f fs.File, name string) (*Exposure, error) {
 	file, ok := f.(*os.File)

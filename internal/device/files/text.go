@@ -90,8 +90,8 @@ func fromUTF16(raw []byte, order binary.ByteOrder) ([]byte, error) {
 		units[i] = order.Uint16(raw[2*i:])
 	}
 	text := []byte(string(utf16.Decode(units)))
-	// A shell that appends "a\n" in UTF-8 produces the unit U+0A61. An appended line must not
-	// become part of a comment.
+	// A shell that appends "a\n" in UTF-8 produces the unit U+0A61. Refuse such a file, because the
+	// appended line could silently become part of a comment.
 	if last := len(raw) - 1; raw[last] == '\n' && raw[last-1] != 0 {
 		return nil, wrongEncoding("UTF-16 with a line appended in another encoding")
 	}

@@ -31,7 +31,8 @@ type sweep struct {
 	hints            map[Hint]bool
 	settled          bool // a hint that is not kept any more, which no older segment has
 
-	// retention is the backend's when the sweep began. KeepHistory may extend it meanwhile.
+	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
+	// extend the backend's retention during the sweep.
 	retention compaction.Retention
 }
 

@@ -14,7 +14,7 @@ import (
 //
 //  1. The log has a segment of format 1.
 //  2. The backend took over a token range from a backend that keeps all history.
-//  3. backend.json says that 1 or 2 held at an earlier start.
+//  3. backend.json records that condition 1 or 2 was true at an earlier start.
 //
 // The mark in backend.json is durable before compaction starts, and before the first record of
 // a range transfer is stored. A marked directory has format 3, so programs that would ignore the

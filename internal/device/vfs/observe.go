@@ -17,7 +17,8 @@ type Observer interface {
 }
 
 // Observe returns fs with every call reported to o. That includes the system calls that this
-// package makes on a file's descriptor. Pebble's own health check covers neither those nor reads.
+// package makes on a file's descriptor. Pebble's own health check covers neither these system calls
+// nor reads.
 func Observe(fs FS, o Observer) FS { return &observedFS{FS: fs, observer: o} }
 
 // call is an I/O call in flight. The zero value is a call that nothing observes.

@@ -64,10 +64,10 @@ func (s *store) load() (*snapshot, error) {
 	return v, nil
 }
 
-// save stores v unless the stored snapshot is later. Raft writes its own snapshots and those of
-// the leader concurrently, so they can arrive in either order, and it truncates the log up to
-// each. The earlier of the two stays in memory, because raft opens a snapshot of the leader right
-// after writing it.
+// save stores v unless the stored snapshot is later. Raft writes local snapshots and the leader's
+// snapshots concurrently, so they can arrive in either order. Raft truncates the log up to each
+// snapshot, so the later snapshot must stay on disk. The earlier snapshot stays in memory, because
+// raft opens a snapshot from the leader right after writing it.
 func (s *store) save(v *snapshot) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()

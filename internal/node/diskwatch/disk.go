@@ -29,7 +29,7 @@ type Config struct {
 // Disk is the disk of one directory. All methods may be called concurrently.
 type Disk struct {
 	cfg      Config
-	interval time.Duration // between two ticks
+	interval time.Duration // interval is the time between two ticks.
 	monitor  monitor
 	fs       vfs.FS
 	probeNow chan struct{}
@@ -86,7 +86,7 @@ func New(cfg Config) *Disk {
 func (d *Disk) FS() vfs.FS { return d.fs }
 
 // Start begins to watch and probe the directory, which must exist. While the disk is hung, shed is
-// called at each tick with the refusal, to fail queued work. It may be nil.
+// called at each tick with the refusal, to fail queued work. shed may be nil.
 func (d *Disk) Start(shed func(error)) {
 	d.tasks.Go(d.probe)
 	d.tasks.Go(func() {

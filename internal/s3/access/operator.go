@@ -139,7 +139,7 @@ func compileOrdered[T any](parse func(string) (T, error), compare func(T, T) int
 	}
 }
 
-// decimal excludes what strconv.ParseFloat accepts beyond decimal numbers, such as NaN.
+// decimal matches a decimal number. strconv.ParseFloat also accepts other forms, such as NaN.
 var decimal = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 
 func parseNumber(text string) (float64, error) {
@@ -156,7 +156,8 @@ var dateLayouts = []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateOnly
 // lastSecond is the end of the year 9999, in seconds since 1970.
 const lastSecond = 253402300799
 
-// parseDate parses a date or seconds since 1970. It refuses four digits, which could be either.
+// parseDate parses a date or seconds since 1970. It refuses a four-digit number, which could be a
+// year or seconds.
 func parseDate(text string) (time.Time, error) {
 	if s, err := strconv.ParseUint(text, 10, 64); err == nil && len(text) != 4 && s <= lastSecond {
 		return time.Unix(int64(s), 0), nil

@@ -29,8 +29,9 @@ func ParsePolicy(bucket string, text []byte) (*Policy, error) {
 }
 
 // LoadPolicy parses a stored policy, which another release may have accepted. It never
-// fails. Where ParsePolicy would refuse an element, the result fails closed: the element
-// matches no request in an Allow statement, and every request it could mean in a Deny.
+// fails. Where ParsePolicy would refuse an element, the result fails closed: in an Allow statement
+// the element matches no request, and in a Deny statement it matches every request that it could
+// refer to.
 func LoadPolicy(bucket string, text []byte) *Policy {
 	p := parser{bucket: bucket}
 	policy := p.policy(text)
@@ -96,7 +97,8 @@ func (p *parser) policy(text []byte) *Policy {
 			continue
 		}
 		for _, text := range all {
-			// Of repeated Statement elements, only the last one has ever granted access.
+			// If Statement is repeated, keep every Deny, but Allow statements only from the last
+			// list.
 			if s, ok := p.statement(text); ok && (s.deny || i == len(lists)-1) {
 				policy.statements = append(policy.statements, s)
 			}
@@ -164,7 +166,8 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 	return s, s.deny || ok && complete
 }
 
-// denies reports whether a statement must be treated as a Deny: unless it is clearly an Allow.
+// denies reports whether a statement must be treated as a Deny. Every statement that is not clearly
+// an Allow is a Deny.
 func (p *parser) denies(effects []json.RawMessage) bool {
 	if effects == nil {
 		p.failed(malformed("Missing required field Effect"))

@@ -15,7 +15,7 @@ type statement struct {
 	deny       bool
 	principals []string  // user names, or everybody
 	actions    []pattern // in lower case
-	resources  []pattern // of BUCKET or BUCKET/KEY
+	resources  []pattern // resources are patterns for BUCKET or BUCKET/KEY.
 	conditions []condition
 }
 

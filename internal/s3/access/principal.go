@@ -39,7 +39,8 @@ func (p *parser) principals(values []json.RawMessage, deny bool) []string {
 func (p *parser) principalsOfType(m member, deny bool) []string {
 	if !strings.EqualFold(m.name, "AWS") {
 		p.failed(malformed(`The principal type %.100q is not supported: use "*" or {"AWS": USERS}`, m.name))
-		// Services and federated identities cannot send requests, so a Deny for them is not lost.
+		// Services and federated identities cannot send requests, so a Deny for them can be
+		// dropped.
 		if deny && !strings.EqualFold(m.name, "Service") && !strings.EqualFold(m.name, "Federated") {
 			return []string{everybody}
 		}
@@ -78,8 +79,8 @@ func (p *parser) users(list json.RawMessage, deny bool) []string {
 	return names
 }
 
-// parseUser returns the name in a principal. Together with an error it returns the principal
-// to which a stored Deny applies.
+// parseUser returns the name in a principal. On error it still returns a name: the principal to
+// which a stored Deny applies.
 func parseUser(text json.RawMessage) (string, error) {
 	name, ok := stringOf(text)
 	arn := iamName.FindStringSubmatch(name)

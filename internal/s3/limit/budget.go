@@ -15,7 +15,7 @@ const (
 	// MaxSmall is the size of the largest upload that does not wait behind large uploads.
 	MaxSmall = 1 << 20
 
-	// MaxStoring is the most content that admitted requests are storing at one time.
+	// MaxStoring is the maximum number of bytes that admitted requests store at one time.
 	MaxStoring = largeMemory + largeSlow + smallMemory + smallSlow + largeVersionMemory + smallVersionMemory
 
 	largeMemory        = 128 << 20

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A client is disconnected if it moves less than paceBytes while the gateway waits for the stall
-// timeout, which is StallTimeout by default.
+// A client is disconnected if it transfers less than paceBytes within one stall timeout of waiting
+// by the gateway. The default stall timeout is StallTimeout.
 const (
 	paceBytes    = 64 << 10
 	StallTimeout = time.Minute

@@ -16,7 +16,7 @@ const (
 	reviewEvery = 100 * time.Millisecond
 	// busyPeriod is the period over which a request in the slow pool is measured.
 	busyPeriod = 500 * time.Millisecond
-	// A sender is evicted if it sends less than evictBytes while the gateway waits for evictAfter.
+	// A sender can be evicted if it sends less than evictBytes per evictAfter of waiting time.
 	evictAfter = 5 * time.Second
 	evictBytes = 5 * 256 << 10
 )

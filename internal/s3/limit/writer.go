@@ -49,7 +49,8 @@ func (w *Writer) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// drain discards a short rest of the request body and reports whether the body has ended.
+// drain discards the rest of the request body if it is short, and reports whether the body has
+// ended.
 func (w *Writer) drain() bool {
 	read, err := w.body.state()
 	if err == nil && (!w.expects || read.bytes > 0) && w.body.size-read.bytes < maxDrain {

@@ -13,7 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/fault"
 )
 
-// LifecycleRule says when objects of a bucket expire. A zero action is absent.
+// LifecycleRule says when objects of a bucket expire. An action field is zero if the rule lacks
+// that action.
 type LifecycleRule struct {
 	ID      string
 	Enabled bool
@@ -26,8 +27,8 @@ type LifecycleRule struct {
 	KeepNoncurrent int       // KeepNoncurrent is how many noncurrent versions are exempt from NoncurrentDays.
 	AbortDays      int       // AbortDays is the age at which an open multipart upload is aborted.
 
-	// Problem is why the rule must be refused, or nil. A rule with a problem is reduced to its
-	// narrowest reading, which is usually to be disabled.
+	// Problem is why the rule must be refused, or nil. A rule with a problem gets the
+	// interpretation that deletes the least, which usually disables the rule.
 	Problem error
 }
 
@@ -130,7 +131,7 @@ func (r *LifecycleRule) disable(err error) {
 	r.refuse(err)
 }
 
-// parseFilter requires all conditions of a rule, wherever they are written.
+// parseFilter combines the conditions in Rule, Filter and And. An object must meet all of them.
 func (r *LifecycleRule) parseFilter(rule *element) {
 	filter := rule.child("Filter")
 	if filter != nil && rule.child("Prefix") != nil {

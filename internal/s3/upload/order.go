@@ -20,8 +20,9 @@ func (p Position) compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Object.Key, q.Object.Key), cmp.Compare(p.Record, q.Record))
 }
 
-// stem returns the start of a key that is long enough for its record names to be clipped, or ""
-// for a shorter key. Record names are in key order except among keys with the same stem.
+// stem returns a fixed-length prefix of the escaped key if the key is so long that its record names
+// may be truncated. It returns "" for a shorter key. Record names are in key order except among
+// keys with the same stem.
 func stem(key string) string {
 	const n = maxKey - utf8.UTFMax
 	if text := escapes.Replace(key); len(text) >= n {

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Disk is [disk].
+// Disk is the [disk] section of the configuration file.
 type Disk struct {
 	// HungAfter is how long an I/O call may wait on a disk that shows no progress, before the
 	// disk is taken out of service. It ranges from 1s to 1h; the default is 10s.

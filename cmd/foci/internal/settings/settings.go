@@ -108,7 +108,7 @@ type Node struct {
 	// Txn is for this node's own transactions: its repairs of what others have missed.
 	Txn Txn `toml:"txn,omitempty"`
 
-	// Disk is how hung disks are detected.
+	// Disk configures the detection of hung disks.
 	Disk Disk `toml:"disk,omitempty"`
 
 	// Scrub is how all that is stored is read again and verified.
@@ -123,7 +123,8 @@ type Node struct {
 	Compaction Compaction `toml:"compaction,omitempty"`
 }
 
-// Retention is [retention]. A migrated backend keeps all history while Versions and Age are nil.
+// Retention is the [retention] section of the configuration file. A migrated backend keeps all
+// history while Versions and Age are nil.
 type Retention struct {
 	// Versions is how many earlier versions of an object are kept, puts and removes, each
 	// with its appends; at most 1024. 0: none, beyond Age.

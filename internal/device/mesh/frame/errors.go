@@ -18,7 +18,7 @@ type PeerError struct {
 	// Moved reports whether an earlier copy of the request was sent on another channel,
 	// which was lost. The peer may have treated that copy differently.
 	Moved bool
-	// Overload says which overload made the peer refuse the request; zero: none.
+	// Overload says which overload made the peer refuse the request, or is zero.
 	Overload wire.Overload
 	err      *foci.Error
 }

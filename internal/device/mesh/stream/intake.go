@@ -68,7 +68,8 @@ func (in *Incoming) leaveIntake() {
 	carryOut(decisions)
 }
 
-// TickIntake serves the queued bodies. It must be called several times in a sender's stall time.
+// TickIntake serves the queued bodies. It must be called several times within a sender's stall
+// timeout.
 func (s *Shares) TickIntake() {
 	s.mu.Lock()
 	decisions := s.intake.Tick(nil, latency.Now(), func(t *share.Ticket) int64 { return t.Ref.(*Body).received.Load() })
@@ -121,8 +122,8 @@ func (c *conn) grantOwed(b *Body) {
 	}
 }
 
-// grantByte grants one byte to a queued body whose credit is used up. To its sender the body
-// then makes progress, so the sender neither resends it nor times out.
+// grantByte grants one byte to a queued body whose credit is used up. The sender sees this as
+// progress, so it neither resends the body nor times out.
 func (c *conn) grantByte(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
