@@ -51,7 +51,7 @@ func (t *chunkTurn) end(stored bool) {
 }
 
 var errNoChunkTurn = &foci.Error{
-	Kind: foci.Busy, Msg: "earlier uploads of this client took all of its time, the object is unchanged",
+	Kind: foci.Busy, Msg: "the upload timed out while it waited behind earlier uploads of this client; the object is unchanged",
 	Fix: "run fewer at a time, or allow more time",
 }
 

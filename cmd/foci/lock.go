@@ -166,7 +166,7 @@ func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
 	if err != nil {
 		_ = cmd.Process.Kill() // it may have ended
 		_ = cmd.Wait()         // reports the kill
-		return guarded, fmt.Errorf("%s was stopped, because it cannot be tied to the lock: %w", cmd.Path, err)
+		return guarded, fmt.Errorf("%s was stopped, because foci could not ensure that it stops when the lock is lost: %w", cmd.Path, err)
 	}
 	return guarded, nil
 }

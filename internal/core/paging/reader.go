@@ -244,7 +244,7 @@ func (r *Reader) addListing(entries []wire.FetchedEntry, more bool) error {
 		r.listing = &listing{Listed: Listed{span: r.nextSpan}, from: s.from, tries: l.tries + 1}
 		r.passed++
 	default:
-		return foci.Errorf(foci.Gone, "a part of version %v was destroyed, or an append was ordered below its end: read it again", r.snapshot.object.Vote.Newest)
+		return foci.Errorf(foci.Gone, "version %v was partly destroyed or changed during the read; read the object again", r.snapshot.object.Vote.Newest)
 	}
 	return nil
 }

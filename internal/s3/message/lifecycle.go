@@ -155,7 +155,7 @@ func (r *LifecycleRule) addCondition(e *element) {
 		if strings.HasPrefix(e.Text, f.Prefix) {
 			f.Prefix = e.Text
 		} else if !strings.HasPrefix(f.Prefix, e.Text) {
-			r.disable(fault.MalformedXML.With("no key has both prefixes of the rule; remove one"))
+			r.disable(fault.MalformedXML.With("the rule has two prefixes that no key can match together; remove one"))
 		}
 	case "Tag":
 		tag := Tag{e.child("Key").text(), e.child("Value").text()}
