@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -27,6 +28,8 @@ const maxProgress = 1 << 20 // bytes of JSON
 type progress struct {
 	Backup archive.ID `json:"backup"`
 	Done   []byte     `json:"done"` // a bit for each file of the manifest, in order
+	// Began is when the first run began. It is zero if release 4d0204f6 made that run.
+	Began time.Time `json:"began,omitzero"`
 	// Counted reports that all files are loaded and the number of objects has been checked.
 	Counted bool `json:"counted,omitempty"`
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -73,7 +74,12 @@ func (r *restoring) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := (upload.Store{Session: r.done.s}).ForgetAll(ctx); err != nil {
+	// Newer parts were uploaded to this cluster while the restore ran or was interrupted.
+	before := r.done.Began
+	if before.Before(r.m.Ended) {
+		before = r.m.Ended
+	}
+	if err := (upload.Store{Session: r.done.s}).ForgetBefore(ctx, before); err != nil {
 		return err
 	}
 	_, err := r.done.s.Remove(ctx, marker)
@@ -104,7 +110,7 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	if err := r.empty(ctx); err != nil {
 		return err
 	}
-	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (len(r.m.Files)+7)/8), s: s}
+	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (len(r.m.Files)+7)/8), Began: time.Now(), s: s}
 	return nil
 }
 

@@ -140,9 +140,9 @@ func (s Store) Forget(ctx context.Context, id string) error {
 	return s.removeAll(ctx, parts+id+"/", time.Time{})
 }
 
-// ForgetAll removes the records of the parts of all uploads. The uploads stay open.
-func (s Store) ForgetAll(ctx context.Context) error {
-	return s.removeAll(ctx, parts, time.Time{})
+// ForgetBefore removes the records of all parts that are older than a time. The uploads stay open.
+func (s Store) ForgetBefore(ctx context.Context, before time.Time) error {
+	return s.removeAll(ctx, parts, before)
 }
 
 // Expire removes the records of uploads and parts that are older than a time.
