@@ -161,6 +161,9 @@ func (u *Upload) ended(p Part, err error) (late bool) {
 // PreconditionFailed as Put does, and may be called again with another one. It frees the parts stored by
 // u that are not in the object, as far as nodes are reachable; another call frees
 // those that are left.
+//
+// Complete looks up each part that u did not store itself. It fails with Gone if that part
+// was aborted or is not in the cluster, for example after a restore from a backup.
 func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Result, error) {
 	if err := u.take(ctx); err != nil {
 		return Result{}, about("complete", u.name, err)
@@ -174,7 +177,7 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 		return Result{}, about("complete", u.name, context.Cause(u.ctx))
 	}
 	repeat := u.head != nil
-	rec, err := u.record(parts, o)
+	rec, err := u.record(ctx, parts, o)
 	if err != nil {
 		return Result{}, about("complete", u.name, err)
 	}
@@ -200,7 +203,7 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 }
 
 // record is the transaction that completes the upload: the one already sent, if any.
-func (u *Upload) record(parts []Part, o PutOptions) (*record.Record, error) {
+func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*record.Record, error) {
 	if u.head != nil {
 		return u.head, nil
 	}
@@ -226,6 +229,9 @@ func (u *Upload) record(parts []Part, o PutOptions) (*record.Record, error) {
 	}
 	if head.Chunks() > foci.MaxChunks {
 		return nil, foci.Errorf(foci.TooLarge, "%d chunks in all parts, at most %d", head.Chunks(), foci.MaxChunks)
+	}
+	if err := u.requireStored(ctx, parts); err != nil {
+		return nil, err
 	}
 	meta, err := metadata(o.Meta)
 	if err != nil {

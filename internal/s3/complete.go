@@ -281,6 +281,12 @@ func (c *call) join(u *upload.Upload, parts []*upload.Part, a *object.Attributes
 			return err
 		}
 		return when.Judge(info, now)
-	}, a, func(o client.PutOptions) (client.Result, error) { return one.Complete(c.r.Context(), all, o) })
+	}, a, func(o client.PutOptions) (client.Result, error) {
+		res, err := one.Complete(c.r.Context(), all, o)
+		if err != nil && foci.KindOf(err) == foci.Gone { // Repeating the request would not help.
+			err = fault.InvalidPart.Because(err).About("UploadId", u.ID)
+		}
+		return res, err
+	})
 	return err
 }

@@ -42,7 +42,7 @@ type Answer struct {
 	Stray bool        // an earlier sending of the question was never answered, and may still arrive
 }
 
-// Machine is an operation: a [Write], [Read], [Any], [Stamp] or [Single].
+// Machine is an operation: a [Write], [Read], [Any], [Stamp], [Presence] or [Single].
 type Machine interface {
 	Start(now time.Duration) Out
 	Answer(now time.Duration, leg Leg, a Answer) Out

@@ -1,0 +1,58 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/wire"
+)
+
+// presenceWindow is how many parts are looked up at a time.
+const presenceWindow = 64
+
+// requireStored fails if the cluster lacks a part that u did not store itself. Such a part may
+// have been aborted, or stored in another cluster: a backup omits the chunks of open uploads.
+//
+// One version query for each part is enough. A backup has all chunks of a part or none, and
+// Abort begins with the first chunk.
+func (u *Upload) requireStored(caller context.Context, parts []Part) error {
+	known := map[foci.UploadID]bool{}
+	u.mu.Lock()
+	for _, m := range u.stored() {
+		known[m.Upload] = true
+	}
+	u.mu.Unlock()
+	eg, ctx := errgroup.WithContext(caller)
+	eg.SetLimit(presenceWindow)
+	for i := range parts {
+		if p := &parts[i]; p.Size > 0 && !known[p.manifest.Upload] {
+			known[p.manifest.Upload] = true
+			eg.Go(func() error { return u.findPart(ctx, p) })
+		}
+	}
+	return eg.Wait()
+}
+
+// findPart looks up the first chunk of a part.
+func (u *Upload) findPart(ctx context.Context, p *Part) error {
+	s, bucket := u.s, u.name.Bucket
+	id := foci.ChunkID(bucket, p.manifest.Upload, 0)
+	cfg, err := s.config(ctx, u.name, id, s.opts.Ack)
+	if err != nil {
+		return err
+	}
+	m := quorum.NewPresence(cfg, id, p.manifest.Version)
+	s.run(ctx, m, s.op(id, wire.ChunkScope(bucket, p.manifest.Upload, 0), bucket, foci.Reg, cfg.Deadline))
+	if err = givenUp(ctx, m.Result()); err == nil {
+		return nil
+	}
+	e := &foci.Error{Kind: foci.KindOf(err), Msg: fmt.Sprintf("the object is unchanged, because part %d was not found", p.Number), Err: err}
+	if e.Kind == foci.Gone {
+		e.Fix = "upload the part again"
+	}
+	return e
+}
