@@ -51,9 +51,10 @@ func (m *Machine) acknowledged(p *pending) {
 }
 
 // setBack records a failed attempt. An attempt does not count as failed if an overloaded peer
-// refused it before taking any bytes.
+// refused it before taking any bytes. A full queue never counts: the peer refuses the head, but
+// the first bytes of the body may have moved by the time the refusal arrives.
 func (p *pending) setBack(overload wire.Overload) {
-	if overload == 0 || p.advanced {
+	if overload == 0 || overload != wire.QueueFull && p.advanced {
 		p.setbacks = min(p.setbacks+1, maxSetbacks+1)
 	}
 	p.advanced = false
