@@ -182,7 +182,7 @@ func (m *mutation) start() bool {
 		m.end(Result{}, err)
 		return false
 	}
-	timeout := s.extendOnProgress(&cfg, int64(m.rec.Length), m.limit)
+	timeout := m.extendOnProgress(&cfg, m.when != paxos.Condition{})
 	if timeout.Length > 0 {
 		m.transfer = true
 		s.turns.transferBegan(m.rec.Name)
@@ -228,7 +228,7 @@ func (m *mutation) settle(tried foci.Version) bool {
 	if err != nil {
 		return false
 	}
-	timeout := m.s.extendOnProgress(&cfg, int64(rec.Length), m.limit)
+	timeout := m.extendOnProgress(&cfg, true)
 	running := m.run(paxos.New(cfg, paxos.Change{Record: rec, Tried: tried}, paxos.Mutants{}), nil, cfg.Deadline, timeout)
 	m.mu.Lock()
 	canceled := m.canceled != nil

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"os"
 	"strings"
@@ -107,6 +108,48 @@ func TestDefaultTimeoutWithoutQuorum(t *testing.T) {
 		if _, err := f.Wait(t.Context()); err == nil {
 			t.Error("a put succeeded without an fsync")
 		}
+	}
+}
+
+// TestUpdateWaitsBehindLongWrites: the default timeout does not end an update that waits for a
+// long put or update of the same key. A timeout that the caller has set does.
+func TestUpdateWaitsBehindLongWrites(t *testing.T) {
+	key, content := name("key"), random(1<<20, 1)
+	update := func(ctx context.Context, s *client.Session) (client.Result, error) {
+		return s.Update(ctx, key, client.UpdateOptions{}, func([]byte, *client.Info) ([]byte, error) { return content, nil })
+	}
+	for what, write := range map[string]func(context.Context, *client.Session) (client.Result, error){
+		"update": update,
+		"put": func(ctx context.Context, s *client.Session) (client.Result, error) {
+			return s.Put(ctx, key, bytes.NewReader(content), int64(len(content)), client.PutOptions{})
+		},
+	} {
+		t.Run(what, func(t *testing.T) {
+			c, disk := newStoppableNode(t)
+			s := c.dial(client.SessionOptions{Stall: time.Hour})
+			put(t, s, "first", []byte("x"))
+			disk.Lock()
+			var ahead sync.WaitGroup
+			defer ahead.Wait()
+			defer disk.Unlock()
+			ahead.Go(func() {
+				if _, err := write(t.Context(), s); err != nil {
+					t.Error(err)
+				}
+			})
+			testwait.True(t, 20*time.Second, "the long write", func() bool { return s.TransferRuns(key) })
+
+			if _, err := update(t.Context(), s.With(client.SessionOptions{Timeout: time.Millisecond})); foci.KindOf(err) != foci.Busy {
+				t.Errorf("with a timeout that is set: %v, want busy", err)
+			}
+			behind := s.With(client.SessionOptions{})
+			behind.SetDefaultTimeout(time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			defer cancel()
+			if _, err := update(ctx, behind); foci.KindOf(err) != foci.Canceled {
+				t.Errorf("with the default timeout: %v, want it to wait until its context ends", err)
+			}
+		})
 	}
 }
 

@@ -5,20 +5,33 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/operation"
+	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/peer"
 )
+
+// extends reports whether progress restarts the timeout of a write of size bytes.
+func (s *Session) extends(size int64) bool { return !s.fixedTimeout && size > operation.LongPayload }
 
 // extendOnProgress lets a write of size bytes run past the deadline in cfg while it makes
 // progress, but not past limit. It returns the timeout for the operation. A short write, or a
 // write whose timeout the caller has set, keeps its deadline.
 func (s *Session) extendOnProgress(cfg *quorum.Config, size int64, limit time.Duration) peer.ProgressTimeout {
-	if s.fixedTimeout || size <= operation.LongPayload {
+	if !s.extends(size) {
 		return peer.ProgressTimeout{}
 	}
 	t := peer.ProgressTimeout{Length: s.opts.Timeout, Ends: cfg.Deadline, Need: cfg.Level.Need(len(cfg.Plan.Groups))}
 	cfg.Deadline = limit
 	return t
+}
+
+// extendOnProgress is [Session.extendOnProgress] for a mutation. proposes reports whether the
+// mutation runs as a compare-and-set, which may need more replicas than the session's level.
+func (m *mutation) extendOnProgress(cfg *quorum.Config, proposes bool) peer.ProgressTimeout {
+	if proposes {
+		cfg.Level = paxos.Level(cfg.Level)
+	}
+	return m.s.extendOnProgress(cfg, int64(m.rec.Length), m.limit)
 }
 
 // transfers describes the long writes that have held the turn of a key. The default timeout
@@ -46,6 +59,25 @@ func (t *turns) transferEnded(n foci.Name, now time.Duration, ok bool) {
 	t.transfers[n] = transfers{succeeded: now}
 }
 
+func (t *turns) transfersOf(n foci.Name) transfers {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.transfers[n]
+}
+
+// extraWait returns how much longer a caller whose timeout is over may wait for the turn of a key.
+// The result is positive only behind long writes that have not failed.
+func (s *Session) extraWait(n foci.Name) time.Duration {
+	switch ahead := s.turns.transfersOf(n); {
+	case s.fixedTimeout:
+		return 0
+	case ahead.running: // the write ahead has a timeout of its own
+		return s.opts.Timeout
+	default:
+		return ahead.succeeded + s.opts.Timeout - s.client.peer.Now()
+	}
+}
+
 // turnDeadline returns the deadline of a mutation that waits for its turn, or has just got it.
 // The result behind reports whether a long write holds the turn. If that write succeeds, the
 // deadline moves.
@@ -53,10 +85,7 @@ func (m *mutation) turnDeadline() (deadline time.Duration, behind bool) {
 	if m.s.fixedTimeout {
 		return m.deadline, false
 	}
-	turns := m.s.turns
-	turns.mu.Lock()
-	ahead := turns.transfers[m.rec.Name]
-	turns.mu.Unlock()
+	ahead := m.s.turns.transfersOf(m.rec.Name)
 	return max(m.deadline, min(m.limit, ahead.succeeded+m.s.opts.Timeout)), ahead.running
 }
 

@@ -62,3 +62,19 @@ func TestTurnDeadlineFollowsTransfers(t *testing.T) {
 	m.s = s.With(SessionOptions{Timeout: defaultTimeout})
 	check(defaultTimeout, false)
 }
+
+// TransferRuns reports whether a long write holds the turn of a key, for tests of package client_test.
+func (s *Session) TransferRuns(n foci.Name) bool { return s.turns.transfersOf(n).running }
+
+// TestProposalNeedsProgressAtAQuorum: a compare-and-set waits for a quorum at the level One, too.
+// So progress at the second replica must restart its timeout.
+func TestProposalNeedsProgressAtAQuorum(t *testing.T) {
+	m := &mutation{s: (&Client{defaults: new(Config).defaults()}).Session(SessionOptions{})}
+	m.rec.Length = 1 << 20
+	for proposes, want := range map[bool]int{false: 1, true: 2} {
+		cfg := quorum.Config{Plan: quorum.Plan{Groups: []foci.Group{1, 2, 3}}, Level: foci.One}
+		if got := m.extendOnProgress(&cfg, proposes).Need; got != want {
+			t.Errorf("compare-and-set %v: progress is needed at %d replicas, want %d", proposes, got, want)
+		}
+	}
+}

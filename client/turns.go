@@ -30,12 +30,12 @@ func newTurns() *turns {
 	return &turns{order: txn.NewOrder[foci.Name, turn](maxQueued)}
 }
 
-// wait waits for the turn of a key, which the caller must release. Timeout is that of the session.
-func (t *turns) wait(ctx context.Context, n foci.Name, timeout time.Duration) error {
+// awaitKey waits for the turn of a key, which the caller must release.
+func (s *Session) awaitKey(ctx context.Context, n foci.Name) error {
 	if ctx.Err() != nil {
 		return canceled(context.Cause(ctx))
 	}
-	c := make(caller)
+	t, c := s.turns, make(caller)
 	t.mu.Lock()
 	now, err := t.order.Acquire(n, c)
 	t.mu.Unlock()
@@ -43,16 +43,22 @@ func (t *turns) wait(ctx context.Context, n foci.Name, timeout time.Duration) er
 		return err
 	}
 	var late <-chan time.Time
-	if timeout > 0 {
-		late = time.After(timeout)
+	if s.opts.Timeout > 0 {
+		late = time.After(s.opts.Timeout)
 	}
-	select {
-	case <-c:
-		return nil
-	case <-ctx.Done():
-		err = canceled(context.Cause(ctx))
-	case <-late:
-		err = errNoTurn
+	for err == nil {
+		select {
+		case <-c:
+			return nil
+		case <-ctx.Done():
+			err = canceled(context.Cause(ctx))
+		case <-late:
+			if more := s.extraWait(n); more > 0 {
+				late = time.After(more)
+			} else {
+				err = errNoTurn
+			}
+		}
 	}
 	t.mu.Lock()
 	waited := t.order.Withdraw(n, c)

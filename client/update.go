@@ -44,7 +44,7 @@ func (s *Session) Update(ctx context.Context, n foci.Name, o UpdateOptions, chan
 	}
 	err := checkFence(&u.fence)
 	if err == nil {
-		err = s.turns.wait(ctx, n, s.opts.Timeout)
+		err = s.awaitKey(ctx, n)
 	}
 	if err != nil {
 		return Result{}, about("update", n, err)
@@ -112,7 +112,14 @@ func (u *update) write(ctx context.Context, next *snapshot, is paxos.Condition) 
 	own := *u.s
 	own.turns = newTurns() // the turn of the key is this update's already
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(size)}, Name: u.name, Payload: next.content}
+	long := u.s.extends(int64(size))
+	if long {
+		u.s.turns.transferBegan(u.name)
+	}
 	r, err := own.commit(ctx, rec, is, Meta(next.info.Meta))
+	if long {
+		u.s.turns.transferEnded(u.name, u.s.client.peer.Now(), err == nil)
+	}
 	next.info = Info{Name: u.name, Version: r.Version, Base: r.Version, Size: int64(size), Meta: next.info.Meta}
 	next.is = paxos.Condition{Version: r.Version}
 	return r, err

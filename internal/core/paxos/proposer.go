@@ -72,12 +72,18 @@ const (
 	mostSent   = 64 // attempts to store a change, each outbid
 )
 
-// New makes the machine. Its phases need a quorum, or all groups if the level of the configuration
+// Level returns the level that a [Proposer] uses in place of l: a quorum, or all groups if l
 // says so. One is not enough: two callers with the same condition could both have it.
-func New(cfg quorum.Config, c Change, m Mutants) *Proposer {
-	if cfg.Level != foci.All {
-		cfg.Level = foci.Quorum
+func Level(l foci.Level) foci.Level {
+	if l == foci.All {
+		return l
 	}
+	return foci.Quorum
+}
+
+// New makes the machine. Its phases need the groups that [Level] says.
+func New(cfg quorum.Config, c Change, m Mutants) *Proposer {
+	cfg.Level = Level(cfg.Level)
 	p := &Proposer{cfg: cfg, mutants: m, change: c, limit: firstLimit, known: map[foci.Group]record.Watermark{}}
 	expected := c.If.Version
 	if c.If.Is != nil {
