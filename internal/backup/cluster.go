@@ -25,10 +25,11 @@ const (
 type cluster struct {
 	peer     *peer.Peer
 	patience time.Duration
+	extends  bool // extends reports whether progress restarts the timeout of a long record.
 }
 
 func of(c *client.Client, o *Options) *cluster {
-	return &cluster{peer: c.Process().(*peer.Peer), patience: o.Patience}
+	return &cluster{peer: c.Process().(*peer.Peer), patience: o.Patience, extends: o.defaultPatience}
 }
 
 // again calls f until it succeeds, fails for a reason that does not pass, or has failed for

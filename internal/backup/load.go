@@ -2,12 +2,14 @@ package backup
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/codec"
+	"github.com/foci-store/foci/internal/core/operation"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/wire"
@@ -17,6 +19,9 @@ import (
 const (
 	mostLoading = 24 << 20 // bytes of the records of one file that are being stored
 	loadingCost = 32 << 10 // what a record counts at least, so that there are not too many
+
+	// noDeadline is a time that never comes, and to which durations can still be added.
+	noDeadline = math.MaxInt64 / 4
 )
 
 // loader stores the records of one file, several at a time.
@@ -81,8 +86,20 @@ func (l *loader) one(r *record.Record, payload *peer.Payload) error {
 		}
 		scope = wire.ChunkScope(r.Name.Bucket, place.Upload, place.Index)
 	}
+	timeout := l.extendOnProgress(&cfg, r.Length)
 	w := quorum.NewRestore(cfg, *r)
-	l.run(l.ctx, w, peer.Op{ID: r.ID, Scope: scope, Bucket: r.Name.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline, Payload: payload})
+	l.run(l.ctx, w, peer.Op{ID: r.ID, Scope: scope, Bucket: r.Name.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline, Timeout: timeout, Payload: payload})
 	_, err = w.Result()
 	return err
+}
+
+// extendOnProgress lets a long record run past the deadline in cfg while it makes progress, or
+// is queued behind records that do. It returns the timeout for the operation.
+func (c *cluster) extendOnProgress(cfg *quorum.Config, length uint32) peer.ProgressTimeout {
+	if !c.extends || length <= operation.LongPayload {
+		return peer.ProgressTimeout{}
+	}
+	t := peer.ProgressTimeout{Length: answerWithin, Ends: cfg.Deadline, Need: cfg.Level.Need(len(cfg.Plan.Groups))}
+	cfg.Deadline = noDeadline
+	return t
 }

@@ -17,12 +17,15 @@ type Options struct {
 	// divided.
 	FileBytes int64
 	// Patience is how long a request is repeated that fails for a reason that may pass: 2
-	// minutes.
+	// minutes. Unless it is set, a restore waits without a limit for a long record that makes progress.
 	Patience time.Duration
 	// Progress is kept up to date if it is not nil.
 	Progress *Progress
 
 	fs vfs.FS // for tests; nil: the machine's
+
+	// defaultPatience reports whether the caller has left Patience unset.
+	defaultPatience bool
 }
 
 // Progress is how far a backup or restore is. It may be read at any time.
@@ -55,7 +58,7 @@ func (o Options) defaults() Options {
 		o.FileBytes = 1 << 30
 	}
 	if o.Patience <= 0 {
-		o.Patience = 2 * time.Minute
+		o.Patience, o.defaultPatience = 2*time.Minute, true
 	}
 	if o.Progress == nil {
 		o.Progress = new(Progress)
