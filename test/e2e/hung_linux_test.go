@@ -134,6 +134,8 @@ func (c *watchedCluster) page(path string) string {
 }
 
 // TestFrozenDisk freezes the file system under an idle node with the default settings.
+//
+// # Handle a hung disk
 func TestFrozenDisk(t *testing.T) {
 	disk := mountLoopDisk(t)
 	c := startWatchedCluster(t, fmt.Sprintf("[[backend]]\ndir = %q\n", filepath.Join(disk.dir, "data")))

@@ -48,8 +48,10 @@ func TestLineOpensWhenNothingIsStored(t *testing.T) {
 	if next := l.Tick(due); !slices.Equal(next, c[4:]) {
 		t.Fatalf("%v go, want the last chunk", next)
 	}
-	if !l.Join(due, new(Place), 2) || !l.Join(due, new(Place), 2) || l.Join(due, new(Place), 2) {
-		t.Fatal("the line does not take exactly two new chunks")
+	for i, want := range []bool{true, true, false} {
+		if l.Join(due, new(Place), 2) != want {
+			t.Fatalf("chunk %d: the line does not take exactly two new chunks", i)
+		}
 	}
 	for _, p := range c[2:] {
 		if next := l.Leave(due, p, false); next != nil {
