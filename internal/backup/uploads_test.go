@@ -79,7 +79,7 @@ func TestResumedRestoreKeepsNewParts(t *testing.T) {
 func openUpload(t *testing.T, c *client.Client, name string) *upload.Upload {
 	t.Helper()
 	ctx, store := t.Context(), upload.Store{Session: c.Session(client.SessionOptions{})}
-	u := &upload.Upload{Name: key(name)}
+	u := &upload.Upload{Name: key("%s", name)}
 	if err := store.Begin(ctx, u); err != nil {
 		t.Fatal(err)
 	}
