@@ -65,7 +65,7 @@ raced() {
   local found
   # The longest goes first, so that the others run beside it. Packages that are not there
   # yet give a warning, not an error.
-  found=$(go list ./client/... ./internal/device/... ./internal/peer/... ./internal/node/... ./internal/core/txn/... ./internal/buffer 2>/dev/null)
+  found=$(go list ./client/... ./internal/storage/... ./internal/transport/... ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/core/txn/... 2>/dev/null)
   # What tries one crash after the other, or waits for seconds, has run without the detector.
   local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison'
   # Nor is there time for much content, which the detector makes ten times slower, but by night.

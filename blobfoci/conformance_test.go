@@ -18,7 +18,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // cluster starts three nodes, and gives their addresses and a session.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/device/usage"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/base/usage"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // apartDir is the environment variable that makes the test binary a cluster, with its

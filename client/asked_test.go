@@ -9,10 +9,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // TestNodeClientAnswers: a node client tells of itself what a data node does, the

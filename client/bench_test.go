@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/device/usage"
+	"github.com/foci-store/foci/internal/base/usage"
 )
 
 // callers run one operation after the other; foci bench has as many.

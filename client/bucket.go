@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 )
 
 // Bucket is a bucket and where its objects are.

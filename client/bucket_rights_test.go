@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/device/auth"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // The S3 records of a bucket need no right beyond those that the layout change and the listing need.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/base/buffer"
 )
 
 // TestReadersKeepTheirBytes: readers pause while others read, give up, are closed

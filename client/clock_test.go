@@ -11,14 +11,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/auth/authtest"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/device/mesh"
+	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // timed is a cluster of three groups whose clocks a test sets.

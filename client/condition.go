@@ -6,7 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Condition is what an object must be for a change to be made. The zero value is none.

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/peer"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // content reads a range of a resolved object. It carries out the steps of a

@@ -3,7 +3,7 @@ package client
 import (
 	"io"
 
-	"github.com/foci-store/foci/internal/peer"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // part is a fetched range of content.

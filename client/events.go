@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/cluster/status"
 )
 
 // Event is a change of the state of a node, as its log has it.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/testcluster"
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // examples is the cluster of all examples: three nodes in three groups.

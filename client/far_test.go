@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // farAway forwards connections to a node, each way late by half of rtt.

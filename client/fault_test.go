@@ -19,9 +19,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestDiskFails breaks the disk of one node of three: it takes no writes any

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Fence is a fencing token: the number under which a lock was acquired. Of two holders the later

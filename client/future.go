@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/peer"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // Future is a pending operation. It ends exactly once, by its deadline at the latest.

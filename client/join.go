@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/peer"
+	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // Member says how a process joins a cluster as a node client. Its credentials are

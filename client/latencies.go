@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/latency"
+	"github.com/foci-store/foci/internal/base/latency"
 )
 
 // Latencies counts durations by their length.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/peer"
-	"github.com/foci-store/foci/internal/status"
 )
 
 // LayoutStatus is the layout: which backend stores what, and which nodes decide on the

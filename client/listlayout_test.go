@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // TestListByOneLayout: a newer layout is adopted after a page's groups were chosen by the

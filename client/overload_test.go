@@ -14,9 +14,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // beforeLogSync returns a file system that calls f before each fsync of a segment.

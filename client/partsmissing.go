@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // presenceWindow is how many parts are looked up at a time.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/device/auth"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // TestCompleteRefusesMissingPart checks that Complete does not replace an object by one that

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // partText is what the text of a part encodes.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // TestProbePaths has nodes in one and in two tables try each other's addresses, for several who

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/buffer"
+	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/paxos"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/device/mesh/frame"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/transport/frame"
 )
 
 // Result is the result of a write.

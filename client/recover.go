@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/peer"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
 )
 
 // LayoutEvent is a change of the layout that was asked for, or that a node had to make.

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // TestTwoLayoutsOfOneEpoch: keepers that were put back from an older copy have made another

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Redescribe stores the opened content under the object's name again, with other metadata:

@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testcluster"
-	"github.com/foci-store/foci/internal/testports"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 var visits = flag.Int("visits", 200, "how many transport clients come and go")

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/status"
 )
 
 // Route is a node's entry in the route table of this client, and the paths to it.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // NodeStatus is a node of the layout and its report.

@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/operation"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/peer"
 )
 
 // extends reports whether progress restarts the timeout of a write of size bytes.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/peer"
 )
 
 // SetDefaultTimeout replaces the 30 s of a session's default timeout, for tests of package client_test.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/event"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // TestToldIsAll: what processes say of themselves comes out as it went in, every

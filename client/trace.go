@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/cluster/status"
 )
 
 type traceKey struct{}

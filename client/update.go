@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // UpdateOptions are the options of an update; the zero value has none.

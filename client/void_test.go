@@ -9,8 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/wire"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 func appended(t *testing.T, s *client.Session, key, content string) foci.Version {

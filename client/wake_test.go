@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/peer"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // TestClientIsWokenWhenANodeIsBack: a client that would try again only after an

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 type focis struct {

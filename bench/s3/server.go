@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/lock"
+	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
 // Held is a lock that was acquired.
@@ -32,7 +32,7 @@ func (h *Held) Done() <-chan struct{} { return h.session.Done() }
 // trying until it ends.
 func (h *Held) Unlock(ctx context.Context) error {
 	there := false
-	_, _, err := h.session.update(ctx, h.name, func(l *lock.Lock, repeated bool) (bool, error) {
+	_, _, err := h.session.update(ctx, h.name, func(l *lockstate.Lock, repeated bool) (bool, error) {
 		dropped := l.Release(h.id)
 		there = dropped || repeated
 		return dropped, nil
@@ -60,8 +60,8 @@ type request struct {
 // more often than this. Changes of the lock itself are told.
 const lookEvery = time.Second
 
-func pauseOf(ahead []lock.Entry) time.Duration {
-	least := int64(lock.MaxTTL / time.Millisecond)
+func pauseOf(ahead []lockstate.Entry) time.Duration {
+	least := int64(lockstate.MaxTTL / time.Millisecond)
 	for i := range ahead {
 		least = min(least, ahead[i].TTL)
 	}
@@ -73,10 +73,10 @@ func (s *Session) acquire(ctx context.Context, q request) (*Held, error) {
 	if err := errors.Join(q.name.Validate(), s.Err()); err != nil {
 		return nil, err
 	}
-	if len(q.value) > lock.MaxValue {
-		return nil, foci.Errorf(foci.TooLarge, "a value of %d bytes, at most %d", len(q.value), lock.MaxValue)
+	if len(q.value) > lockstate.MaxValue {
+		return nil, foci.Errorf(foci.TooLarge, "a value of %d bytes, at most %d", len(q.value), lockstate.MaxValue)
 	}
-	e := lock.Entry{ID: rand.Text(), Session: s.id, TTL: s.TTL().Milliseconds(), Shared: q.shared, Value: q.value}
+	e := lockstate.Entry{ID: rand.Text(), Session: s.id, TTL: s.TTL().Milliseconds(), Shared: q.shared, Value: q.value}
 	h := &Held{session: s, name: q.name, id: e.ID}
 	both, end := context.WithCancelCause(ctx) // ends with the session, too
 	defer end(nil)
@@ -98,8 +98,8 @@ func (s *Session) acquire(ctx context.Context, q request) (*Held, error) {
 var errHeld = foci.Errorf(foci.Busy, "others hold the lock")
 
 // wait requests the lock, and waits until it is this holder's.
-func (h *Held) wait(ctx context.Context, e lock.Entry, q request) error {
-	l, v, err := h.session.update(ctx, h.name, func(l *lock.Lock, _ bool) (bool, error) {
+func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
+	l, v, err := h.session.update(ctx, h.name, func(l *lockstate.Lock, _ bool) (bool, error) {
 		if err := l.Request(e, q.size); err != nil {
 			return false, err
 		}
@@ -109,7 +109,7 @@ func (h *Held) wait(ctx context.Context, e lock.Entry, q request) error {
 		h.sent = true
 		return true, nil
 	})
-	eyes := new(lock.Lookout)
+	eyes := new(lockstate.Lookout)
 	for seen := v; err == nil; {
 		if mine := l.Holder(e.ID); mine != nil {
 			h.token = mine.Token
@@ -134,7 +134,7 @@ func (h *Held) wait(ctx context.Context, e lock.Entry, q request) error {
 
 // next returns when the lock may have changed since a version. Meanwhile it looks after the sessions of
 // those before this one, and takes out those that have ended.
-func (h *Held) next(ctx context.Context, l *lock.Lock, eyes *lock.Lookout, seen foci.Version) (foci.Version, error) {
+func (h *Held) next(ctx context.Context, l *lockstate.Lock, eyes *lockstate.Lookout, seen foci.Version) (foci.Version, error) {
 	ahead := l.Ahead(h.id)
 	for {
 		soon, cancel := context.WithTimeout(ctx, pauseOf(ahead))
@@ -150,7 +150,7 @@ func (h *Held) next(ctx context.Context, l *lock.Lock, eyes *lock.Lookout, seen 
 		gone := func(session string) bool { return ended[session] }
 		for _, dead := range ended {
 			if dead {
-				_, _, err := h.session.update(ctx, h.name, func(l *lock.Lock, _ bool) (bool, error) { return l.Expire(gone), nil })
+				_, _, err := h.session.update(ctx, h.name, func(l *lockstate.Lock, _ bool) (bool, error) { return l.Expire(gone), nil })
 				if foci.KindOf(err) == foci.NoQuorum && ctx.Err() == nil {
 					err = nil // another one will do it, or this one later
 				}
@@ -165,7 +165,7 @@ func (h *Held) next(ctx context.Context, l *lock.Lock, eyes *lock.Lookout, seen 
 func (s *Session) abandon(n foci.Name, id string) {
 	go func() {
 		for s.Err() == nil {
-			_, _, err := s.update(s.ended, n, func(l *lock.Lock, _ bool) (bool, error) { return l.Release(id), nil })
+			_, _, err := s.update(s.ended, n, func(l *lockstate.Lock, _ bool) (bool, error) { return l.Release(id), nil })
 			if err == nil {
 				return
 			}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/lock"
+	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
 // Mutex is a lock of which two may believe that they hold it: only changes with its [Held.Fence] are safe.
@@ -40,17 +40,17 @@ func (s *Session) RWMutex(name string) *RWMutex { return &RWMutex{*s.Mutex(name)
 
 // Lock is [Mutex.Lock], and waits for all readers before it.
 func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
-	return m.session.acquire(ctx, request{name: m.name, size: lock.MaxHolders})
+	return m.session.acquire(ctx, request{name: m.name, size: lockstate.MaxHolders})
 }
 
 // TryLock is [Mutex.TryLock].
 func (m *RWMutex) TryLock(ctx context.Context) (*Held, error) {
-	return m.session.acquire(ctx, request{name: m.name, size: lock.MaxHolders, try: true})
+	return m.session.acquire(ctx, request{name: m.name, size: lockstate.MaxHolders, try: true})
 }
 
 // RLock waits until it shares the lock.
 func (m *RWMutex) RLock(ctx context.Context) (*Held, error) {
-	return m.session.acquire(ctx, request{name: m.name, size: lock.MaxHolders, shared: true})
+	return m.session.acquire(ctx, request{name: m.name, size: lockstate.MaxHolders, shared: true})
 }
 
 // Semaphore is a lock that a fixed number may hold at the same time.
@@ -72,8 +72,8 @@ func (m *Semaphore) Lock(ctx context.Context) (*Held, error) { return m.acquire(
 func (m *Semaphore) TryLock(ctx context.Context) (*Held, error) { return m.acquire(ctx, true) }
 
 func (m *Semaphore) acquire(ctx context.Context, try bool) (*Held, error) {
-	if m.size < 1 || m.size > lock.MaxHolders {
-		return nil, foci.Errorf(foci.Invalid, "a semaphore for %d holders: it must be from 1 to %d", m.size, lock.MaxHolders)
+	if m.size < 1 || m.size > lockstate.MaxHolders {
+		return nil, foci.Errorf(foci.Invalid, "a semaphore for %d holders: it must be from 1 to %d", m.size, lockstate.MaxHolders)
 	}
 	return m.session.acquire(ctx, request{name: m.name, size: m.size, shared: true, try: try})
 }

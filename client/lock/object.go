@@ -10,14 +10,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/lock"
+	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
 // read reads a lock's object. Without one it returns a lock that was never held.
-func (s *Session) read(ctx context.Context, n foci.Name) (*lock.Lock, foci.Version, error) {
+func (s *Session) read(ctx context.Context, n foci.Name) (*lockstate.Lock, foci.Version, error) {
 	r, err := s.store.Get(ctx, n, client.GetOptions{})
 	if errors.Is(err, foci.NotFound) {
-		return lock.New(1, 0), foci.Version{}, nil
+		return lockstate.New(1, 0), foci.Version{}, nil
 	}
 	if err != nil {
 		return nil, foci.Version{}, err
@@ -27,7 +27,7 @@ func (s *Session) read(ctx context.Context, n foci.Name) (*lock.Lock, foci.Versi
 		return nil, foci.Version{}, err
 	}
 	s.note(n, text, r.Version)
-	l, err := lock.Decode(text)
+	l, err := lockstate.Decode(text)
 	return l, r.Version, err
 }
 
@@ -44,7 +44,7 @@ func (s *Session) note(n foci.Name, text []byte, v foci.Version) {
 }
 
 // last is what the session remembers of a lock; without that it reads it, which is fresh.
-func (s *Session) last(ctx context.Context, n foci.Name) (l *lock.Lock, v foci.Version, fresh bool, err error) {
+func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v foci.Version, fresh bool, err error) {
 	s.mu.Lock()
 	k := s.known[n]
 	delete(s.known, n)
@@ -53,13 +53,13 @@ func (s *Session) last(ctx context.Context, n foci.Name) (l *lock.Lock, v foci.V
 		l, v, err = s.read(ctx, n)
 		return l, v, true, err
 	}
-	l, err = lock.Decode(k.text)
+	l, err = lockstate.Decode(k.text)
 	return l, k.version, false, err
 }
 
 // update changes a lock by compare-and-set. change says whether it has changed anything. It is called
 // again on what others have made of the lock; repeated says that it may have taken effect already.
-func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lock.Lock, repeated bool) (bool, error)) (*lock.Lock, foci.Version, error) {
+func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockstate.Lock, repeated bool) (bool, error)) (*lockstate.Lock, foci.Version, error) {
 	l, v, fresh, err := s.last(ctx, n)
 	repeated := false
 	for attempt := 0; err == nil; attempt++ {
@@ -99,8 +99,8 @@ func goesOn(err error) bool {
 
 // create makes the object of a lock without a holder. If there was one that was removed its tokens
 // go on.
-func (s *Session) create(ctx context.Context, n foci.Name) (*lock.Lock, foci.Version, error) {
-	l := lock.New(1, 0)
+func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foci.Version, error) {
+	l := lockstate.New(1, 0)
 	v, err := s.write(ctx, n, l.Encode(), l.Token, foci.Version{})
 	var f foci.Fenced
 	if errors.As(err, &f) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/lock"
+	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
 // Session is how a process shows that it lives. It holds and waits for locks of one bucket. When it
@@ -25,7 +25,7 @@ type Session struct {
 	idle   chan struct{} // closed when nothing is renewed any more
 
 	mu    sync.Mutex // guards the fields below
-	lease lock.Lease
+	lease lockstate.Lease
 	known map[foci.Name]known
 }
 
@@ -43,7 +43,7 @@ const mostKnown = 256
 //
 // It needs the right to read and write the bucket.
 func NewSession(ctx context.Context, store *client.Session, bucket string, ttl time.Duration) (*Session, error) {
-	if err := lock.CheckTTL(ttl); err != nil {
+	if err := lockstate.CheckTTL(ttl); err != nil {
 		return nil, err
 	}
 	s := &Session{store: store, bucket: bucket, id: rand.Text(), began: time.Now(), idle: make(chan struct{}), known: map[foci.Name]known{}}
@@ -51,7 +51,7 @@ func NewSession(ctx context.Context, store *client.Session, bucket string, ttl t
 	if err := s.renew(ctx); err != nil {
 		return nil, err
 	}
-	s.lease = lock.Begin(ttl, sent)
+	s.lease = lockstate.Begin(ttl, sent)
 	s.ended, s.end = context.WithCancelCause(context.Background())
 	go s.run()
 	return s, nil
@@ -137,7 +137,7 @@ func (s *Session) run() {
 }
 
 // look reads the sessions of some entries, and returns those that have ended.
-func (s *Session) look(ctx context.Context, eyes *lock.Lookout, of []lock.Entry) (map[string]bool, error) {
+func (s *Session) look(ctx context.Context, eyes *lockstate.Lookout, of []lockstate.Entry) (map[string]bool, error) {
 	eyes.Keep(of)
 	ended := map[string]bool{}
 	for i := range of {

@@ -10,8 +10,8 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
 	"github.com/foci-store/foci/internal/backup"
+	"github.com/foci-store/foci/internal/cli/settings"
 )
 
 // maxBackupParallel bounds --parallel: each range or file in work takes up to 40 MiB.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/bench"
+	"github.com/foci-store/foci/internal/cli/bench"
+	"github.com/foci-store/foci/internal/cli/settings"
 )
 
 func benchAllCommand(a *app) *cobra.Command {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/bench"
+	"github.com/foci-store/foci/internal/cli/bench"
+	"github.com/foci-store/foci/internal/cli/settings"
 )
 
 const benchS3Help = `Put and get objects of 1 KiB, 64 KiB and 4 MiB, by the Go client and by S3 in turn. Each row has both rates, S3's by the Go

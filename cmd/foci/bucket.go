@@ -11,9 +11,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/layout"
 )
 
 func bucketCommand(a *app) *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/transfer"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 // A shell that completes a key waits so long at most, and shows so many.

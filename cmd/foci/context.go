@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/contexts"
+	"github.com/foci-store/foci/internal/cli/contexts"
 )
 
 func contextCommand(a *app) *cobra.Command {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/transfer"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 func cpCommand(a *app) *cobra.Command {

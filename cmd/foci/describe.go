@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // description is the metadata that put and cp give to objects, as S3 clients know it.
@@ -33,7 +33,7 @@ func (d *description) encode() ([]byte, error) {
 	if strings.ContainsFunc(d.contentType, unprintable) {
 		return nil, usagef("--content-type %.80q: want printable characters", d.contentType)
 	}
-	a := object.Attributes{ContentType: d.contentType, Metadata: map[string]string{}}
+	a := objmeta.Attributes{ContentType: d.contentType, Metadata: map[string]string{}}
 	size := 0
 	for _, p := range d.pairs {
 		name, value, ok := strings.Cut(p, "=")
@@ -63,7 +63,7 @@ type described struct {
 }
 
 func describe(info *client.Info) described {
-	a := object.Of(info)
+	a := objmeta.Of(info)
 	return described{
 		a.ContentType, a.ContentEncoding, a.ContentLanguage, a.ContentDisposition,
 		a.CacheControl, a.Expires, a.Tags, a.Metadata,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // TestBothDoorsShowTheSameMetadata: S3 clients see what foci put gave an object, and foci stat what
@@ -20,12 +20,12 @@ func TestBothDoorsShowTheSameMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := http.Header{}
-	object.Of(&client.Info{Meta: meta}).Show(h, &client.Info{}, nil)
+	objmeta.Of(&client.Info{Meta: meta}).Show(h, &client.Info{}, nil)
 	name := "author" // S3 clients see it as it is, not as headers are written
 	if got := h["X-Amz-Meta-"+name]; h.Get("Content-Type") != "text/html" || len(got) != 1 || got[0] != "ada" {
 		t.Errorf("an S3 client sees %v", h)
 	}
-	a, err := object.FromHeaders(http.Header{"Content-Type": {"text/css"}, "Cache-Control": {"no-store"}, "X-Amz-Meta-Author": {"bob"}})
+	a, err := objmeta.FromHeaders(http.Header{"Content-Type": {"text/css"}, "Cache-Control": {"no-store"}, "X-Amz-Meta-Author": {"bob"}})
 	if err != nil {
 		t.Fatal(err)
 	}

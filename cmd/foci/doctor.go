@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/doctor"
+	"github.com/foci-store/foci/internal/cli/doctor"
 )
 
 func doctorCommand(a *app) *cobra.Command {

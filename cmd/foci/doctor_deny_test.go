@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
+	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func TestDoctorReportsUnusableDenyFile(t *testing.T) {

@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/cmd/foci/internal/doctor"
-	"github.com/foci-store/foci/internal/credential"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/testports"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/doctor"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/test/process"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/transfer"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 // usedLine is what du prints with --json, for each folder and for all.

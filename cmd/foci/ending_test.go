@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/testwait"
-	"github.com/foci-store/foci/internal/transfer"
+	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // soon bounds how long a command that is told to end may go on.

@@ -10,14 +10,14 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/otlp"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/event"
-	"github.com/foci-store/foci/internal/metrics"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // faces are the listeners of a node that are not the mesh's.

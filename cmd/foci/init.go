@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/credential"
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
 func initCommand(a *app) *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // startNodes starts n nodes in this process, each in a group of its own. The commands of the

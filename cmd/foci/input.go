@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/files"
+	"github.com/foci-store/foci/internal/base/files"
 )
 
 // readAhead is how many bytes are read at a time of input that may block.

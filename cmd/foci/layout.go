@@ -11,7 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
 func layoutCommand(a *app) *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
 // The layout of a test cluster names no directories, like the layout entry of a node that was

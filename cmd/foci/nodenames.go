@@ -2,7 +2,7 @@ package main
 
 import (
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
 // learnNodeNames remembers the names of the cluster's nodes for the messages of this command.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
+	"github.com/foci-store/foci/internal/cli/settings"
 )
 
 // ask makes a command that asks the cluster one question and prints the answer.

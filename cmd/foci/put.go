@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/transfer"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 func putCommand(a *app) *cobra.Command {

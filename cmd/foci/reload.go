@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/event"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/node"
 )
 

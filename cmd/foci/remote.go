@@ -11,10 +11,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/otlp"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/contexts"
+	"github.com/foci-store/foci/internal/cli/contexts"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/transfer"
 )
 
 // remoteFlags are the flags that say which cluster a client command uses, and how.

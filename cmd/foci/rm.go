@@ -12,8 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/transfer"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 // removed is what rm prints with --json: the version of what it has stored.

@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/event"
-	"github.com/foci-store/foci/internal/memory"
-	"github.com/foci-store/foci/internal/metrics"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/node/metrics"
 )
 
 func serveCommand(a *app) *cobra.Command {

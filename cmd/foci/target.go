@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/contexts"
+	"github.com/foci-store/foci/internal/cli/contexts"
 	"github.com/foci-store/foci/internal/core/route"
 )
 

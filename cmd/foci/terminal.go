@@ -17,8 +17,8 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/localcluster"
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/localcluster"
 )
 
 // This file is the only one that writes text for people. Keys, names and error

@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/localcluster"
+	"github.com/foci-store/foci/internal/cli/localcluster"
 )
 
 // hostile is what a peer may say to the terminal of who asks it: a title, a

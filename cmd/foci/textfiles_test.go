@@ -14,15 +14,15 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/archive"
-	"github.com/foci-store/foci/internal/contexts"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/metrics"
+	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/contexts"
+	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 const byteOrderMark = "\ufeff"

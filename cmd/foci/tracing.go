@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/otlp"
-	"github.com/foci-store/foci/internal/latency"
-	"github.com/foci-store/foci/internal/metrics"
+	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
 )
 
 // measured is a node with the calls of its S3 clients, which it counts and, with a collector,

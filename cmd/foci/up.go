@@ -15,10 +15,10 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
-	"github.com/foci-store/foci/internal/credential"
-	"github.com/foci-store/foci/internal/event"
-	"github.com/foci-store/foci/internal/localcluster"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/cli/settings"
 )
 
 func upCommand(a *app) *cobra.Command {

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/cmd/foci/internal/settings"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/credential"
-	"github.com/foci-store/foci/internal/localcluster"
 )
 
 // TestLocalConfigIsComplete: the configuration of a local node breaks no rule, and

@@ -5,12 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/credential"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/localcluster"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // s3Access is what an S3 client needs to know of a local cluster.

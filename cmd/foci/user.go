@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/auth"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func userCommand(a *app) *cobra.Command {

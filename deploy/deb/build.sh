@@ -4,7 +4,7 @@
 # GOARCH chooses the architecture. Data in /var/lib/foci is never removed.
 set -eu
 version=$1 out=$2 binary=${3:-}
-stamp="-X github.com/foci-store/foci/internal/status.packageVersion=$version"
+stamp="-X github.com/foci-store/foci/internal/cluster/status.packageVersion=$version"
 deploy=$(cd "$(dirname "$0")/.." && pwd)
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // TestVideo ingests a film and watches it: all clips in the order of the list, and a part of

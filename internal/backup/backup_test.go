@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/archive"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // marker is the object by which a cluster says how far it has been restored. No backup has

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 func logOf(more bool, versions ...int) *wire.FetchReply {

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/handover"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 var everything = ring.Arc{First: 0, Last: math.MaxUint64}
@@ -70,7 +70,7 @@ func (r *reader) enough(l *layout.Snapshot, prefix uint64) (chosen []foci.Group)
 	}
 	slices.SortFunc(order, func(a, b foci.Group) int { return cmp.Compare(place[a], place[b]) })
 	need := func(set []foci.Group) {
-		n := handover.Needed(len(set))
+		n := rangetransfer.Needed(len(set))
 		if mutant.On(mutant.BackupOfOneOwner) {
 			n = 1
 		}

@@ -12,11 +12,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/archive"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/vfs"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // parts is how many parts of the ring are read apart from one another: the least number of

@@ -19,8 +19,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/archive"
-	"github.com/foci-store/foci/internal/device/vfs"
+	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // same compares what two clusters have of a bucket.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/archive"
+	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 

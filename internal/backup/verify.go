@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/archive"
+	"github.com/foci-store/foci/internal/backup/archive"
 )
 
 // Verify reads all of a backup. It succeeds if every byte is as it was written.

@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/event"
-	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // openBackends opens the directories of the node's backends that are not open yet, each

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/version"
-	"github.com/foci-store/foci/internal/event"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/protocol/version"
 )
 
 // watchEvery is the interval between comparisons of the node's clock with those of

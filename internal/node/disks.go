@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/core/diskhealth"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/event"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // This file keeps a hung disk from blocking requests that do not need it.

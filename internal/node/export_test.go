@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/core/version"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // JudgeClock compares the node's clock with the others' now.

@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // nodeDiskFull makes the node's own directory full, from the k-th change there

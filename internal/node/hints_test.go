@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/device/store/storetest"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
 // TestHintOfAnotherOwner is a hint that is kept where the object was before a

@@ -10,12 +10,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/testcluster"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // hangingCluster is three nodes in three groups, each node on a disk that can hang.

@@ -12,15 +12,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/status"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // callKeeper sends a message to the keeper of another node.

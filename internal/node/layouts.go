@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/event"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/layout/keeper"
-	"github.com/foci-store/foci/internal/node/buckets"
-	"github.com/foci-store/foci/internal/node/handover"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cluster/keeper"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/bucketsetup"
+	"github.com/foci-store/foci/internal/node/rebalance"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 const (
@@ -68,8 +68,8 @@ func (n *Node) layoutChanged() {
 }
 
 // newFiller makes what fills this node's backends from others.
-func (n *Node) newFiller() *handover.Filler {
-	return handover.New(handover.Config{
+func (n *Node) newFiller() *rebalance.Filler {
+	return rebalance.New(rebalance.Config{
 		Log: n.log, Layout: n.layout.Load,
 		Own: func() map[foci.BackendID]*store.Backend {
 			if n.disagrees() != nil { // what it would forget may be nowhere else
@@ -94,8 +94,8 @@ func (n *Node) newFiller() *handover.Filler {
 }
 
 // newSettler makes what ends the creation of buckets.
-func (n *Node) newSettler() *buckets.Settler {
-	return buckets.New(buckets.Config{
+func (n *Node) newSettler() *bucketsetup.Settler {
+	return bucketsetup.New(bucketsetup.Config{
 		Node: func() foci.NodeID { return n.id.Node }, Log: n.log, Layout: n.layout.Load, Call: n.askReplica,
 		Change: func(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error {
 			ctx, cancel := context.WithTimeout(ctx, changeTimeout)

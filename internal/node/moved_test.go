@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // TestWatermarksMove: what a replica refuses because it is older than what was destroyed,

@@ -12,28 +12,28 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cluster/keeper"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/rights"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/core/version"
-	"github.com/foci-store/foci/internal/device/beacon"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/event"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/layout/keeper"
-	"github.com/foci-store/foci/internal/node/awaiting"
-	"github.com/foci-store/foci/internal/node/buckets"
-	"github.com/foci-store/foci/internal/node/collect"
+	"github.com/foci-store/foci/internal/node/antientropy"
+	"github.com/foci-store/foci/internal/node/bucketsetup"
+	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/diskwatch"
-	"github.com/foci-store/foci/internal/node/handover"
 	"github.com/foci-store/foci/internal/node/identity"
-	"github.com/foci-store/foci/internal/node/lives"
-	"github.com/foci-store/foci/internal/node/repair"
-	"github.com/foci-store/foci/internal/peer"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/node/rebalance"
+	"github.com/foci-store/foci/internal/node/rollback"
+	"github.com/foci-store/foci/internal/node/watchlist"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/beacon"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // Node is a running server.
@@ -54,12 +54,12 @@ type Node struct {
 	tasks        sync.WaitGroup  // goroutines of requests and of the node
 	traces       status.Traces
 	hinted       chan struct{} // there may be hints to deliver
-	repairer     *repair.Repairer
-	collector    *collect.Collector
-	lives        *lives.Lives
-	awaiting     *awaiting.Room // clients that wait for changes
-	filler       *handover.Filler
-	settler      *buckets.Settler
+	repairer     *antientropy.Repairer
+	collector    *chunkgc.Collector
+	lives        *rollback.Lives
+	awaiting     *watchlist.Room // clients that wait for changes
+	filler       *rebalance.Filler
+	settler      *bucketsetup.Settler
 	keeper       atomic.Pointer[keeper.Keeper] // set once it serves
 	running      context.Context               // ends with the node
 	stop         context.CancelFunc
@@ -90,7 +90,7 @@ func New(cfg Config) (*Node, error) {
 		cfg: cfg, log: cfg.Logger, hinted: make(chan struct{}, 1),
 		reads:      readSlots(maxReads),
 		reports:    readSlots(maxReports),
-		awaiting:   awaiting.New(awaiting.MostWaiting),
+		awaiting:   watchlist.New(watchlist.MostWaiting),
 		writeBacks: newSlots(maxWriteBacks, "too many write-backs for readers run here", 20*time.Millisecond, mutant.BringShare),
 	}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
@@ -100,7 +100,7 @@ func New(cfg Config) (*Node, error) {
 	n.SetRates(cfg.ScrubRate, cfg.FillRate, cfg.CompactRate)
 	n.filler, n.settler = n.newFiller(), n.newSettler()
 	reachable := func(g foci.Group, id foci.ID) bool { return n.peer.Load().Reachable(g, id) }
-	n.repairer = repair.New(repair.Config{
+	n.repairer = antientropy.New(antientropy.Config{
 		Every: cfg.CompareEvery, Log: event.Of(n.log, event.Repair), Layout: n.layout.Load, Own: n.own,
 		Lost:      func(b foci.BackendID) error { return n.lost(b) },
 		OnDisk:    n.onDisk,
@@ -113,7 +113,7 @@ func New(cfg Config) (*Node, error) {
 			n.peer.Load().Repair(id, foci.Version{}, one, other, patience, func(_ quorum.Effort, err error) { done(err) })
 		},
 	})
-	n.collector = collect.New(collect.Config{
+	n.collector = chunkgc.New(chunkgc.Config{
 		Age: cfg.UploadAge, AgeOf: func(began int64) time.Duration { return n.id.Uploads.Of(began) }, Log: n.log, Now: cfg.Now,
 		Layout: n.layout.Load, Own: n.ownSure, Reachable: reachable, Call: n.askReplica,
 		Restoring: func(ctx context.Context, patience time.Duration) (bool, error) {
@@ -207,7 +207,7 @@ func (n *Node) moveOn(b *store.Backend, was, next *layout.Snapshot) {
 	sealed := b.Epoch()
 	n.adoptLayout(b, next)
 	if now := n.layout.Load(); now == nil || now.MoveTo(b.ID()) == nil { // otherwise the backend may hold newer objects
-		buckets.ForgetFormer(n.running, n.log, b, was, next, sealed)
+		bucketsetup.ForgetFormer(n.running, n.log, b, was, next, sealed)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/node"
 )
 

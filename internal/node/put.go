@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/mesh/frame"
-	"github.com/foci-store/foci/internal/device/segment"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/serve"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // put is the replica's part of a put, append or remove. A long body first waits for

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/node/handover"
+	"github.com/foci-store/foci/internal/node/rebalance"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 const (
@@ -127,7 +127,7 @@ func (n *Node) objects(in *mesh.Incoming, m *wire.Objects) {
 	}
 	var err error
 	if m.History {
-		err = handover.Histories(b, m.Set, m.Arcs, m.After, add)
+		err = rebalance.Histories(b, m.Set, m.Arcs, m.After, add)
 	} else {
 		err = b.Sums(m.Set).Objects(which(&m.Compared), int(min(m.Level, digest.MaxDepth)), m.Cells, m.Arcs, m.After, add)
 	}
@@ -152,7 +152,7 @@ func (n *Node) pull(in *mesh.Incoming, m *wire.Pull) {
 	if b == nil {
 		return
 	}
-	reply, body, err := handover.Serve(b, m)
+	reply, body, err := rebalance.Serve(b, m)
 	if err != nil {
 		in.Fail(err)
 		return

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/peer"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestSealedStoreNamesTheEpoch: a store that its backend refuses because the layout has

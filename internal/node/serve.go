@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/peer"
-	"github.com/foci-store/foci/internal/serve"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // handlers returns the handlers of a replica's methods. Package peer has those of every

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/event"
+	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // served is the backends that this node serves. It is read without a lock.

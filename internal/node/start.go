@@ -10,12 +10,12 @@ import (
 	"syscall"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/node/collect"
+	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/identity"
-	"github.com/foci-store/foci/internal/node/lives"
+	"github.com/foci-store/foci/internal/node/rollback"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // lockFile keeps other processes out of the node's directory.
@@ -38,7 +38,7 @@ func (n *Node) start() error {
 		}
 	}
 	n.refuseAgain()
-	n.lives = lives.New(lives.Config{
+	n.lives = rollback.New(rollback.Config{
 		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.id.Node, Layout: n.layout.Load, Backends: n.served.backends(), Dirs: n.served.dirs(), Anew: n.id.Anew,
 		Tell: n.tellLives, Lost: n.reclaim, Log: n.log,
 	})
@@ -121,7 +121,7 @@ func (n *Node) identify() error {
 		}
 	}
 	n.begin(&id)
-	id.Uploads = id.Uploads.Next(collect.AgeOf(n.cfg.UploadAge), n.cfg.Now())
+	id.Uploads = id.Uploads.Next(chunkgc.AgeOf(n.cfg.UploadAge), n.cfg.Now())
 	n.id = id
 	if n.cfg.Auth, err = n.cfg.Auth.For(n.cfg.Cluster, id.Node, n.cfg.Role); err != nil {
 		return err

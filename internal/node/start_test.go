@@ -16,18 +16,18 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/diskwatch"
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // TestMain finds goroutines that are left, but for those of an index whose disk failed an
 // fsync: Pebble must not go on then, and cannot be told to end.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/foci-store/foci/internal/device/vfs.(*waitingFile).sync"))
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/foci-store/foci/internal/storage/vfs.(*waitingFile).sync"))
 }
 
 // address is one of this host that no other test listens on.

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/core/version"
-	"github.com/foci-store/foci/internal/device/mesh"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/device/usage"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/peer"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/base/usage"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // Status describes this node and its backends.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/store"
-	"github.com/foci-store/foci/internal/layout"
-	"github.com/foci-store/foci/internal/status"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // task describes a background task of each backend, and runs it first if start is set.

@@ -3,8 +3,8 @@ package node
 import (
 	"time"
 
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/mesh"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // slow is the time from which the storing of a record is noted even when its

@@ -9,17 +9,17 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // authorize fails unless the client may make the call.
 func (c *call) authorize(right rights.Op) error {
 	switch {
 	case c.bucket == "" && c.client.Name == "":
-		return fault.AccessDenied
+		return s3err.AccessDenied
 	case c.bucket == "":
 		return nil // only buckets that the client may read are listed
 	case c.op.Name == "DeleteObjects" && c.client.Name != "" && foci.ValidateBucket(c.bucket) == nil && !rights.IsReserved(c.bucket):
@@ -40,11 +40,11 @@ func (c *call) authorize(right rights.Op) error {
 func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	switch {
 	case foci.ValidateBucket(bucket) != nil && call == "CreateBucket":
-		return fault.InvalidBucketName
+		return s3err.InvalidBucketName
 	case foci.ValidateBucket(bucket) != nil:
-		return fault.NoSuchBucket
+		return s3err.NoSuchBucket
 	case rights.IsReserved(bucket):
-		return fault.AccessDenied
+		return s3err.AccessDenied
 	case c.client.Name == "" && nameless[call] != nil:
 		return nameless[call]
 	}
@@ -58,32 +58,32 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	}
 	r := c.accessRequest(call, version, bucket, key)
 	switch d := policy.Decide(r); {
-	case d == access.Denied:
+	case d == iam.Denied:
 		return c.explicitDeny(policy, r)
-	case d == access.Allowed && strings.HasSuffix(call, "BucketPolicy"):
-		return fault.MethodNotAllowed
-	case d == access.Allowed, owns:
+	case d == iam.Allowed && strings.HasSuffix(call, "BucketPolicy"):
+		return s3err.MethodNotAllowed
+	case d == iam.Allowed, owns:
 		return nil
 	}
 	acl, err := c.bucketACL(bucket)
 	if err != nil || acl.Allows(r) && call != "DeleteObjects" {
 		return err
 	}
-	return c.explain(policy, fault.AccessDenied)
+	return c.explain(policy, s3err.AccessDenied)
 }
 
 // notDenied fails if the bucket's policy denies an action that the request performs as a side
 // effect. Unlike may, it does not require an Allow.
 func (c *call) notDenied(call, version, bucket, key string) error {
 	policy, err := c.policy(bucket)
-	if r := c.accessRequest(call, version, bucket, key); err == nil && policy.Decide(r) == access.Denied {
+	if r := c.accessRequest(call, version, bucket, key); err == nil && policy.Decide(r) == iam.Denied {
 		return c.explicitDeny(policy, r)
 	}
 	return err
 }
 
-func (c *call) accessRequest(call, version, bucket, key string) *access.Request {
-	r := &access.Request{Principal: c.client.Name, Action: access.Action(call, version != ""), Resource: bucket}
+func (c *call) accessRequest(call, version, bucket, key string) *iam.Request {
+	r := &iam.Request{Principal: c.client.Name, Action: iam.Action(call, version != ""), Resource: bucket}
 	if key != "" {
 		r.Resource += "/" + key
 	}
@@ -91,17 +91,17 @@ func (c *call) accessRequest(call, version, bucket, key string) *access.Request 
 	return r
 }
 
-func (c *call) explicitDeny(policy *access.Policy, r *access.Request) error {
+func (c *call) explicitDeny(policy *iam.Policy, r *iam.Request) error {
 	if c.client.Name == "" {
-		return fault.AccessDenied
+		return s3err.AccessDenied
 	}
-	return c.explain(policy, fault.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q with an explicit deny in a resource-based policy",
+	return c.explain(policy, s3err.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q with an explicit deny in a resource-based policy",
 		c.client.Name, r.Action, "arn:aws:s3:::"+r.Resource))
 }
 
 // explain adds a note to the denial of a signed request if the policy has unsupported elements and
 // may therefore deny more than intended.
-func (c *call) explain(policy *access.Policy, denial *fault.Fault) error {
+func (c *call) explain(policy *iam.Policy, denial *s3err.Fault) error {
 	if c.client.Name == "" || !policy.Degraded() {
 		return denial
 	}
@@ -110,20 +110,20 @@ func (c *call) explain(policy *access.Policy, denial *fault.Fault) error {
 }
 
 // policy returns a bucket's policy, or nil if it has none.
-func (c *call) policy(bucket string) (*access.Policy, error) {
+func (c *call) policy(bucket string) (*iam.Policy, error) {
 	v, err := c.setting(c.r.Context(), policyDocument, bucket)
-	policy, _ := v.(*access.Policy)
+	policy, _ := v.(*iam.Policy)
 	return policy, err
 }
 
 // bucketACL returns the ACL that is in force. BucketOwnerEnforced disables a stored ACL.
-func (c *call) bucketACL(bucket string) (access.ACL, error) {
+func (c *call) bucketACL(bucket string) (iam.ACL, error) {
 	v, err := c.setting(c.r.Context(), aclDocument, bucket)
-	acl, _ := v.(access.ACL)
+	acl, _ := v.(iam.ACL)
 	if err != nil || len(acl) == 0 {
 		return nil, err
 	}
-	if owns, err := c.ownership(bucket); err != nil || owns == message.Enforced {
+	if owns, err := c.ownership(bucket); err != nil || owns == s3xml.Enforced {
 		return nil, err
 	}
 	return acl, nil
@@ -132,15 +132,15 @@ func (c *call) bucketACL(bucket string) (access.ACL, error) {
 // nameless are calls that need a signature, whatever a policy says.
 var nameless = func() map[string]error {
 	all := map[string]error{
-		"CreateMultipartUpload":      fault.AccessDenied.With("Anonymous users cannot initiate multipart uploads. Please authenticate."),
-		"CopyObject":                 fault.AccessDenied.With("Anonymous users cannot copy objects. Please authenticate."),
-		"GetBucketOwnershipControls": fault.AccessDenied.With("s3:GetBucketOwnershipControls does not support Anonymous requests!"),
+		"CreateMultipartUpload":      s3err.AccessDenied.With("Anonymous users cannot initiate multipart uploads. Please authenticate."),
+		"CopyObject":                 s3err.AccessDenied.With("Anonymous users cannot copy objects. Please authenticate."),
+		"GetBucketOwnershipControls": s3err.AccessDenied.With("s3:GetBucketOwnershipControls does not support Anonymous requests!"),
 	}
 	for _, call := range [...]string{"PutBucketOwnershipControls", "DeleteBucketOwnershipControls"} {
-		all[call] = fault.AccessDenied.With("s3:PutBucketOwnershipControls does not support Anonymous requests!")
+		all[call] = s3err.AccessDenied.With("s3:PutBucketOwnershipControls does not support Anonymous requests!")
 	}
 	for _, call := range [...]string{"CreateBucket", "PutBucketAcl", "PutObjectAcl", "SelectObjectContent"} {
-		all[call] = fault.AccessDenied.With("Anonymous users cannot invoke this API. Please authenticate.")
+		all[call] = s3err.AccessDenied.With("Anonymous users cannot invoke this API. Please authenticate.")
 	}
 	return all
 }()
@@ -178,11 +178,11 @@ func (c *call) value(key, version string) (string, bool) {
 	return one(c.query[strings.TrimPrefix(key, "s3:")]) // prefix, delimiter, max-keys
 }
 
-// ownership says whether a bucket may have an ACL: not where message.Enforced.
+// ownership says whether a bucket may have an ACL: not where s3xml.Enforced.
 func (c *call) ownership(bucket string) (string, error) {
 	v, err := c.setting(c.r.Context(), ownershipDocument, bucket)
 	if v == nil {
-		return message.Enforced, err
+		return s3xml.Enforced, err
 	}
 	return v.(string), err
 }
@@ -197,9 +197,9 @@ func (c *call) getOwnership() error {
 		return err
 	}
 	if owns == "" {
-		return fault.NoSuchOwnership
+		return s3err.NoSuchOwnership
 	}
-	out := new(message.Ownership)
+	out := new(s3xml.Ownership)
 	out.Rule.ObjectOwnership = owns
 	return c.answer(http.StatusOK, out)
 }
@@ -225,7 +225,7 @@ func (c *call) getBucketACL() error {
 	if err != nil {
 		return err
 	}
-	return c.answer(http.StatusOK, message.NewACL(owner, acl))
+	return c.answer(http.StatusOK, s3xml.NewACL(owner, acl))
 }
 
 // putBucketACL answers PutBucketAcl.
@@ -237,29 +237,29 @@ func (c *call) putBucketACL() error {
 	if err != nil {
 		return err
 	}
-	if owns == message.Enforced {
-		return fault.ACLNotSupported
+	if owns == s3xml.Enforced {
+		return s3err.ACLNotSupported
 	}
 	in, err := c.content("")
 	if err != nil {
 		return err
 	}
-	acl, granted, err := access.Given(c.r.Header)
+	acl, granted, err := iam.Given(c.r.Header)
 	name := c.r.Header.Get("X-Amz-Acl")
 	switch {
 	case err != nil:
 		return err
 	case in.size > 0 && (granted || name != ""):
-		return fault.UnexpectedContent
+		return s3err.UnexpectedContent
 	case granted && name != "":
-		return fault.InvalidRequest.With("Specifying both Canned ACLs and Header Grants is not allowed.")
+		return s3err.InvalidRequest.With("Specifying both Canned ACLs and Header Grants is not allowed.")
 	case name != "":
-		acl, err = access.Canned(name)
+		acl, err = iam.Canned(name)
 	case granted:
 	case in.size == 0:
-		return fault.MissingHeader
+		return s3err.MissingHeader
 	default:
-		acl, err = message.ReadACL(in)
+		acl, err = s3xml.ReadACL(in)
 	}
 	if err == nil {
 		err = in.rest()
@@ -274,9 +274,9 @@ func (c *call) putBucketACL() error {
 	return nil
 }
 
-func (c *call) keepACL(acl access.ACL) error {
-	others := slices.DeleteFunc(slices.Clone(acl), func(g access.Grant) bool { return g.Grantee == ownerID })
-	return c.keepXML(aclDocument, message.NewACL(owner, others))
+func (c *call) keepACL(acl iam.ACL) error {
+	others := slices.DeleteFunc(slices.Clone(acl), func(g iam.Grant) bool { return g.Grantee == ownerID })
+	return c.keepXML(aclDocument, s3xml.NewACL(owner, others))
 }
 
 // getPolicyStatus answers GetBucketPolicyStatus.
@@ -289,7 +289,7 @@ func (c *call) getPolicyStatus() error {
 		return err
 	}
 	if policy == nil {
-		return fault.NoSuchPolicy
+		return s3err.NoSuchPolicy
 	}
-	return c.answer(http.StatusOK, &message.PolicyStatus{IsPublic: policy.Public()})
+	return c.answer(http.StatusOK, &s3xml.PolicyStatus{IsPublic: policy.Public()})
 }

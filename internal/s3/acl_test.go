@@ -3,7 +3,7 @@ package s3
 import (
 	"testing"
 
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 func TestPrivateObjectIsRefusedWhereTheACLSharesIt(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestUploadOverload(t *testing.T) {
@@ -120,7 +120,7 @@ func TestLongCopyKeepsClientWaiting(t *testing.T) {
 	d.bucket("long-copy")
 	etag := d.want(d.do("PUT", "/long-copy/a", "content"), 200, "").header.Get("ETag")
 	const early = "?>\n "
-	if got := parsed[message.Copied](d, d.want(copyTo("/long-copy/b"), 200, early)); got.ETag != etag {
+	if got := parsed[s3xml.Copied](d, d.want(copyTo("/long-copy/b"), 200, early)); got.ETag != etag {
 		t.Errorf("the ETag is %q, want %q", got.ETag, etag)
 	}
 	d.want(d.do("GET", "/long-copy/b", ""), 200, "content")

@@ -12,10 +12,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/signature"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // Puts and gets by S3 and, to compare, by the Go client in the same process: 16 callers,
@@ -75,7 +75,7 @@ func overHTTP(b *testing.B, addr string) func(method, key string, content []byte
 		if err != nil {
 			return err
 		}
-		signature.Sign(r, pair.AccessKey, pair.SecretKey, "", time.Now())
+		sigv4.Sign(r, pair.AccessKey, pair.SecretKey, "", time.Now())
 		res, err := web.Do(r)
 		if err != nil {
 			return err

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // signed signs a request whose body is not signed.
 func signed(d *door, r *http.Request) {
-	signature.Sign(r, d.pair.AccessKey, d.pair.SecretKey, r.Header.Get("X-Amz-Content-Sha256"), time.Now())
+	sigv4.Sign(r, d.pair.AccessKey, d.pair.SecretKey, r.Header.Get("X-Amz-Content-Sha256"), time.Now())
 }
 
 func sumOf(kind checksum.Algorithm, content string) string {

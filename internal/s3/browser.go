@@ -13,12 +13,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // preflight answers the question of a browser whether a page may make a request. It is not
@@ -26,18 +26,18 @@ import (
 func (c *call) preflight() error {
 	origin, method := c.r.Header.Get("Origin"), c.r.Header.Get("Access-Control-Request-Method")
 	if origin == "" || method == "" {
-		return fault.BadRequest.With("Insufficient information. Origin request header needed.")
+		return s3err.BadRequest.With("Insufficient information. Origin request header needed.")
 	}
-	if !message.IsCORSMethod(method) {
-		return fault.BadRequest.With("Invalid Access-Control-Request-Method: %.20s", method)
+	if !s3xml.IsCORSMethod(method) {
+		return s3err.BadRequest.With("Invalid Access-Control-Request-Method: %.20s", method)
 	}
 	var headers []string
 	for name := range strings.SplitSeq(c.r.Header.Get("Access-Control-Request-Headers"), ",") {
 		if name == "" {
 			continue
 		}
-		if !message.IsHeader(strings.TrimPrefix(name, " ")) {
-			return fault.BadRequest.With(`Access-Control-Request-Headers "%.100s" contains invalid character.`, name)
+		if !s3xml.IsHeader(strings.TrimPrefix(name, " ")) {
+			return s3err.BadRequest.With(`Access-Control-Request-Headers "%.100s" contains invalid character.`, name)
 		}
 		headers = append(headers, strings.ToLower(strings.TrimSpace(name)))
 	}
@@ -63,7 +63,7 @@ func (c *call) forbidden(method string) error {
 			return err
 		}
 	}
-	f := fault.AccessForbidden
+	f := s3err.AccessForbidden
 	if v, err := c.setting(c.r.Context(), corsDocument, c.bucket); err == nil && v == nil {
 		f = f.With("CORSResponse: CORS is not enabled for this bucket.")
 	}
@@ -81,7 +81,7 @@ func (c *call) shareWith(origin string) {
 	}
 }
 
-func (c *call) allow(rule *message.CORSRule, origin string) {
+func (c *call) allow(rule *s3xml.CORSRule, origin string) {
 	h := c.w.Header()
 	credentials := "false"
 	if len(rule.AllowedOrigin) == 1 && rule.AllowedOrigin[0] == "*" {
@@ -101,7 +101,7 @@ func (c *call) allow(rule *message.CORSRule, origin string) {
 }
 
 // rule is the first of the bucket that allows a request; nil: none.
-func (c *call) rule(origin, method string, headers []string) *message.CORSRule {
+func (c *call) rule(origin, method string, headers []string) *s3xml.CORSRule {
 	if foci.ValidateBucket(c.bucket) != nil || rights.IsReserved(c.bucket) || !c.cfg.Ready() {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (c *call) rule(origin, method string, headers []string) *message.CORSRule {
 	if err != nil {
 		return nil // the browser asks again
 	}
-	all, _ := v.([]message.CORSRule)
+	all, _ := v.([]s3xml.CORSRule)
 	for i := range all {
 		if all[i].Allows(origin, method, headers) {
 			return &all[i]
@@ -129,20 +129,20 @@ func (c *call) postObject() error {
 	form, err := c.r.MultipartReader()
 	if err != nil {
 		if strings.HasPrefix(c.r.Header.Get("Content-Type"), "multipart/form-data") {
-			return fault.MalformedForm
+			return s3err.MalformedForm
 		}
-		return fault.PreconditionFailed.About("Condition", "Bucket POST must be of the enclosure-type multipart/form-data")
+		return s3err.PreconditionFailed.About("Condition", "Bucket POST must be of the enclosure-type multipart/form-data")
 	}
 	fields, file, err := readForm(form)
 	if err != nil {
 		return err
 	}
-	p, err := signature.ParsePolicy(fields, c.bucket, c.cfg.Now())
+	p, err := sigv4.ParsePolicy(fields, c.bucket, c.cfg.Now())
 	if err != nil {
 		return err
 	}
 	if p == nil {
-		return fault.AccessDenied
+		return s3err.AccessDenied
 	}
 	if err := c.find(p.Claim.AccessKey); err != nil {
 		return err
@@ -151,7 +151,7 @@ func (c *call) postObject() error {
 		return err
 	}
 	if err := c.cfg.Denied(c.client.Principal()); err != nil {
-		return fault.AccessDenied.Because(err)
+		return s3err.AccessDenied.Because(err)
 	}
 	c.key = strings.ReplaceAll(fields["key"], "${filename}", file.FileName())
 	fields["x-amz-acl"] = cmp.Or(fields["x-amz-acl"], fields["acl"])
@@ -182,11 +182,11 @@ func (c *call) formTags(text string) (string, error) {
 	if err := c.may(rights.Write, "PutObjectTagging", "", c.bucket, c.key); err != nil {
 		return "", err
 	}
-	tags, err := message.ReadTagging(strings.NewReader(text))
+	tags, err := s3xml.ReadTagging(strings.NewReader(text))
 	if err != nil {
 		return "", err
 	}
-	_, err = object.ParseTags(tags.Encode())
+	_, err = objmeta.ParseTags(tags.Encode())
 	return tags.Encode(), err
 }
 
@@ -197,10 +197,10 @@ func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 	for range maxFields {
 		part, err := form.NextPart()
 		if errors.Is(err, io.EOF) {
-			return nil, nil, fault.InvalidArgument.With("POST requires exactly one file upload per request.")
+			return nil, nil, s3err.InvalidArgument.With("POST requires exactly one file upload per request.")
 		}
 		if err != nil {
-			return nil, nil, fault.InvalidRequest.Because(err)
+			return nil, nil, s3err.InvalidRequest.Because(err)
 		}
 		name := strings.ToLower(part.FormName())
 		if name == "file" {
@@ -208,18 +208,18 @@ func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 		}
 		value, err := io.ReadAll(io.LimitReader(part, left+1))
 		if err != nil {
-			return nil, nil, fault.IncompleteBody.Because(err)
+			return nil, nil, s3err.IncompleteBody.Because(err)
 		}
 		if left -= int64(len(name) + len(value)); left < 0 {
 			break
 		}
 		fields[name] = string(value)
 	}
-	return nil, nil, fault.InvalidRequest.With("Your POST request fields preceding the upload file were too large.")
+	return nil, nil, s3err.InvalidRequest.With("Your POST request fields preceding the upload file were too large.")
 }
 
 // storeFile stores the file of a form, whose size the client has not said.
-func (c *call) storeFile(file io.Reader, p *signature.Policy, a *object.Attributes, fields map[string]string) error {
+func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes, fields map[string]string) error {
 	most := int64(maxContent)
 	if p.Max >= 0 {
 		most = min(most, p.Max)
@@ -238,13 +238,13 @@ func (c *call) storeFile(file io.Reader, p *signature.Policy, a *object.Attribut
 	res, err := c.store(d, -1, nil, a, func() error {
 		switch {
 		case d.Size > most:
-			return fault.EntityTooLarge.About("ProposedSize", d.Size).About("MaxSizeAllowed", most)
+			return s3err.EntityTooLarge.About("ProposedSize", d.Size).About("MaxSizeAllowed", most)
 		case d.Size < p.Min:
-			return fault.EntityTooSmall.About("ProposedSize", d.Size).About("MinSizeAllowed", p.Min)
+			return s3err.EntityTooSmall.About("ProposedSize", d.Size).About("MinSizeAllowed", p.Min)
 		case expected.sum != "" && expected.sum != d.Sum():
-			return fault.BadDigest.With("The %s you specified did not match the calculated checksum.", expected.algorithm)
+			return s3err.BadDigest.With("The %s you specified did not match the calculated checksum.", expected.algorithm)
 		}
-		a.Content = object.ContentOf(d)
+		a.Content = objmeta.ContentOf(d)
 		return nil
 	})
 	if err != nil {
@@ -257,14 +257,14 @@ func (c *call) storeFile(file io.Reader, p *signature.Policy, a *object.Attribut
 // answerPost sends the browser where the form wants it.
 func (c *call) answerPost(etag string, fields map[string]string) error {
 	h := c.w.Header()
-	h.Set("ETag", object.Quoted(etag))
+	h.Set("ETag", objmeta.Quoted(etag))
 	location := c.base() + "/" + c.bucket + "/" + (&url.URL{Path: c.key}).EscapedPath()
 	h.Set("Location", location)
 	if to, err := url.Parse(fields["success_action_redirect"]); err == nil && to.IsAbs() {
 		q := to.Query()
 		q.Set("bucket", c.bucket)
 		q.Set("key", c.key)
-		q.Set("etag", object.Quoted(etag))
+		q.Set("etag", objmeta.Quoted(etag))
 		to.RawQuery = q.Encode()
 		h.Set("Location", to.String())
 		c.w.WriteHeader(http.StatusSeeOther)
@@ -274,7 +274,7 @@ func (c *call) answerPost(etag string, fields map[string]string) error {
 	case "200":
 		c.w.WriteHeader(http.StatusOK)
 	case "201":
-		return c.answer(http.StatusCreated, &message.Posted{Location: location, Bucket: c.bucket, Key: c.key, ETag: object.Quoted(etag)})
+		return c.answer(http.StatusCreated, &s3xml.Posted{Location: location, Bucket: c.bucket, Key: c.key, ETag: objmeta.Quoted(etag)})
 	default:
 		c.w.WriteHeader(http.StatusNoContent)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // form is a signed form with a file.
@@ -18,7 +18,7 @@ func (d *door) form(policy string, file string, fields map[string]string) answer
 	var b bytes.Buffer
 	m := multipart.NewWriter(&b)
 	text := base64.StdEncoding.EncodeToString([]byte(policy))
-	for name, value := range signature.SignPolicy(text, d.pair.AccessKey, d.pair.SecretKey, time.Now()) {
+	for name, value := range sigv4.SignPolicy(text, d.pair.AccessKey, d.pair.SecretKey, time.Now()) {
 		fields[name] = value
 	}
 	for name, value := range fields {

@@ -12,11 +12,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -40,7 +40,7 @@ func (c *call) wantBucket(name string) error {
 	_, err := c.buckets.Find(c.r.Context(), name, c.cfg.Now(), func(ctx context.Context) (none struct{}, err error) {
 		found, err := c.hasBucket(ctx, name)
 		if err == nil && !found {
-			err = fault.NoSuchBucket
+			err = s3err.NoSuchBucket
 		}
 		return none, err
 	})
@@ -104,7 +104,7 @@ func (c *call) createBucket() error {
 	if err != nil {
 		return err
 	}
-	list, err := message.ReadCreateBucket(c.claim.Body(c.r.Body))
+	list, err := s3xml.ReadCreateBucket(c.claim.Body(c.r.Body))
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (c *call) createBucket() error {
 	// Of several clients one creates the bucket, and it alone says how it is.
 	made, err := c.s.Put(c.r.Context(), bucketRecord(c.bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return fault.BucketOwned
+		return s3err.BucketOwned
 	}
 	if err != nil {
 		return err
@@ -147,18 +147,18 @@ func (c *call) prepareName(ctx context.Context) error {
 		return err
 	}
 	if found {
-		return fault.BucketOwned
+		return s3err.BucketOwned
 	}
 	return c.removeLeftovers(ctx, left)
 }
 
 // furnish stores the settings of a new bucket.
-func (c *call) furnish(tags url.Values, owns string, acl access.ACL) (err error) {
+func (c *call) furnish(tags url.Values, owns string, acl iam.ACL) (err error) {
 	if len(tags) > 0 {
-		err = c.keepXML(tagsDocument, message.NewTagging(tags))
+		err = c.keepXML(tagsDocument, s3xml.NewTagging(tags))
 	}
 	if err == nil && owns != "" {
-		out := new(message.Ownership)
+		out := new(s3xml.Ownership)
 		out.Rule.ObjectOwnership = owns
 		err = c.keepXML(ownershipDocument, out)
 	}
@@ -173,34 +173,34 @@ func (c *call) furnish(tags url.Values, owns string, acl access.ACL) (err error)
 func (c *call) removeRecord(ctx context.Context, v foci.Version) error {
 	_, err := c.s.RemoveIf(ctx, bucketRecord(c.bucket), client.Condition{IfVersion: v})
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return fault.NoSuchBucket
+		return s3err.NoSuchBucket
 	}
 	return err
 }
 
 // bucketAccess reads ACL and ownership of a new bucket. One that has an ACL has no owner who
 // is enforced, unless the client wants so.
-func bucketAccess(h http.Header) (acl access.ACL, owns string, err error) {
+func bucketAccess(h http.Header) (acl iam.ACL, owns string, err error) {
 	owns = h.Get("X-Amz-Object-Ownership")
 	switch owns {
-	case "", message.Enforced, message.Preferred, message.Writer:
+	case "", s3xml.Enforced, s3xml.Preferred, s3xml.Writer:
 	default:
-		return nil, "", fault.Argument("x-amz-object-ownership", owns, "Invalid x-amz-object-ownership header: %.50s", owns)
+		return nil, "", s3err.Argument("x-amz-object-ownership", owns, "Invalid x-amz-object-ownership header: %.50s", owns)
 	}
-	acl, granted, err := access.Given(h)
+	acl, granted, err := iam.Given(h)
 	name := h.Get("X-Amz-Acl")
 	if err == nil && name != "" {
-		acl, err = access.Canned(name)
+		acl, err = iam.Canned(name)
 	}
 	switch {
 	case err != nil:
 		return nil, "", err
 	case granted && name != "":
-		return nil, "", fault.InvalidRequest.With("Specifying both Canned ACLs and Header Grants is not allowed.")
-	case owns == message.Enforced && acl != nil:
-		return nil, "", fault.ACLWithOwnership
+		return nil, "", s3err.InvalidRequest.With("Specifying both Canned ACLs and Header Grants is not allowed.")
+	case owns == s3xml.Enforced && acl != nil:
+		return nil, "", s3err.ACLWithOwnership
 	case owns == "" && (granted || name != ""):
-		owns = message.Preferred
+		owns = s3xml.Preferred
 	}
 	return acl, owns, nil
 }
@@ -223,7 +223,7 @@ func (c *call) getBucketLocation() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
 	}
-	return c.answer(http.StatusOK, &message.Location{})
+	return c.answer(http.StatusOK, &s3xml.Location{})
 }
 
 // deleteBucket answers DeleteBucket.
@@ -234,7 +234,7 @@ func (c *call) deleteBucket() error {
 		return err
 	}
 	if !found {
-		return fault.NoSuchBucket
+		return s3err.NoSuchBucket
 	}
 	used, err := c.hasObjects(ctx, c.bucket)
 	if err != nil {
@@ -245,10 +245,10 @@ func (c *call) deleteBucket() error {
 		return err
 	}
 	if used && !old {
-		return fault.BucketNotEmpty
+		return s3err.BucketNotEmpty
 	}
 	if old {
-		return fault.BucketNotEmpty.With("The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
+		return s3err.BucketNotEmpty.With("The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
 	}
 	err = c.s.Client().RemoveBucket(ctx, c.bucket, client.BucketOptions{Why: "S3 DeleteBucket"})
 	c.buckets.Forget(c.bucket)
@@ -257,9 +257,9 @@ func (c *call) deleteBucket() error {
 	}
 	switch {
 	case foci.KindOf(err) == foci.NotFound:
-		return fault.NoSuchBucket.Because(err)
+		return s3err.NoSuchBucket.Because(err)
 	case foci.KindOf(err) == foci.Invalid: // an object has arrived since the check
-		return fault.BucketNotEmpty.Because(err)
+		return s3err.BucketNotEmpty.Because(err)
 	case err != nil:
 		return err
 	}
@@ -272,7 +272,7 @@ func (c *call) listBuckets() error {
 	ctx, prefix := c.r.Context(), c.query.Get("prefix")
 	limit, err := c.limit("max-buckets", maxBuckets)
 	if text := c.query.Get("max-buckets"); err != nil || text != "" && strconv.Itoa(limit) != text || limit == 0 {
-		return fault.Argument("max-buckets", text, "Argument max-buckets must be an integer between 1 and %d.", maxBuckets)
+		return s3err.Argument("max-buckets", text, "Argument max-buckets must be an integer between 1 and %d.", maxBuckets)
 	}
 	after, err := c.token()
 	if err != nil {
@@ -297,8 +297,8 @@ func (c *call) listBuckets() error {
 }
 
 // bucketPage is the first page of buckets by name.
-func (c *call) bucketPage(made map[string]time.Time, prefix string, limit int) *message.Buckets {
-	out := &message.Buckets{Owner: owner, Prefix: prefix}
+func (c *call) bucketPage(made map[string]time.Time, prefix string, limit int) *s3xml.Buckets {
+	out := &s3xml.Buckets{Owner: owner, Prefix: prefix}
 	for _, name := range slices.Sorted(maps.Keys(made)) {
 		if !c.client.Rights.Allows(rights.Read, name) && !c.client.Rights.Allows(rights.Write, name) {
 			continue
@@ -311,7 +311,7 @@ func (c *call) bucketPage(made map[string]time.Time, prefix string, limit int) *
 		if at.IsZero() {
 			at = time.Unix(0, 0) // made by its first object, at a time that no node has kept
 		}
-		out.Buckets = append(out.Buckets, message.Bucket{Name: name, CreationDate: message.Time(at), BucketRegion: region})
+		out.Buckets = append(out.Buckets, s3xml.Bucket{Name: name, CreationDate: s3xml.Time(at), BucketRegion: region})
 	}
 	return out
 }

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/operation"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // call is one request.
@@ -33,8 +33,8 @@ type call struct {
 	query url.Values
 
 	bucket, key string // empty: none
-	op          *operation.Operation
-	claim       *signature.Claim
+	op          *s3op.Operation
+	claim       *sigv4.Claim
 	client      *account.Client
 
 	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
@@ -86,7 +86,7 @@ func (c *call) operation() string {
 func (c *call) serve() error {
 	query, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil || !strings.HasPrefix(c.r.URL.Path, "/") {
-		return fault.InvalidURI
+		return s3err.InvalidURI
 	}
 	c.query = query
 	level := c.locate()
@@ -100,7 +100,7 @@ func (c *call) serve() error {
 		return err
 	}
 	if !c.cfg.Ready() {
-		return fault.ServiceUnavailable.With("this node has no layout yet")
+		return s3err.ServiceUnavailable.With("this node has no layout yet")
 	}
 	if c.op.Name == "PostObject" {
 		// The signature is in the body, so the form is admitted only after its fields are read.
@@ -144,11 +144,11 @@ func (c *call) notImplemented() error {
 			return err
 		}
 	}
-	return fault.NotImplemented(c.op.Name)
+	return s3err.NotImplemented(c.op.Name)
 }
 
 // locate reads bucket and key from path and host.
-func (c *call) locate() operation.Level {
+func (c *call) locate() s3op.Level {
 	path := c.r.URL.Path[1:]
 	host, _, _ := strings.Cut(c.r.Host, ":")
 	if bucket, ok := strings.CutSuffix(host, "."+c.cfg.Domain); ok && c.cfg.Domain != "" {
@@ -158,16 +158,16 @@ func (c *call) locate() operation.Level {
 	}
 	switch {
 	case c.key != "":
-		return operation.Object
+		return s3op.Object
 	case c.bucket != "":
-		return operation.Bucket
+		return s3op.Bucket
 	}
-	return operation.Service
+	return s3op.Service
 }
 
 // authenticate verifies who has signed the request.
 func (c *call) authenticate() (err error) {
-	if c.claim, err = signature.Parse(c.r, c.query, c.cfg.Now()); err != nil {
+	if c.claim, err = sigv4.Parse(c.r, c.query, c.cfg.Now()); err != nil {
 		return err
 	}
 	if c.claim == nil {
@@ -180,13 +180,13 @@ func (c *call) authenticate() (err error) {
 		return err
 	}
 	if err := c.cfg.Denied(c.client.Principal()); err != nil {
-		return fault.AccessDenied.Because(err)
+		return s3err.AccessDenied.Because(err)
 	}
 	if owner := c.r.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != ownerID {
-		return fault.AccessDenied
+		return s3err.AccessDenied
 	}
-	if c.op.Level == operation.Bucket && c.op.Method == http.MethodPut && c.op.Name != "CreateBucket" && c.claim.Streams() {
-		return fault.InvalidRequest.With("The value of x-amz-content-sha256 header is invalid.")
+	if c.op.Level == s3op.Bucket && c.op.Method == http.MethodPut && c.op.Name != "CreateBucket" && c.claim.Streams() {
+		return s3err.InvalidRequest.With("The value of x-amz-content-sha256 header is invalid.")
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func (c *call) authenticate() (err error) {
 func (c *call) find(access string) (err error) {
 	c.client, err = c.cfg.Clients.Find(c.r.Context(), access, c.cfg.Now())
 	if foci.KindOf(err) == foci.Denied {
-		return fault.InvalidAccessKey.Because(err)
+		return s3err.InvalidAccessKey.Because(err)
 	}
 	return err
 }
@@ -205,10 +205,10 @@ func (c *call) anonymous() (err error) {
 	c.client = new(account.Client)
 	for parameter := range c.query {
 		if strings.HasPrefix(parameter, "response-") {
-			return fault.InvalidRequest.With("Request specific response headers cannot be used for anonymous GET requests.")
+			return s3err.InvalidRequest.With("Request specific response headers cannot be used for anonymous GET requests.")
 		}
 	}
-	c.claim, err = signature.Anonymous(c.r)
+	c.claim, err = sigv4.Anonymous(c.r)
 	return err
 }
 
@@ -225,27 +225,27 @@ func (c *call) base() string {
 
 // fail answers with an error, unless the answer has begun.
 func (c *call) fail(err error) {
-	f := fault.Of(err)
+	f := s3err.Of(err)
 	c.cfg.Log.Debug("s3", "id", c.id, "method", c.r.Method, "path", c.r.URL.Path, "err", err)
 	if f.Status == http.StatusServiceUnavailable {
 		c.w.Header().Set("Retry-After", "1")
 	}
 	// A refusal by admission control is routine, and a warning for each would flood the log.
-	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != fault.SlowDown {
+	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != s3err.SlowDown {
 		c.cfg.Log.Warn("an S3 request has failed", "id", c.id, "method", c.r.Method, "path", foci.Clip(c.r.URL.Path), "err", err)
 	}
 	if f.Status == http.StatusNotModified {
 		c.w.WriteHeader(f.Status)
 		return
 	}
-	_ = c.answer(f.Status, &message.Error{Code: f.Code, Message: f.Msg, Details: f.Details, Resource: c.r.URL.Path, RequestID: c.id})
+	_ = c.answer(f.Status, &s3xml.Error{Code: f.Code, Message: f.Msg, Details: f.Details, Resource: c.r.URL.Path, RequestID: c.id})
 }
 
 // answer sends an XML document.
 func (c *call) answer(status int, v any) error {
 	body, err := xml.Marshal(v)
 	if err != nil {
-		return fault.Internal.Because(err)
+		return s3err.Internal.Because(err)
 	}
 	if c.committed {
 		c.w.Status = status    // Metrics count the outcome, not the early 200.
@@ -269,4 +269,4 @@ func (c *call) answer(status int, v any) error {
 // ownerID owns all buckets and objects.
 const ownerID = "foci"
 
-var owner = message.Owner{ID: ownerID, DisplayName: ownerID}
+var owner = s3xml.Owner{ID: ownerID, DisplayName: ownerID}

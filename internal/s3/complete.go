@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -26,7 +26,7 @@ const minPart = 5 << 20
 // To complete an upload again, or twice at a time, succeeds while the object is the
 // upload's.
 func (c *call) completeUpload() error {
-	when, err := object.ExpectedBy(c.r.Header)
+	when, err := objmeta.ExpectedBy(c.r.Header)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (c *call) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	named, err := message.ReadComplete(in, foci.MaxParts)
+	named, err := s3xml.ReadComplete(in, foci.MaxParts)
 	if err != nil {
 		return err
 	}
@@ -52,13 +52,13 @@ func (c *call) completeUpload() error {
 		}
 		return err
 	}
-	return c.completeOnce(u, func() (*object.Attributes, error) { return c.complete(u, named, when, kind, sum) })
+	return c.completeOnce(u, func() (*objmeta.Attributes, error) { return c.complete(u, named, when, kind, sum) })
 }
 
 // completeOnce answers with the object that an open upload makes. Another request may complete the
 // upload at the same time and remove the records of its parts, so that this one does not find them
 // (InvalidPart), or finds no upload: then it answers as the other one does.
-func (c *call) completeOnce(u *upload.Upload, complete func() (*object.Attributes, error)) error {
+func (c *call) completeOnce(u *upload.Upload, complete func() (*objmeta.Attributes, error)) error {
 	a, ok := c.completed()
 	if !ok {
 		var err error
@@ -74,7 +74,7 @@ func (c *call) completeOnce(u *upload.Upload, complete func() (*object.Attribute
 }
 
 // complete makes the parts that a client names the object.
-func (c *call) complete(u *upload.Upload, named []message.Part, when *object.Expected, kind checksum.Algorithm, sum string) (*object.Attributes, error) {
+func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expected, kind checksum.Algorithm, sum string) (*objmeta.Attributes, error) {
 	if err := c.checkPrivate(u.ACL); err != nil {
 		return nil, err
 	}
@@ -93,12 +93,12 @@ func (c *call) complete(u *upload.Upload, named []message.Part, when *object.Exp
 }
 
 // completed returns the attributes of the object if this upload has made it.
-func (c *call) completed() (*object.Attributes, bool) {
+func (c *call) completed() (*objmeta.Attributes, bool) {
 	info, err := c.s.Stat(c.r.Context(), c.name())
 	if err != nil {
 		return nil, false
 	}
-	a := object.Of(&info)
+	a := objmeta.Of(&info)
 	return a, a.Upload != "" && a.Upload == c.query.Get("uploadId")
 }
 
@@ -111,17 +111,17 @@ func (c *call) end(u *upload.Upload) {
 	c.forget(u.ID)
 }
 
-func (c *call) answerCompleted(a *object.Attributes) error {
+func (c *call) answerCompleted(a *objmeta.Attributes) error {
 	showVersion(c.w.Header(), a)
-	out := &message.Completed{Location: c.base() + c.r.URL.EscapedPath(), Bucket: c.bucket, Key: c.key, ETag: object.Quoted(a.Joined)}
+	out := &s3xml.Completed{Location: c.base() + c.r.URL.EscapedPath(), Bucket: c.bucket, Key: c.key, ETag: objmeta.Quoted(a.Joined)}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
-		*at, out.ChecksumType = a.Sum, object.SumType(a.Sum)
+		*at, out.ChecksumType = a.Sum, objmeta.SumType(a.Sum)
 	}
 	return c.answer(http.StatusOK, out)
 }
 
 // choose finds the parts that a client names, which must be in order.
-func (c *call) choose(u *upload.Upload, named []message.Part) ([]*upload.Part, error) {
+func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, error) {
 	stored := make(map[int]*upload.Part, len(named))
 	for i := range named {
 		stored[named[i].PartNumber] = nil
@@ -140,15 +140,15 @@ func (c *call) choose(u *upload.Upload, named []message.Part) ([]*upload.Part, e
 		p := stored[n.PartNumber]
 		switch {
 		case n.ETag == "" || n.PartNumber == 0:
-			return nil, fault.MalformedXML
+			return nil, s3err.MalformedXML
 		case n.PartNumber < 0:
-			return nil, fault.Argument("PartNumber", strconv.Itoa(n.PartNumber), "PartNumber must be >= 1")
+			return nil, s3err.Argument("PartNumber", strconv.Itoa(n.PartNumber), "PartNumber must be >= 1")
 		case i > 0 && n.PartNumber <= named[i-1].PartNumber:
-			return nil, fault.InvalidPartOrder
+			return nil, s3err.InvalidPartOrder
 		case p == nil || strings.Trim(n.ETag, `"`) != p.ETag():
-			return nil, fault.InvalidPart.About("UploadId", u.ID).About("PartNumber", n.PartNumber).About("ETag", strings.Trim(n.ETag, `"`))
+			return nil, s3err.InvalidPart.About("UploadId", u.ID).About("PartNumber", n.PartNumber).About("ETag", strings.Trim(n.ETag, `"`))
 		case i < len(named)-1 && p.Size < minPart:
-			return nil, fault.EntityTooSmall.About("ProposedSize", p.Size).About("MinSizeAllowed", minPart)
+			return nil, s3err.EntityTooSmall.About("ProposedSize", p.Size).About("MinSizeAllowed", minPart)
 		}
 		if err := sameSum(u, n, p); err != nil {
 			return nil, err
@@ -160,7 +160,7 @@ func (c *call) choose(u *upload.Upload, named []message.Part) ([]*upload.Part, e
 
 // sameSum compares the checksum that a client names for a part with that of the part. An
 // upload without an algorithm ignores it; what was sent with the part was verified then.
-func sameSum(u *upload.Upload, named *message.Part, stored *upload.Part) error {
+func sameSum(u *upload.Upload, named *s3xml.Part, stored *upload.Part) error {
 	if u.Algorithm == "" {
 		return nil
 	}
@@ -169,30 +169,30 @@ func sameSum(u *upload.Upload, named *message.Part, stored *upload.Part) error {
 	for _, a := range checksum.All {
 		if sum := *named.At(string(a)); sum != "" {
 			if all += fmt.Sprintf("%s:%s;", a, sum); kind != "" || !a.Valid(sum) {
-				return fault.Argument("Checksum", all, "Invalid Base64 or multiple checksums present in request")
+				return s3err.Argument("Checksum", all, "Invalid Base64 or multiple checksums present in request")
 			}
 			kind = a
 		}
 	}
 	switch {
 	case kind == "" && !u.Whole:
-		return fault.InvalidRequest.With("The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.", strings.ToLower(string(u.Algorithm)), stored.Number)
+		return s3err.InvalidRequest.With("The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.", strings.ToLower(string(u.Algorithm)), stored.Number)
 	case kind != "" && kind != u.Algorithm:
-		return fault.BadDigest.With("The %s you specified for part %d did not match what we received.", strings.ToLower(string(kind)), stored.Number)
+		return s3err.BadDigest.With("The %s you specified for part %d did not match what we received.", strings.ToLower(string(kind)), stored.Number)
 	case kind != "" && *named.At(string(kind)) != stored.Sum:
-		return fault.InvalidPart.About("UploadId", u.ID).About("PartNumber", stored.Number).About("ETag", stored.ETag())
+		return s3err.InvalidPart.About("UploadId", u.ID).About("PartNumber", stored.Number).About("ETag", stored.ETag())
 	}
 	return nil
 }
 
 // joined are the attributes of the object that the parts make.
-func joined(u *upload.Upload, parts []*upload.Part) (*object.Attributes, error) {
-	a := new(object.Attributes)
+func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error) {
+	a := new(objmeta.Attributes)
 	if err := json.Unmarshal(u.Object, a); err != nil {
 		return nil, foci.Errorf(foci.Corrupt, "the attributes of upload %s cannot be read: %w", u.ID, err)
 	}
 	all := md5.New()
-	var sizes object.Sizes
+	var sizes objmeta.Sizes
 	var size int64
 	sums := make([]checksum.Part, len(parts))
 	for i, p := range parts {
@@ -201,7 +201,7 @@ func joined(u *upload.Upload, parts []*upload.Part) (*object.Attributes, error) 
 		sums[i] = checksum.Part{Sum: p.Sum, Size: p.Size}
 	}
 	a.Size, a.Upload, a.Joined = &size, u.ID, hex.EncodeToString(all.Sum(nil))+"-"+strconv.Itoa(len(parts))
-	if len(sizes) <= object.MaxSizes {
+	if len(sizes) <= objmeta.MaxSizes {
 		a.Parts = sizes.String()
 	}
 	switch {
@@ -218,11 +218,11 @@ func joined(u *upload.Upload, parts []*upload.Part) (*object.Attributes, error) 
 
 // checkHeaders reads the checksum of the object in the headers, of which there may be one.
 func checkHeaders(h http.Header) (kind checksum.Algorithm, sum string, err error) {
-	if t := strings.ToUpper(h.Get("X-Amz-Checksum-Type")); t != "" && t != object.FullObject && t != object.Composite {
-		return "", "", fault.InvalidRequest.With("Value for x-amz-checksum-type header is invalid.")
+	if t := strings.ToUpper(h.Get("X-Amz-Checksum-Type")); t != "" && t != objmeta.FullObject && t != objmeta.Composite {
+		return "", "", s3err.InvalidRequest.With("Value for x-amz-checksum-type header is invalid.")
 	}
 	if size := h.Get("X-Amz-Mp-Object-Size"); strings.HasPrefix(size, "-") {
-		return "", "", fault.InvalidRequest.With("Value for x-amz-mp-object-size header is less than zero: '%.20s'", size)
+		return "", "", s3err.InvalidRequest.With("Value for x-amz-mp-object-size header is less than zero: '%.20s'", size)
 	}
 	for _, a := range checksum.All {
 		text := h.Get(a.Header())
@@ -230,13 +230,13 @@ func checkHeaders(h http.Header) (kind checksum.Algorithm, sum string, err error
 			continue
 		}
 		if kind != "" {
-			return "", "", fault.ManyChecksums
+			return "", "", s3err.ManyChecksums
 		}
 		var count string
 		kind = a
 		sum, count, _ = strings.Cut(text, "-")
 		if n, err := strconv.ParseUint(count, 10, 16); !a.Valid(sum) || strings.Contains(text, "-") && (err != nil || n == 0) {
-			return "", "", fault.InvalidRequest.With("Value for %s header is invalid.", a.Header())
+			return "", "", s3err.InvalidRequest.With("Value for %s header is invalid.", a.Header())
 		}
 	}
 	return kind, sum, nil
@@ -244,27 +244,27 @@ func checkHeaders(h http.Header) (kind checksum.Algorithm, sum string, err error
 
 // checkWhole compares size and checksum of the object with what the client expects. What it says
 // of an upload without an algorithm is ignored.
-func (c *call) checkWhole(u *upload.Upload, a *object.Attributes, parts []*upload.Part, kind checksum.Algorithm, sum string) error {
+func (c *call) checkWhole(u *upload.Upload, a *objmeta.Attributes, parts []*upload.Part, kind checksum.Algorithm, sum string) error {
 	h := c.r.Header
-	if t := h.Get("X-Amz-Checksum-Type"); t != "" && u.Algorithm != "" && !strings.EqualFold(t, object.SumType(a.Sum)) {
-		return fault.InvalidRequest.With("The upload was created using the %s checksum mode. The complete request must use the same checksum mode.", object.SumType(a.Sum))
+	if t := h.Get("X-Amz-Checksum-Type"); t != "" && u.Algorithm != "" && !strings.EqualFold(t, objmeta.SumType(a.Sum)) {
+		return s3err.InvalidRequest.With("The upload was created using the %s checksum mode. The complete request must use the same checksum mode.", objmeta.SumType(a.Sum))
 	}
 	var size int64
 	for _, p := range parts {
 		size += p.Size
 	}
 	if want := h.Get("X-Amz-Mp-Object-Size"); want != "" && want != strconv.FormatInt(size, 10) {
-		return fault.InvalidRequest.With("The provided 'x-amz-mp-object-size' header value %.20s does not match what was computed: %d", want, size)
+		return s3err.InvalidRequest.With("The provided 'x-amz-mp-object-size' header value %.20s does not match what was computed: %d", want, size)
 	}
 	if whole, _, _ := strings.Cut(a.Sum, "-"); kind != "" && u.Algorithm != "" && (kind != a.Algorithm || sum != whole) {
-		return fault.BadDigest.With("The %s you specified did not match the calculated checksum.", kind)
+		return s3err.BadDigest.With("The %s you specified did not match the calculated checksum.", kind)
 	}
 	return nil
 }
 
 // join makes the parts the content of the object, unless the upload has ended: another request may
 // have completed it, and what came since must not be replaced.
-func (c *call) join(u *upload.Upload, parts []*upload.Part, a *object.Attributes, when *object.Expected) error {
+func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attributes, when *objmeta.Expected) error {
 	one, err := c.s.Upload(u.Name)
 	if err != nil {
 		return err
@@ -273,9 +273,9 @@ func (c *call) join(u *upload.Upload, parts []*upload.Part, a *object.Attributes
 	for i, p := range parts {
 		all[i] = p.Part
 	}
-	_, err = c.commit(func(info *client.Info, now *object.Attributes) error {
+	_, err = c.commit(func(info *client.Info, now *objmeta.Attributes) error {
 		if info != nil && now.Upload == u.ID {
-			return fault.NoSuchUpload
+			return s3err.NoSuchUpload
 		}
 		if _, err := c.upload(); err != nil || when == nil {
 			return err
@@ -284,7 +284,7 @@ func (c *call) join(u *upload.Upload, parts []*upload.Part, a *object.Attributes
 	}, a, func(o client.PutOptions) (client.Result, error) {
 		res, err := one.Complete(c.r.Context(), all, o)
 		if err != nil && foci.KindOf(err) == foci.Gone { // Repeating the request would not help.
-			err = fault.InvalidPart.Because(err).About("UploadId", u.ID)
+			err = s3err.InvalidPart.Because(err).About("UploadId", u.ID)
 		}
 		return res, err
 	})

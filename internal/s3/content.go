@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // maxContent is the most that one request may store.
@@ -23,7 +23,7 @@ type content struct {
 	*checksum.Digest
 	size int64
 
-	body      signature.Body
+	body      sigv4.Body
 	md5       string // expected, in base64; empty: any
 	algorithm checksum.Algorithm
 	sum       string // expected, in base64; empty: in the trailer, or any
@@ -50,7 +50,7 @@ func (c *call) content(kind checksum.Algorithm) (*content, error) {
 	case !in.named:
 		in.algorithm = kind
 	case kind != "" && kind != in.algorithm:
-		return nil, fault.InvalidRequest.With("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", kind, in.algorithm)
+		return nil, s3err.InvalidRequest.With("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", kind, in.algorithm)
 	}
 	in.Digest = checksum.NewDigest(in.body, in.algorithm)
 	return in, nil
@@ -61,20 +61,20 @@ func (c *call) plain() (*content, error) {
 	h := c.r.Header
 	in := &content{size: c.r.ContentLength, md5: h.Get("Content-Md5")}
 	if h.Values("Content-Md5") != nil && !validMD5(in.md5) {
-		return nil, fault.InvalidDigest.About("Content-MD5", in.md5)
+		return nil, s3err.InvalidDigest.About("Content-MD5", in.md5)
 	}
 	if c.claim.Streams() {
 		n, err := strconv.ParseInt(h.Get("X-Amz-Decoded-Content-Length"), 10, 64)
 		if err != nil || n < 0 {
-			return nil, fault.MissingLength
+			return nil, s3err.MissingLength
 		}
 		in.size = n
 	}
 	switch {
 	case in.size < 0:
-		return nil, fault.MissingLength
+		return nil, s3err.MissingLength
 	case in.size > maxContent:
-		return nil, fault.EntityTooLarge.About("ProposedSize", in.size).About("MaxSizeAllowed", int64(maxContent))
+		return nil, s3err.EntityTooLarge.About("ProposedSize", in.size).About("MaxSizeAllowed", int64(maxContent))
 	}
 	in.body = c.claim.Body(c.r.Body)
 	in.Digest = checksum.NewDigest(in.body, "")
@@ -91,32 +91,32 @@ func (in *content) findSum(h http.Header) error {
 		}
 	}
 	if len(names) > 1 {
-		return fault.ManyChecksums
+		return s3err.ManyChecksums
 	}
 	for _, kind := range names {
 		a, known := checksum.Parse(kind)
 		if !known {
-			return fault.InvalidRequest.With("The algorithm type you specified in x-amz-checksum- header is invalid.")
+			return s3err.InvalidRequest.With("The algorithm type you specified in x-amz-checksum- header is invalid.")
 		}
 		in.algorithm, in.sum = a, h.Get(a.Header())
 		if !a.Valid(in.sum) {
-			return fault.InvalidRequest.With("Value for %s header is invalid.", a.Header())
+			return s3err.InvalidRequest.With("Value for %s header is invalid.", a.Header())
 		}
 	}
 	if trailer := strings.ToLower(strings.TrimSpace(h.Get("X-Amz-Trailer"))); trailer != "" {
 		a, ok := checksum.Parse(strings.TrimPrefix(trailer, checksum.Prefix))
 		if !ok {
-			return fault.InvalidRequest.With("The value specified in the x-amz-trailer header is not supported")
+			return s3err.InvalidRequest.With("The value specified in the x-amz-trailer header is not supported")
 		}
 		if in.sum != "" {
-			return fault.ManyChecksums
+			return s3err.ManyChecksums
 		}
 		in.algorithm, in.trailer = a, trailer
 	}
 	if name := h.Get("X-Amz-Sdk-Checksum-Algorithm"); name != "" {
 		a, ok := checksum.Parse(name)
 		if !ok || in.algorithm != "" && in.algorithm != a {
-			return fault.InvalidRequest.With("Value for x-amz-sdk-checksum-algorithm header is invalid.")
+			return s3err.InvalidRequest.With("Value for x-amz-sdk-checksum-algorithm header is invalid.")
 		}
 		in.algorithm = a
 	}
@@ -127,11 +127,11 @@ func (in *content) findSum(h http.Header) error {
 func (in *content) Read(p []byte) (int, error) {
 	n, err := in.Digest.Read(p)
 	if errors.Is(err, io.EOF) && in.Size < in.size && in.err == nil {
-		in.err = fault.WrongLength
+		in.err = s3err.WrongLength
 	}
 	if err != nil && !errors.Is(err, io.EOF) && in.err == nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = fault.IncompleteBody.Because(err)
+			err = s3err.IncompleteBody.Because(err)
 		}
 		in.err = err
 	}
@@ -159,27 +159,27 @@ func (in *content) verify() error {
 	n, err := io.ReadFull(in.body, one[:]) // signatures and trailers are behind the content
 	switch {
 	case n > 0 || in.Size != in.size:
-		return fault.WrongLength
+		return s3err.WrongLength
 	case !errors.Is(err, io.EOF):
 		return err
 	case in.md5 != "" && !in.MD5Is(in.md5):
 		want, _ := base64.StdEncoding.DecodeString(in.md5) // it was checked
-		return fault.BadDigest.About("CalculatedDigest", base64.StdEncoding.EncodeToString(in.MD5())).About("ExpectedDigest", hex.EncodeToString(want))
+		return s3err.BadDigest.About("CalculatedDigest", base64.StdEncoding.EncodeToString(in.MD5())).About("ExpectedDigest", hex.EncodeToString(want))
 	}
 	if in.trailer == "" && len(in.body.Trailer) > 0 {
-		return fault.MalformedTrailer // it would not be compared
+		return s3err.MalformedTrailer // it would not be compared
 	}
 	want := in.sum
 	if in.trailer != "" {
 		if want = in.body.Trailer.Get(in.trailer); want == "" {
-			return fault.MalformedTrailer
+			return s3err.MalformedTrailer
 		}
 	}
 	if in.trailer != "" && !in.algorithm.Valid(want) {
-		return fault.InvalidRequest.With("Value for %s trailing header is invalid.", in.trailer)
+		return s3err.InvalidRequest.With("Value for %s trailing header is invalid.", in.trailer)
 	}
 	if want != "" && want != in.Sum() {
-		return fault.BadDigest.With("The %s you specified did not match the calculated checksum.", in.algorithm)
+		return s3err.BadDigest.With("The %s you specified did not match the calculated checksum.", in.algorithm)
 	}
 	return nil
 }

@@ -12,20 +12,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // formBody returns a signed POST form that stores content, and its Content-Type header.
 func (d *door) formBody(bucket, key, content string) (body, contentType string) {
 	now := time.Now()
 	var conditions strings.Builder
-	for name, value := range signature.SignPolicy("", d.pair.AccessKey, d.pair.SecretKey, now) {
+	for name, value := range sigv4.SignPolicy("", d.pair.AccessKey, d.pair.SecretKey, now) {
 		if name != "policy" && name != "x-amz-signature" {
 			fmt.Fprintf(&conditions, ",{%q:%q}", name, value)
 		}
 	}
 	policy := fmt.Sprintf(`{"expiration":%q,"conditions":[{"bucket":%q},{"key":%q}%s]}`, now.Add(time.Hour).UTC().Format(time.RFC3339), bucket, key, &conditions)
-	fields := signature.SignPolicy(base64.StdEncoding.EncodeToString([]byte(policy)), d.pair.AccessKey, d.pair.SecretKey, now)
+	fields := sigv4.SignPolicy(base64.StdEncoding.EncodeToString([]byte(policy)), d.pair.AccessKey, d.pair.SecretKey, now)
 	fields["key"] = key
 	var b strings.Builder
 	form := multipart.NewWriter(&b) // Writes to memory do not fail.

@@ -10,12 +10,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 const copySource = "X-Amz-Copy-Source"
@@ -24,7 +24,7 @@ const copySource = "X-Amz-Copy-Source"
 type source struct {
 	*client.Object
 	info client.Info
-	a    *object.Attributes
+	a    *objmeta.Attributes
 	// version is the version ID in the request, or "".
 	version string
 
@@ -73,7 +73,7 @@ func (c *call) openSource() (*source, error) {
 		return nil, err
 	}
 	if owner := c.r.Header.Get("X-Amz-Source-Expected-Bucket-Owner"); owner != "" && owner != ownerID {
-		return nil, fault.AccessDenied
+		return nil, s3err.AccessDenied
 	}
 	o, a, err := c.open(n, id)
 	if err != nil {
@@ -89,7 +89,7 @@ func (c *call) openSource() (*source, error) {
 	if id != "" {
 		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", id)
 	}
-	if err := object.Judge(c.r.Header, copySource+"-", &s.info, s.a); err != nil {
+	if err := objmeta.Judge(c.r.Header, copySource+"-", &s.info, s.a); err != nil {
 		_ = o.Close() // never fails
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (c *call) openSource() (*source, error) {
 // parseSource reads BUCKET/KEY[?versionId=ID], as in a URL, with or without a slash before it.
 func parseSource(text string) (n foci.Name, id string, err error) {
 	wrong := func(what string) error {
-		return fault.Argument("x-amz-copy-source", text, "Invalid copy source %s", what)
+		return s3err.Argument("x-amz-copy-source", text, "Invalid copy source %s", what)
 	}
 	path, id, _ := strings.Cut(text, "?versionId=")
 	if path, err = url.PathUnescape(path); err == nil {
@@ -124,7 +124,7 @@ func parseSource(text string) (n foci.Name, id string, err error) {
 // copyObject answers CopyObject. The content is read and stored again, in constant memory:
 // objects of different keys never share content.
 func (c *call) copyObject() error {
-	when, err := object.ExpectedBy(c.r.Header)
+	when, err := objmeta.ExpectedBy(c.r.Header)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (c *call) copyObject() error {
 	name := c.r.Header.Get("X-Amz-Checksum-Algorithm")
 	kind, ok := checksum.Parse(name)
 	if name != "" && !ok {
-		return fault.UnknownChecksum
+		return s3err.UnknownChecksum
 	}
 	from, err := c.source()
 	if err != nil {
@@ -157,9 +157,9 @@ func (c *call) copyObject() error {
 	if err != nil {
 		return err
 	}
-	d := checksum.NewDigest(c.keepAlive(r, status == message.Enabled), kind)
+	d := checksum.NewDigest(c.keepAlive(r, status == s3xml.Enabled), kind)
 	res, err := c.store(d, from.info.Size, when.Condition(), a, func() error {
-		a.Content = object.ContentOf(d)
+		a.Content = objmeta.ContentOf(d)
 		return nil
 	})
 	if err != nil {
@@ -170,7 +170,7 @@ func (c *call) copyObject() error {
 
 // redescribe answers a copy of an object onto itself: the content stays, and with it what
 // depends on it alone.
-func (c *call) redescribe(from *source, a *object.Attributes, when *object.Expected) error {
+func (c *call) redescribe(from *source, a *objmeta.Attributes, when *objmeta.Expected) error {
 	a.Content = from.a.Content
 	res, err := c.commit(when.Condition(), a, func(o client.PutOptions) (client.Result, error) { return c.describe(from.Object, a, o) })
 	if err != nil {
@@ -179,32 +179,32 @@ func (c *call) redescribe(from *source, a *object.Attributes, when *object.Expec
 	return c.answerCopied(res.Version, a)
 }
 
-func (c *call) answerCopied(v foci.Version, a *object.Attributes) error {
+func (c *call) answerCopied(v foci.Version, a *objmeta.Attributes) error {
 	showVersion(c.w.Header(), a)
-	out := &message.Copied{CopyResult: copied(v, a.ETag(&client.Info{Version: v}))}
+	out := &s3xml.Copied{CopyResult: copied(v, a.ETag(&client.Info{Version: v}))}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
-		*at, out.ChecksumType = a.Sum, object.SumType(a.Sum)
+		*at, out.ChecksumType = a.Sum, objmeta.SumType(a.Sum)
 	}
 	return c.answer(http.StatusOK, out)
 }
 
 // inherit takes over what the request does not replace.
-func (c *call) inherit(a *object.Attributes, from *source) error {
+func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	h := c.r.Header
 	for _, what := range [...]string{"metadata", "tagging"} {
 		name := "x-amz-" + what + "-directive"
 		if v := h.Get(name); v != "" && v != "COPY" && v != "REPLACE" {
-			return fault.Argument(name, v, "Unknown %s directive.", what)
+			return s3err.Argument(name, v, "Unknown %s directive.", what)
 		}
 	}
 	replace, tags := h.Get("X-Amz-Metadata-Directive") == "REPLACE", h.Get("X-Amz-Tagging-Directive") == "REPLACE"
 	if !replace && !tags && from.info.Name == c.name() {
-		return fault.InvalidRequest.With("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
+		return s3err.InvalidRequest.With("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
 	given, redirect := a.Tags, a.Redirect
 	if !replace {
 		*a = *from.a
-		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = object.Content{}, "", 0, 0, nil
+		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = objmeta.Content{}, "", 0, 0, nil
 	}
 	a.Redirect = redirect // is never copied
 	a.Tags = from.a.Tags
@@ -243,17 +243,17 @@ func (c *call) uploadPartCopy() error {
 	defer from.Close()
 	at, length := int64(0), from.info.Size
 	if text := c.r.Header.Get(copySource + "-Range"); text != "" {
-		want, err := object.ParseRange(text)
+		want, err := objmeta.ParseRange(text)
 		if err != nil || !want.Bounded() {
-			return fault.Argument("x-amz-copy-source-range", text, "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy")
+			return s3err.Argument("x-amz-copy-source-range", text, "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy")
 		}
 		var ok bool
 		if at, length, ok = want.Exactly(from.info.Size); !ok {
-			return fault.Argument("x-amz-copy-source-range", strconv.FormatInt(from.info.Size, 10), "Range specified is not valid for source object of size: %d", from.info.Size)
+			return s3err.Argument("x-amz-copy-source-range", strconv.FormatInt(from.info.Size, 10), "Range specified is not valid for source object of size: %d", from.info.Size)
 		}
 	}
 	if length > maxContent {
-		return fault.EntityTooLarge
+		return s3err.EntityTooLarge
 	}
 	r := from.Range(at, length)
 	defer r.Close()
@@ -266,13 +266,13 @@ func (c *call) uploadPartCopy() error {
 	if err := c.uploads().AddPart(c.r.Context(), u.ID, p); err != nil {
 		return err
 	}
-	out := &message.CopiedPart{CopyResult: copied(foci.Version{Time: c.cfg.Now().UnixNano()}, p.ETag())}
+	out := &s3xml.CopiedPart{CopyResult: copied(foci.Version{Time: c.cfg.Now().UnixNano()}, p.ETag())}
 	if at := out.At(string(u.Algorithm)); at != nil {
 		*at = p.Sum
 	}
 	return c.answer(http.StatusOK, out)
 }
 
-func copied(v foci.Version, etag string) message.CopyResult {
-	return message.CopyResult{LastModified: message.Time(time.Unix(0, v.Time)), ETag: object.Quoted(etag)}
+func copied(v foci.Version, etag string) s3xml.CopyResult {
+	return s3xml.CopyResult{LastModified: s3xml.Time(time.Unix(0, v.Time)), ETag: objmeta.Quoted(etag)}
 }

@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // deletesAtOnce is how many keys of a DeleteObjects are removed at a time.
@@ -25,7 +25,7 @@ func (c *call) deleteObjects() error {
 	if err != nil {
 		return err
 	}
-	asked, err := message.ReadDelete(in)
+	asked, err := s3xml.ReadDelete(in)
 	if err != nil {
 		return err
 	}
@@ -36,23 +36,23 @@ func (c *call) deleteObjects() error {
 	if err != nil {
 		return err
 	}
-	faults, done := make([]*fault.Fault, len(asked.Objects)), make([]message.DeletedKey, len(asked.Objects))
+	faults, done := make([]*s3err.Fault, len(asked.Objects)), make([]s3xml.DeletedKey, len(asked.Objects))
 	var eg errgroup.Group
 	eg.SetLimit(deletesAtOnce)
 	for i := range asked.Objects {
 		eg.Go(func() error {
 			if err := c.removeOne(&asked.Objects[i], status, &done[i]); err != nil {
-				faults[i] = fault.Of(err)
+				faults[i] = s3err.Of(err)
 			}
 			return nil
 		})
 	}
 	_ = eg.Wait() // none returns an error
-	out := new(message.Deleted)
+	out := new(s3xml.Deleted)
 	for i, f := range faults {
 		switch {
 		case f != nil:
-			out.Errors = append(out.Errors, message.NotDeleted{Key: asked.Objects[i].Key, VersionID: asked.Objects[i].VersionID, Code: f.Code, Message: f.Msg})
+			out.Errors = append(out.Errors, s3xml.NotDeleted{Key: asked.Objects[i].Key, VersionID: asked.Objects[i].VersionID, Code: f.Code, Message: f.Msg})
 		case !asked.Quiet:
 			out.Deleted = append(out.Deleted, done[i])
 		}
@@ -60,14 +60,14 @@ func (c *call) deleteObjects() error {
 	return c.answer(http.StatusOK, out)
 }
 
-func (c *call) removeOne(v *message.Victim, status string, done *message.DeletedKey) error {
+func (c *call) removeOne(v *s3xml.Victim, status string, done *s3xml.DeletedKey) error {
 	if err := foci.ValidateKey(v.Key); err != nil {
 		return err
 	}
 	if err := c.may(rights.Write, "DeleteObject", v.VersionID, c.bucket, v.Key); err != nil {
 		return err
 	}
-	when, err := object.ExpectedByDelete(v.ETag, v.Size, v.LastModifiedTime)
+	when, err := objmeta.ExpectedByDelete(v.ETag, v.Size, v.LastModifiedTime)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (c *call) deleteObject() error {
 		return err
 	}
 	h := c.r.Header
-	when, err := object.ExpectedByDelete(h.Get("If-Match"), h.Get("X-Amz-If-Match-Size"), h.Get("X-Amz-If-Match-Last-Modified-Time"))
+	when, err := objmeta.ExpectedByDelete(h.Get("If-Match"), h.Get("X-Amz-If-Match-Size"), h.Get("X-Amz-If-Match-Last-Modified-Time"))
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *call) deleteObject() error {
 	if err != nil {
 		return err
 	}
-	var done message.DeletedKey
+	var done s3xml.DeletedKey
 	if err := c.remove(c.key, id, status, when, &done); err != nil {
 		return err
 	}
@@ -107,11 +107,11 @@ func (c *call) deleteObject() error {
 }
 
 // remove removes an object or, if id is not empty, one version of it for good.
-func (c *call) remove(key, id, status string, when *object.Expected, done *message.DeletedKey) error {
+func (c *call) remove(key, id, status string, when *objmeta.Expected, done *s3xml.DeletedKey) error {
 	n := foci.Name{Bucket: c.bucket, Key: key}
 	done.Key, done.VersionID = key, id
 	var err error
-	if id == "" || id == object.Null && status == "" {
+	if id == "" || id == objmeta.Null && status == "" {
 		done.MarkerVersionID, err = c.versions().Remove(c.r.Context(), n, status, when.Condition())
 		if done.MarkerVersionID != "" {
 			done.DeleteMarker = new(bool)
@@ -120,7 +120,7 @@ func (c *call) remove(key, id, status string, when *object.Expected, done *messa
 		return err
 	}
 	if !validVersion(id) {
-		return fault.Argument("versionId", id, "Invalid version id specified")
+		return s3err.Argument("versionId", id, "Invalid version id specified")
 	}
 	if when != nil {
 		info, a, err := c.stat(n, id)

@@ -7,9 +7,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // getObjectACL answers GetObjectAcl.
@@ -21,7 +21,7 @@ func (c *call) getObjectACL() error {
 	if _, _, err := c.stat(c.name(), id); err != nil {
 		return err
 	}
-	return c.answer(http.StatusOK, message.NewACL(owner, nil))
+	return c.answer(http.StatusOK, s3xml.NewACL(owner, nil))
 }
 
 // attributes are those that GetObjectAttributes knows.
@@ -38,24 +38,24 @@ func (c *call) getObjectAttributes() error {
 	}
 	wanted := strings.Split(strings.Join(c.r.Header.Values("X-Amz-Object-Attributes"), ","), ",")
 	if wanted[0] == "" {
-		return fault.InvalidRequest.With("The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty")
+		return s3err.InvalidRequest.With("The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty")
 	}
 	for _, name := range wanted {
 		if !slices.Contains(attributes, strings.TrimSpace(name)) {
-			return fault.Argument("x-amz-object-attributes", name, "Invalid attribute name specified.")
+			return s3err.Argument("x-amz-object-attributes", name, "Invalid attribute name specified.")
 		}
 	}
 	info, a, err := c.stat(c.name(), id)
-	if fault.Of(err).Code == fault.MethodNotAllowed.Code {
-		return fault.NoSuchKey // of a delete marker
+	if s3err.Of(err).Code == s3err.MethodNotAllowed.Code {
+		return s3err.NoSuchKey // of a delete marker
 	}
 	if err != nil {
 		return err
 	}
-	if err := object.Judge(c.r.Header, "", &info, a); err != nil {
+	if err := objmeta.Judge(c.r.Header, "", &info, a); err != nil {
 		return err
 	}
-	out := new(message.Attributes)
+	out := new(s3xml.Attributes)
 	for _, name := range wanted {
 		switch strings.TrimSpace(name) {
 		case "ETag":
@@ -65,14 +65,14 @@ func (c *call) getObjectAttributes() error {
 		case "ObjectSize":
 			out.ObjectSize = &info.Size
 		case "Checksum":
-			sums := new(message.Checksums)
+			sums := new(s3xml.Checksums)
 			if at := sums.At(string(a.Algorithm)); at != nil && a.Sum != "" {
-				*at, sums.ChecksumType = a.Sum, object.SumType(a.Sum)
+				*at, sums.ChecksumType = a.Sum, objmeta.SumType(a.Sum)
 				out.Checksum = sums
 			}
 		case "ObjectParts":
-			if sizes, err := object.ParseSizes(a.Parts); err == nil && a.Joined != "" {
-				out.ObjectParts = &message.PartCount{TotalPartsCount: sizes.Count()}
+			if sizes, err := objmeta.ParseSizes(a.Parts); err == nil && a.Joined != "" {
+				out.ObjectParts = &s3xml.PartCount{TotalPartsCount: sizes.Count()}
 			}
 		}
 	}
@@ -91,12 +91,12 @@ func (c *call) getObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	tags, err := object.ParseTags(a.Tags)
+	tags, err := objmeta.ParseTags(a.Tags)
 	if err != nil {
 		return err
 	}
 	showVersion(c.w.Header(), a)
-	return c.answer(http.StatusOK, message.NewTagging(tags))
+	return c.answer(http.StatusOK, s3xml.NewTagging(tags))
 }
 
 // putObjectTagging answers PutObjectTagging.
@@ -105,14 +105,14 @@ func (c *call) putObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	tags, err := message.ReadTagging(in)
+	tags, err := s3xml.ReadTagging(in)
 	if err != nil {
 		return err
 	}
 	if err := in.rest(); err != nil {
 		return err
 	}
-	if _, err := object.ParseTags(tags.Encode()); err != nil {
+	if _, err := objmeta.ParseTags(tags.Encode()); err != nil {
 		return err
 	}
 	return c.tag(tags.Encode(), http.StatusOK)
@@ -155,11 +155,11 @@ func (c *call) tag(tags string, status int) error {
 			return err
 		}
 	}
-	return fault.SlowDown
+	return s3err.SlowDown
 }
 
 // describe gives an open object other attributes: a new version of the same content.
-func (c *call) describe(o *client.Object, a *object.Attributes, options client.PutOptions) (client.Result, error) {
+func (c *call) describe(o *client.Object, a *objmeta.Attributes, options client.PutOptions) (client.Result, error) {
 	meta, err := a.EncodeCopy()
 	if err != nil {
 		return client.Result{}, err

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/operation"
+	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
 // documented is the table of calls in docs/s3.md: whether each is answered.
@@ -35,7 +35,7 @@ func TestCallsAreDocumented(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("calls-test")
 	calls := documented(t)
-	for _, o := range operation.All {
+	for _, o := range s3op.All {
 		answered, ok := calls[o.Name]
 		if !ok {
 			t.Errorf("docs/s3.md does not list %s", o.Name)

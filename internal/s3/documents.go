@@ -10,18 +10,18 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // document is a setting of a bucket that is kept as the text that a client has sent.
 type document struct {
 	kind    string // begins the keys of its records
 	read    func(bucket string, text []byte) (any, error)
-	missing *fault.Fault // when a bucket has none
+	missing *s3err.Fault // when a bucket has none
 	status  int          // once it is stored
 	media   string       // of the text; empty: XML
 
@@ -33,43 +33,43 @@ type document struct {
 }
 
 var (
-	corsDocument = &document{kind: reserved.CORS, missing: fault.NoSuchCORS, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
-		return message.ReadCORS(bytes.NewReader(text))
+	corsDocument = &document{kind: reserved.CORS, missing: s3err.NoSuchCORS, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+		return s3xml.ReadCORS(bytes.NewReader(text))
 	}}
-	tagsDocument = &document{kind: reserved.Tags, missing: fault.NoSuchTagSet, status: http.StatusNoContent, read: func(_ string, text []byte) (any, error) {
-		tags, err := message.ReadTagging(bytes.NewReader(text))
+	tagsDocument = &document{kind: reserved.Tags, missing: s3err.NoSuchTagSet, status: http.StatusNoContent, read: func(_ string, text []byte) (any, error) {
+		tags, err := s3xml.ReadTagging(bytes.NewReader(text))
 		if err != nil {
 			return nil, err
 		}
 		return tags, checkBucketTags(tags)
 	}}
-	lifecycleDocument = &document{kind: reserved.Lifecycle, missing: fault.NoSuchLifecycle, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
-		return message.ReadLifecycle(bytes.NewReader(text))
+	lifecycleDocument = &document{kind: reserved.Lifecycle, missing: s3err.NoSuchLifecycle, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+		return s3xml.ReadLifecycle(bytes.NewReader(text))
 	}, readStored: func(_ string, text []byte) (any, error) {
-		return message.ReadStoredLifecycle(bytes.NewReader(text))
+		return s3xml.ReadStoredLifecycle(bytes.NewReader(text))
 	}}
 	policyDocument = &document{
-		kind: reserved.Policy, missing: fault.NoSuchPolicy, status: http.StatusNoContent, media: "application/json",
-		read:       func(bucket string, text []byte) (any, error) { return access.ParsePolicy(bucket, text) },
-		readStored: func(bucket string, text []byte) (any, error) { return access.LoadPolicy(bucket, text), nil },
-		trim:       access.TrimPolicy,
+		kind: reserved.Policy, missing: s3err.NoSuchPolicy, status: http.StatusNoContent, media: "application/json",
+		read:       func(bucket string, text []byte) (any, error) { return iam.ParsePolicy(bucket, text) },
+		readStored: func(bucket string, text []byte) (any, error) { return iam.LoadPolicy(bucket, text), nil },
+		trim:       iam.TrimPolicy,
 	}
-	ownershipDocument = &document{kind: reserved.Ownership, missing: fault.NoSuchOwnership, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+	ownershipDocument = &document{kind: reserved.Ownership, missing: s3err.NoSuchOwnership, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		if len(text) == 0 { // it was removed, which is not the default
 			return "", nil
 		}
-		return message.ReadOwnership(bytes.NewReader(text))
+		return s3xml.ReadOwnership(bytes.NewReader(text))
 	}}
 	aclDocument = &document{kind: reserved.ACL, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
-		return message.ReadACL(bytes.NewReader(text))
+		return s3xml.ReadACL(bytes.NewReader(text))
 	}}
 	versioningDocument = &document{kind: reserved.Versioning, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
-		return message.ReadVersioning(bytes.NewReader(text))
+		return s3xml.ReadVersioning(bytes.NewReader(text))
 	}}
 )
 
 func checkBucketTags(tags url.Values) error {
-	return object.CheckTags(tags, object.MaxBucketTags, "Bucket tag count cannot be greater than 50")
+	return objmeta.CheckTags(tags, objmeta.MaxBucketTags, "Bucket tag count cannot be greater than 50")
 }
 
 // maxDocument bounds a setting.
@@ -89,7 +89,7 @@ func (d *document) put(c *call) error {
 		return err
 	}
 	if in.size > maxDocument {
-		return fault.MalformedXML.With("over %d bytes", maxDocument)
+		return s3err.MalformedXML.With("over %d bytes", maxDocument)
 	}
 	text, err := io.ReadAll(in)
 	if err == nil {
@@ -124,7 +124,7 @@ func (c *call) keep(d *document, text []byte) error {
 func (c *call) keepXML(d *document, v any) error {
 	text, err := xml.Marshal(v)
 	if err != nil {
-		return fault.Internal.Because(err)
+		return s3err.Internal.Because(err)
 	}
 	return c.keep(d, text)
 }
@@ -202,7 +202,7 @@ func (s *Server) setting(ctx context.Context, d *document, bucket string) (any, 
 		}
 		v, err := read(bucket, text)
 		if err != nil {
-			return nil, fault.Internal.Because(err) // it was checked before it was stored
+			return nil, s3err.Internal.Because(err) // it was checked before it was stored
 		}
 		return v, nil
 	})

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/signature"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // cluster serves all tests of this package.
@@ -113,7 +113,7 @@ func (d *door) do(method, target, body string, headers ...string) answer {
 	d.t.Helper()
 	sum := sha256.Sum256([]byte(body))
 	r := d.request(method, target, body, headers...)
-	signature.Sign(r, d.pair.AccessKey, d.pair.SecretKey, hex.EncodeToString(sum[:]), time.Now())
+	sigv4.Sign(r, d.pair.AccessKey, d.pair.SecretKey, hex.EncodeToString(sum[:]), time.Now())
 	return d.send(r)
 }
 

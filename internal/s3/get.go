@@ -8,10 +8,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/object"
-	"github.com/foci-store/foci/internal/s3/version"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
 // getObject answers GetObject.
@@ -33,8 +33,8 @@ func (c *call) getObject() error {
 		return c.missing(err)
 	}
 	defer r.Close()
-	a := object.Of(&r.Info)
-	if err := object.Judge(c.r.Header, "", &r.Info, a); err != nil {
+	a := objmeta.Of(&r.Info)
+	if err := objmeta.Judge(c.r.Header, "", &r.Info, a); err != nil {
 		return err
 	}
 	a.Show(c.w.Header(), &r.Info, c.query)
@@ -45,7 +45,7 @@ func (c *call) getObject() error {
 }
 
 // showWhole writes the checksum, if the client wants it.
-func (c *call) showWhole(a *object.Attributes) {
+func (c *call) showWhole(a *objmeta.Attributes) {
 	if c.r.Header.Get("X-Amz-Checksum-Mode") == "ENABLED" {
 		a.ShowSum(c.w.Header())
 	}
@@ -62,20 +62,20 @@ func (c *call) send(status int, size int64, from io.Reader) {
 }
 
 // wanted is the range of the request, nil for the whole object, and the version.
-func (c *call) wanted() (*object.Range, string, error) {
+func (c *call) wanted() (*objmeta.Range, string, error) {
 	id, err := c.asked()
 	if err != nil {
 		return nil, "", err
 	}
-	want, err := object.Wanted(c.r.Header, c.query)
+	want, err := objmeta.Wanted(c.r.Header, c.query)
 	return want, id, err
 }
 
 // open opens a version of an object; "" is the current one.
-func (c *call) open(n foci.Name, id string) (*client.Object, *object.Attributes, error) {
+func (c *call) open(n foci.Name, id string) (*client.Object, *objmeta.Attributes, error) {
 	var o *client.Object
-	var a *object.Attributes
-	err := c.at(n, id, func(n foci.Name) (*object.Attributes, error) {
+	var a *objmeta.Attributes
+	err := c.at(n, id, func(n foci.Name) (*objmeta.Attributes, error) {
 		if o != nil {
 			_ = o.Close() // never fails
 		}
@@ -84,7 +84,7 @@ func (c *call) open(n foci.Name, id string) (*client.Object, *object.Attributes,
 			return nil, err
 		}
 		info := o.Info()
-		a = object.Of(&info)
+		a = objmeta.Of(&info)
 		return a, nil
 	})
 	if err != nil && o != nil {
@@ -94,20 +94,20 @@ func (c *call) open(n foci.Name, id string) (*client.Object, *object.Attributes,
 }
 
 // stat describes a version of an object; "" is the current one.
-func (c *call) stat(n foci.Name, id string) (info client.Info, a *object.Attributes, err error) {
-	err = c.at(n, id, func(n foci.Name) (*object.Attributes, error) {
+func (c *call) stat(n foci.Name, id string) (info client.Info, a *objmeta.Attributes, err error) {
+	err = c.at(n, id, func(n foci.Name) (*objmeta.Attributes, error) {
 		var err error
 		if info, err = c.s.Stat(c.r.Context(), n); err != nil {
 			return nil, err
 		}
-		a = object.Of(&info)
+		a = objmeta.Of(&info)
 		return a, nil
 	})
 	return info, a, c.missing(err)
 }
 
 // getRange answers with a part of an object, or with an earlier version.
-func (c *call) getRange(want *object.Range, id string, shrink func(int64)) error {
+func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) error {
 	o, a, err := c.open(c.name(), id)
 	if err != nil {
 		return c.missing(err)
@@ -115,10 +115,10 @@ func (c *call) getRange(want *object.Range, id string, shrink func(int64)) error
 	defer o.Close()
 	info := o.Info()
 	shrink(info.Size)
-	if err := object.Judge(c.r.Header, "", &info, a); err != nil {
+	if err := objmeta.Judge(c.r.Header, "", &info, a); err != nil {
 		return err
 	}
-	if want == nil || object.RangeIsOld(c.r.Header, &info, a) {
+	if want == nil || objmeta.RangeIsOld(c.r.Header, &info, a) {
 		a.Show(c.w.Header(), &info, c.query)
 		c.showWhole(a)
 		r := o.Range(0, -1)
@@ -154,11 +154,11 @@ func (c *call) headObject() error {
 	if err != nil {
 		return err
 	}
-	if err := object.Judge(c.r.Header, "", &info, a); err != nil {
+	if err := objmeta.Judge(c.r.Header, "", &info, a); err != nil {
 		return err
 	}
 	status, length := http.StatusOK, info.Size
-	if want != nil && !object.RangeIsOld(c.r.Header, &info, a) {
+	if want != nil && !objmeta.RangeIsOld(c.r.Header, &info, a) {
 		if _, length, err = want.Resolve(c.w.Header(), &info, a); err != nil {
 			return err
 		}
@@ -178,7 +178,7 @@ func (c *call) headObject() error {
 // missing says of an object that is not there whether its bucket is, and whether a delete marker
 // hides it.
 func (c *call) missing(err error) error {
-	var known *fault.Fault
+	var known *s3err.Fault
 	if err == nil || errors.As(err, &known) || foci.KindOf(err) != foci.NotFound {
 		return err
 	}
@@ -187,7 +187,7 @@ func (c *call) missing(err error) error {
 	}
 	status, err := c.versioning(c.bucket)
 	if err == nil && status != "" {
-		var e *version.Entry
+		var e *versionstore.Entry
 		if e, err = c.versions().Newest(c.r.Context(), c.name()); e != nil && e.Marker {
 			c.w.Header().Set("X-Amz-Delete-Marker", "true")
 			c.w.Header().Set("X-Amz-Version-Id", e.ID())
@@ -196,5 +196,5 @@ func (c *call) missing(err error) error {
 	if err != nil {
 		return err
 	}
-	return fault.NoSuchKey
+	return s3err.NoSuchKey
 }

@@ -3,9 +3,9 @@ package s3
 import (
 	"net/http"
 
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // handler answers a call of the API.
@@ -15,7 +15,7 @@ type handler struct {
 }
 
 // none answers calls about a setting that no bucket has.
-func none(answer *fault.Fault) func(*call) error {
+func none(answer *s3err.Fault) func(*call) error {
 	return func(c *call) error {
 		if err := c.wantBucket(c.bucket); err != nil {
 			return err
@@ -33,7 +33,7 @@ func (c *call) noLock() error {
 	if _, _, err := c.stat(c.name(), ""); err != nil {
 		return err
 	}
-	return fault.InvalidRequest.With("Bucket is missing Object Lock Configuration")
+	return s3err.InvalidRequest.With("Bucket is missing Object Lock Configuration")
 }
 
 // lock answers calls that would lock an object.
@@ -43,7 +43,7 @@ func (c *call) lock() error {
 	}
 	in, err := c.content("")
 	if err == nil {
-		err = message.ReadLock(in)
+		err = s3xml.ReadLock(in)
 	}
 	if err != nil {
 		return err
@@ -76,9 +76,9 @@ var handlers = map[string]handler{
 	"PutBucketLifecycleConfiguration": {rights.Write, lifecycleDocument.put},
 	"DeleteBucketLifecycle":           {rights.Write, lifecycleDocument.delete},
 
-	"GetBucketWebsite":           {rights.Read, none(fault.NoSuchWebsite)},
+	"GetBucketWebsite":           {rights.Read, none(s3err.NoSuchWebsite)},
 	"DeleteBucketWebsite":        {rights.Write, none(nil)},
-	"GetObjectLockConfiguration": {rights.Read, none(fault.NoSuchLock)},
+	"GetObjectLockConfiguration": {rights.Read, none(s3err.NoSuchLock)},
 	"GetObjectLegalHold":         {rights.Read, (*call).noLock},
 	"GetObjectRetention":         {rights.Read, (*call).noLock},
 	"PutObjectLegalHold":         {rights.Write, (*call).lock},

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // keepAliveEvery is how often a long copy shows its client that it makes progress.
@@ -14,7 +14,7 @@ const keepAliveEvery = 10 * time.Second
 
 // errOvertaken ends a copy whose early headers do not name the version that it would create. The
 // AWS SDKs retry SlowDown.
-var errOvertaken = fault.SlowDown.With("The object was written or the versioning of its bucket was changed during the copy. Nothing was copied. Send the request again.")
+var errOvertaken = s3err.SlowDown.With("The object was written or the versioning of its bucket was changed during the copy. Nothing was copied. Send the request again.")
 
 // keepAliveReader is the source of a copy. Clients give up on a connection that is silent for
 // about a minute. Like Amazon S3, a long copy therefore sends status 200 early, then spaces, and

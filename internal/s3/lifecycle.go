@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -47,9 +47,9 @@ func (s *Server) runBucketRules(ctx context.Context, bucket string, now time.Tim
 type lifecycleSettings struct{ server *Server }
 
 // Rules implements [lifecycle.Settings].
-func (l lifecycleSettings) Rules(ctx context.Context, bucket string) ([]message.LifecycleRule, error) {
+func (l lifecycleSettings) Rules(ctx context.Context, bucket string) ([]s3xml.LifecycleRule, error) {
 	v, err := l.server.setting(ctx, lifecycleDocument, bucket)
-	rules, _ := v.([]message.LifecycleRule)
+	rules, _ := v.([]s3xml.LifecycleRule)
 	return rules, err
 }
 

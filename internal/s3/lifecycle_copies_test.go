@@ -6,8 +6,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/transfer"
 	"github.com/foci-store/foci/internal/s3/upload"
-	"github.com/foci-store/foci/internal/transfer"
 )
 
 func sandboxName(key string) foci.Name { return foci.Name{Bucket: sandboxBucket, Key: key} }

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 const maxKeys = 1000
@@ -23,7 +23,7 @@ func (c *call) listObjects() error {
 	if err != nil {
 		return err
 	}
-	out := &message.Listing{Marker: encode(marker)}
+	out := &s3xml.Listing{Marker: encode(marker)}
 	next, err := c.list(out, marker, true, encode)
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func (c *call) listObjectsV2() error {
 		return err
 	}
 	start := c.query.Get("start-after")
-	out := &message.Listing{StartAfter: encode(start), ContinuationToken: c.query.Get("continuation-token")}
+	out := &s3xml.Listing{StartAfter: encode(start), ContinuationToken: c.query.Get("continuation-token")}
 	next, err := c.list(out, resumeAfter(after, start, c.query.Get("delimiter")), c.query.Get("fetch-owner") == "true", encode)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func resumeAfter(token, start, delimiter string) string {
 
 // list fills in a page of keys, and returns after which one the next page begins; "" for
 // the last one.
-func (c *call) list(out *message.Listing, after string, owners bool, encode func(string) string) (next string, err error) {
+func (c *call) list(out *s3xml.Listing, after string, owners bool, encode func(string) string) (next string, err error) {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return "", err
 	}
@@ -89,11 +89,11 @@ func (c *call) list(out *message.Listing, after string, owners bool, encode func
 		count++
 		switch item := &page.Items[i]; {
 		case item.Prefix:
-			out.CommonPrefixes = append(out.CommonPrefixes, message.Prefix{Prefix: encode(item.Key)})
+			out.CommonPrefixes = append(out.CommonPrefixes, s3xml.Prefix{Prefix: encode(item.Key)})
 		case item.Removed:
 			count--
 		default:
-			o := listed(item.Key, item, object.OfItem(item), owners, encode)
+			o := listed(item.Key, item, objmeta.OfItem(item), owners, encode)
 			o.Write(&contents)
 		}
 	}
@@ -111,7 +111,7 @@ func (c *call) encoding() (func(string) string, error) {
 	case "url":
 		return encodeKey, nil
 	}
-	return nil, fault.InvalidArgument.With("Invalid Encoding Method specified in Request")
+	return nil, s3err.InvalidArgument.With("Invalid Encoding Method specified in Request")
 }
 
 var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/")
@@ -127,9 +127,9 @@ func (c *call) limit(parameter string, most int) (int, error) {
 	n, err := strconv.ParseInt(text, 10, 32)
 	switch {
 	case err != nil:
-		return 0, fault.Argument(parameter, text, "Provided %.50s not an integer or within integer range", text)
+		return 0, s3err.Argument(parameter, text, "Provided %.50s not an integer or within integer range", text)
 	case n < 0:
-		return 0, fault.Argument(parameter, text, "Argument %.20s must be an integer between 0 and %d", text, 1<<31-1)
+		return 0, s3err.Argument(parameter, text, "Argument %.20s must be an integer between 0 and %d", text, 1<<31-1)
 	}
 	return min(int(n), most), nil
 }
@@ -143,7 +143,7 @@ func (c *call) token() (after string, err error) {
 	}
 	b, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil || len(b) == 0 {
-		return "", fault.Argument("continuation-token", text, "The continuation token provided is incorrect")
+		return "", s3err.Argument("continuation-token", text, "The continuation token provided is incorrect")
 	}
 	return string(b), nil
 }
@@ -160,13 +160,13 @@ func newToken(after string) string {
 }
 
 // listed is an object as listings show it.
-func listed(key string, item *client.Item, a *object.Attributes, owned bool, encode func(string) string) message.Object {
+func listed(key string, item *client.Item, a *objmeta.Attributes, owned bool, encode func(string) string) s3xml.Object {
 	info := client.Info{Version: item.Version}
-	o := message.Object{
-		Key: encode(key), LastModified: message.Time(a.Modified(&info)), ETag: object.Quoted(a.ETag(&info)), Size: item.Size, StorageClass: standard,
+	o := s3xml.Object{
+		Key: encode(key), LastModified: s3xml.Time(a.Modified(&info)), ETag: objmeta.Quoted(a.ETag(&info)), Size: item.Size, StorageClass: standard,
 	}
 	if a.Sum != "" {
-		o.ChecksumAlgorithm, o.ChecksumType = string(a.Algorithm), object.SumType(a.Sum)
+		o.ChecksumAlgorithm, o.ChecksumType = string(a.Algorithm), objmeta.SumType(a.Sum)
 	}
 	if owned {
 		o.Owner = &owner

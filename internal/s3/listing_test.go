@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // strange are keys that are hard to write in a path, a query or XML.
@@ -18,8 +18,8 @@ var strange = []string{
 
 // listing is an answer to ListObjects as clients read it.
 type listing struct {
-	message.Listing
-	Contents []message.Object
+	s3xml.Listing
+	Contents []s3xml.Object
 }
 
 func escaped(key string) string { return strings.ReplaceAll(url.QueryEscape(key), "+", "%20") }
@@ -68,7 +68,7 @@ func TestStrangeKeys(t *testing.T) {
 		}
 		d.want(d.do("POST", "/strange-test/"+escaped(key)+"?uploads", ""), 200, "")
 	}
-	uploads := parsed[message.Uploads](d, d.want(d.do("GET", "/strange-test?uploads&encoding-type=url", ""), 200, ""))
+	uploads := parsed[s3xml.Uploads](d, d.want(d.do("GET", "/strange-test?uploads&encoding-type=url", ""), 200, ""))
 	got = nil
 	for _, u := range uploads.Uploads {
 		key, err := url.QueryUnescape(u.Key)
@@ -140,7 +140,7 @@ func TestDeleteObjects(t *testing.T) {
 		fmt.Fprintf(&body, "<Object><Key>%d</Key></Object>", i)
 	}
 	body.WriteString("<Object><Key>none</Key></Object><Object><Key></Key></Object></Delete>")
-	out := parsed[message.Deleted](d, d.want(d.do("POST", "/deletes-test?delete", body.String()), 200, ""))
+	out := parsed[s3xml.Deleted](d, d.want(d.do("POST", "/deletes-test?delete", body.String()), 200, ""))
 	if len(out.Deleted) != 41 || len(out.Errors) != 1 || out.Errors[0].Code != "InvalidArgument" {
 		t.Errorf("%+v", out)
 	}

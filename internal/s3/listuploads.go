@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -26,7 +26,7 @@ func (c *call) listParts() error {
 	if c.query.Get("part-number-marker") == "" {
 		marker = 0
 	}
-	out := &message.Parts{
+	out := &s3xml.Parts{
 		Bucket: c.bucket, Key: c.key, UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard,
 		PartNumberMarker: marker, MaxParts: limit, ChecksumAlgorithm: string(u.Algorithm),
 	}
@@ -41,7 +41,7 @@ func (c *call) listParts() error {
 			out.IsTruncated = limit > 0
 			break
 		}
-		one := message.StoredPart{PartNumber: p.Number, LastModified: message.Time(p.Modified), ETag: object.Quoted(p.ETag()), Size: p.Size}
+		one := s3xml.StoredPart{PartNumber: p.Number, LastModified: s3xml.Time(p.Modified), ETag: objmeta.Quoted(p.ETag()), Size: p.Size}
 		if at := one.At(string(u.Algorithm)); at != nil {
 			*at = p.Sum
 		}
@@ -68,7 +68,7 @@ func (c *call) listUploads() error {
 	if key == "" {
 		id = "" // it counts beside a key only
 	}
-	out := &message.Uploads{
+	out := &s3xml.Uploads{
 		Bucket: c.bucket, KeyMarker: encode(key), UploadIDMarker: id, Prefix: encode(prefix), Delimiter: encode(delimiter),
 		EncodingType: q.Get("encoding-type"), MaxUploads: limit,
 	}
@@ -86,7 +86,7 @@ func (c *call) listUploads() error {
 			break
 		}
 		if group = common; common != "" {
-			out.CommonPrefixes = append(out.CommonPrefixes, message.Prefix{Prefix: encode(common)})
+			out.CommonPrefixes = append(out.CommonPrefixes, s3xml.Prefix{Prefix: encode(common)})
 			out.NextKeyMarker, out.NextUploadIDMarker = encode(common), ""
 			continue
 		}
@@ -99,9 +99,9 @@ func (c *call) listUploads() error {
 	return c.answer(http.StatusOK, out)
 }
 
-func (c *call) openUpload(u *upload.Upload, encode func(string) string) message.OpenUpload {
-	return message.OpenUpload{
-		Key: encode(u.Name.Key), UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard, Initiated: message.Time(u.Began),
+func (c *call) openUpload(u *upload.Upload, encode func(string) string) s3xml.OpenUpload {
+	return s3xml.OpenUpload{
+		Key: encode(u.Name.Key), UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard, Initiated: s3xml.Time(u.Began),
 	}
 }
 

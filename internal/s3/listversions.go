@@ -6,10 +6,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
-	"github.com/foci-store/foci/internal/s3/version"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
 // last is above each character that a key may have.
@@ -24,9 +24,9 @@ type history struct {
 	items []client.Item // current versions that are still to come
 	more  string        // after which key there are more; empty: none
 
-	next func() (*version.Entry, error, bool)
+	next func() (*versionstore.Entry, error, bool)
 	stop func()
-	old  *version.Entry // the next earlier version; nil: none
+	old  *versionstore.Entry // the next earlier version; nil: none
 
 	markerKey, markerID string // markerKey and markerID name the last version of the previous page.
 	current             line   // current is the last current version on this page.
@@ -71,8 +71,8 @@ type line struct {
 	key     string
 	current bool
 	item    *client.Item // of the object, or of the record of an earlier version
-	a       *object.Attributes
-	old     *version.Entry
+	a       *objmeta.Attributes
+	old     *versionstore.Entry
 }
 
 // take returns the next version; nil after the last one.
@@ -87,14 +87,14 @@ func (h *history) take() (*line, error) {
 		return h.take()
 	}
 	if len(h.items) > 0 && (h.old == nil || h.items[0].Key <= h.old.Object.Key) {
-		l := &line{key: h.items[0].Key, current: true, item: &h.items[0], a: object.OfItem(&h.items[0])}
+		l := &line{key: h.items[0].Key, current: true, item: &h.items[0], a: objmeta.OfItem(&h.items[0])}
 		h.items = h.items[1:]
 		return l, nil
 	}
 	if h.old == nil {
 		return nil, nil
 	}
-	l := &line{key: h.old.Object.Key, item: &h.old.Item, a: object.OfItem(&h.old.Item), old: h.old}
+	l := &line{key: h.old.Object.Key, item: &h.old.Item, a: objmeta.OfItem(&h.old.Item), old: h.old}
 	return l, h.advance()
 }
 
@@ -114,12 +114,12 @@ func (c *call) listObjectVersions() error {
 	q := c.query
 	prefix, delimiter, key, id := q.Get("prefix"), q.Get("delimiter"), q.Get("key-marker"), q.Get("version-id-marker")
 	if id != "" && key == "" {
-		return fault.Argument("version-id-marker", id, "A version-id marker cannot be specified without a key marker.")
+		return s3err.Argument("version-id-marker", id, "A version-id marker cannot be specified without a key marker.")
 	}
-	if _, err := foci.ParseVersion(id); err != nil && id != "" && id != object.Null {
-		return fault.Argument("version-id-marker", id, "Invalid version id specified")
+	if _, err := foci.ParseVersion(id); err != nil && id != "" && id != objmeta.Null {
+		return s3err.Argument("version-id-marker", id, "Invalid version id specified")
 	}
-	out := &message.Versions{
+	out := &s3xml.Versions{
 		Name: c.bucket, Prefix: encode(prefix), KeyMarker: encode(key), VersionIDMarker: id, MaxKeys: limit,
 		Delimiter: encode(delimiter), EncodingType: q.Get("encoding-type"),
 	}
@@ -147,7 +147,7 @@ func (c *call) listObjectVersions() error {
 
 // page takes up to h.limit versions and common prefixes. It returns the versions and writes the
 // prefixes to out. It skips the keys under group, a common prefix that an earlier page has listed.
-func (h *history) page(out *message.Versions, group, delimiter string, encode func(string) string) (lines []*line, err error) {
+func (h *history) page(out *s3xml.Versions, group, delimiter string, encode func(string) string) (lines []*line, err error) {
 	for {
 		l, err := h.take()
 		if err != nil || l == nil {
@@ -167,7 +167,7 @@ func (h *history) page(out *message.Versions, group, delimiter string, encode fu
 			return lines, nil
 		}
 		if group = common; common != "" {
-			out.CommonPrefixes = append(out.CommonPrefixes, message.Prefix{Prefix: encode(common)})
+			out.CommonPrefixes = append(out.CommonPrefixes, s3xml.Prefix{Prefix: encode(common)})
 			out.NextKeyMarker, out.NextVersionIDMarker = encode(common), ""
 			if err := h.seek(common+last, ""); err != nil {
 				return nil, err
@@ -177,7 +177,7 @@ func (h *history) page(out *message.Versions, group, delimiter string, encode fu
 		if l.current {
 			h.current = *l
 		}
-		if l.id() == object.Null {
+		if l.id() == objmeta.Null {
 			h.nullKey = l.key
 		}
 		lines = append(lines, l)
@@ -193,7 +193,7 @@ func (h *history) duplicate(l *line) (bool, error) {
 		return false, nil
 	case !l.old.Null:
 		return l.key == h.current.key && l.id() == h.current.id(), nil
-	case l.key == h.nullKey || l.key == h.markerKey && h.markerID == object.Null:
+	case l.key == h.nullKey || l.key == h.markerKey && h.markerID == objmeta.Null:
 		return true, nil
 	case l.key == h.markerKey:
 		return h.versions().Shadowed(h.r.Context(), l.old)
@@ -209,7 +209,7 @@ func (l *line) id() string {
 }
 
 // showVersions writes the versions of a page. marker and id are where it begins.
-func showVersions(out *message.Versions, lines []*line, marker, id string, encode func(string) string) {
+func showVersions(out *s3xml.Versions, lines []*line, marker, id string, encode func(string) string) {
 	if !out.IsTruncated {
 		out.NextKeyMarker, out.NextVersionIDMarker = "", ""
 	}
@@ -221,11 +221,11 @@ func showVersions(out *message.Versions, lines []*line, marker, id string, encod
 		latest := l.key != before
 		before = l.key
 		if !l.current && l.old.Marker {
-			marker := &message.Marker{Key: encode(l.key), VersionID: l.id(), IsLatest: latest, LastModified: message.Time(l.old.Written()), Owner: &owner}
-			out.Entries = append(out.Entries, message.VersionEntry{Marker: marker})
+			marker := &s3xml.Marker{Key: encode(l.key), VersionID: l.id(), IsLatest: latest, LastModified: s3xml.Time(l.old.Written()), Owner: &owner}
+			out.Entries = append(out.Entries, s3xml.VersionEntry{Marker: marker})
 			continue
 		}
-		v := &message.Version{VersionID: l.id(), IsLatest: latest, Object: listed(l.key, l.item, l.a, true, encode)}
-		out.Entries = append(out.Entries, message.VersionEntry{Version: v})
+		v := &s3xml.Version{VersionID: l.id(), IsLatest: latest, Object: listed(l.key, l.item, l.a, true, encode)}
+		out.Entries = append(out.Entries, s3xml.VersionEntry{Version: v})
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -40,44 +40,44 @@ func (c *call) createUpload() error {
 		h.Set("X-Amz-Checksum-Algorithm", string(u.Algorithm))
 		h.Set("X-Amz-Checksum-Type", uploadSumType(u))
 	}
-	return c.answer(http.StatusOK, &message.Begun{Bucket: c.bucket, Key: c.key, UploadID: u.ID})
+	return c.answer(http.StatusOK, &s3xml.Begun{Bucket: c.bucket, Key: c.key, UploadID: u.ID})
 }
 
 // readAlgorithm reads which checksum the parts and the object are to have.
 func readAlgorithm(h http.Header, u *upload.Upload) error {
 	name, kind := h.Get("X-Amz-Checksum-Algorithm"), strings.ToUpper(h.Get("X-Amz-Checksum-Type"))
-	if kind != "" && kind != object.Composite && kind != object.FullObject {
-		return fault.InvalidRequest.With("Value for x-amz-checksum-type header is invalid.")
+	if kind != "" && kind != objmeta.Composite && kind != objmeta.FullObject {
+		return s3err.InvalidRequest.With("Value for x-amz-checksum-type header is invalid.")
 	}
 	if name == "" {
 		if kind != "" {
-			return fault.InvalidRequest.With("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
+			return s3err.InvalidRequest.With("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
 		}
 		return nil
 	}
 	a, ok := checksum.Parse(name)
 	if !ok {
-		return fault.UnknownChecksum
+		return s3err.UnknownChecksum
 	}
-	u.Algorithm, u.Whole = a, kind == object.FullObject || kind == "" && a == checksum.CRC64NVME
-	if u.Whole && !a.Linear() || kind == object.Composite && a == checksum.CRC64NVME {
-		return fault.InvalidRequest.With("The %s checksum type cannot be used with the %s checksum algorithm.", kind, strings.ToLower(string(a)))
+	u.Algorithm, u.Whole = a, kind == objmeta.FullObject || kind == "" && a == checksum.CRC64NVME
+	if u.Whole && !a.Linear() || kind == objmeta.Composite && a == checksum.CRC64NVME {
+		return s3err.InvalidRequest.With("The %s checksum type cannot be used with the %s checksum algorithm.", kind, strings.ToLower(string(a)))
 	}
 	return nil
 }
 
 func uploadSumType(u *upload.Upload) string {
 	if u.Whole {
-		return object.FullObject
+		return objmeta.FullObject
 	}
-	return object.Composite
+	return objmeta.Composite
 }
 
 // partNumber is that of the request.
 func (c *call) partNumber() (int, error) {
 	n, err := strconv.Atoi(c.query.Get("partNumber"))
 	if err != nil || n < 1 || n > foci.MaxParts {
-		return 0, fault.Argument("partNumber", c.query.Get("partNumber"), "Part number must be an integer between 1 and %d, inclusive.", foci.MaxParts)
+		return 0, s3err.Argument("partNumber", c.query.Get("partNumber"), "Part number must be an integer between 1 and %d, inclusive.", foci.MaxParts)
 	}
 	return n, nil
 }
@@ -85,7 +85,7 @@ func (c *call) partNumber() (int, error) {
 // upload returns the upload of the request.
 func (c *call) upload() (*upload.Upload, error) {
 	u, err := c.uploads().Find(c.r.Context(), c.name(), c.query.Get("uploadId"))
-	if errors.Is(err, fault.NoSuchUpload) {
+	if errors.Is(err, s3err.NoSuchUpload) {
 		if err := c.wantBucket(c.bucket); err != nil {
 			return nil, err
 		}
@@ -110,7 +110,7 @@ func (c *call) uploadPart() error {
 	if u.Algorithm == "" {
 		in.Keep()
 	} else if !u.Whole && !in.named {
-		return fault.InvalidRequest.With("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: null", u.Algorithm)
+		return s3err.InvalidRequest.With("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: null", u.Algorithm)
 	}
 	ticket, err := c.budget.Upload(c.r.Context(), in.size, c.body)
 	if err != nil {
@@ -133,7 +133,7 @@ func (c *call) uploadPart() error {
 		return err
 	}
 	h := c.w.Header()
-	h.Set("ETag", object.Quoted(p.ETag()))
+	h.Set("ETag", objmeta.Quoted(p.ETag()))
 	kind, sum := in.Stored()
 	h.Set(kind.Header(), sum)
 	c.w.WriteHeader(http.StatusOK)
@@ -175,8 +175,8 @@ func (c *call) abortUpload() error {
 	if err != nil {
 		return err
 	}
-	if at, ok := object.TimeIn(c.r.Header, "X-Amz-If-Match-Initiated-Time"); ok && at.Before(c.cfg.Now()) && !at.Equal(u.Began.Truncate(time.Second)) {
-		return fault.PreconditionFailed
+	if at, ok := objmeta.TimeIn(c.r.Header, "X-Amz-If-Match-Initiated-Time"); ok && at.Before(c.cfg.Now()) && !at.Equal(u.Began.Truncate(time.Second)) {
+		return s3err.PreconditionFailed
 	}
 	if err := c.uploads().End(c.r.Context(), u.Name, u.ID); err != nil {
 		return err

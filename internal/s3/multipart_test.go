@@ -10,17 +10,17 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // begun begins an upload and returns its id.
 func (d *door) begun(target string, headers ...string) string {
 	d.t.Helper()
-	return parsed[message.Begun](d, d.want(d.do("POST", target+"?uploads", "", headers...), 200, "")).UploadID
+	return parsed[s3xml.Begun](d, d.want(d.do("POST", target+"?uploads", "", headers...), 200, "")).UploadID
 }
 
 // part uploads a part and returns how it is named when the upload is completed.
@@ -49,11 +49,11 @@ func TestMultipart(t *testing.T) {
 		t.Errorf("a part that was replaced has %d records, %v: clocks would decide between them", len(records.Items), err)
 	}
 	d.want(d.do("GET", target, ""), 404, "NoSuchKey")
-	listed := parsed[message.Parts](d, d.want(d.do("GET", target+"?max-parts=2&uploadId="+id, ""), 200, ""))
+	listed := parsed[s3xml.Parts](d, d.want(d.do("GET", target+"?max-parts=2&uploadId="+id, ""), 200, ""))
 	if len(listed.Parts) != 2 || !listed.IsTruncated || listed.NextPartNumberMarker != 2 || listed.Parts[0].Size != 5<<20 {
 		t.Fatalf("%+v", listed)
 	}
-	listed = parsed[message.Parts](d, d.want(d.do("GET", target+"?part-number-marker=2&uploadId="+id, ""), 200, ""))
+	listed = parsed[s3xml.Parts](d, d.want(d.do("GET", target+"?part-number-marker=2&uploadId="+id, ""), 200, ""))
 	if len(listed.Parts) != 1 || listed.IsTruncated || listed.Parts[0].PartNumber != 3 {
 		t.Fatalf("%+v", listed)
 	}
@@ -75,7 +75,7 @@ func TestMultipart(t *testing.T) {
 		})
 	}
 	all.Wait()
-	done := parsed[message.Completed](d, d.want(d.do("POST", end, complete(p1, p2, p3)), 200, ""))
+	done := parsed[s3xml.Completed](d, d.want(d.do("POST", end, complete(p1, p2, p3)), 200, ""))
 	if done.ChecksumCRC32C != whole || done.ChecksumType != "FULL_OBJECT" || !strings.HasSuffix(done.ETag, `-3"`) {
 		t.Errorf("%+v, want the checksum %s", done, whole)
 	}
@@ -111,7 +111,7 @@ func TestLateCompletion(t *testing.T) {
 	end, body := target+"?uploadId="+id, complete(d.part(target, id, 1, "joined"))
 	r := d.request("POST", end, "")
 	late := &call{Server: d.s, r: r, query: r.URL.Query(), bucket: "late-test", key: "a"}
-	named, err := message.ReadComplete(strings.NewReader(body), 1)
+	named, err := s3xml.ReadComplete(strings.NewReader(body), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func TestLateCompletion(t *testing.T) {
 	}
 	d.want(d.do("POST", end, body), 200, "")
 	d.want(d.do("PUT", target, "newer"), 200, "")
-	if err := late.join(u, parts, a, nil); !errors.Is(err, fault.NoSuchUpload) {
+	if err := late.join(u, parts, a, nil); !errors.Is(err, s3err.NoSuchUpload) {
 		t.Errorf("the late one: %v", err)
 	}
 	d.want(d.do("GET", target, ""), 200, "newer")
@@ -149,17 +149,17 @@ func TestPartsAreGoneDuringCompletion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named, err := message.ReadComplete(strings.NewReader(body), 1)
+	named, err := s3xml.ReadComplete(strings.NewReader(body), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = late.completeOnce(u, func() (*object.Attributes, error) {
+	err = late.completeOnce(u, func() (*objmeta.Attributes, error) {
 		d.want(d.do("POST", end, body), 200, "")
 		if err := d.s.uploads().Forget(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
 		a, err := late.complete(u, named, nil, "", "")
-		if !errors.Is(err, fault.InvalidPart) {
+		if !errors.Is(err, s3err.InvalidPart) {
 			t.Errorf("without its parts: %v", err)
 		}
 		return a, err
@@ -193,7 +193,7 @@ func TestUploadsAreListed(t *testing.T) {
 	var keys []string
 	marker := ""
 	for range 9 {
-		page := parsed[message.Uploads](d, d.want(d.do("GET", "/uploads-test?uploads&delimiter=/&max-uploads=1"+marker, ""), 200, ""))
+		page := parsed[s3xml.Uploads](d, d.want(d.do("GET", "/uploads-test?uploads&delimiter=/&max-uploads=1"+marker, ""), 200, ""))
 		for _, u := range page.Uploads {
 			keys = append(keys, u.Key)
 		}
@@ -228,7 +228,7 @@ func TestCopy(t *testing.T) {
 	d.want(d.do("PUT", "/copy-test/b", "", source, "X-Amz-Copy-Source-If-None-Match: "+put.header.Get("ETag")), 412, "PreconditionFailed")
 	d.want(d.do("PUT", "/copy-test/b", "", "X-Amz-Copy-Source: copy-test/none"), 404, "NoSuchKey")
 	id := d.begun("/copy-test/c")
-	a := parsed[message.CopiedPart](d, d.want(d.do("PUT", "/copy-test/c?partNumber=1&uploadId="+id, "", source, "X-Amz-Copy-Source-Range: bytes=3-5"), 200, ""))
+	a := parsed[s3xml.CopiedPart](d, d.want(d.do("PUT", "/copy-test/c?partNumber=1&uploadId="+id, "", source, "X-Amz-Copy-Source-Range: bytes=3-5"), 200, ""))
 	d.want(d.do("PUT", "/copy-test/c?partNumber=1&uploadId="+id, "", source, "X-Amz-Copy-Source-Range: bytes=3-99999999"), 400, "InvalidArgument")
 	d.want(d.do("POST", "/copy-test/c?uploadId="+id, complete("<Part><PartNumber>1</PartNumber><ETag>"+a.ETag+"</ETag></Part>")), 200, "")
 	if a := d.want(d.do("GET", "/copy-test/c", ""), 200, "345"); len(a.body) != 3 {

@@ -3,8 +3,8 @@ package s3
 import (
 	"strings"
 
-	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 const aclHeader = "X-Amz-Acl"
@@ -14,14 +14,14 @@ const aclHeader = "X-Amz-Acl"
 func (c *call) checkObjectACL() error {
 	for name := range c.r.Header {
 		if strings.HasPrefix(name, "X-Amz-Grant-") {
-			return fault.ACLNotSupported
+			return s3err.ACLNotSupported
 		}
 	}
 	switch name := c.r.Header.Get(aclHeader); name {
 	case "", "private", "bucket-owner-full-control", "bucket-owner-read":
 		return c.checkPrivate(name)
 	}
-	return fault.ACLNotSupported
+	return s3err.ACLNotSupported
 }
 
 // checkPrivate fails if a client asked for a canned ACL that keeps an object private, and the
@@ -36,10 +36,10 @@ func (c *call) checkPrivate(name string) error {
 	if err != nil || reader == "" {
 		return err
 	}
-	if reader == access.AllUsers {
+	if reader == iam.AllUsers {
 		reader = "everybody"
 	}
-	return fault.ACLNotSupported.With("The ACL %s cannot be applied: objects have no ACLs, and the bucket's ACL lets %s read every object. "+
+	return s3err.ACLNotSupported.With("The ACL %s cannot be applied: objects have no ACLs, and the bucket's ACL lets %s read every object. "+
 		"Send no ACL, or make the bucket's ACL private.", name, reader)
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // policyOf returns a policy with these statements, in which "ARN" stands for the bucket's ARN.
@@ -50,7 +50,7 @@ func (d *door) postForm(bucket string, fields map[string]string) answer {
 		conditions += fmt.Sprintf(`,["starts-with","$%s",""]`, name)
 	}
 	policy := fmt.Sprintf(`{"expiration":%q,"conditions":[%s]}`, time.Now().Add(time.Hour).UTC().Format(time.RFC3339), conditions)
-	maps.Copy(fields, signature.SignPolicy(base64.StdEncoding.EncodeToString([]byte(policy)), d.pair.AccessKey, d.pair.SecretKey, time.Now()))
+	maps.Copy(fields, sigv4.SignPolicy(base64.StdEncoding.EncodeToString([]byte(policy)), d.pair.AccessKey, d.pair.SecretKey, time.Now()))
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
 	for name, value := range fields {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/object"
-	"github.com/foci-store/foci/internal/s3/version"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
 func validMD5(text string) bool {
@@ -27,7 +27,7 @@ func (c *call) putObject() error {
 	if err != nil {
 		return err
 	}
-	when, err := object.ExpectedBy(c.r.Header)
+	when, err := objmeta.ExpectedBy(c.r.Header)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (c *call) putObject() error {
 	}
 	res, err := c.store(in, in.size, when.Condition(), a, func() error {
 		err := in.finish()
-		a.Content = object.ContentOf(in.Digest)
+		a.Content = objmeta.ContentOf(in.Digest)
 		return err
 	})
 	if in.err != nil {
@@ -56,7 +56,7 @@ func (c *call) putObject() error {
 	}
 	c.seen.Set(c.bucket, strings.Clone(c.key), c.cfg.Now())
 	h := c.w.Header()
-	h.Set("ETag", object.Quoted(a.ETag(&client.Info{Version: res.Version})))
+	h.Set("ETag", objmeta.Quoted(a.ETag(&client.Info{Version: res.Version})))
 	h.Set("X-Amz-Object-Size", strconv.FormatInt(in.size, 10))
 	showVersion(h, a)
 	a.ShowSum(h)
@@ -65,16 +65,16 @@ func (c *call) putObject() error {
 }
 
 // showVersion says which version was written, unless it is null.
-func showVersion(h http.Header, a *object.Attributes) {
+func showVersion(h http.Header, a *objmeta.Attributes) {
 	if a.Version != "" {
 		h.Set("X-Amz-Version-Id", a.Version)
 	}
 }
 
 // newObject checks what the headers ask for and returns the attributes of the object.
-func (c *call) newObject() (*object.Attributes, error) {
+func (c *call) newObject() (*objmeta.Attributes, error) {
 	if len(c.key) > foci.MaxKeyLen {
-		return nil, fault.KeyTooLong
+		return nil, s3err.KeyTooLong
 	}
 	if err := c.name().Validate(); err != nil {
 		return nil, err
@@ -93,16 +93,16 @@ func (c *call) newObject() (*object.Attributes, error) {
 			return nil, err
 		}
 	}
-	if err := object.CheckLock(c.r.Header, c.cfg.Now()); err != nil {
+	if err := objmeta.CheckLock(c.r.Header, c.cfg.Now()); err != nil {
 		return nil, err
 	}
-	return object.FromHeaders(c.r.Header)
+	return objmeta.FromHeaders(c.r.Header)
 }
 
 // store makes what r gives the content of the object, if the condition holds for the one that it
 // replaces. Size is -1 if it is not known. complete completes the attributes once the content was
 // read; if it fails nothing is stored.
-func (c *call) store(r io.Reader, size int64, when version.Condition, a *object.Attributes, complete func() error) (client.Result, error) {
+func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
 	ctx := c.r.Context()
 	if size < 0 { // unknown
 		b, err := io.ReadAll(io.LimitReader(r, foci.MaxPayload+1))
@@ -158,7 +158,7 @@ func (c *call) store(r io.Reader, size int64, when version.Condition, a *object.
 
 // commit runs put, which makes content that is stored already that of the object, as often as
 // versions and conditions need it.
-func (c *call) commit(when version.Condition, a *object.Attributes, put func(client.PutOptions) (client.Result, error)) (client.Result, error) {
+func (c *call) commit(when versionstore.Condition, a *objmeta.Attributes, put func(client.PutOptions) (client.Result, error)) (client.Result, error) {
 	status, err := c.versioning(c.bucket)
 	if err != nil {
 		return client.Result{}, err
@@ -190,12 +190,12 @@ func refuse(h http.Header) error {
 	for name, values := range h {
 		for _, r := range refused {
 			if strings.HasPrefix(name, r.prefix) && values[0] != "" && !strings.EqualFold(values[0], "false") {
-				return fault.NotImplemented(r.what + " (" + strings.ToLower(name) + ")")
+				return s3err.NotImplemented(r.what + " (" + strings.ToLower(name) + ")")
 			}
 		}
 	}
 	if class := h.Get("X-Amz-Storage-Class"); class != "" && class != standard {
-		return fault.NotImplemented("the storage class " + foci.Clip(class))
+		return s3err.NotImplemented("the storage class " + foci.Clip(class))
 	}
 	return nil
 }

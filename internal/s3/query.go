@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
-	"github.com/foci-store/foci/internal/s3/operation"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
 // route finds the operation. From then on, the headers of c.r include the x-amz-* parameters of a
@@ -16,20 +16,20 @@ import (
 //
 // The parameters are merged before the signature is verified, because x-amz-copy-source selects
 // the operation. No handler runs unless the signature, which covers the query, is valid.
-func (c *call) route(level operation.Level) error {
-	signed := signature.Signed(c.sent.Header, c.query)
+func (c *call) route(level s3op.Level) error {
+	signed := sigv4.Signed(c.sent.Header, c.query)
 	if signed {
-		merged, err := signature.MergeQuery(c.sent.Header, c.query)
+		merged, err := sigv4.MergeQuery(c.sent.Header, c.query)
 		if err != nil {
 			return err
 		}
 		c.r.Header = merged
 	}
-	if err := operation.Misuse(c.r, level, c.query); err != nil {
+	if err := s3op.Misuse(c.r, level, c.query); err != nil {
 		return err
 	}
-	if c.op = operation.Find(c.r, level, c.query); c.op == nil {
-		return operation.NotAllowed(c.r.Method, "SERVICE")
+	if c.op = s3op.Find(c.r, level, c.query); c.op == nil {
+		return s3op.NotAllowed(c.r.Method, "SERVICE")
 	}
 	switch {
 	case c.op.Name == "PostObject":
@@ -46,8 +46,8 @@ func (c *call) route(level operation.Level) error {
 // refuseUnsignedParameters fails if the query has parameters that stand for headers. It is called
 // when no signature covers the query. Otherwise a write would succeed and silently ignore them.
 func (c *call) refuseUnsignedParameters() error {
-	if names := signature.HeaderParameters(c.query); len(names) > 0 {
-		return fault.Argument(names[0], c.query.Get(names[0]), "The query parameter %.100q is not signed. Sign the URL, or send the value as a header or form field.", names[0])
+	if names := sigv4.HeaderParameters(c.query); len(names) > 0 {
+		return s3err.Argument(names[0], c.query.Get(names[0]), "The query parameter %.100q is not signed. Sign the URL, or send the value as a header or form field.", names[0])
 	}
 	return nil
 }

@@ -14,12 +14,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/vfs"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/signature"
-	"github.com/foci-store/foci/internal/testcluster"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 const (
@@ -106,7 +106,7 @@ func (s *sandbox) do(method, key, query, body string, headers ...string) answer 
 		r.Header.Set(name, value)
 	}
 	sum := sha256.Sum256([]byte(body))
-	signature.Sign(r, s.pair.AccessKey, s.pair.SecretKey, hex.EncodeToString(sum[:]), s.now())
+	sigv4.Sign(r, s.pair.AccessKey, s.pair.SecretKey, hex.EncodeToString(sum[:]), s.now())
 	res, err := http.DefaultClient.Do(r)
 	s.check(err)
 	defer res.Body.Close()

@@ -15,12 +15,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/nowait"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/recent"
+	"github.com/foci-store/foci/internal/s3/ttlcache"
+	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
 // Limits of the listener.
@@ -63,9 +63,9 @@ type Server struct {
 	cfg      Config
 	s        *client.Session
 	budget   *limit.Budget
-	buckets  *recent.Map[struct{}] // that exist
-	seen     *recent.Map[string]   // an object of each bucket, that was there
-	settings *recent.Map[any]      // of buckets, as documents read them
+	buckets  *ttlcache.Map[struct{}] // that exist
+	seen     *ttlcache.Map[string]   // an object of each bucket, that was there
+	settings *ttlcache.Map[any]      // of buckets, as documents read them
 
 	running    context.Context // ends with Close
 	stop       context.CancelFunc
@@ -85,7 +85,7 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: recent.New[struct{}](maxBuckets, bucketFor), seen: recent.New[string](maxBuckets, seenFor), settings: recent.New[any](maxSettings, bucketFor), forgetting: make(chan struct{}, maxForgetting)}
+	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketFor), seen: ttlcache.New[string](maxBuckets, seenFor), settings: ttlcache.New[any](maxSettings, bucketFor), forgetting: make(chan struct{}, maxForgetting)}
 	s.running, s.stop = context.WithCancel(context.Background())
 	return s
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/signature"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // A client that goes away in the middle of an answer leaves no memory held.
@@ -116,7 +116,7 @@ func TestSkewedDates(t *testing.T) {
 	d.bucket("skewed-test")
 	for skew, status := range map[time.Duration]int{-16 * time.Minute: 403, -14 * time.Minute: 200, 14 * time.Minute: 200, 16 * time.Minute: 403} {
 		r := d.request("PUT", "/skewed-test/a", "x", "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD")
-		signature.Sign(r, d.pair.AccessKey, d.pair.SecretKey, "UNSIGNED-PAYLOAD", time.Now().Add(skew))
+		sigv4.Sign(r, d.pair.AccessKey, d.pair.SecretKey, "UNSIGNED-PAYLOAD", time.Now().Add(skew))
 		want := ""
 		if status == 403 {
 			want = "RequestTimeTooSkewed"
@@ -194,5 +194,5 @@ func TestLifecycle(t *testing.T) {
 	if got := after(5); len(got) != 2 {
 		t.Errorf("after 5 days: %q", got)
 	}
-	d.versioning("lifecycle-test", message.Suspended)
+	d.versioning("lifecycle-test", s3xml.Suspended)
 }

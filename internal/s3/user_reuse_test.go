@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 

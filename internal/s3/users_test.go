@@ -10,11 +10,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/auth"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func users(t *testing.T) account.Users {
@@ -160,8 +160,8 @@ func TestPairsAreFound(t *testing.T) {
 				t.Fatal(p, err)
 			}
 			request := httptest.NewRequest("GET", "/", nil)
-			signature.Sign(request, p.AccessKey, p.SecretKey, "", time.Now())
-			claim, err := signature.Parse(request, nil, time.Now())
+			sigv4.Sign(request, p.AccessKey, p.SecretKey, "", time.Now())
+			claim, err := sigv4.Parse(request, nil, time.Now())
 			if err == nil {
 				err = claim.Verify(request, c.Secrets)
 			}

@@ -9,15 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // versioned makes a bucket with versions.
 func (d *door) versioned(name string) {
 	d.t.Helper()
 	d.bucket(name)
-	d.versioning(name, message.Enabled)
+	d.versioning(name, s3xml.Enabled)
 }
 
 func (d *door) versioning(name, status string) {
@@ -27,9 +27,9 @@ func (d *door) versioning(name, status string) {
 
 // versionListing is a response to ListObjectVersions as SDKs read it.
 type versionListing struct {
-	message.Versions
-	Version      []message.Version
-	DeleteMarker []message.Marker
+	s3xml.Versions
+	Version      []s3xml.Version
+	DeleteMarker []s3xml.Marker
 }
 
 // versions lists those of a bucket in pages, as KEY:ID, with "!" for delete markers and "*" for what
@@ -71,7 +71,7 @@ func TestVersions(t *testing.T) {
 	if id := put("null"); id != "" {
 		t.Errorf("a version without versioning: %q", id)
 	}
-	d.versioning("versions-test", message.Enabled)
+	d.versioning("versions-test", s3xml.Enabled)
 	large := strings.Repeat("one", 3<<20)
 	one, two := put(large), put("two")
 	d.want(d.do("GET", target, ""), 200, "two")
@@ -96,7 +96,7 @@ func TestVersions(t *testing.T) {
 	if a := d.want(d.do("GET", target, ""), 200, large); a.header.Get("X-Amz-Version-Id") != one {
 		t.Errorf("the current version is %q, want %q", a.header.Get("X-Amz-Version-Id"), one)
 	}
-	d.versioning("versions-test", message.Suspended)
+	d.versioning("versions-test", s3xml.Suspended)
 	put("other null")
 	if got, want := d.versions("versions-test", 9), []string{"a:null*", "a:" + one}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
@@ -221,7 +221,7 @@ func TestSettingsOfOtherServers(t *testing.T) {
 	d, other := newDoor(t), newDoor(t)
 	d.bucket("settings-test")
 	d.want(other.do("PUT", "/settings-test/a", "x"), 200, "")
-	d.versioning("settings-test", message.Enabled)
+	d.versioning("settings-test", s3xml.Enabled)
 	testwait.True(t, 5*time.Second, "another server keeps versions", func() bool {
 		return other.do("PUT", "/settings-test/a", "x").header.Get("X-Amz-Version-Id") != ""
 	})

@@ -11,8 +11,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/device/segment"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // part is the content of one put or append; its bytes follow from the seed.

@@ -82,10 +82,10 @@ func (s *source) add(f function) {
 
 // configFiles lists the files that users write or edit, and the types that they are decoded into.
 var configFiles = []struct{ file, tag, pkg, typ string }{
-	{"foci.toml", "toml", "cmd/foci/internal/settings", "Node"},
-	{"nodes.toml", "toml", "internal/layout", "Plan"},
-	{"layout.json", "json", "internal/layout", "Layout"},
-	{"contexts.json", "json", "internal/contexts", "All"},
+	{"foci.toml", "toml", "internal/cli/settings", "Node"},
+	{"nodes.toml", "toml", "internal/cluster/layout", "Plan"},
+	{"layout.json", "json", "internal/cluster/layout", "Layout"},
+	{"contexts.json", "json", "internal/cli/contexts", "All"},
 }
 
 // configKeys returns a line for each key of each file in configFiles.

@@ -118,8 +118,8 @@ func probe(t *testing.T, tree string) string {
 		return path
 	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {
-		abs(tree, "cmd/foci/zz_probe.go"):         abs("testdata/probe/main.go.txt"),
-		abs(tree, "internal/metrics/zz_probe.go"): abs("testdata/probe/metrics.go.txt"),
+		abs(tree, "cmd/foci/zz_probe.go"):              abs("testdata/probe/main.go.txt"),
+		abs(tree, "internal/node/metrics/zz_probe.go"): abs("testdata/probe/metrics.go.txt"),
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // TestDebPackage unpacks the Debian package: its program serves with its configuration, and

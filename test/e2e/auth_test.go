@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // guarded is a cluster of three nodes as foci init makes it for several hosts,

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/testports"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 

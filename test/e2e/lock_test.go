@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // holder is foci lock with a command that prints its fence and waits.

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // TestKeyRotation: the cluster key is replaced on nodes that run, under commands

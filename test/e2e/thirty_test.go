@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 

@@ -12,12 +12,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/mesh/frame"
-	"github.com/foci-store/foci/internal/device/mesh/handshake"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
 // attacker is one hostile process: what it knows and has.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // orders are what a process of its own attacks, and for how long. It gets them in

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/mesh/handshake"
+	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
 // byStrangers are the attacks of a peer that has no credential.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
 

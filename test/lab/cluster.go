@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/auth"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // nodePort is where every node listens, and metricsPort where it is measured.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // Lab is the networks and hosts of one test. All of it belongs to the test's

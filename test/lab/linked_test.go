@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
-	"github.com/foci-store/foci/internal/device/mesh"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // storm is what one reset channel did to a link under load.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/bench"
+	"github.com/foci-store/foci/internal/cli/bench"
 )
 
 // TestClientOfOneTable cuts the only table that a client uses, under load. Operations whose

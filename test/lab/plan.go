@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/bench"
+	"github.com/foci-store/foci/internal/cli/bench"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/layout"
 )
 
 // plan is the nodes file of a cluster, and the networks of its addresses.

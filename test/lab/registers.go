@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/check"
+	"github.com/foci-store/foci/internal/testing/check"
 )
 
 // Registers puts, removes and gets a few objects by several callers at once, and remembers

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/device/files"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // TestRotationUnderLoad: the cluster key is replaced, host by host and without a

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // Cluster is nodes on loopback, each a process of foci serve and a group of its own.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/foci-store/foci/internal/bench"
+	"github.com/foci-store/foci/internal/cli/bench"
 )
 
 // Most is how much processor time an operation may take, by that of the base.

@@ -3,7 +3,7 @@ package speed
 import (
 	"testing"
 
-	"github.com/foci-store/foci/internal/bench"
+	"github.com/foci-store/foci/internal/cli/bench"
 )
 
 // runs are runs with one row of puts, whose clients and nodes took that long.

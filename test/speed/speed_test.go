@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/bench"
-	"github.com/foci-store/foci/internal/testports"
+	"github.com/foci-store/foci/internal/cli/bench"
+	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
 

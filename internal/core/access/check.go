@@ -2,9 +2,9 @@ package access
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Asker is the principal that sent a request or, of a relayed one, its client, and

@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // TestSettled: what comes after a settled cut does not change its version.

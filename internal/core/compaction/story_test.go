@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 // The stories. Times are time.Durations since the start; sizes are in any unit.

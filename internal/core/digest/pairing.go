@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Pairing compares the objects of two replicas in the same ids. Both sides ascend by id.

@@ -7,9 +7,9 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Key is the key of the hash. Replicas that compare their sums have the same.

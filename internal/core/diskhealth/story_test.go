@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 // TestStories plays these events:

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 // TestLinkStories plays testdata/stories. An unindented line is an event,

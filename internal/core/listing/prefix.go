@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // CommonPrefix is the common prefix that stands for a key; false: the key is an item

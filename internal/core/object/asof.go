@@ -2,7 +2,7 @@ package object
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // AsOf finds an object's content as of a version in its log: the union of what a quorum

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // ballots are the newest records of compare-and-set in a history, with what they stand for.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // TestVoidAmongBallots: what takes the place of a version is content that was there. A record of

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // tx is one transaction of a story.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/core/version"
+	"github.com/foci-store/foci/internal/protocol/version"
 )
 
 // Inquiry is a replica's search for evidence for a record whose time is ahead of the

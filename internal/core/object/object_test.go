@@ -8,9 +8,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/version"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 var name = foci.Name{Bucket: "books", Key: "emma"}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
 	"github.com/foci-store/foci/internal/core/txn"
+	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
 // Config fixes a machine's limits and defaults.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // watch is the set of long attempts. An attempt that makes progress is not stalled:

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/txn"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 // TestStories plays testdata/stories: one process and the nodes a, b and c, which

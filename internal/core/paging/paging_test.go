@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 var allGroups = []foci.Group{1, 2, 3}

@@ -3,8 +3,8 @@ package paging
 import (
 	"errors"
 
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // ErrChanged reports that a holder's log differs from the resolved records, usually

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 // TestPathStories plays testdata/stories. An unindented line is an event,

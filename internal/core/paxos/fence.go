@@ -3,7 +3,7 @@ package paxos
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // fence takes the fencing tokens that a replica knows, if they are of a newer record than those before.

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // fold fetches the content, which becomes one record, perhaps with an append. then is called

@@ -11,10 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 func TestStories(t *testing.T) { story.Run(t, begin) }

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // whole votes with the content of the object.

@@ -2,7 +2,7 @@ package quorum
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // hints asks replicas that have a record to keep a hint for each group that missed it

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 var kept = Answer{Msg: &wire.HintReply{Epoch: 1}}

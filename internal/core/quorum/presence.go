@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Presence checks that a chunk is stored and has not been freed. It uses the version query

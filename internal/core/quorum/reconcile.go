@@ -5,8 +5,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // maxCopies bounds the records, and so the payloads in memory, that one read copies at

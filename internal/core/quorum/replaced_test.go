@@ -3,7 +3,7 @@ package quorum
 import (
 	"testing"
 
-	"github.com/foci-store/foci/internal/core/record"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // TestReplacedAsItIsRead: the content that was voted for is replaced, and compaction drops it, before its

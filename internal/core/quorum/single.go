@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
+	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
 // Single sends one request to one replica and returns its answer. There is no quorum,

@@ -2,8 +2,8 @@ package quorum
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Verify validates the answer to a fetch: it must fit the request, and payloads must

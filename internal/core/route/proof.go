@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // SignBy signs this node's own entry, now and at each change. sign must be quick;

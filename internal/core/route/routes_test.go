@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // now is the clock of these tests.

@@ -3,8 +3,8 @@ package scrub
 import (
 	"testing"
 
-	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/testcodec"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/testing/testcodec"
 )
 
 func FuzzState(f *testing.F) {

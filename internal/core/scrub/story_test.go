@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 func TestStories(t *testing.T) { story.Run(t, begin) }

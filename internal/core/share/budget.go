@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // maxDebtors is how many principals a [Budget] remembers.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 func TestBudget(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 var verdictNames = map[Verdict]string{Admit: "admit", Wait: "wait", QueueFull: "queue full", Stuck: "stuck"}

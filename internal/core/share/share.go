@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/core/rights"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 const (

@@ -2,8 +2,8 @@ package txn
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Fate is the end of one attempt, as far as the sender can tell.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/codec"
+	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
 // Target is the destination of a leg: a backend, or the owner of an id in a group.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/wire"
-	"github.com/foci-store/foci/internal/story"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/story"
 )
 
 // TestStories plays testdata/stories. In a story, an unindented line is an

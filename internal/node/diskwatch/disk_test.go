@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/vfs"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // watch starts a Disk on which each call runs before first. It must be called in a synctest bubble.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/foci-store/foci/internal/device/vfs"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // ProbeFile is the name of the file that is overwritten to test an idle disk. Nothing reads it.

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/vfs"
-	"github.com/foci-store/foci/internal/layout"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // The files in a node's directory.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/vfs"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // FuzzLoad checks that node.json is either refused or names a cluster and a node. A file that

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/device/vfs"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // FuzzParseSlot: whatever a slot of the spare file holds, it is one identity or

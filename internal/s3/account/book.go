@@ -7,17 +7,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/s3/recent"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/s3/ttlcache"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // Client is the owner of an access key.
 type Client struct {
 	Name    string
 	Rights  rights.Rights
-	Secrets *signature.Secrets // each is valid
+	Secrets *sigv4.Secrets // each is valid
 }
 
 // Principal is the client's identity, as in deny lists and certificates.
@@ -28,7 +28,7 @@ type Book struct {
 	keys  *auth.Keys
 	users Users
 
-	known *recent.Map[*Client] // nil: the user was removed
+	known *ttlcache.Map[*Client] // nil: the user was removed
 
 	mu  sync.Mutex
 	key hpke.PrivateKey // opens secrets; nil: not known yet
@@ -39,7 +39,7 @@ func NewBook(keys *auth.Keys, users Users) *Book {
 	if keys == nil {
 		keys = auth.TheseKeys(Open)
 	}
-	return &Book{keys: keys, users: users, known: recent.New[*Client](maxKnown, KnownFor)}
+	return &Book{keys: keys, users: users, known: ttlcache.New[*Client](maxKnown, KnownFor)}
 }
 
 const (
@@ -78,10 +78,10 @@ func (b *Book) ask(ctx context.Context, access string, now time.Time) (*Client, 
 }
 
 // derived are the secrets of a derived pair, one for each valid cluster key.
-func (b *Book) derived(access string, now time.Time) *signature.Secrets {
+func (b *Book) derived(access string, now time.Time) *sigv4.Secrets {
 	var secrets []string
 	for _, derived := range b.keys.Derive(label+access, now) {
 		secrets = append(secrets, secret(derived))
 	}
-	return signature.NewSecrets(secrets...)
+	return sigv4.NewSecrets(secrets...)
 }

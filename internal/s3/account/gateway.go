@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/auth"
-	"github.com/foci-store/foci/internal/s3/signature"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // gatewayKey is the record of the key pair for which secrets are sealed. It comes into being
@@ -99,7 +99,7 @@ func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, e
 		}
 		secrets = append(secrets, string(text))
 	}
-	c.Secrets = signature.NewSecrets(secrets...)
+	c.Secrets = sigv4.NewSecrets(secrets...)
 	return c, nil
 }
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/message"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // LeftGrants returns the policies and ACLs that still grant access to a removed user, such as
@@ -56,8 +56,8 @@ func (u Users) grants(ctx context.Context, prefix, bucket, name string) (bool, e
 		return false, err
 	}
 	if prefix == reserved.Policy {
-		return access.LoadPolicy(bucket, text).Grants(name), nil
+		return iam.LoadPolicy(bucket, text).Grants(name), nil
 	}
-	acl, err := message.ReadACL(bytes.NewReader(text))
-	return slices.ContainsFunc(acl, func(g access.Grant) bool { return g.Grantee == name }), err
+	acl, err := s3xml.ReadACL(bytes.NewReader(text))
+	return slices.ContainsFunc(acl, func(g iam.Grant) bool { return g.Grantee == name }), err
 }

@@ -13,9 +13,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/core/rights"
-	"github.com/foci-store/foci/internal/device/auth"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // Users are the records of users. Administrators may read and write them.

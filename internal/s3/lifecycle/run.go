@@ -13,10 +13,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/message"
-	"github.com/foci-store/foci/internal/s3/object"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
-	"github.com/foci-store/foci/internal/s3/version"
+	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
 // removesAtOnce is how many objects are removed at a time.
@@ -49,8 +49,8 @@ func Claim(ctx context.Context, s *client.Session, now time.Time, every time.Dur
 // Settings reads the settings of buckets. It is called for each removal, so it should cache.
 type Settings interface {
 	// Rules returns a bucket's lifecycle rules, or nil if it has none.
-	Rules(ctx context.Context, bucket string) ([]message.LifecycleRule, error)
-	// Versioning returns message.Enabled, message.Suspended, or "" if versioning was never enabled.
+	Rules(ctx context.Context, bucket string) ([]s3xml.LifecycleRule, error)
+	// Versioning returns s3xml.Enabled, s3xml.Suspended, or "" if versioning was never enabled.
 	Versioning(ctx context.Context, bucket string) (string, error)
 }
 
@@ -58,7 +58,7 @@ type Settings interface {
 type Bucket struct {
 	Name     string
 	Settings Settings
-	Versions version.Store
+	Versions versionstore.Store
 	Uploads  upload.Store
 	Now      time.Time // Now is when the run started.
 }
@@ -69,13 +69,13 @@ var (
 )
 
 // Run applies the rules in order. An error ends only the action that met it; Run returns all errors.
-func (b *Bucket) Run(ctx context.Context, rules []message.LifecycleRule) error {
+func (b *Bucket) Run(ctx context.Context, rules []s3xml.LifecycleRule) error {
 	var errs []error
 	for i := range rules {
 		if !rules[i].Enabled {
 			continue
 		}
-		for _, action := range []func(context.Context, *message.LifecycleRule) error{b.expireCurrent, b.expireVersions, b.abortUploads} {
+		for _, action := range []func(context.Context, *s3xml.LifecycleRule) error{b.expireCurrent, b.expireVersions, b.abortUploads} {
 			if err := action(ctx, &rules[i]); !errors.Is(err, errWithdrawn) {
 				errs = append(errs, err)
 			}
@@ -85,9 +85,9 @@ func (b *Bucket) Run(ctx context.Context, rules []message.LifecycleRule) error {
 }
 
 // inForce fails with errWithdrawn if the bucket does not have the rule anymore.
-func (b *Bucket) inForce(ctx context.Context, r *message.LifecycleRule) error {
+func (b *Bucket) inForce(ctx context.Context, r *s3xml.LifecycleRule) error {
 	rules, err := b.Settings.Rules(ctx, b.Name)
-	if err == nil && !slices.ContainsFunc(rules, func(other message.LifecycleRule) bool { return other.ID == r.ID && reflect.DeepEqual(other, *r) }) {
+	if err == nil && !slices.ContainsFunc(rules, func(other s3xml.LifecycleRule) bool { return other.ID == r.ID && reflect.DeepEqual(other, *r) }) {
 		return errWithdrawn
 	}
 	return err
@@ -103,7 +103,7 @@ func (b *Bucket) due(since time.Time, days int) bool {
 
 // selects reports whether a version meets the size and tag conditions of a filter. A delete
 // marker has size zero and no tags.
-func selects(f *message.LifecycleFilter, size int64, a *object.Attributes) bool {
+func selects(f *s3xml.LifecycleFilter, size int64, a *objmeta.Attributes) bool {
 	tags, err := url.ParseQuery(a.Tags)
 	for _, t := range f.Tags {
 		if err != nil || !tags.Has(t.Key) || tags.Get(t.Key) != t.Value {
@@ -116,15 +116,15 @@ func selects(f *message.LifecycleFilter, size int64, a *object.Attributes) bool 
 
 // expired reports whether a rule expires a current object. An object with appends never expires,
 // because it has no version for a compare-and-set.
-func (b *Bucket) expired(r *message.LifecycleRule, info *client.Info) bool {
-	a := object.Of(info)
+func (b *Bucket) expired(r *s3xml.LifecycleRule, info *client.Info) bool {
+	a := objmeta.Of(info)
 	created := a.Created(info)
 	due := b.due(created, r.ExpireDays) || !r.ExpireDate.IsZero() && created.Before(b.Now)
 	return due && info.Appends == 0 && selects(&r.Filter, info.Size, a)
 }
 
 // expireCurrent applies Expiration by days or by date.
-func (b *Bucket) expireCurrent(ctx context.Context, r *message.LifecycleRule) error {
+func (b *Bucket) expireCurrent(ctx context.Context, r *s3xml.LifecycleRule) error {
 	if r.ExpireDays == 0 && (r.ExpireDate.IsZero() || b.Now.Before(r.ExpireDate)) {
 		return nil
 	}
@@ -144,7 +144,7 @@ func (b *Bucket) expireCurrent(ctx context.Context, r *message.LifecycleRule) er
 }
 
 // removeCurrent removes an object unless it has changed since it was listed.
-func (b *Bucket) removeCurrent(ctx context.Context, r *message.LifecycleRule, item *client.Item) error {
+func (b *Bucket) removeCurrent(ctx context.Context, r *s3xml.LifecycleRule, item *client.Item) error {
 	if err := b.inForce(ctx, r); err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (b *Bucket) removeCurrent(ctx context.Context, r *message.LifecycleRule, it
 	if err != nil {
 		return err
 	}
-	_, err = b.Versions.Remove(ctx, foci.Name{Bucket: b.Name, Key: item.Key}, status, func(info *client.Info, _ *object.Attributes) error {
+	_, err = b.Versions.Remove(ctx, foci.Name{Bucket: b.Name, Key: item.Key}, status, func(info *client.Info, _ *objmeta.Attributes) error {
 		if info == nil || info.Version != item.Version || !b.expired(r, info) {
 			return errKept
 		}
@@ -166,7 +166,7 @@ func (b *Bucket) removeCurrent(ctx context.Context, r *message.LifecycleRule, it
 
 // expireVersions applies NoncurrentVersionExpiration and ExpiredObjectDeleteMarker. The listing
 // may be stale, so it only finds the keys whose history is worth reading.
-func (b *Bucket) expireVersions(ctx context.Context, r *message.LifecycleRule) error {
+func (b *Bucket) expireVersions(ctx context.Context, r *s3xml.LifecycleRule) error {
 	if r.NoncurrentDays == 0 && !r.ExpireMarkers {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (b *Bucket) expireVersions(ctx context.Context, r *message.LifecycleRule) e
 	return nil
 }
 
-func (b *Bucket) expireHistory(ctx context.Context, r *message.LifecycleRule, n foci.Name) error {
+func (b *Bucket) expireHistory(ctx context.Context, r *s3xml.LifecycleRule, n foci.Name) error {
 	h, err := b.Versions.History(ctx, n)
 	if err != nil {
 		return err
@@ -203,8 +203,8 @@ func (b *Bucket) expireHistory(ctx context.Context, r *message.LifecycleRule, n 
 }
 
 // expireEntry removes a version or delete marker if the rule's filter selects it.
-func (b *Bucket) expireEntry(ctx context.Context, r *message.LifecycleRule, e *version.Entry) error {
-	if !selects(&r.Filter, e.Size, object.OfItem(&e.Item)) {
+func (b *Bucket) expireEntry(ctx context.Context, r *s3xml.LifecycleRule, e *versionstore.Entry) error {
+	if !selects(&r.Filter, e.Size, objmeta.OfItem(&e.Item)) {
 		return nil
 	}
 	if err := b.inForce(ctx, r); err != nil {
@@ -214,7 +214,7 @@ func (b *Bucket) expireEntry(ctx context.Context, r *message.LifecycleRule, e *v
 }
 
 // abortUploads applies AbortIncompleteMultipartUpload. A rule with this action filters only by prefix.
-func (b *Bucket) abortUploads(ctx context.Context, r *message.LifecycleRule) error {
+func (b *Bucket) abortUploads(ctx context.Context, r *s3xml.LifecycleRule) error {
 	if r.AbortDays == 0 {
 		return nil
 	}
@@ -229,7 +229,7 @@ func (b *Bucket) abortUploads(ctx context.Context, r *message.LifecycleRule) err
 	return nil
 }
 
-func (b *Bucket) abortUpload(ctx context.Context, r *message.LifecycleRule, u *upload.Upload) error {
+func (b *Bucket) abortUpload(ctx context.Context, r *s3xml.LifecycleRule, u *upload.Upload) error {
 	if err := b.inForce(ctx, r); err != nil {
 		return err
 	}

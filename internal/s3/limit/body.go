@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-var errEvicted = fault.RequestTimeout.With("The body arrived too slowly while other uploads were waiting. Send it again, with fewer uploads at a time.")
+var errEvicted = s3err.RequestTimeout.With("The body arrived too slowly while other uploads were waiting. Send it again, with fewer uploads at a time.")
 
 // Body is a request body that fails when the client stalls. It also measures the speed of the
 // client for a [Gate].
@@ -78,7 +78,7 @@ func (b *Body) endRead(n int, err error) error {
 		b.paced = b.total
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		err = fault.RequestTimeout.Because(err)
+		err = s3err.RequestTimeout.Because(err)
 	}
 	if b.err == nil {
 		b.err = err

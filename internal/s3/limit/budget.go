@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 const (
@@ -80,7 +80,7 @@ func (b *Budget) Upload(ctx context.Context, size int64, body *Body) (*Ticket, e
 func (b *Budget) CheckUpload(size int64) error {
 	gate, _ := b.upload(size)
 	if _, waiting := gate.Usage(); waiting >= gate.cfg.Queue {
-		return fault.SlowDown
+		return s3err.SlowDown
 	}
 	return nil
 }

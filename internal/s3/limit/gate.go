@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 const (
@@ -92,7 +92,7 @@ func (g *Gate) Admit(ctx context.Context, size int64, body *Body) (*Ticket, erro
 	case <-ctx.Done():
 	}
 	t.Release()
-	return nil, fault.SlowDown
+	return nil, s3err.SlowDown
 }
 
 func (g *Gate) enter(t *Ticket) error {
@@ -102,7 +102,7 @@ func (g *Gate) enter(t *Ticket) error {
 	case g.waiting.Len() == 0 && g.fits(t):
 		g.admit(t)
 	case g.waiting.Len() >= g.cfg.Queue:
-		return fault.SlowDown
+		return s3err.SlowDown
 	default:
 		t.ready, t.element = make(chan struct{}), g.waiting.PushBack(t)
 		g.scheduleReview()

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 const mib = 1 << 20
@@ -18,7 +18,7 @@ func request(ctx context.Context, t *testing.T, g *Gate, size int64) chan *Ticke
 	result := make(chan *Ticket, 1)
 	go func() {
 		ticket, err := g.Admit(ctx, size, nil)
-		if err != nil && !errors.Is(err, fault.SlowDown) {
+		if err != nil && !errors.Is(err, s3err.SlowDown) {
 			t.Error(err)
 		}
 		result <- ticket
@@ -98,7 +98,7 @@ func TestSlowSendersMakeRoom(t *testing.T) {
 		wantUsage(t, g, 4*mib, 0) // The oldest upload has moved to the slow pool.
 
 		next := request(t.Context(), t, g, mib)
-		slow.want(t, fault.RequestTimeout.Status)
+		slow.want(t, s3err.RequestTimeout.Status)
 		ticket := <-next
 		if took := time.Since(began); ticket == nil || took > evictAfter+reviewEvery {
 			t.Fatalf("a request waited %v behind slow senders", took)

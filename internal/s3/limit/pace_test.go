@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // pipeListener accepts the connections that are sent on its channel.
@@ -46,7 +46,7 @@ func serve(t *testing.T, size int, headers string, handle func(*Writer, *http.Re
 			w.Header().Set("Content-Length", "0")
 			status := http.StatusOK
 			if err != nil {
-				status = fault.Of(err).Status
+				status = s3err.Of(err).Status
 			}
 			w.WriteHeader(status)
 		}
@@ -137,7 +137,7 @@ func TestStalledUploadIsCutOff(t *testing.T) {
 			began := time.Now()
 			c := serve(t, 100, "", discard)
 			c.send(pieces, 1, 7*time.Second)
-			c.want(t, fault.RequestTimeout.Status)
+			c.want(t, s3err.RequestTimeout.Status)
 			if took := time.Since(began); took != StallTimeout {
 				t.Errorf("the upload was cut off after %v, want %v", took, StallTimeout)
 			}
@@ -168,7 +168,7 @@ func TestSlowDownload(t *testing.T) {
 	}
 }
 
-func refuse(*Writer, *http.Request, *Body) error { return fault.AccessDenied }
+func refuse(*Writer, *http.Request, *Body) error { return s3err.AccessDenied }
 
 // A client that sends no body after a refusal gets the response and cannot keep the connection.
 func TestRefusedSilentClient(t *testing.T) {

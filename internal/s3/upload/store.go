@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/fault"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // Store keeps the records of uploads.
@@ -42,7 +42,7 @@ func (s Store) Begin(ctx context.Context, u *Upload) error {
 		return err
 	}
 	if len(meta) > foci.MaxMetaLen {
-		return fault.MetadataTooLarge
+		return s3err.MetadataTooLarge
 	}
 	_, err = s.Put(ctx, recordName(u.Name, u.ID), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta(meta)})
 	return err
@@ -51,12 +51,12 @@ func (s Store) Begin(ctx context.Context, u *Upload) error {
 // Find returns an open upload. It fails with NoSuchUpload.
 func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error) {
 	if !validID(id) {
-		return nil, fault.NoSuchUpload
+		return nil, s3err.NoSuchUpload
 	}
 	info, err := s.Stat(ctx, recordName(n, id))
 	if err != nil {
 		if foci.KindOf(err) == foci.NotFound {
-			return nil, fault.NoSuchUpload
+			return nil, s3err.NoSuchUpload
 		}
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error
 		return nil, foci.Errorf(foci.Corrupt, "the record of upload %s cannot be read: %w", id, err)
 	}
 	if u.Key != n.Key {
-		return nil, fault.NoSuchUpload
+		return nil, s3err.NoSuchUpload
 	}
 	return u, nil
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // keepingHistory returns the nodes of which foci doctor says that they keep all history.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/s3/signature"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 const (
@@ -57,7 +57,7 @@ func (c *cluster) send(u user, method, target string, body []byte, header ...str
 		r.Header.Set(pair[0], pair[1])
 	}
 	if u != (user{}) {
-		signature.Sign(r, u.AccessKey, u.SecretKey, "", time.Now())
+		sigv4.Sign(r, u.AccessKey, u.SecretKey, "", time.Now())
 	}
 	resp, err := http.DefaultClient.Do(r)
 	must(c.t, err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/testwait"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/churn"
 	"github.com/foci-store/foci/test/process"
 )

@@ -2,8 +2,8 @@ package promise
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Fenced judges a record that is not in the replica's log by the fencing tokens that the

@@ -2,10 +2,10 @@ package promise
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/record"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/core/version"
-	"github.com/foci-store/foci/internal/core/wire"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Prepare promises a ballot. newest is the newest version of the object in the replica's

@@ -1,0 +1,55 @@
+package archive
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Clean removes the unfinished files of a directory and returns the names of the others that
+// are of a backup, by range.
+func Clean(fs vfs.FS, dir string) ([]string, error) {
+	all, err := fs.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, name := range all {
+		var first Point
+		if unfinished, ok := strings.CutSuffix(name, tmpSuffix); ok && first.UnmarshalText([]byte(unfinished)) == nil {
+			if err := fs.Remove(fs.PathJoin(dir, name)); err != nil {
+				return nil, failed(err)
+			}
+		}
+		if _, _, ok := parseName(name); ok {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// Gaps returns the ranges of a part of the ring that files, which are sorted by range, do not
+// cover.
+func Gaps(files []File, within wire.Arc) (gaps []wire.Arc) {
+	next := within.First
+	for i := range files {
+		first, last := uint64(files[i].First), uint64(files[i].Last)
+		if last < next {
+			continue
+		}
+		if first > within.Last {
+			break
+		}
+		if first > next {
+			gaps = append(gaps, wire.Arc{First: next, Last: first - 1})
+		}
+		if last >= within.Last {
+			return gaps
+		}
+		next = last + 1
+	}
+	return append(gaps, wire.Arc{First: next, Last: within.Last})
+}

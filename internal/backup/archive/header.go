@@ -1,0 +1,112 @@
+package archive
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// ID names a backup: all its files have it.
+type ID [16]byte
+
+// String is 32 hexadecimal digits.
+func (id ID) String() string { return hex.EncodeToString(id[:]) }
+
+// MarshalText prints the digits.
+func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
+
+// UnmarshalText reads them.
+func (id *ID) UnmarshalText(t []byte) error {
+	b, err := hex.DecodeString(string(t))
+	if err != nil || len(b) != len(id) {
+		return foci.Errorf(foci.Invalid, "%q is not the id of a backup", foci.Clip(string(t)))
+	}
+	copy(id[:], b)
+	return nil
+}
+
+// Header is what a file begins with.
+type Header struct {
+	Backup  ID
+	Cluster string
+	Node    foci.NodeID // one of the cluster: another cluster may have the same name
+	Epoch   foci.Epoch  // of the layout when the file was begun
+	Time    int64       // when the backup began, nanoseconds since 1970
+	First   uint64      // the first prefix of the range
+}
+
+const (
+	magic      = "FOCI BAK"
+	format     = 1
+	maxCluster = 255
+)
+
+// The kinds of frames.
+const (
+	frameHeader = 1
+	frameRecord = 2
+	frameEnd    = 3
+)
+
+// A frame is a kind (u8), the lengths of head and payload (u32 each), both, and a checksum
+// of all of that.
+const (
+	frameStart = 1 + 4 + 4
+	maxHead    = 16 << 10 // of a record without its payload
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// appendFrame encodes a frame without its payload and checksum; head appends its head.
+func appendFrame(b []byte, kind byte, payload int, head func([]byte) []byte) []byte {
+	b = append(b[:0], kind, 0, 0, 0, 0, 0, 0, 0, 0)
+	b = head(b)
+	binary.LittleEndian.PutUint32(b[1:], uint32(len(b)-frameStart))
+	binary.LittleEndian.PutUint32(b[5:], uint32(payload))
+	return b
+}
+
+// Append encodes.
+func (h *Header) Append(b []byte) []byte {
+	b = codec.AppendU32(append(b, magic...), format)
+	b = codec.AppendString(append(b, h.Backup[:]...), h.Cluster)
+	b = append(b, h.Node[:]...)
+	b = codec.AppendU64(codec.AppendU64(b, uint64(h.Epoch)), uint64(h.Time))
+	return codec.AppendU64(b, h.First)
+}
+
+// Decode decodes. Another format is malformed: [Open] names it.
+func (h *Header) Decode(r *codec.Reader) {
+	var m [len(magic)]byte
+	r.Fixed(m[:])
+	if string(m[:]) != magic || r.U32() != format {
+		r.Fail()
+	}
+	r.Fixed(h.Backup[:])
+	h.Cluster = r.String(maxCluster)
+	r.Fixed(h.Node[:])
+	h.Epoch, h.Time, h.First = foci.Epoch(r.U64()), r.I64(), r.U64()
+}
+
+const (
+	suffix    = ".foci"
+	tmpSuffix = ".tmp"
+)
+
+// fileName is the name of the file of a range of prefixes.
+func fileName(first, last uint64) string { return fmt.Sprintf("%016x-%016x%s", first, last, suffix) }
+
+// parseName is the range of a file of that name; ok reports whether it is one.
+func parseName(name string) (first, last uint64, ok bool) {
+	n, err := fmt.Sscanf(strings.TrimSuffix(name, suffix), "%016x-%016x", &first, &last)
+	return first, last, err == nil && n == 2 && first <= last && fileName(first, last) == name
+}
+
+// end is the last prefix of the ring.
+const end = math.MaxUint64

@@ -1,0 +1,165 @@
+package archive
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// ManifestName is the file that makes a backup whole.
+const ManifestName = "manifest.json"
+
+const maxManifest = 256 << 20 // 800,000 files
+
+// Point is a prefix of ids; in JSON 16 hexadecimal digits.
+type Point uint64
+
+// String prints the digits.
+func (p Point) String() string {
+	s := strconv.FormatUint(uint64(p), 16)
+	return strings.Repeat("0", 16-len(s)) + s
+}
+
+// MarshalText prints the digits.
+func (p Point) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
+
+// UnmarshalText reads them.
+func (p *Point) UnmarshalText(t []byte) error {
+	n, err := strconv.ParseUint(string(t), 16, 64)
+	if *p = Point(n); err != nil || p.String() != string(t) {
+		return foci.Errorf(foci.Invalid, "point %q: want 16 hexadecimal digits", foci.Clip(string(t)))
+	}
+	return nil
+}
+
+// Manifest lists the files of a whole backup.
+type Manifest struct {
+	Format  int                     `json:"format"`
+	Backup  ID                      `json:"backup"`
+	Cluster string                  `json:"cluster"`
+	Epoch   foci.Epoch              `json:"epoch"`            // of the layout at the end
+	Began   time.Time               `json:"began"`            // each write acknowledged before is in it
+	Ended   time.Time               `json:"ended"`            // none that began later is
+	Groups  map[string][]foci.Group `json:"groups,omitempty"` // of buckets that have their own
+	Total   Counts                  `json:"total"`
+	Files   []File                  `json:"files"`            // by range; they cover the ring
+	Sum     string                  `json:"sha256,omitempty"` // of this file without this line
+}
+
+// Bytes is the size of all files.
+func (m *Manifest) Bytes() (n int64) {
+	for i := range m.Files {
+		n += m.Files[i].Size
+	}
+	return n
+}
+
+// encode returns the bytes of the file.
+func (m *Manifest) encode() ([]byte, error) {
+	c := *m
+	c.Sum = ""
+	b, err := json.MarshalIndent(&c, "", " ")
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256(b)
+	c.Sum = hex.EncodeToString(sum[:])
+	b, err = json.MarshalIndent(&c, "", " ")
+	return append(b, '\n'), err
+}
+
+// Write completes m and writes it. The backup is whole then.
+func (m *Manifest) Write(fsys vfs.FS, dir string) error {
+	m.Format, m.Total = format, Counts{}
+	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+	for i := range m.Files {
+		m.Total.Add(&m.Files[i].Counts)
+	}
+	if err := m.check(); err != nil {
+		return err
+	}
+	b, err := m.encode()
+	if err == nil && len(b) > maxManifest {
+		err = foci.Errorf(foci.TooLarge, "%d files are too many for one backup", len(m.Files))
+	}
+	if err == nil {
+		err = vfs.WriteFile(fsys, fsys.PathJoin(dir, ManifestName), b)
+	}
+	return failed(err)
+}
+
+// check reports files that do not cover the ring once.
+func (m *Manifest) check() error {
+	var total Counts
+	next, over := uint64(0), false
+	for i := range m.Files {
+		f := &m.Files[i]
+		first, last, ok := parseName(f.Name)
+		if !ok || first != uint64(f.First) || last != uint64(f.Last) {
+			return damaged("file %d has another name than its range", i+1)
+		}
+		if over || first != next {
+			return damaged("the files before and from %s on do not join", f.Name)
+		}
+		next, over = last+1, last == end
+		total.Add(&f.Counts)
+	}
+	if !over {
+		return damaged("no file reaches the end of the ring")
+	}
+	if total != m.Total {
+		return damaged("the totals are not those of the files")
+	}
+	return nil
+}
+
+// ReadManifest reads the manifest of a backup. Without one the backup is incomplete: the
+// error is NotFound.
+func ReadManifest(fsys vfs.FS, dir string) (*Manifest, error) {
+	b, err := vfs.ReadTextFile(fsys, fsys.PathJoin(dir, ManifestName), maxManifest)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, &foci.Error{
+			Kind: foci.NotFound, Where: dir, Msg: "there is no " + ManifestName + ": it is no whole backup",
+			Fix: "if foci backup was interrupted there, run it again with the same directory",
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	m, err := parseManifest(b)
+	if err != nil {
+		return nil, &foci.Error{Kind: foci.KindOf(err), Where: fsys.PathJoin(dir, ManifestName), Err: err, Msg: "the manifest cannot be used", Fix: "use another copy of the backup"}
+	}
+	return m, nil
+}
+
+// sameJSON reports whether two JSON texts differ at most in white space between their tokens.
+func sameJSON(a, b []byte) bool {
+	var x, y bytes.Buffer
+	return json.Compact(&x, a) == nil && json.Compact(&y, b) == nil && bytes.Equal(x.Bytes(), y.Bytes())
+}
+
+func parseManifest(b []byte) (*Manifest, error) {
+	m := new(Manifest)
+	if err := json.Unmarshal(b, m); err != nil {
+		return nil, damaged("%w", err)
+	}
+	if m.Format > format {
+		return nil, foci.Errorf(foci.Invalid, "it is of a later version of foci: use that one")
+	}
+	again, err := m.encode()
+	if err != nil || !sameJSON(again, b) {
+		return nil, damaged("its checksum does not match")
+	}
+	return m, m.check()
+}

@@ -1,0 +1,196 @@
+package archive
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"hash/crc32"
+	"io"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Reader reads a file and verifies all of it.
+type Reader struct {
+	Header Header
+	buf    *bufio.Reader
+	sum    hash.Hash
+	size   int64
+	tally  *tally
+	last   uint64
+	body   []byte // of the last frame, if its memory is used again
+}
+
+// NewReader begins with a file, and reads its header.
+func NewReader(from io.Reader) (*Reader, error) {
+	r := &Reader{sum: sha256.New()}
+	r.buf = bufio.NewReaderSize(io.TeeReader(from, r.sum), 256<<10)
+	start, err := r.buf.Peek(frameStart + len(magic) + 4)
+	switch {
+	case err != nil:
+		return nil, cut(err)
+	case string(start[frameStart:][:len(magic)]) != magic:
+		return nil, foci.Errorf(foci.Corrupt, "it is not a file of a backup")
+	case binary.LittleEndian.Uint32(start[frameStart+len(magic):]) > format:
+		return nil, &foci.Error{Kind: foci.Invalid, Msg: "it is of a later version of foci", Fix: "use that one"}
+	}
+	kind, head, _, err := r.frame(true)
+	if err == nil && kind != frameHeader {
+		err = damaged("it does not begin with a header")
+	}
+	if err == nil {
+		err = whole(head, &r.Header)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.tally = newTally(r.Header.First)
+	return r, nil
+}
+
+// Next returns the next record, and io.EOF after the last one: then the whole file was as it
+// was written. With reuse the memory of the record is that of the last one.
+func (r *Reader) Next(reuse bool) (*record.Record, error) {
+	kind, head, payload, err := r.frame(reuse)
+	if err != nil {
+		return nil, err
+	}
+	switch kind {
+	case frameRecord:
+		rec := new(record.Record)
+		if err := whole(head, rec); err != nil {
+			return nil, err
+		}
+		rec.Payload = payload
+		if err := rec.Check(); err != nil {
+			return nil, foci.Errorf(foci.Corrupt, "%w", err)
+		}
+		if err := r.tally.add(rec); err != nil {
+			return nil, damaged("%w", err)
+		}
+		return rec, nil
+	case frameEnd:
+		return nil, r.finish(head)
+	}
+	return nil, damaged("a frame of kind %d", kind)
+}
+
+// finish reads the end mark, which nothing may follow.
+func (r *Reader) finish(head []byte) error {
+	r.tally.finish()
+	if len(head) != 8*6 {
+		return damaged("the end mark has %d bytes", len(head))
+	}
+	r.last = binary.LittleEndian.Uint64(head)
+	if string(appendEnd(nil, r.last, &r.tally.counts)) != string(head) {
+		return damaged("the end mark counts other records than there are")
+	}
+	if r.last < r.Header.First || r.tally.object.Prefix() > r.last {
+		return damaged("it has objects beyond its range")
+	}
+	if _, err := r.buf.ReadByte(); !errors.Is(err, io.EOF) {
+		return damaged("bytes follow the end mark")
+	}
+	return io.EOF
+}
+
+// File describes the file, after [Reader.Next] has returned io.EOF.
+func (r *Reader) File() File {
+	first := r.Header.First
+	return File{
+		Name: fileName(first, r.last), First: Point(first), Last: Point(r.last), Size: r.size,
+		SHA256: hex.EncodeToString(r.sum.Sum(nil)), Counts: r.tally.counts,
+	}
+}
+
+// frame reads one frame.
+func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) {
+	var start [frameStart]byte
+	if _, err := io.ReadFull(r.buf, start[:]); err != nil {
+		return 0, nil, nil, cut(err)
+	}
+	h, p := binary.LittleEndian.Uint32(start[1:]), binary.LittleEndian.Uint32(start[5:])
+	if h > maxHead || p > foci.MaxPayload {
+		return 0, nil, nil, damaged("a frame of %d and %d bytes", h, p)
+	}
+	n := int(h + p + 4)
+	buf := r.body
+	if !reuse {
+		buf = make([]byte, n)
+	} else if cap(buf) < n {
+		buf = make([]byte, n, max(n, min(2*n, maxHead+foci.MaxPayload+4)))
+		r.body = buf
+	}
+	buf = buf[:n]
+	if _, err := io.ReadFull(r.buf, buf); err != nil {
+		return 0, nil, nil, cut(err)
+	}
+	r.size += int64(frameStart + n)
+	if p > 0 && start[0] != frameRecord {
+		return 0, nil, nil, damaged("a frame of kind %d with content", start[0])
+	}
+	sum := crc32.Update(crc32.Checksum(start[:], castagnoli), castagnoli, buf[:n-4])
+	if sum != binary.LittleEndian.Uint32(buf[n-4:]) {
+		return 0, nil, nil, damaged("a checksum does not match, before byte %d", r.size)
+	}
+	return start[0], buf[:h:h], buf[h : h+p : h+p], nil
+}
+
+// whole decodes a message that takes all of b.
+func whole(b []byte, m codec.Message) error {
+	r := codec.NewReader(b)
+	if m.Decode(r); r.Bad() || r.More() {
+		return damaged("a malformed %T of %d bytes", m, len(b))
+	}
+	return nil
+}
+
+func cut(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return damaged("it ends too early")
+	}
+	return failed(err)
+}
+
+func damaged(format string, args ...any) error { return foci.Errorf(foci.Corrupt, format, args...) }
+
+// Open opens a file of a directory. Its caller closes it.
+func Open(fs vfs.FS, dir, name string) (*Reader, io.Closer, error) {
+	f, err := fs.Open(fs.PathJoin(dir, name))
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := NewReader(f)
+	if err != nil {
+		return nil, nil, errors.Join(err, f.Close())
+	}
+	return r, f, nil
+}
+
+// Verify reads a whole file. more is called after each record with the bytes read since the
+// last call, and ends the reading by an error.
+func Verify(fs vfs.FS, dir, name string, more func(bytes int64) error) (Header, File, error) {
+	r, f, err := Open(fs, dir, name)
+	if err != nil {
+		return Header{}, File{}, err
+	}
+	for at := int64(0); err == nil; at = r.size {
+		if err = more(r.size - at); err == nil {
+			_, err = r.Next(true)
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		return r.Header, File{}, errors.Join(err, f.Close())
+	}
+	file := r.File()
+	if file.Name != name {
+		return r.Header, file, errors.Join(damaged("it was renamed: it is %s", file.Name), f.Close())
+	}
+	return r.Header, file, f.Close()
+}

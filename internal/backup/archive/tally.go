@@ -1,0 +1,136 @@
+package archive
+
+import (
+	"bytes"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// Counts are what a file or a backup holds.
+type Counts struct {
+	Objects uint64 `json:"objects"` // removed ones included
+	Live    uint64 `json:"live"`    // of these: objects with content
+	Records uint64 `json:"records"` // transactions of objects
+	Chunks  uint64 `json:"chunks"`  // of large objects
+	Bytes   uint64 `json:"bytes"`   // of payload
+}
+
+// Add adds o.
+func (c *Counts) Add(o *Counts) {
+	c.Objects += o.Objects
+	c.Live += o.Live
+	c.Records += o.Records
+	c.Chunks += o.Chunks
+	c.Bytes += o.Bytes
+}
+
+// tally counts the records of a file and refuses those that do not belong where they
+// stand.
+type tally struct {
+	counts Counts
+	first  uint64
+
+	object  foci.ID
+	version foci.Version // the last one of the object
+	vote    record.Vote  // on the object so far
+
+	own   map[foci.UploadID]upload // what the object names, or may
+	fresh map[foci.UploadID]upload // chunks since its last record: they may be of the next object
+}
+
+// maxUploads bounds the memory that a file can take: more than an object has.
+const maxUploads = foci.MaxAppends
+
+// upload is the chunks of one upload so far.
+type upload struct {
+	chunks  uint32
+	size    uint64
+	version foci.Version
+}
+
+func newTally(first uint64) *tally {
+	return &tally{first: first, own: map[foci.UploadID]upload{}, fresh: map[foci.UploadID]upload{}}
+}
+
+// add counts a record, which has been checked by itself.
+func (t *tally) add(r *record.Record) error {
+	if r.Op == record.OpChunk {
+		return t.chunk(r)
+	}
+	if r.ID != t.object || t.version.IsZero() {
+		if r.ID.Prefix() < t.first || !t.version.IsZero() && bytes.Compare(r.ID[:], t.object[:]) <= 0 {
+			return foci.Errorf(foci.Corrupt, "object %v is out of order", r.Name)
+		}
+		t.finish()
+		t.own, t.fresh = t.fresh, t.own
+		clear(t.fresh)
+		t.object, t.version = r.ID, foci.Version{}
+		t.counts.Objects++
+	}
+	for id, u := range t.fresh {
+		t.own[id] = u
+	}
+	clear(t.fresh)
+	if !t.version.Less(r.Version) {
+		return foci.Errorf(foci.Corrupt, "version %v of %v is out of order", r.Version, r.Name)
+	}
+	if r.Manifest {
+		head, err := record.DecodeHead(r.Payload)
+		if err != nil {
+			return err
+		}
+		for i := range head {
+			if !t.has(&head[i]) {
+				return foci.Errorf(foci.Corrupt, "version %v of %v lacks chunks", r.Version, r.Name)
+			}
+		}
+	}
+	t.version = r.Version
+	if r.Op.IsBase() {
+		t.vote = record.Vote{Base: r.Version, BaseOp: r.Op}
+	}
+	t.vote.Include(&r.Entry)
+	t.counts.Records++
+	t.counts.Bytes += uint64(r.Length)
+	return nil
+}
+
+func (t *tally) chunk(r *record.Record) error {
+	var m record.ChunkMeta
+	if err := codec.Unmarshal(r.Meta, &m); err != nil {
+		return err
+	}
+	if len(t.own)+len(t.fresh) > maxUploads {
+		return foci.Errorf(foci.TooLarge, "%v has over %d uploads", r.Name, maxUploads)
+	}
+	all := t.fresh
+	if _, ok := t.own[m.Upload]; ok {
+		all = t.own
+	}
+	u := all[m.Upload]
+	if m.Index != u.chunks || u.chunks > 0 && u.version != r.Version {
+		return foci.Errorf(foci.Corrupt, "chunk %d of %v is out of order", m.Index, r.Name)
+	}
+	all[m.Upload] = upload{chunks: u.chunks + 1, size: u.size + r.Size, version: r.Version}
+	t.counts.Chunks++
+	t.counts.Bytes += uint64(r.Length)
+	return nil
+}
+
+// held is how many chunks of an upload there are.
+func (t *tally) held(id foci.UploadID) int { return int(max(t.own[id].chunks, t.fresh[id].chunks)) }
+
+func (t *tally) has(m *record.Manifest) bool {
+	u := t.own[m.Upload]
+	return int(u.chunks) == m.Chunks() && u.size == m.Size && u.version == m.Version
+}
+
+// finish ends the object.
+func (t *tally) finish() {
+	if !t.version.IsZero() && t.vote.Exists() {
+		t.counts.Live++
+	}
+	t.vote = record.Vote{}
+}

@@ -1,0 +1,139 @@
+package archive
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"hash/crc32"
+	"io"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// File is a whole file of a backup.
+type File struct {
+	Name   string `json:"name"`
+	First  Point  `json:"first"`
+	Last   Point  `json:"last"` // prefix of the range
+	Size   int64  `json:"size"`
+	SHA256 string `json:"sha256"`
+	Counts
+}
+
+// Writer writes the file of one range. It has another name until it is whole.
+type Writer struct {
+	fs    vfs.FS
+	dir   string
+	tmp   string
+	file  vfs.File
+	buf   *bufio.Writer
+	sum   hash.Hash
+	size  int64
+	tally *tally
+	head  []byte
+	err   error
+}
+
+// Create begins a file in a directory.
+func Create(fs vfs.FS, dir string, h Header) (*Writer, error) {
+	w := &Writer{fs: fs, dir: dir, sum: sha256.New(), tally: newTally(h.First)}
+	w.tmp = fs.PathJoin(dir, Point(h.First).String()+tmpSuffix)
+	var err error
+	if w.file, err = vfs.CreatePrivate(fs, w.tmp); err != nil {
+		return nil, failed(err)
+	}
+	w.buf = bufio.NewWriterSize(io.MultiWriter(w.file, w.sum), 256<<10)
+	w.frame(frameHeader, nil, h.Append)
+	if w.err != nil {
+		w.Abandon()
+		return nil, failed(w.err)
+	}
+	return w, nil
+}
+
+// frame writes one frame. The first error stays.
+func (w *Writer) frame(kind byte, payload []byte, head func([]byte) []byte) {
+	w.head = appendFrame(w.head, kind, len(payload), head)
+	sum := crc32.Update(crc32.Checksum(w.head, castagnoli), castagnoli, payload)
+	for _, part := range [][]byte{w.head, payload, codec.AppendU32(nil, sum)} {
+		if w.err != nil {
+			return
+		}
+		_, w.err = w.buf.Write(part)
+		w.size += int64(len(part))
+	}
+}
+
+// Add adds a record, which its caller has checked. Objects are added by id, the records of
+// each in version order, and the chunks of a large one before the first record that names
+// them, in their order.
+func (w *Writer) Add(r *record.Record) error {
+	if err := w.tally.add(r); err != nil {
+		return err
+	}
+	w.frame(frameRecord, r.Payload, r.Append)
+	return failed(w.err)
+}
+
+// Chunks is how many chunks of an upload were added for the present or the next object.
+func (w *Writer) Chunks(id foci.UploadID) int { return w.tally.held(id) }
+
+// Size is the number of bytes so far.
+func (w *Writer) Size() int64 { return w.size }
+
+// Finish ends the file, whose range ends with a prefix. It returns when the file is durable
+// and has its name.
+func (w *Writer) Finish(last uint64) (File, error) {
+	w.tally.finish()
+	c := &w.tally.counts
+	w.frame(frameEnd, nil, func(b []byte) []byte { return appendEnd(b, last, c) })
+	f := File{Name: fileName(w.tally.first, last), First: Point(w.tally.first), Last: Point(last), Size: w.size, Counts: *c}
+	if w.err == nil {
+		w.err = w.buf.Flush()
+	}
+	if w.err == nil {
+		w.err = w.file.Sync()
+	}
+	if w.err != nil {
+		err := w.err
+		w.Abandon()
+		return f, failed(err)
+	}
+	f.SHA256 = hex.EncodeToString(w.sum.Sum(nil))
+	err := w.file.Close()
+	if err == nil {
+		err = w.fs.Rename(w.tmp, w.fs.PathJoin(w.dir, f.Name))
+	}
+	if err == nil {
+		err = vfs.SyncDir(w.fs, w.dir)
+	}
+	return f, failed(err)
+}
+
+// Abandon removes the file.
+func (w *Writer) Abandon() {
+	_ = w.file.Close() // it is removed
+	_ = w.fs.Remove(w.tmp)
+}
+
+func appendEnd(b []byte, last uint64, c *Counts) []byte {
+	b = codec.AppendU64(codec.AppendU64(codec.AppendU64(b, last), c.Objects), c.Live)
+	return codec.AppendU64(codec.AppendU64(codec.AppendU64(b, c.Records), c.Chunks), c.Bytes)
+}
+
+// failed adds the remedy to an error of the disk.
+func failed(err error) error {
+	var known *foci.Error
+	switch {
+	case err == nil || errors.As(err, &known):
+		return err
+	case vfs.IsFull(err):
+		return &foci.Error{Kind: foci.ReadOnly, Msg: "the disk is full", Err: err, Fix: "make space and run the command again: it goes on where it was"}
+	}
+	return &foci.Error{Kind: foci.Internal, Msg: "the disk failed", Err: err, Fix: "run the command again: it goes on where it was"}
+}

@@ -1,0 +1,147 @@
+package bench
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/usage"
+)
+
+// Cost is what the operations of a load took of the machines. Processor time is that of
+// all threads, user and system, in microseconds for each operation that succeeded; 0
+// means unknown.
+type Cost struct {
+	Client   float64 `json:"cpu_client_us"`       // of this process, during the load
+	Nodes    float64 `json:"cpu_nodes_us"`        // of all nodes together, until they are quiet again
+	Resident uint64  `json:"node_resident_bytes"` // memory after the load, of the node that holds the most
+}
+
+// nodeReports are what the nodes that answer report.
+type nodeReports map[foci.NodeID]*client.NodeReport
+
+// resident is the memory of the node that holds the most.
+func (all nodeReports) resident() (most uint64) {
+	for _, r := range all {
+		most = max(most, r.Resident)
+	}
+	return most
+}
+
+// meter measures the cost of a load. It belongs to one goroutine.
+type meter struct {
+	client *client.Client
+	nodes  int // that have answered at once
+	before nodeReports
+	own    time.Duration
+}
+
+func (m *meter) start(ctx context.Context) (err error) {
+	if m.before, err = m.reports(ctx); err != nil {
+		return err
+	}
+	runtime.GC() // the load does not pay for what was measured before it
+	m.own = usage.Processor()
+	return nil
+}
+
+// stop returns the cost since the start.
+func (m *meter) stop(ctx context.Context, results []Result) (c Cost, err error) {
+	own := usage.Processor() - m.own
+	loaded, err := m.reports(ctx)
+	if err != nil {
+		return c, err
+	}
+	after, err := m.quiet(ctx)
+	if err != nil {
+		return c, err
+	}
+	n := int64(0)
+	for i := range results {
+		n += results[i].Count
+	}
+	each := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 / float64(max(n, 1)) }
+	c.Resident = loaded.resident()
+	c.Client = each(own)
+	if used, known := processorSince(m.before, after); known {
+		c.Nodes = each(used)
+	}
+	return c, nil
+}
+
+// processorSince is the processor time of all nodes between two reports of each. It is
+// not known if a node was started or ended in between, or does not report it.
+func processorSince(before, after nodeReports) (total time.Duration, known bool) {
+	if len(before) != len(after) {
+		return 0, false
+	}
+	for id, a := range after {
+		b := before[id]
+		if b == nil || b.Incarnation != a.Incarnation || a.Processor == 0 {
+			return 0, false
+		}
+		total += a.Processor - b.Processor
+	}
+	return total, true
+}
+
+// Nodes are quiet when all together use less than this part of one processor between two
+// looks. They are not waited for longer than quietWithin: they may have other clients.
+const (
+	quietPart   = 0.1
+	quietLook   = 100 * time.Millisecond
+	quietWithin = 2 * time.Second
+)
+
+// quiet waits until the nodes have done what a load leaves behind: the last replica of
+// puts, flushes and compactions. Else the next measurement would pay for it. It returns
+// their last reports.
+func (m *meter) quiet(ctx context.Context) (nodeReports, error) {
+	look := time.NewTicker(quietLook)
+	defer look.Stop()
+	began := time.Now()
+	last, err := m.reports(ctx)
+	for at := began; err == nil; {
+		select {
+		case <-look.C:
+		case <-ctx.Done():
+			return nil, foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx))
+		}
+		var now nodeReports
+		if now, err = m.reports(ctx); err != nil {
+			break
+		}
+		used, known := processorSince(last, now)
+		if known && used.Seconds() < quietPart*time.Since(at).Seconds() || time.Since(began) > quietWithin {
+			return now, nil
+		}
+		last, at = now, time.Now()
+	}
+	return nil, err
+}
+
+// reports asks all nodes. When fewer answer than before it asks again, a few times: nodes
+// under load may be late.
+func (m *meter) reports(ctx context.Context) (nodeReports, error) {
+	const times = 5
+	out := nodeReports{}
+	for range times {
+		nodes, err := m.client.Nodes(ctx)
+		if err != nil {
+			return nil, err
+		}
+		clear(out)
+		for i := range nodes {
+			if nodes[i].Node != nil {
+				out[nodes[i].ID] = nodes[i].Node
+			}
+		}
+		if len(out) >= m.nodes {
+			break
+		}
+	}
+	m.nodes = len(out)
+	return out, nil
+}

@@ -1,0 +1,131 @@
+package bench
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Bounds on the measurement of a disk, in bytes: what is written in all, and what
+// one fdatasync commits, as in a store.
+const (
+	diskBytes   = 1 << 30
+	commitBytes = 16 << 20
+)
+
+// errOver tells writers that the measurement has ended.
+var errOver = errors.New("the measurement is over")
+
+// Disk measures the disk's bound on puts: records appended to p.Files files at once,
+// each by p.Callers writers that share fdatasyncs (group commit). The rate is that of
+// one file: replicas on one machine write as many logs, and a put is in all of them.
+// The files are made in p.Dir and removed afterwards.
+func (p *Probe) Disk(ctx context.Context) (Rate, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.Time)
+	defer cancel()
+	buf := make([]byte, p.Size)
+	_, _ = rand.Read(buf)
+	logs := make([]*commitLog, p.Files)
+	for i := range logs {
+		name := filepath.Join(p.Dir, "foci-bench-"+rand.Text())
+		f, err := vfs.Create(vfs.OS(), name)
+		if err != nil {
+			return Rate{}, err
+		}
+		defer func() { _ = errors.Join(f.Close(), vfs.OS().Remove(name)) }() // its content is of no use
+		logs[i] = &commitLog{f: f, queue: make(chan chan error, p.Callers), most: max(1, commitBytes/max(1, p.Size))}
+	}
+	each := diskBytes / int64(p.Files*p.Callers*max(p.Size, 1)) // records of one writer
+	counts := make([]int64, p.Files)
+	errs := make([]error, p.Files)
+	var all sync.WaitGroup
+	began := time.Now()
+	for i, l := range logs {
+		all.Go(func() { counts[i], errs[i] = l.load(ctx, buf, p.Callers, max(1, each)) })
+	}
+	all.Wait()
+	r := rateOf(sum(counts), p.Size, time.Since(began))
+	return Rate{r.PerSecond / float64(p.Files), r.Bytes / float64(p.Files)}, errors.Join(errs...)
+}
+
+// commitLog is a minimal group commit: it writes the waiting records, then one
+// fdatasync acknowledges them all.
+type commitLog struct {
+	f     vfs.File
+	queue chan chan error
+	most  int // records that one fdatasync commits
+}
+
+// load appends buf from several writers until ctx ends, or each has done so often, and
+// returns how many records were committed.
+func (l *commitLog) load(ctx context.Context, buf []byte, writers int, each int64) (int64, error) {
+	var committer, all sync.WaitGroup
+	committer.Go(func() { l.run(ctx, buf) })
+	counts := make([]int64, writers)
+	errs := make([]error, writers)
+	for i := range writers {
+		all.Go(func() {
+			done := make(chan error, 1)
+			for counts[i] < each {
+				l.queue <- done
+				if err := <-done; err != nil {
+					errs[i] = err
+					return
+				}
+				counts[i]++
+			}
+		})
+	}
+	all.Wait()
+	close(l.queue)
+	committer.Wait()
+	for i := range errs {
+		if errors.Is(errs[i], errOver) {
+			errs[i] = nil
+		}
+	}
+	return sum(counts), errors.Join(errs...)
+}
+
+// run commits until the queue is closed. Once ctx has ended it commits nothing more,
+// but for the first batch: a very slow disk has a rate, too.
+func (l *commitLog) run(ctx context.Context, buf []byte) {
+	var waiting []chan error
+	committed := false
+	for first := range l.queue {
+		if committed && ctx.Err() != nil {
+			first <- errOver
+			continue
+		}
+		waiting = append(waiting[:0], first)
+		for range min(len(l.queue), l.most-1) {
+			waiting = append(waiting, <-l.queue)
+		}
+		var err error
+		for range waiting {
+			if _, e := l.f.Write(buf); e != nil {
+				err = e
+			}
+		}
+		if e := l.f.SyncData(); e != nil {
+			err = e
+		}
+		for _, w := range waiting {
+			w <- err
+		}
+		committed = true
+	}
+}
+
+func sum(counts []int64) int64 {
+	var n int64
+	for _, c := range counts {
+		n += c
+	}
+	return n
+}

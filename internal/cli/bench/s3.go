@@ -1,0 +1,210 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+)
+
+// S3Options say how [S3] measures.
+type S3Options struct {
+	Endpoint             string // URL of a node that serves S3
+	AccessKey, SecretKey string
+	Callers              int           // at a time
+	Runs                 int           // of all rows; the figures are medians
+	Count                int64         // operations of a row at most; 0: as many as it has
+	Time                 time.Duration // of each load: no operation begins later
+	Progress             func(string)  // is told what is measured next; may be nil
+}
+
+// S3Report is what [S3] measured.
+type S3Report struct {
+	Runs int     `json:"runs"`
+	Rows []Doors `json:"rows"`
+}
+
+// Doors is one row of [S3]: the same operations by the Go client and by S3.
+type Doors struct {
+	Op     string `json:"op"`
+	Size   int64  `json:"size"`
+	Client Door   `json:"client"`
+	S3     Door   `json:"s3"`
+	// Ratio is that of the operations per second, S3 by client.
+	Ratio float64 `json:"ratio"`
+	// More is the processor time that an operation takes more by S3, in this process and the nodes.
+	More float64 `json:"s3_more_cpu_us"`
+}
+
+// Door is what one of the two did.
+type Door struct {
+	PerSecond float64 `json:"ops_per_second"`
+	P50       float64 `json:"p50_us"`
+	P99       float64 `json:"p99_us"`
+	CPU       float64 `json:"cpu_us"` // for each operation, of this process and all nodes; 0: unknown
+}
+
+func (d *Doors) figures() []*float64 {
+	return []*float64{
+		&d.Client.PerSecond, &d.Client.P50, &d.Client.P99, &d.Client.CPU,
+		&d.S3.PerSecond, &d.S3.P50, &d.S3.P99, &d.S3.CPU, &d.Ratio, &d.More,
+	}
+}
+
+// s3Works are the sizes, each with how many objects are put and got.
+var s3Works = []work{{size: 1 << 10, puts: 10_000, gets: 20_000}, {size: 64 << 10, puts: 3000, gets: 6000}, {size: 4 << 20, puts: 200, gets: 400}}
+
+// S3 measures puts and gets by the Go client and by S3 in turn, so that both find the machine alike.
+// It removes the objects, unless ctx ends.
+func S3(ctx context.Context, s *client.Session, o *S3Options) (*S3Report, error) {
+	d := o.dial()
+	defer d.web.CloseIdleConnections()
+	var runs [][]Doors
+	for run := range o.Runs {
+		var rows []Doors
+		for _, w := range s3Works {
+			if o.Progress != nil {
+				o.Progress(fmt.Sprintf("run %d of %d: %d KiB", run+1, o.Runs, w.size>>10))
+			}
+			both, err := w.doors(ctx, newTarget(s, w.size), &s3Caller{newTarget(s, w.size), d}, o)
+			if err != nil {
+				return nil, err
+			}
+			rows = append(rows, both...)
+		}
+		runs = append(runs, rows)
+	}
+	return &S3Report{o.Runs, medianRows(runs, (*Doors).figures)}, nil
+}
+
+// door is where S3 is served.
+type door struct {
+	*S3Options
+	web    *http.Client
+	header http.Header // header is added to every request.
+}
+
+func (o *S3Options) dial() *door {
+	return &door{S3Options: o, web: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers, DisableCompression: true, ExpectContinueTimeout: time.Minute}}}
+}
+
+// doors measures one size.
+func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Options) ([]Doors, error) {
+	puts, gets := w.puts, w.gets
+	if o.Count > 0 {
+		puts, gets = min(puts, o.Count), min(gets, o.Count)
+	}
+	var ownStored, otherStored int64
+	put := Doors{Op: "put", Size: w.size}
+	get := Doors{Op: "get", Size: w.size}
+	var err error
+	for _, step := range []struct {
+		d      *Door
+		count  int64
+		do     func(context.Context, int64) error
+		stored *int64
+	}{
+		{&put.Client, puts, own.put, &ownStored},
+		{&put.S3, puts, other.put, &otherStored},
+		{&get.Client, gets, func(ctx context.Context, i int64) error { return own.get(ctx, i%ownStored) }, nil},
+		{&get.S3, gets, func(ctx context.Context, i int64) error { return other.get(ctx, i%otherStored) }, nil},
+	} {
+		r, err := own.measure(ctx, &Options{Size: w.size, Count: step.count, Concurrency: o.Callers, Time: o.Time, Files: 1}, []Op{{Size: w.size, Do: step.do}})
+		if err != nil {
+			return nil, err
+		}
+		res := &r.Results[0]
+		if res.Errors > 0 || res.Count == 0 {
+			return nil, foci.Errorf(foci.Internal, "%d of %d operations failed, the first with: %s", res.Errors, step.count, res.FirstErr)
+		}
+		if step.stored != nil {
+			*step.stored = res.Count
+		}
+		*step.d = Door{PerSecond: res.PerSecond, P50: res.P50, P99: res.P99}
+		if r.Nodes > 0 {
+			step.d.CPU = r.Client + r.Nodes
+		}
+	}
+	if err = own.remove(ctx, ownStored); err == nil {
+		err = other.remove(ctx, otherStored)
+	}
+	rows := []Doors{put, get}
+	for i := range rows {
+		d := &rows[i]
+		d.Ratio = d.S3.PerSecond / d.Client.PerSecond
+		if d.S3.CPU > 0 && d.Client.CPU > 0 {
+			d.More = d.S3.CPU - d.Client.CPU
+		}
+	}
+	return rows, err
+}
+
+// s3Caller does by S3 what a target does by the Go client.
+type s3Caller struct {
+	*target
+	door *door
+}
+
+func (c *s3Caller) put(ctx context.Context, i int64) error {
+	res, err := c.door.ask(ctx, http.MethodPut, c.name(i).String(), bytes.NewReader(c.bytes))
+	if err != nil {
+		return err
+	}
+	return res.Body.Close()
+}
+
+func (c *s3Caller) get(ctx context.Context, i int64) error {
+	res, err := c.door.ask(ctx, http.MethodGet, c.name(i).String(), nil)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	n, err := drain(res.Body, c.size)
+	if err == nil && n != c.size {
+		return foci.Errorf(foci.Corrupt, "%v: got %d bytes, want %d", c.name(i), n, c.size)
+	}
+	return err
+}
+
+// ask makes a signed request and fails unless it succeeds. The caller closes the answer.
+func (d *door) ask(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, d.Endpoint+"/"+path, body)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(r.Header, d.header)
+	sigv4.Sign(r, d.AccessKey, d.SecretKey, "", time.Now())
+	res, err := d.web.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	if res.StatusCode != http.StatusOK {
+		defer res.Body.Close()
+		text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<10)) // what was read of it
+		return nil, &statusError{method + " " + path, res.Status, text}
+	}
+	return res, nil
+}
+
+// statusError is a response with a status other than 200.
+type statusError struct {
+	request, status string
+	body            []byte
+}
+
+// Error implements error.
+func (e *statusError) Error() string { return fmt.Sprintf("%s: %s: %s", e.request, e.status, e.body) }
+
+// drain reads an answer of so many bytes in long pieces, as the Go client does: [io.Discard] alone
+// would read 8 KiB at a time.
+func drain(r io.Reader, size int64) (int64, error) {
+	const longest = 256 << 10
+	return io.CopyBuffer(struct{ io.Writer }{io.Discard}, r, make([]byte, min(size+1, longest)))
+}

@@ -1,0 +1,158 @@
+package contexts
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/rogpeppe/go-internal/lockedfile"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Where the file is, below the user's configuration directory, and its limit.
+const (
+	folder   = "foci"
+	fileName = "contexts.json"
+	maxFile  = 4 << 20 // bytes
+)
+
+// lockSuffix is appended to the path of the file to name its lock file.
+const lockSuffix = ".lock"
+
+// Load returns the user's contexts; none where the system does not know the user's
+// configuration directory.
+//
+// Kinds of errors: Invalid, for a file that is damaged, or that other users reach.
+func Load() (*All, error) {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return &All{}, nil
+	}
+	path := filepath.Join(dir, folder, fileName)
+	defer lockForReading(path)()
+	return load(path)
+}
+
+// Change changes the user's contexts. The file is there whole, or as it was. A damaged one is
+// replaced.
+func Change(change func(*All) error) error {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return err
+	}
+	return update(filepath.Join(dir, folder, fileName), change)
+}
+
+func load(path string) (*All, error) {
+	refuse := func(err error) error {
+		return &foci.Error{
+			Kind: foci.Invalid, Op: "contexts", Where: path, Msg: "cannot be used", Err: vfs.Cause(err),
+			Fix: "remove it, and foci up or foci context add makes a new one; or name the cluster with --remote and --credential",
+		}
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|noFollow|syscall.O_NONBLOCK, 0)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		return &All{}, nil
+	case err != nil:
+		return nil, refuse(err)
+	}
+	defer f.Close()
+	if err := checkOwn(f); err != nil {
+		return nil, refuse(err)
+	}
+	text, err := files.ReadText(f, maxFile)
+	if errors.Is(err, files.ErrTooLong) {
+		err = fmt.Errorf("over %d bytes", maxFile)
+	}
+	if err != nil {
+		return nil, refuse(err)
+	}
+	a, err := parse(text)
+	if err != nil {
+		return nil, refuse(err)
+	}
+	return a, nil
+}
+
+// parse reads a file and refuses what update does not write.
+func parse(text []byte) (*All, error) {
+	a := new(All)
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(a); err != nil {
+		return nil, err
+	}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		return nil, errors.New("there is more than one value in it")
+	}
+	if len(a.Contexts) > maxAll {
+		return nil, fmt.Errorf("%d contexts, at most %d", len(a.Contexts), maxAll)
+	}
+	for i := range a.Contexts {
+		if err := a.Contexts[i].Validate(); err != nil {
+			return nil, err
+		}
+	}
+	return a, nil
+}
+
+// checkOwn refuses a file that another user owns, reads or writes: who writes it
+// chooses what this user's commands send where.
+func checkOwn(f *os.File) error {
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return errors.New("it is no regular file")
+	case mutant.On(mutant.LooseIndex):
+		return nil
+	}
+	return checkPrivate(f, info)
+}
+
+// update changes the file. Local clusters whose directory is gone leave it.
+func update(path string, change func(*All) error) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	lock, err := lockedfile.OpenFile(path+lockSuffix, os.O_RDWR|os.O_CREATE|noFollow, 0o600)
+	if err != nil {
+		return err
+	}
+	defer lock.Close() // which unlocks it
+	a, err := load(path)
+	if err != nil {
+		a = &All{}
+	}
+	a.Contexts = slices.DeleteFunc(a.Contexts, func(c Context) bool {
+		_, err := os.Stat(c.Credential)
+		return c.Local && c.Credential != "" && errors.Is(err, fs.ErrNotExist)
+	})
+	if err := change(a); err != nil {
+		return err
+	}
+	text, err := json.MarshalIndent(a, "", "  ")
+	if err != nil {
+		return err
+	}
+	mode := fs.FileMode(0o600)
+	if mutant.On(mutant.LooseIndex) {
+		mode = 0o644
+	}
+	return credential.WriteFile(path, append(text, '\n'), mode)
+}

@@ -1,0 +1,53 @@
+package settings
+
+import (
+	"log/slog"
+	"path/filepath"
+
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// credentials are what the settings have a node prove itself with, and what they
+// deny; nil is nothing.
+func (c *Node) credentials(log *slog.Logger) (*auth.Credentials, error) {
+	proof, err := c.proof(event.Of(log, event.Certificate))
+	if err != nil || proof == nil {
+		return nil, err
+	}
+	if c.Auth.Deny != "" {
+		return proof, proof.DenyExpecting(files.OS(), c.Auth.Deny)
+	}
+	return proof, proof.Deny(files.OS(), filepath.Join(c.Dir, denyFile))
+}
+
+// denyFile is the name of the deny list in a node's directory.
+const denyFile = "deny"
+
+// Keys are the cluster keys; nil without any.
+func (c *Node) Keys(log *slog.Logger) (*auth.Keys, error) {
+	if c.Key == "" {
+		return nil, nil
+	}
+	return auth.LoadKeys(files.OS(), c.Key, log)
+}
+
+// proof are the credentials themselves.
+func (c *Node) proof(log *slog.Logger) (*auth.Credentials, error) {
+	keys, err := c.Keys(log)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case c.TLS != (TLS{}):
+		certs, err := auth.LoadCertificates(files.OS(), auth.Files{Cert: c.TLS.Cert, Key: c.TLS.Key, CA: c.TLS.CA, IssuingKey: c.TLS.IssuingKey}, log)
+		if err != nil {
+			return nil, err
+		}
+		return auth.WithCertificates(certs, keys), nil
+	case keys != nil:
+		return auth.WithKeys(keys), nil
+	}
+	return nil, nil
+}

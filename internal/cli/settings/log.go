@@ -1,0 +1,80 @@
+package settings
+
+import (
+	"io"
+	"log/slog"
+	"math"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client/otlp"
+	"github.com/foci-store/foci/internal/base/event"
+)
+
+// Logger returns the log of the node, the events that are taken from it, and its filter.
+func (c *Node) Logger(w io.Writer) (*slog.Logger, *event.Ring, *event.Filter) {
+	ring, filter, opts := new(event.Ring), new(event.Filter), &slog.HandlerOptions{Level: slog.Level(math.MinInt), ReplaceAttr: shown}
+	filter.Set(c.Log)
+	if c.LogFormat == "json" {
+		return slog.New(ring.Keep(slog.NewJSONHandler(w, opts), filter)), ring, filter
+	}
+	return slog.New(ring.Keep(slog.NewTextHandler(w, opts), filter)), ring, filter
+}
+
+// shown is an attribute as a person reads it.
+func shown(_ []string, a slog.Attr) slog.Attr {
+	if d, ok := a.Value.Any().(time.Duration); ok { // else JSON has nanoseconds, without saying so
+		a.Value = slog.StringValue(d.String())
+	}
+	if err, ok := a.Value.Any().(error); ok { // else text has the stack traces of some libraries
+		a.Value = slog.StringValue(err.Error())
+	}
+	return a
+}
+
+// TakeOver sets what may change while a node runs to that of the next settings, and returns the keys
+// of what has changed: what was taken over, and what takes effect when the node starts.
+func (c *Node) TakeOver(next *Node) (taken, restart []string) {
+	if !reflect.DeepEqual(c.Log, next.Log) {
+		c.Log, taken = next.Log, append(taken, "log")
+	}
+	for _, r := range []struct {
+		key string
+		now *Size
+		to  Size
+	}{
+		{"scrub.rate", &c.Scrub.Rate, next.Scrub.Rate},
+		{"repair.rate", &c.Repair.Rate, next.Repair.Rate},
+		{"compaction.rate", &c.Compaction.Rate, next.Compaction.Rate},
+	} {
+		if *r.now != r.to {
+			*r.now, taken = r.to, append(taken, r.key)
+		}
+	}
+	a, b := reflect.ValueOf(*c), reflect.ValueOf(*next)
+	for i := range a.NumField() {
+		if !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
+			key, _, _ := strings.Cut(a.Type().Field(i).Tag.Get("toml"), ",")
+			restart = append(restart, key)
+		}
+	}
+	return taken, restart
+}
+
+// checkSeen checks how the node is watched.
+func (c *Node) checkSeen() error {
+	if c.Traces != "" {
+		if err := otlp.CheckEndpoint(c.Traces); err != nil {
+			return err
+		}
+	}
+	switch {
+	case c.LogFormat != "" && c.LogFormat != "text" && c.LogFormat != "json":
+		return foci.Errorf(foci.Invalid, "log_format %.80q: want text or json", c.LogFormat)
+	case c.Profiles && (c.Metrics == "" || c.MetricsToken == ""):
+		return foci.Errorf(foci.Invalid, "pprof needs metrics, the address at which profiles are served, and metrics_token, which guards them")
+	}
+	return nil
+}

@@ -1,0 +1,180 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// errSame ends a job whose target has the content already.
+var errSame = errors.New("nothing to copy")
+
+// planSync plans the copy of what differs, and with Delete the removal of what only the target
+// has. Both sides are listed in the order of keys, so that memory does not grow with them.
+func (c *Copy) planSync(ctx context.Context, o *Options) error {
+	if o.From.Remote == o.To.Remote {
+		return badArgument("one of SRC and DST must be %sbucket/prefix, the other a local folder", Scheme)
+	}
+	if o.To.Remote {
+		info, err := os.Stat(o.From.Path)
+		if err != nil {
+			return err
+		}
+		if !info.IsDir() {
+			return badArgument("%s is no folder: foci cp copies files", o.From.Path)
+		}
+		c.jobs = merge(uploads(o.From.Path, o.To), listed(ctx, o.Objects, o.To), o.Delete)
+		c.do = unlessSame(o, func(j job) string { return j.path }, upload(o.Objects), func(ctx context.Context, j job) error { return o.Objects.Remove(ctx, j.name) })
+		return nil
+	}
+	jobs, stop, err := some(downloads(listed(ctx, o.Objects, o.From)), o.From)
+	if err != nil {
+		return err
+	}
+	if o.DryRun { // the folder is not made, and may be missing
+		c.do = unlessSame(o, func(j job) string { return filepath.Join(o.To.Path, j.path) }, nil, nil)
+	} else {
+		root, err := openTarget(o.To.Path)
+		if err != nil {
+			stop()
+			return err
+		}
+		c.closeTarget = root.Close
+		c.do = unlessSame(o, func(j job) string { return filepath.Join(o.To.Path, j.path) }, download(o.Objects, root), func(_ context.Context, j job) error { return root.Remove(j.rel) })
+	}
+	c.jobs = merge(jobs, present(o.To.Path), o.Delete)
+	return nil
+}
+
+// present yields the files of a target folder, which may be missing.
+func present(folder string) iter.Seq[job] {
+	return func(yield func(job) bool) {
+		if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
+			return
+		}
+		for j := range uploads(folder, Place{}) {
+			if j.skip != "" { // a link or a device is no copy, and is left
+				continue
+			}
+			if j.rel != "" {
+				j.path, j.err = j.rel, nil // it need not be the name of an object
+			}
+			if !yield(j) {
+				return
+			}
+		}
+	}
+}
+
+// merge joins what source and target have under the same relative name, and yields what the
+// source has; with extras also what only the target has. After an error of either side there are no
+// more extras: what seems to be missing may be there.
+func merge(source, target iter.Seq[job], extras bool) iter.Seq[job] {
+	return func(yield func(job) bool) {
+		next, stop := iter.Pull(target)
+		defer stop()
+		other, more := next()
+		failed := func() bool { // of the target, which cannot be compared with
+			if more && other.err != nil && other.rel == "" {
+				yield(other)
+				return true
+			}
+			return false
+		}
+		extra := func() bool {
+			other.extra = true
+			return !extras || yield(other)
+		}
+		for j := range source {
+			for more && j.rel != "" && other.rel < j.rel {
+				if failed() || !extra() {
+					return
+				}
+				other, more = next()
+			}
+			if failed() {
+				return
+			}
+			if more && other.rel == j.rel {
+				if j.item == nil {
+					j.item = other.item
+				} else {
+					j.file = other.file
+				}
+				other, more = next()
+			}
+			extras = extras && (j.err == nil || j.rel != "")
+			if !yield(j) {
+				return
+			}
+		}
+		for ; more; other, more = next() {
+			if failed() || !extra() {
+				return
+			}
+		}
+	}
+}
+
+// unlessSame copies a file whose target differs, and removes what is extra.
+func unlessSame(o *Options, path func(job) string, do func(context.Context, job) (int64, error), remove func(context.Context, job) error) func(context.Context, job) (int64, error) {
+	return func(ctx context.Context, j job) (int64, error) {
+		if !j.extra && j.item != nil && j.file != nil {
+			same, err := same(ctx, o, &j, path(j))
+			if err == nil && same {
+				err = errSame
+			}
+			if err != nil {
+				return 0, err
+			}
+		}
+		switch {
+		case o.DryRun:
+			return max(j.size, 0), nil
+		case j.extra:
+			return 0, remove(ctx, j)
+		}
+		return do(ctx, j)
+	}
+}
+
+// same reports whether a file and an object have the same content: by size, and by hash as far as an
+// object is one record. Larger ones are the same if the target is not older.
+func same(ctx context.Context, o *Options, j *job, path string) (bool, error) {
+	if j.file.Size() != j.item.Size {
+		return false, nil
+	}
+	if j.item.Size > foci.MaxPayload || j.item.Hash == ([16]byte{}) {
+		if o.To.Remote {
+			return !j.item.Modified.Before(j.file.ModTime()), nil
+		}
+		return !j.file.ModTime().Before(j.item.Modified), nil
+	}
+	content, err := readFile(path)
+	if err != nil {
+		return false, err
+	}
+	if record.ContentHash(record.OpPut, false, nil, content) == j.item.Hash {
+		return true, nil
+	}
+	name := foci.Name{Bucket: j.name.Bucket, Key: j.item.Key}
+	meta, err := o.Objects.Meta(ctx, name)
+	return err == nil && len(meta) > 0 && record.ContentHash(record.OpPut, false, meta, content) == j.item.Hash, err
+}
+
+// readFile reads a file that is as long as one record at most.
+func readFile(path string) ([]byte, error) {
+	f, _, err := openRegular(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, foci.MaxPayload+1))
+}

@@ -1,0 +1,66 @@
+package keeper
+
+import (
+	"crypto/rand"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// change is an entry of the log: a whole layout, and the epoch of the one that it was
+// made from. The latest change that was applied is the content of a snapshot, too.
+type change struct {
+	proposal [16]byte // random; tells a repeated proposal from another with the same base
+	base     foci.Epoch
+	epoch    foci.Epoch // of the layout
+	cluster  string
+	text     []byte // the layout, as [layout.Layout.Marshal] prints it
+}
+
+func newChange(base foci.Epoch, next *layout.Layout) (*change, error) {
+	if err := next.Validate(); err != nil {
+		return nil, err
+	}
+	text, err := next.Marshal()
+	if err != nil {
+		return nil, err
+	}
+	id, err := foci.NewUUID(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	return &change{proposal: id, base: base, epoch: next.Epoch, cluster: next.Cluster, text: text}, nil
+}
+
+// Append implements [codec.Message].
+func (c *change) Append(b []byte) []byte {
+	b = append(b, c.proposal[:]...)
+	b = codec.AppendU64(b, uint64(c.base))
+	b = codec.AppendU64(b, uint64(c.epoch))
+	b = codec.AppendString(b, c.cluster)
+	return codec.AppendBytes(b, c.text)
+}
+
+// Decode implements [codec.Message]; text aliases the message.
+func (c *change) Decode(r *codec.Reader) {
+	r.Fixed(c.proposal[:])
+	c.base, c.epoch = foci.Epoch(r.U64()), foci.Epoch(r.U64())
+	c.cluster = r.String(layout.MaxNameLen)
+	c.text = r.Bytes(layout.MaxSize + 1)
+}
+
+// maxChange is the size of the largest change, in bytes.
+const maxChange = layout.MaxSize + 256
+
+// layout parses and validates the layout, which must be the one that the header says.
+func (c *change) layout() (*layout.Layout, error) {
+	l, err := layout.Parse(c.text)
+	if err != nil {
+		return nil, err
+	}
+	if l.Epoch != c.epoch || l.Cluster != c.cluster {
+		return nil, foci.Errorf(foci.Protocol, "a layout of cluster %s, epoch %d, sent as %s, %d", l.Cluster, l.Epoch, foci.Clip(c.cluster), c.epoch)
+	}
+	return l, nil
+}

@@ -1,0 +1,135 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// The outcomes of a proposal.
+const (
+	outcomeCommitted = 1 + iota
+	outcomeRefused
+	outcomeNoLeader // the node does not lead; nothing was done
+	outcomeUnknown  // the node stopped leading meanwhile
+)
+
+// verdict is a leader's answer to a proposal.
+type verdict struct {
+	outcome  byte
+	kind     foci.Kind // of outcomeRefused, as msg and fix
+	msg, fix string
+	present  []byte // the present layout, if the proposal was made from another one
+}
+
+const maxText = 512 // bytes of an error's text
+
+// Append implements [codec.Message].
+func (v *verdict) Append(b []byte) []byte {
+	b = codec.AppendString(append(b, v.outcome, byte(v.kind)), v.msg[:min(len(v.msg), maxText)])
+	return codec.AppendBytes(codec.AppendString(b, v.fix[:min(len(v.fix), maxText)]), v.present)
+}
+
+// Decode implements [codec.Message].
+func (v *verdict) Decode(r *codec.Reader) {
+	v.outcome, v.kind = r.U8(), foci.Kind(r.U8())
+	v.msg, v.fix = r.String(maxText), r.String(maxText)
+	v.present = r.Bytes(layout.MaxSize + 1)
+	if v.outcome < outcomeCommitted || v.outcome > outcomeUnknown || v.kind >= foci.NumKinds {
+		r.Fail()
+	}
+}
+
+func refused(err error) *verdict {
+	v := &verdict{outcome: outcomeRefused, kind: foci.KindOf(err), msg: err.Error()}
+	var e *foci.Error
+	if errors.As(err, &e) && e.Msg != "" {
+		v.msg, v.fix = e.Msg, e.Fix
+	}
+	return v
+}
+
+// decide is the leader's part of Propose.
+func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
+	s := k.server.Load()
+	if s == nil || !s.leads() {
+		return &verdict{outcome: outcomeNoLeader}
+	}
+	select {
+	case k.slots <- struct{}{}:
+		defer func() { <-k.slots }()
+	default:
+		return refused(foci.Errorf(foci.Busy, "the leader of the keepers works on %d other proposals", maxProposals))
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat) // its sender tries again
+	defer cancel()
+	r := s.raft.Load()
+	next, err := c.layout()
+	if err == nil {
+		err = k.check(ctx, s, r, next)
+	}
+	if err != nil {
+		return refused(err)
+	}
+	f := r.Apply(c.Append(nil), k.c.Heartbeat)
+	err = finish(ctx, f)
+	if s.trans.ctx.Err() != nil {
+		err = errStopped
+	}
+	switch {
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+		return &verdict{outcome: outcomeNoLeader}
+	case err != nil:
+		return &verdict{outcome: outcomeUnknown}
+	}
+	if err, no := f.Response().(error); no {
+		v := refused(err)
+		if now := s.state.present(); now.epoch > c.base {
+			v.present = now.text
+		}
+		return v
+	}
+	return &verdict{outcome: outcomeCommitted}
+}
+
+// check refuses a layout that must not follow the present one, whatever its epoch.
+func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layout.Layout) error {
+	if now := k.c.Layout(); now != nil && s.epoch() < now.Epoch {
+		// Either this server has not applied all that is committed, or the keepers have
+		// lost layouts.
+		if err := finish(ctx, r.Barrier(k.c.Heartbeat)); err != nil {
+			return foci.Errorf(foci.Busy, "the keepers are electing a leader: %w", err)
+		}
+		if have := s.epoch(); have < now.Epoch {
+			return stale(now.Epoch, have)
+		}
+	}
+	// A node that has been a server may hold the log of the layouts. As long as it is in
+	// the layout, a keeper that has lost its directory finds it before it bootstraps.
+	known := make(map[foci.NodeID]bool, len(next.Nodes))
+	for i := range next.Nodes {
+		known[next.Nodes[i].ID] = true
+	}
+	for _, srv := range r.GetConfiguration().Configuration().Servers {
+		if id, _ := parseServerID(srv.ID); !known[id.node] {
+			return &foci.Error{
+				Kind: foci.Busy, Msg: "node " + id.node.String() + " is still one of the keepers, so it cannot leave the layout",
+				Fix: "make other nodes keepers first; it is free some seconds later",
+			}
+		}
+	}
+	return nil
+}
+
+// epoch is that of the latest layout that this server has applied.
+func (s *server) epoch() foci.Epoch {
+	if c := s.state.present(); c != nil {
+		return c.epoch
+	}
+	return 0
+}

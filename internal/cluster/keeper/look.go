@@ -1,0 +1,141 @@
+package keeper
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// view is what a node knows of the keepers.
+type view struct {
+	birth   foci.Birth // of its own directory; zero: it is no keeper
+	joined  bool       // it has a log, or a snapshot
+	removed bool       // it leads, and the server that asks is none of the servers
+	leader  foci.NodeID
+	term    uint64
+	last    uint64 // the last index of its log
+	applied uint64
+	epoch   foci.Epoch // by which the node works
+	lineage foci.Birth // of that layout, as sum
+	sum     uint64     // 0: unknown
+	decided foci.Epoch // of the latest layout that its copy of the log has
+	votes   bool       // by its copy of the log
+	worked  foci.Epoch // see Config.Worked
+	doubts  bool       // see Config.Doubt
+
+	node foci.NodeID // who was asked; not sent
+	err  error       // why it did not answer; not sent
+}
+
+// Append implements [codec.Message].
+func (v *view) Append(b []byte) []byte {
+	b = append(b, v.birth[:]...)
+	b = codec.AppendBool(codec.AppendBool(b, v.joined), v.removed)
+	b = append(b, v.leader[:]...)
+	for _, n := range []uint64{v.term, v.last, v.applied, uint64(v.epoch)} {
+		b = codec.AppendU64(b, n)
+	}
+	b = append(b, v.lineage[:]...)
+	b = codec.AppendBool(codec.AppendU64(codec.AppendU64(b, v.sum), uint64(v.decided)), v.votes)
+	return codec.AppendBool(codec.AppendU64(b, uint64(v.worked)), v.doubts)
+}
+
+// Decode implements [codec.Message].
+func (v *view) Decode(r *codec.Reader) {
+	r.Fixed(v.birth[:])
+	v.joined, v.removed = r.Bool(), r.Bool()
+	r.Fixed(v.leader[:])
+	v.term, v.last, v.applied, v.epoch = r.U64(), r.U64(), r.U64(), foci.Epoch(r.U64())
+	if r.More() {
+		r.Fixed(v.lineage[:])
+		v.sum, v.decided, v.votes = r.U64(), foci.Epoch(r.U64()), r.Bool()
+	}
+	if r.More() {
+		v.worked, v.doubts = foci.Epoch(r.U64()), r.Bool()
+	}
+}
+
+// leads reports whether the node says that it is the leader.
+func (v *view) leads() bool { return v.err == nil && !v.leader.IsZero() && v.leader == v.node }
+
+// look answers what this node knows. asker is the server that asks; its birth is zero if
+// its node is no keeper.
+func (k *Keeper) look(asker serverID) *view {
+	v := &view{node: k.c.Node}
+	if l := k.c.Layout(); l != nil {
+		v.epoch, v.lineage, v.sum = l.Epoch, l.Lineage, l.Sum()
+	}
+	if k.c.Worked != nil {
+		v.worked = k.c.Worked()
+	}
+	v.doubts = k.c.Doubt != nil && k.c.Doubt() != nil
+	s := k.server.Load()
+	if s == nil || s.lineage != v.lineage {
+		return v
+	}
+	v.birth = s.self.birth
+	r := s.raft.Load()
+	if r == nil || s.trans.ctx.Err() != nil {
+		return v
+	}
+	v.term, v.last, v.applied = r.CurrentTerm(), r.LastIndex(), r.AppliedIndex()
+	v.joined, v.decided = v.last > 0, s.epoch()
+	v.votes = slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter())
+	if _, id := r.LeaderWithID(); id != "" {
+		leader, _ := parseServerID(id) // all are made by serverID.String
+		v.leader = leader.node
+	}
+	if s.leads() && !asker.birth.IsZero() {
+		known := slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(o raft.Server) bool { return o.ID == raft.ServerID(asker.String()) })
+		v.removed = !known && !s.changing.Load() && s.caughtUp.Load() == v.term
+		if !known {
+			k.news.Store(true)
+			k.Adopted()
+		}
+	}
+	return v
+}
+
+const maxAsked = 64 // nodes at a time
+
+// survey asks nodes, many at once, what they know of the keepers.
+func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
+	ctx, cancel := context.WithTimeout(ctx, max(k.c.Heartbeat, time.Second))
+	defer cancel()
+	q := []byte{kindLook}
+	if s := k.server.Load(); s != nil {
+		q = append(q, s.self.birth[:]...)
+	} else {
+		q = append(q, make([]byte, 16)...)
+	}
+	views := make([]view, len(nodes))
+	var all errgroup.Group
+	all.SetLimit(maxAsked)
+	for i, node := range nodes {
+		all.Go(func() error {
+			v := &views[i]
+			b, err := k.ask(ctx, node, q)
+			if err == nil {
+				err = codec.Unmarshal(b, v)
+			}
+			v.node, v.err = node, err
+			return nil
+		})
+	}
+	_ = all.Wait() // is always nil
+	return views
+}
+
+// ask sends a message to a node, which may be this one.
+func (k *Keeper) ask(ctx context.Context, node foci.NodeID, q []byte) ([]byte, error) {
+	if node == k.c.Node {
+		return k.Serve(ctx, node, q)
+	}
+	return k.c.Call(ctx, node, q)
+}

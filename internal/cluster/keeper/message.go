@@ -1,0 +1,126 @@
+package keeper
+
+import (
+	"bytes"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// The kinds of messages between the keepers of nodes, each the first byte of its message.
+const (
+	kindLook     = 1 + iota // what do you know of the keepers?
+	kindPropose             // to the leader: change the layout
+	kindAppend              // raft's AppendEntries; the others are raft's, too
+	kindVote                // RequestVote
+	kindPreVote             // RequestPreVote
+	kindSnapshot            // InstallSnapshot
+	kindElection            // TimeoutNow
+)
+
+// maxIndex bounds terms and indexes, so that raft's sums do not overflow.
+const maxIndex = 1 << 60
+
+// rpc is a message from one raft server to another. Each kind uses some of the fields.
+type rpc struct {
+	from, to foci.Birth
+	term     uint64
+	index    uint64 // the last entry of the sender's log, or of a snapshot; that before entry
+	logTerm  uint64 // of the entry at index
+	commit   uint64
+	transfer bool      // the leader wants this election
+	entry    *raft.Log // of kindAppend; nil: none
+	snapshot *snapshot // of kindSnapshot
+}
+
+// Append implements [codec.Message].
+func (m *rpc) Append(b []byte) []byte {
+	b = append(append(b, m.from[:]...), m.to[:]...)
+	for _, v := range []uint64{m.term, m.index, m.logTerm, m.commit} {
+		b = codec.AppendU64(b, v)
+	}
+	b = codec.AppendBool(b, m.transfer)
+	b = codec.AppendBool(b, m.entry != nil)
+	if m.entry != nil {
+		b = append(codec.AppendU64(b, m.entry.Term), byte(m.entry.Type))
+		if m.entry.Type == raft.LogConfiguration {
+			b = appendServers(b, raft.DecodeConfiguration(m.entry.Data))
+		} else {
+			b = codec.AppendBytes(b, m.entry.Data)
+		}
+	}
+	b = codec.AppendBool(b, m.snapshot != nil)
+	if m.snapshot != nil {
+		b = m.snapshot.Append(b)
+	}
+	return b
+}
+
+// Decode implements [codec.Message]. What it lets through does not make raft panic. Entry
+// and snapshot do not alias the message: when the server is cut off, raft may still store
+// them after the message was answered.
+func (m *rpc) Decode(r *codec.Reader) {
+	r.Fixed(m.from[:])
+	r.Fixed(m.to[:])
+	for _, v := range []*uint64{&m.term, &m.index, &m.logTerm, &m.commit} {
+		*v = readIndex(r)
+	}
+	m.transfer = r.Bool()
+	if r.Bool() {
+		m.entry = readEntry(r, m.index+1)
+	}
+	if r.Bool() {
+		m.snapshot = new(snapshot)
+		m.snapshot.Decode(r)
+		m.snapshot.data = bytes.Clone(m.snapshot.data)
+		if m.snapshot.index == 0 || max(m.snapshot.index, m.snapshot.term, m.snapshot.serversIndex) > maxIndex ||
+			codec.Unmarshal(m.snapshot.data, new(change)) != nil {
+			r.Fail()
+		}
+	}
+}
+
+func readIndex(r *codec.Reader) uint64 {
+	v := r.U64()
+	if v > maxIndex {
+		r.Fail()
+	}
+	return v
+}
+
+func readEntry(r *codec.Reader, index uint64) *raft.Log {
+	e := &raft.Log{Index: index, Term: readIndex(r), Type: raft.LogType(r.U8())}
+	switch e.Type {
+	case raft.LogConfiguration:
+		if c := readServers(r); !r.Bad() {
+			e.Data = raft.EncodeConfiguration(c)
+		}
+	case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
+		e.Data = bytes.Clone(r.Bytes(maxChange))
+	default:
+		r.Fail()
+	}
+	return e
+}
+
+// answer is what a raft server says to an rpc.
+type answer struct {
+	term  uint64
+	last  uint64 // the last index of its log
+	yes   bool   // success, or a vote
+	hurry bool   // the next try need not wait
+}
+
+// Append implements [codec.Message].
+func (m *answer) Append(b []byte) []byte {
+	b = codec.AppendU64(codec.AppendU64(b, m.term), m.last)
+	return codec.AppendBool(codec.AppendBool(b, m.yes), m.hurry)
+}
+
+// Decode implements [codec.Message].
+func (m *answer) Decode(r *codec.Reader) {
+	m.term, m.last = readIndex(r), readIndex(r)
+	m.yes, m.hurry = r.Bool(), r.Bool()
+}

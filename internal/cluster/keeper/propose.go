@@ -1,0 +1,164 @@
+package keeper
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// patience is how many heartbeats long a proposal waits for a leader.
+const patience = 5
+
+// Propose replaces the layout of epoch base by next, whose epoch must be base+1. Any node
+// may propose. When Propose returns nil, next is committed and was passed to Config.Adopt.
+// Else the kind of the error is
+//
+//   - [foci.StaleLayout]: the present layout is not that of base; it was passed to Adopt
+//   - [foci.Invalid], [foci.TooLarge]: next breaks a rule
+//   - [foci.Unreachable]: no majority of the keepers can be reached; nothing was changed
+//   - [foci.Busy]: the keepers are electing a leader, or have too many proposals
+//   - [foci.NotReady]: the keepers know only older layouts than the node
+//   - [foci.OutcomeUnknown]: the keepers did not answer in time; next may be committed, now or later.
+func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layout) error {
+	if next.Epoch != base+1 {
+		return foci.Errorf(foci.Invalid, "the layout made from layout %d has epoch %d, want %d", base, next.Epoch, base+1)
+	}
+	k.want()
+	c, err := newChange(base, next)
+	if err != nil {
+		return err
+	}
+	q := c.Append([]byte{kindPropose})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(k.ctx, cancel)()
+	late := time.Now().Add(patience * k.c.Heartbeat)
+	sent := false // to a leader that did not say what became of it
+	for {
+		views := k.surveyKeepers(ctx)
+		if leader := leaderOf(views); !leader.IsZero() {
+			v, err := k.send(ctx, leader, q)
+			switch {
+			case err != nil && foci.KindOf(err).NotApplied():
+			case err != nil || v.outcome == outcomeUnknown:
+				sent = true
+			case v.outcome != outcomeNoLeader:
+				return k.conclude(&v, next, sent)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return k.undecided(views, sent, ctx.Err())
+		case <-time.After(k.c.Heartbeat / 10):
+		}
+		if time.Now().After(late) {
+			return k.undecided(views, sent, nil)
+		}
+	}
+}
+
+// send sends a proposal to the leader. One that is sent again, because its answer was
+// lost, is committed once.
+func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte) (v verdict, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat+transferTime(len(q)))
+	defer cancel()
+	b, err := k.ask(ctx, leader, q)
+	if err == nil {
+		err = codec.Unmarshal(b, &v)
+	}
+	return v, err
+}
+
+// conclude turns the leader's verdict into the result of Propose.
+func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
+	if v.outcome == outcomeCommitted {
+		k.c.Adopt(next)
+		return nil
+	}
+	if len(v.present) > 0 {
+		if l, err := layout.Parse(v.present); err == nil {
+			sent = sent && l.Epoch != next.Epoch // no: another layout has the place of next
+			k.c.Adopt(l)
+		}
+	}
+	if sent && v.kind == foci.StaleLayout {
+		return &foci.Error{
+			Kind: foci.OutcomeUnknown, Op: "change", Where: "the layout",
+			Msg: "the keepers did not answer at first, and have another layout by now: " + v.msg, Fix: "look at the present layout",
+		}
+	}
+	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Fix: v.fix}
+}
+
+// surveyKeepers asks the keepers of the present layout, and leaders that they name:
+// after a change of keepers the leader may be a former one for a while.
+func (k *Keeper) surveyKeepers(ctx context.Context) []view {
+	now := k.c.Layout()
+	if now == nil {
+		return nil
+	}
+	asked := now.KeeperIDs()
+	views := k.survey(ctx, asked)
+	var others []foci.NodeID
+	for _, v := range views {
+		if v.err == nil && !v.leader.IsZero() && !slices.Contains(asked, v.leader) && !slices.Contains(others, v.leader) {
+			others = append(others, v.leader)
+		}
+	}
+	return append(views, k.survey(ctx, others)...)
+}
+
+// leaderOf is the node that leads in the highest term; zero: none does.
+func leaderOf(views []view) foci.NodeID {
+	var leader foci.NodeID
+	var term uint64
+	for i := range views {
+		if v := &views[i]; v.leads() && v.term >= term {
+			leader, term = v.node, v.term
+		}
+	}
+	return leader
+}
+
+// undecided is the error of a proposal that no leader has decided on.
+func (k *Keeper) undecided(views []view, sent bool, cause error) error {
+	now := k.c.Layout()
+	if now == nil {
+		return foci.Errorf(foci.NotReady, "change layout: this node has no layout yet")
+	}
+	var all, silent, empty []string
+	for _, v := range views {
+		name := nodeName(now, v.node)
+		all = append(all, name)
+		switch {
+		case v.err != nil:
+			silent = append(silent, name)
+		case !v.joined:
+			empty = append(empty, name)
+		}
+	}
+	msg := "the keepers (" + strings.Join(all, ", ") + ") have no leader"
+	if len(silent) > 0 {
+		msg += "; unreachable: " + strings.Join(silent, ", ")
+	}
+	if len(empty) > 0 {
+		msg += "; without a copy of the layout's log: " + strings.Join(empty, ", ")
+	}
+	e := &foci.Error{Kind: foci.Busy, Op: "change", Where: "the layout", Msg: msg, RetryAfter: k.c.Heartbeat, Err: cause}
+	switch {
+	case sent:
+		e.Kind, e.RetryAfter = foci.OutcomeUnknown, 0
+		e.Msg = "the leader of the keepers did not answer whether the layout was changed, and now " + msg
+		e.Fix = "look at the present layout before you try again"
+	case 2*(len(silent)+len(empty)) >= len(all):
+		e.Kind, e.RetryAfter = foci.Unreachable, 0
+		e.Msg += "; nothing was changed"
+		e.Fix = "start the nodes that are down, or mend the network between them; reads and writes of objects do not need the keepers"
+	}
+	return e
+}

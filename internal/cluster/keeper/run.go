@@ -1,0 +1,178 @@
+package keeper
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// reopen is the time between two tries to open a directory that cannot be opened.
+const reopen = 10 * time.Second
+
+// run makes this node's raft server what the layout says, until Close.
+func (k *Keeper) run() {
+	defer close(k.done)
+	for {
+		var again <-chan time.Time
+		if wait := k.step(); wait > 0 {
+			again = time.After(wait)
+		}
+		var elected <-chan bool
+		if s := k.server.Load(); s != nil {
+			if r := s.raft.Load(); r != nil {
+				elected = r.LeaderCh()
+			}
+		}
+		select {
+		case <-k.ctx.Done():
+			return
+		case <-k.wake:
+		case <-elected:
+		case <-again:
+		}
+	}
+}
+
+// step does the next thing that is to do, and returns when to look again; 0: not before
+// something happens.
+func (k *Keeper) step() time.Duration {
+	now := k.c.Layout()
+	if now == nil {
+		return 0
+	}
+	keeper := slices.Contains(now.KeeperIDs(), k.c.Node)
+	s := k.server.Load()
+	if s == nil {
+		if _, err := k.c.FS.Stat(k.dir()); err != nil {
+			if !keeper {
+				k.trouble.Store(nil)
+				return 0
+			}
+			if idle := k.c.Idle - time.Since(k.began); idle > 0 && !k.wanted.Load() {
+				return idle
+			}
+		}
+		var err error
+		if s, err = k.open(now.Lineage); err != nil {
+			return k.stuck(slog.LevelWarn, reopen, "the directory "+k.dir()+" cannot be opened: "+err.Error()+"; if it is damaged, remove it: the keeper joins again")
+		}
+		k.server.Store(s)
+	}
+	if now.Ends(s.lineage) > 0 && !mutant.On(mutant.OldKeepersDecide) {
+		// The keepers were recovered without this one's log, which must decide on nothing more.
+		return max(k.leave(s), time.Millisecond)
+	}
+	r := s.raft.Load()
+	switch f := s.failure.Load(); {
+	case f != nil:
+		s.halt()
+		return k.stuck(slog.LevelWarn, 0, "the directory "+k.dir()+" has failed: "+(*f).Error()+"; restart the node")
+	case r == nil:
+		return k.begin(s, now)
+	case s.leads() && k.strayed(s, r, now):
+		return max(k.leave(s), time.Millisecond) // then it joins the others
+	case s.leads():
+		return k.arrange(s, r)
+	default:
+		return k.belong(s, r, now, keeper)
+	}
+}
+
+// stuck records why the server does not run, and returns wait.
+func (k *Keeper) stuck(level slog.Level, wait time.Duration, why string) time.Duration {
+	if old := k.trouble.Swap(&why); old == nil || *old != why {
+		k.c.Log.Log(k.ctx, level, "this node's keeper does not run", "reason", why)
+	}
+	return wait
+}
+
+func (k *Keeper) dir() string { return k.c.FS.PathJoin(k.c.Dir, "keeper") }
+
+// leaving is the name of a directory that is being removed: half of it must never be
+// taken for the whole.
+func (k *Keeper) leaving() string { return k.dir() + ".removed" }
+
+func (k *Keeper) open(lineage foci.Birth) (*server, error) {
+	if err := k.c.FS.RemoveAll(k.leaving()); err != nil {
+		return nil, err
+	}
+	s, err := openServer(&k.c, k.dir(), lineage, k.ctx.Done(), k.Adopted)
+	if err != nil {
+		return nil, err
+	}
+	s.adopter.Go(func() { k.adopt(s) })
+	return s, nil
+}
+
+// belong sees to it that a server that does not lead becomes one of the servers, or
+// goes when it is none any more.
+func (k *Keeper) belong(s *server, r *raft.Raft, now *layout.Snapshot, keeper bool) time.Duration {
+	if keeper && slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter()) {
+		return 0
+	}
+	// The leader hears of this server by being asked.
+	for _, v := range k.survey(k.ctx, now.KeeperIDs()) {
+		if v.leads() && v.removed && !keeper {
+			return k.leave(s)
+		}
+	}
+	return k.c.Heartbeat
+}
+
+// strayed reports whether this server leads itself alone, beside the servers that have made the
+// present layout: its node had lost everything, and began with a layout of the first day.
+func (k *Keeper) strayed(s *server, r *raft.Raft, now *layout.Snapshot) bool {
+	if s.epoch() >= now.Epoch || len(r.GetConfiguration().Configuration().Servers) > 1 {
+		return false
+	}
+	return slices.ContainsFunc(k.survey(k.ctx, now.KeeperIDs()), func(v view) bool {
+		return v.err == nil && v.joined && !v.leader.IsZero() && v.leader != k.c.Node
+	})
+}
+
+// leave removes the server of a node that is no keeper any more.
+func (k *Keeper) leave(s *server) time.Duration {
+	k.server.Store(nil)
+	err := s.stop()
+	if err == nil {
+		err = k.c.FS.Rename(k.dir(), k.leaving())
+	}
+	if err == nil {
+		err = vfs.SyncDir(k.c.FS, k.c.Dir)
+	}
+	if err == nil {
+		err = k.c.FS.RemoveAll(k.leaving())
+	}
+	if err != nil {
+		return k.stuck(slog.LevelWarn, reopen, "the directory "+k.dir()+" of a former keeper cannot be removed: "+err.Error())
+	}
+	k.c.Log.Info("this node's log of layouts is not needed any more and was removed")
+	return 0
+}
+
+// adopt passes the latest committed layout on, until the server stops.
+func (k *Keeper) adopt(s *server) {
+	for {
+		select {
+		case <-s.done:
+			return
+		case <-s.state.changed:
+		}
+		now := s.state.present()
+		if have := k.c.Layout(); have == nil || have.Epoch < now.epoch {
+			if l, err := now.layout(); err == nil {
+				k.c.Adopt(l)
+			} else {
+				k.c.Log.Error("the keepers have committed a layout that this node cannot read: upgrade it", "epoch", now.epoch, "err", err)
+			}
+		}
+		k.Adopted() // the keepers may be others
+	}
+}

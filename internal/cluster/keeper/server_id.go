@@ -1,0 +1,84 @@
+package keeper
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// maxServers bounds a configuration of raft: five keepers and those that they replace.
+const maxServers = 16
+
+// serverID names one life of a keeper.
+type serverID struct {
+	node  foci.NodeID
+	birth foci.Birth // of its directory
+}
+
+// String is the server's id and its address in raft.
+func (s serverID) String() string { return s.node.String() + "/" + s.birth.String() }
+
+func parseServerID[T ~string](text T) (serverID, error) {
+	var s serverID
+	node, birth, _ := strings.Cut(string(text), "/")
+	if err := s.node.UnmarshalText([]byte(node)); err != nil {
+		return serverID{}, err
+	}
+	if err := s.birth.UnmarshalText([]byte(birth)); err != nil {
+		return serverID{}, err
+	}
+	return s, nil
+}
+
+func (s serverID) voter() raft.Server {
+	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s.String()), Address: raft.ServerAddress(s.String())}
+}
+
+// serversOf lists the servers of a configuration that belong to a node.
+func serversOf(c raft.Configuration, node foci.NodeID) []raft.Server {
+	return slices.DeleteFunc(slices.Clone(c.Servers), func(s raft.Server) bool {
+		id, err := parseServerID(s.ID)
+		return err != nil || id.node != node
+	})
+}
+
+// appendServers encodes a configuration. Raft's own encoding is not sent: its decoder
+// panics at malformed bytes.
+func appendServers(b []byte, c raft.Configuration) []byte {
+	b = codec.AppendU32(b, uint32(len(c.Servers)))
+	for _, s := range c.Servers {
+		id, _ := parseServerID(s.ID) // all are made by serverID.String
+		b = append(append(b, id.node[:]...), id.birth[:]...)
+		b = codec.AppendBool(b, s.Suffrage == raft.Voter)
+	}
+	return b
+}
+
+// readServers decodes a configuration. One without a voter is malformed.
+func readServers(r *codec.Reader) raft.Configuration {
+	var c raft.Configuration
+	voters := 0
+	for range r.Count(maxServers, 33) {
+		var id serverID
+		r.Fixed(id.node[:])
+		r.Fixed(id.birth[:])
+		s := id.voter()
+		if r.Bool() {
+			voters++
+		} else {
+			s.Suffrage = raft.Nonvoter
+		}
+		if slices.ContainsFunc(c.Servers, func(o raft.Server) bool { return o.ID == s.ID }) {
+			r.Fail()
+		}
+		c.Servers = append(c.Servers, s)
+	}
+	if voters == 0 {
+		r.Fail()
+	}
+	return c
+}

@@ -1,0 +1,117 @@
+package keeper
+
+import (
+	"io"
+	"strconv"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// state is the replicated state machine: the latest change that was applied. It compares
+// epochs alone, so that two versions of the program never disagree on an entry; the leader
+// validates a layout before it goes into the log.
+type state struct {
+	mu      sync.Mutex
+	last    *change       // guarded by mu; nil: none yet
+	changed chan struct{} // has room for one: last is another
+}
+
+func newState() *state { return &state{changed: make(chan struct{}, 1)} }
+
+// present is the latest change that was applied; nil: none yet.
+func (s *state) present() *change {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last
+}
+
+func (s *state) set(c *change) {
+	s.mu.Lock()
+	s.last = c
+	s.mu.Unlock()
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Apply implements [raft.FSM]. It returns nil if the layout of the entry is the present
+// one now, else an error.
+func (s *state) Apply(entry *raft.Log) any {
+	next := new(change)
+	if err := codec.Unmarshal(entry.Data, next); err != nil {
+		return err
+	}
+	now := s.present()
+	if now != nil {
+		switch {
+		case next.proposal == now.proposal:
+			return nil // sent again, because the first answer was lost
+		case next.cluster != now.cluster:
+			return foci.Errorf(foci.Invalid, "the layout is of cluster %s, want %s", next.cluster, now.cluster)
+		case next.base != now.epoch:
+			return stale(next.base, now.epoch)
+		case next.epoch != next.base+1:
+			return foci.Errorf(foci.Invalid, "the layout has epoch %d, want %d", next.epoch, next.base+1)
+		}
+	}
+	s.set(next)
+	return nil
+}
+
+// stale is the answer to a change that was not made from the present layout.
+func stale(base, present foci.Epoch) error {
+	if base > present {
+		return &foci.Error{
+			Kind: foci.NotReady, Op: "change", Where: "the layout",
+			Msg: "the cluster works by layout " + epochText(base) + ", but its keepers know only " + epochText(present) + ": their directories were restored from an older copy",
+			Fix: "foci layout recover has keepers begin with the layout of the cluster",
+		}
+	}
+	return &foci.Error{
+		Kind: foci.StaleLayout, Op: "change", Where: "the layout",
+		Msg: "the change was made from layout " + epochText(base) + ", and the present one is " + epochText(present),
+		Fix: "make the change again from the present layout",
+	}
+}
+
+// Snapshot implements [raft.FSM].
+func (s *state) Snapshot() (raft.FSMSnapshot, error) {
+	c := s.present()
+	if c == nil {
+		return nil, raft.ErrNothingNewToSnapshot
+	}
+	return c, nil
+}
+
+// Restore implements [raft.FSM].
+func (s *state) Restore(from io.ReadCloser) error {
+	b, err := io.ReadAll(io.LimitReader(from, maxChange))
+	if err != nil {
+		return err
+	}
+	c := new(change)
+	if err := codec.Unmarshal(b, c); err != nil {
+		return err
+	}
+	s.set(c)
+	return nil
+}
+
+// Persist implements [raft.FSMSnapshot].
+func (c *change) Persist(to raft.SnapshotSink) error {
+	if _, err := to.Write(c.Append(nil)); err != nil {
+		_ = to.Cancel()
+		return err
+	}
+	return to.Close()
+}
+
+// Release implements [raft.FSMSnapshot].
+func (c *change) Release() {}
+
+func epochText(e foci.Epoch) string { return strconv.FormatUint(uint64(e), 10) }

@@ -1,0 +1,101 @@
+package keeper
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// Status is what a node knows of the keepers.
+type Status struct {
+	Role    string         `json:"role"`              // "leader", "follower", "candidate"; "none": the node is no keeper
+	Leader  foci.NodeID    `json:"leader,omitzero"`   // zero: there is none, or it is not known
+	Term    uint64         `json:"term,omitempty"`    // of the leader
+	Index   uint64         `json:"index,omitempty"`   // of the last entry of the log
+	Keepers []KeeperStatus `json:"keepers,omitempty"` // by the layout's order
+	Trouble string         `json:"trouble,omitempty"` // why this node's keeper does not run
+}
+
+// KeeperStatus is one keeper, as it answers now.
+type KeeperStatus struct {
+	Node   foci.NodeID `json:"node"`
+	Up     bool        `json:"up"`              // it answered
+	Joined bool        `json:"joined"`          // it has a copy of the log, and votes
+	Index  uint64      `json:"index,omitempty"` // of the last entry of its log
+}
+
+// Status asks the keepers how they are, which takes as long as the slowest answer, or
+// one heartbeat if one is down.
+func (k *Keeper) Status(ctx context.Context) Status {
+	out := Status{Role: "none"}
+	if t := k.trouble.Load(); t != nil {
+		out.Trouble = *t
+	}
+	if s := k.server.Load(); s != nil {
+		if r := s.raft.Load(); r != nil {
+			out.Role = strings.ToLower(r.State().String())
+		}
+	}
+	views := k.surveyKeepers(ctx)
+	out.Leader = leaderOf(views)
+	for _, v := range views {
+		out.Keepers = append(out.Keepers, KeeperStatus{Node: v.node, Up: v.err == nil, Joined: v.votes, Index: v.last})
+		out.Term, out.Index = max(out.Term, v.term), max(out.Index, v.last)
+	}
+	return out
+}
+
+// Outlook is what the nodes of the layout say when its keepers are to be recovered.
+type Outlook struct {
+	Works  bool          // the keepers can change the layout, or will soon, and all nodes vote by it: there is nothing to recover
+	Up     []foci.NodeID // those that answered
+	Silent []foci.NodeID
+	Apart  []Apart
+}
+
+// Apart is a node that would not go on with this node's layout: it knows of a newer one, or
+// of another one.
+type Apart struct {
+	Node foci.NodeID
+	layout.Ended
+	Lost bool // the node does not have it any more: one of its backends has worked by it
+}
+
+// Outlook asks all nodes of the layout, which takes as long as Status.
+func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
+	now := k.c.Layout()
+	if now == nil {
+		return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
+	}
+	nodes := make([]foci.NodeID, len(now.Nodes))
+	for i := range now.Nodes {
+		nodes[i] = now.Nodes[i].ID
+	}
+	o, keepers, voters, begun, forgot, doubts := new(Outlook), now.KeeperIDs(), 0, false, false, false
+	for _, v := range k.survey(ctx, nodes) {
+		if v.err != nil {
+			o.Silent = append(o.Silent, v.node)
+			continue
+		}
+		o.Up = append(o.Up, v.node)
+		if v.epoch > now.Epoch || v.epoch == now.Epoch && v.sum != now.Sum() || v.lineage != now.Lineage && v.epoch > now.Ends(v.lineage) {
+			o.Apart = append(o.Apart, Apart{Node: v.node, Ended: layout.Ended{Lineage: v.lineage, Epoch: v.epoch}})
+		}
+		if v.worked > now.Epoch || now.Forgets(v.worked) != nil {
+			o.Apart = append(o.Apart, Apart{Node: v.node, Ended: now.Unknown(v.worked), Lost: true})
+		}
+		if v.votes && slices.Contains(keepers, v.node) {
+			voters++
+		}
+		begun, doubts = begun || v.joined, doubts || v.doubts
+		forgot = forgot || v.leads() && v.applied == v.last && v.decided < now.Epoch // it was put back from an older copy
+	}
+	// Those that have not begun do so by themselves, once there is something to decide on and
+	// all have answered that Keeper.bootstrap asks.
+	begin := !begun && !slices.ContainsFunc(o.Silent, func(n foci.NodeID) bool { return !now.Begins() || slices.Contains(keepers, n) })
+	o.Works = (begin || 2*voters > len(keepers)) && len(o.Apart) == 0 && !forgot && !doubts
+	return o, nil
+}

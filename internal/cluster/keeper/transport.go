@@ -1,0 +1,166 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// transport carries raft's messages, each on its own, over Config.Call. It implements
+// [raft.Transport].
+type transport struct {
+	self     serverID
+	call     func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
+	requests chan raft.RPC
+	patience time.Duration // for an answer to a short message
+
+	// ctx ends when the server stops or its directory fails. Nothing that raft says
+	// leaves the node after that.
+	ctx context.Context
+	cut context.CancelFunc
+
+	installing sync.Mutex // held while raft installs a snapshot
+
+	mu    sync.Mutex
+	heard map[raft.ServerID]heartbeat // guarded by mu
+}
+
+// heartbeat is the last answer of a follower to its leader.
+type heartbeat struct {
+	at     time.Time
+	term   uint64
+	answer raft.AppendEntriesResponse
+}
+
+func newTransport(self serverID, call func(context.Context, foci.NodeID, []byte) ([]byte, error), patience time.Duration) *transport {
+	t := &transport{
+		self: self, call: call, requests: make(chan raft.RPC), patience: patience,
+		heard: make(map[raft.ServerID]heartbeat),
+	}
+	t.ctx, t.cut = context.WithCancel(context.Background())
+	return t
+}
+
+// Consumer implements [raft.Transport].
+func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
+
+// LocalAddr implements [raft.Transport].
+func (t *transport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.self.String()) }
+
+// EncodePeer implements [raft.Transport].
+func (t *transport) EncodePeer(_ raft.ServerID, a raft.ServerAddress) []byte { return []byte(a) }
+
+// DecodePeer implements [raft.Transport].
+func (t *transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
+
+// SetHeartbeatHandler implements [raft.Transport]: heartbeats go the way of all messages.
+func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// AppendEntriesPipeline implements [raft.Transport].
+func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
+// AppendEntries implements [raft.Transport]. Raft sends a heartbeat ten times in its
+// timeout; here most are answered by the follower's last answer, if that is recent.
+func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	if len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0 && t.recent(to, q.Term, a) {
+		return nil
+	}
+	m := rpc{term: q.Term, index: q.PrevLogEntry, logTerm: q.PrevLogTerm, commit: q.LeaderCommitIndex}
+	if len(q.Entries) > 0 {
+		m.entry = q.Entries[0] // raft's MaxAppendEntries is 1
+	}
+	r, err := t.send(kindAppend, to, &m)
+	if err != nil {
+		return err
+	}
+	*a = raft.AppendEntriesResponse{Term: r.term, LastLog: r.last, Success: r.yes, NoRetryBackoff: r.hurry}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.heard[to] = heartbeat{time.Now(), q.Term, *a}
+	return nil
+}
+
+// recent reports whether the follower has answered a short time ago, and how.
+func (t *transport) recent(to raft.ServerID, term uint64, a *raft.AppendEntriesResponse) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.heard[to]
+	if h.term != term || !h.answer.Success || time.Since(h.at) > t.patience/3 {
+		return false
+	}
+	*a = h.answer
+	return true
+}
+
+// RequestVote implements [raft.Transport].
+func (t *transport) RequestVote(to raft.ServerID, _ raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+	r, err := t.send(kindVote, to, &rpc{term: q.Term, index: q.LastLogIndex, logTerm: q.LastLogTerm, transfer: q.LeadershipTransfer})
+	a.Term, a.Granted = r.term, r.yes
+	return err
+}
+
+// RequestPreVote implements [raft.WithPreVote].
+func (t *transport) RequestPreVote(to raft.ServerID, _ raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+	r, err := t.send(kindPreVote, to, &rpc{term: q.Term, index: q.LastLogIndex, logTerm: q.LastLogTerm})
+	a.Term, a.Granted = r.term, r.yes
+	return err
+}
+
+// InstallSnapshot implements [raft.Transport].
+func (t *transport) InstallSnapshot(to raft.ServerID, _ raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+	b, err := io.ReadAll(io.LimitReader(data, maxChange))
+	if err != nil {
+		return err
+	}
+	r, err := t.send(kindSnapshot, to, &rpc{term: q.Term, snapshot: &snapshot{
+		index: q.LastLogIndex, term: q.LastLogTerm,
+		servers: raft.DecodeConfiguration(q.Configuration), serversIndex: q.ConfigurationIndex, data: b,
+	}})
+	a.Term, a.Success = r.term, r.yes
+	return err
+}
+
+// TimeoutNow implements [raft.Transport].
+func (t *transport) TimeoutNow(to raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
+	_, err := t.send(kindElection, to, &rpc{})
+	return err
+}
+
+// transferTime is what a message of some bytes may take on a slow network: 1 MiB/s.
+func transferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second >> 20 }
+
+// send sends a message to a server and waits for its answer, at most for patience and
+// the time that the message's size allows.
+func (t *transport) send(kind byte, to raft.ServerID, m *rpc) (answer, error) {
+	id, err := parseServerID(to)
+	if err != nil {
+		return answer{}, err
+	}
+	m.from, m.to = t.self.birth, id.birth
+	q := m.Append([]byte{kind})
+	ctx, cancel := context.WithTimeout(t.ctx, t.patience+transferTime(len(q)))
+	defer cancel()
+	b, err := t.call(ctx, id.node, q)
+	if err != nil {
+		return answer{}, err
+	}
+	var a answer
+	if err := codec.Unmarshal(b, &a); err != nil {
+		return answer{}, err
+	}
+	if t.ctx.Err() != nil {
+		return answer{}, errStopped
+	}
+	return a, nil
+}
+
+var errStopped = errors.New("the keeper has stopped")

@@ -1,0 +1,264 @@
+package layout
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// MaxCreating is the number of buckets that can be in creation.
+const MaxCreating = 64
+
+// Bucket is a bucket that an administrator has created. All others come into being with
+// their first object, on the default groups.
+//
+// Groups and retention never change under objects: they are those of the time when enough
+// owners had nothing of the bucket. To give it others it is removed and created again.
+type Bucket struct {
+	Groups    []foci.Group `json:"groups"`
+	Retention *Retention   `json:"retention,omitempty"` // nil: each node's own
+	// Since is the epoch since which groups and retention are these; 0: always.
+	Since foci.Epoch `json:"since,omitempty"`
+	// Removed: the bucket is no longer listed, unless it has objects. It keeps its groups, so
+	// that late records and tombstones stay where they are looked for.
+	Removed bool `json:"removed,omitempty"`
+	// Creating is set while the bucket is to get other groups or another retention. It is
+	// neither read nor written meanwhile.
+	Creating *Creating `json:"creating,omitempty"`
+}
+
+// Retention is how much history of each object of a bucket is kept.
+type Retention struct {
+	Versions int           `json:"versions"` // earlier puts or removes, with their appends
+	Age      time.Duration `json:"age_ns"`   // what was replaced is kept for so long at least
+}
+
+// Creating is what a bucket is to get.
+type Creating struct {
+	Epoch     foci.Epoch   `json:"epoch"` // of the layout that began it
+	Groups    []foci.Group `json:"groups"`
+	Retention *Retention   `json:"retention,omitempty"`
+}
+
+func (b Bucket) clone() Bucket {
+	b.Groups = slices.Clone(b.Groups)
+	if b.Retention != nil {
+		r := *b.Retention
+		b.Retention = &r
+	}
+	if b.Creating != nil {
+		c := *b.Creating
+		c.Groups = slices.Clone(c.Groups)
+		b.Creating = &c
+	}
+	return b
+}
+
+// CreateBucket begins to create a bucket. Without groups it keeps those that it has. If it
+// gets what it has already, it is created at once. Else it is being created: from now on each
+// request of an older layout is stale, whatever it is about, so that no owner that has this
+// layout stores or reads an object of the bucket. [Layout.DecideBucket] ends that state.
+func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*Layout, error) {
+	next := l.next()
+	now, known := next.Buckets[name]
+	where := "bucket " + foci.Clip(name)
+	switch {
+	case rights.IsReserved(name):
+		return nil, refuse(foci.Invalid, where, "names that begin so are the cluster's own", "use another name")
+	case now.Creating != nil:
+		return nil, refuse(foci.Busy, where, "it is being created already", "foci bucket stat shows what it waits for; foci bucket rm gives it up")
+	case known && !now.Removed:
+		return nil, refuse(foci.Invalid, where, "it exists, on groups "+GroupList(now.Groups), "use another name, or remove it first: foci bucket rm")
+	case !known && len(next.Buckets) >= MaxBuckets:
+		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets, removed ones included", "let it come into being with its first object")
+	}
+	have := next.GroupsOf(name)
+	if len(groups) == 0 {
+		groups = have
+	}
+	groups = slices.Sorted(slices.Values(groups))
+	b := Bucket{Groups: slices.Clone(have), Retention: now.Retention, Since: now.Since}
+	if !sameGroups(groups, have) || !sameRetention(r, now.Retention) {
+		if len(next.CreatingBuckets()) >= MaxCreating {
+			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they are")
+		}
+		b.Removed = now.Removed
+		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}
+		if !mutant.On(mutant.BucketUnsealed) {
+			next.remember([]Arc{{}}) // the whole ring
+		}
+	}
+	next.setBucket(name, b)
+	return next.valid()
+}
+
+// DecideBucket ends the creation of a bucket: it gets what it was to get if enough owners
+// have nothing of it, else it is what it was before.
+func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
+	next := l.next()
+	b := next.Buckets[name]
+	c := b.Creating
+	switch {
+	case c == nil:
+		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "it is not being created", "foci bucket ls lists the buckets")
+	case empty:
+		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch}
+	case b.Removed:
+		b.Creating = nil
+		next.Buckets[name] = b
+	default:
+		delete(next.Buckets, name)
+	}
+	return next.valid()
+}
+
+// RemoveBucket takes a bucket out of the list of those that were created, or gives up its
+// creation. The caller has looked whether it is empty; if an object comes meanwhile, the
+// bucket has it, and is listed.
+func (l *Layout) RemoveBucket(name string) (*Layout, error) {
+	next := l.next()
+	b, known := next.Buckets[name]
+	switch {
+	case b.Creating != nil:
+		return l.DecideBucket(name, false)
+	case !known || b.Removed:
+		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "foci bucket ls lists the buckets")
+	case b.Since == 0 && b.Retention == nil && sameGroups(b.Groups, l.DefaultGroups):
+		delete(next.Buckets, name) // it has what every bucket has
+	default:
+		b.Removed = true
+		next.Buckets[name] = b
+	}
+	return next.valid()
+}
+
+func (l *Layout) setBucket(name string, b Bucket) {
+	if l.Buckets == nil {
+		l.Buckets = make(map[string]Bucket)
+	}
+	l.Buckets[name] = b
+}
+
+// CreatingBuckets lists the buckets that are being created.
+func (l *Layout) CreatingBuckets() (names []string) {
+	for name, b := range l.Buckets {
+		if b.Creating != nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// PlannedBy is the epoch by which an operation on a bucket is planned: the layout's own or,
+// while the bucket is being created, the last one before that. Then every owner that has the
+// layout refuses the operation, which waits for a newer one; created is false.
+func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
+	if c := l.Buckets[bucket].Creating; c != nil {
+		return c.Epoch - 1, false
+	}
+	return l.Epoch, true
+}
+
+// AsOf is the layout's epoch.
+func (s *Snapshot) AsOf() foci.Epoch { return s.Epoch }
+
+// Retentions are those of the buckets that have their own. The caller must not change the map.
+func (s *Snapshot) Retentions() map[string]compaction.Retention { return s.retentions }
+
+func (l *Layout) retentions() (all map[string]compaction.Retention) {
+	for name, b := range l.Buckets {
+		if b.Retention == nil {
+			continue
+		}
+		if all == nil {
+			all = make(map[string]compaction.Retention)
+		}
+		all[name] = compaction.Retention{Versions: b.Retention.Versions, Age: b.Retention.Age}
+	}
+	return all
+}
+
+// uploadMark is the length of the mark in the id of an upload.
+const uploadMark = 4
+
+// MarkUpload writes into the id of a new upload since when the bucket has its groups. The
+// chunks are on these groups, so an object of a later time must not name them.
+func (l *Layout) MarkUpload(bucket string, u *foci.UploadID) {
+	if since := l.Buckets[bucket].Since; since != 0 {
+		binary.BigEndian.PutUint32(u[:uploadMark], uint32(since))
+	}
+}
+
+// HasUpload reports whether the chunks of an upload are on the groups of its bucket.
+func (l *Layout) HasUpload(bucket string, u foci.UploadID) bool {
+	since := l.Buckets[bucket].Since
+	return since == 0 || binary.BigEndian.Uint32(u[:uploadMark]) == uint32(since)
+}
+
+// checkBuckets holds the rules of all buckets.
+func (l *Layout) checkBuckets(groups map[foci.Group]bool) error {
+	if len(l.Buckets) > MaxBuckets {
+		return foci.Errorf(foci.TooLarge, "%d buckets, want at most %d", len(l.Buckets), MaxBuckets)
+	}
+	creating := 0
+	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) { // sorted, so that the error is always the same
+		if err := foci.ValidateBucket(name); err != nil {
+			return err
+		}
+		b := l.Buckets[name]
+		err := checkGroups("bucket "+name, b.Groups, groups)
+		if err == nil {
+			err = b.Retention.check()
+		}
+		if c := b.Creating; c != nil && err == nil {
+			creating++
+			if err = checkGroups("bucket "+name, c.Groups, groups); err == nil {
+				err = c.Retention.check()
+			}
+			if err == nil && (c.Epoch == 0 || c.Epoch > l.Epoch || c.Epoch <= b.Since) {
+				err = foci.Errorf(foci.Invalid, "bucket %s: being created since epoch %d, but the layout has epoch %d", name, c.Epoch, l.Epoch)
+			}
+		}
+		if err == nil && b.Since > l.Epoch {
+			err = foci.Errorf(foci.Invalid, "bucket %s: created at epoch %d, but the layout has epoch %d", name, b.Since, l.Epoch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if creating > MaxCreating {
+		return foci.Errorf(foci.TooLarge, "%d buckets are being created, want at most %d", creating, MaxCreating)
+	}
+	return l.checkSets()
+}
+
+func (r *Retention) check() error {
+	if r != nil && (r.Versions < 0 || r.Versions > compaction.MaxVersions || r.Age < 0) {
+		return foci.Errorf(foci.Invalid, "retention of %d versions and %v: want 0 to %d, and no negative age", r.Versions, r.Age, compaction.MaxVersions)
+	}
+	return nil
+}
+
+func sameGroups(a, b []foci.Group) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}
+
+func sameRetention(a, b *Retention) bool { return a == b || a != nil && b != nil && *a == *b }
+
+// GroupList names groups for people, like 1,2,3.
+func GroupList(groups []foci.Group) string {
+	all := make([]string, len(groups))
+	for i, g := range groups {
+		all[i] = strconv.Itoa(int(g))
+	}
+	return strings.Join(all, ",")
+}

@@ -1,0 +1,225 @@
+package oprunner
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/core/link"
+	"github.com/foci-store/foci/internal/core/mutant"
+	core "github.com/foci-store/foci/internal/core/operation"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/txn"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// sending is the mesh request of one attempt, and its receiver. It is used once, and
+// never again: the mesh, a cancellation or the machine may refer to it for long after the
+// caller was answered.
+type sending struct {
+	runner  *Runner
+	attempt *core.Attempt
+	req     mesh.Request
+	body    *reading    // nil: the body is in memory, or there is none
+	ended   atomic.Bool // the fate was delivered to the machine
+	reader  codec.Reader
+	stored  wire.StoreReply  // memory for the answer to a record
+	vote    *wire.QueryReply // memory for the answer to a query
+	room    [usualHead]byte  // memory for the head
+}
+
+// voting is a sending of a query, with memory for the vote.
+type voting struct {
+	sending
+	vote wire.QueryReply
+}
+
+// usualHead is enough for the head of a query or record with a name of 40 bytes. With it
+// two or three requests fill an allocation.
+const usualHead = 232
+
+// together is how many requests share an allocation at most.
+const together = 3
+
+// prepare makes the requests of the attempts that are to be sent, without their heads, and
+// puts the request of each attempt into its effects: the attempt forgets it when it is
+// delivered. The caller holds the runner's lock; once it is released any goroutine may cancel
+// them.
+func (r *Runner) prepare(out []core.Effect) {
+	var room []sending
+	var votes []voting
+	for i := range out {
+		e := &out[i]
+		switch {
+		case e.Do == core.Send && e.Attempt.Method == wire.MethodQuery:
+			if len(votes) == 0 {
+				votes = make([]voting, sends(out[i:]))
+			}
+			v := &votes[0]
+			v.init(r, e.Attempt)
+			v.sending.vote = &v.vote
+			votes = votes[1:]
+		case e.Do == core.Send:
+			if len(room) == 0 {
+				room = make([]sending, sends(out[i:]))
+			}
+			room[0].init(r, e.Attempt)
+			room = room[1:]
+		case e.Do == core.Answer && e.Op.Reread > 0 && r.machine.Queued(e.Op):
+			e.Op.Ref.(*Running).Payload.expect()
+			continue
+		case e.Do != core.Cancel:
+			continue
+		}
+		e.Ref = e.Attempt.Ref
+	}
+}
+
+// sends counts the attempts that are to be sent, up to together.
+func sends(out []core.Effect) (n int) {
+	for i := range out {
+		if out[i].Do == core.Send {
+			n++
+		}
+	}
+	return min(n, together)
+}
+
+func (s *sending) init(r *Runner, a *core.Attempt) {
+	s.runner, s.attempt, a.Ref = r, a, s
+	s.req.Class, s.req.Method, s.req.Body, s.req.Avoid = a.Op.Class, a.Method, a.Body, link.Conn(a.Avoid)
+	s.req.Sums = a.Op.Ref.(*Running).Payload.sumsOf(a.Body)
+	if a.Reread {
+		s.body = a.Op.Ref.(*Running).Payload.read()
+		s.req.Source = s.body
+	}
+	s.req.Reuse = a.Op.Ref.(*Running).Bodies != nil
+	s.req.Receiver = s
+}
+
+// channel returns the present channel of an attempt; 0 = none.
+func channel(a *core.Attempt) txn.Channel {
+	s, prepared := a.Ref.(*sending)
+	if !prepared {
+		return 0
+	}
+	ch, _ := s.req.Channel()
+	return txn.Channel(ch)
+}
+
+// send gives the request to the mesh.
+func (s *sending) send() {
+	r, a := s.runner, s.attempt
+	s.req.Head = s.head()
+	r.noteAttempt(a)
+	if err := r.cfg.Paths.Send(a, &s.req); err != nil {
+		s.deliver(&txn.Delivery{Fate: txn.NotSent, Err: err}, nil)
+		return
+	}
+	ch, table := s.req.Channel()
+	if ch == 0 { // it is answered already, or waits for a channel
+		return
+	}
+	var others int64
+	if a.Long() {
+		_, others = s.req.Moved()
+	}
+	r.mu.Lock()
+	r.machine.Sent(a, txn.Channel(ch), table, others)
+	r.mu.Unlock()
+}
+
+// head encodes the message. From the second attempt on all steps are traced, so that
+// an operator can see what is slow.
+func (s *sending) head() []byte {
+	b := s.attempt.Msg.Append(s.room[:0])
+	if s.attempt.Number > 1 {
+		binary.LittleEndian.PutUint64(b[wire.TraceOffset:], uint64(s.attempt.Op.Trace.Note()))
+	}
+	return b
+}
+
+// Receive delivers the answer. The mesh calls it, and does not read the body any more.
+func (s *sending) Receive(reply *mesh.Reply, err error) {
+	d := txn.Delivery{Fate: txn.Answered}
+	var memory *buffer.Buffer // of the body
+	if err == nil {
+		d.Body, memory = reply.Body, reply.Memory
+		d.Msg, err = s.decode(reply)
+	}
+	if err != nil {
+		d = failure(err, s.req.Sent())
+	}
+	if a := s.attempt; !a.Relay.IsZero() {
+		relayed := d // only this copy takes memory
+		s.runner.cfg.Paths.Delivered(a.Relay, a.Peer, &relayed)
+		d = relayed
+	}
+	s.deliver(&d, memory)
+}
+
+// deliver gives the machine the fate of the attempt, once, and the operation the memory of
+// its body. It may be called twice: an attempt that is canceled before it is sent may find
+// no link when it is sent.
+func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
+	if !s.ended.CompareAndSwap(false, true) {
+		memory.Free()
+		return
+	}
+	s.attempt.Op.Ref.(*Running).Bodies.keep(memory) // the operation holds them: it is not idle yet
+	if s.body != nil {
+		s.body.explain(d)
+		s.body.end()
+	}
+	r := s.runner
+	r.noteDelivery(s.attempt, d.Err)
+	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
+		s.attempt.Ref = nil // a put that waits for one replica keeps the attempts at the others
+		return r.machine.Delivered(out, now, s.attempt, d)
+	})
+}
+
+// failure returns the fate of an attempt that ended with an error; sent reports
+// whether a channel had accepted it. An answer that was damaged, or for which there
+// was no memory, is lost: the request may have been applied.
+func failure(err error, sent bool) txn.Delivery {
+	d := txn.Delivery{Fate: txn.Refused, Err: err}
+	var said *mesh.PeerError
+	switch k := foci.KindOf(err); {
+	case errors.As(err, &said):
+		d.Epoch, d.Moved, d.Overload = said.Epoch, said.Moved, said.Overload
+	case !sent && !mutant.On(mutant.UnsentMayApply):
+		d.Fate = txn.NotSent
+	case k == foci.Unreachable, k == foci.Busy, k == foci.Closed:
+		d.Fate = txn.Lost
+	}
+	return d
+}
+
+// decode decodes an answer and verifies its content. What it returns does not refer to
+// the head, which is the mesh's.
+func (s *sending) decode(r *mesh.Reply) (codec.Message, error) {
+	switch s.attempt.Method {
+	case wire.MethodQuery:
+		m := s.vote
+		err := s.reader.Unmarshal(r.Head, m)
+		m.Meta = bytes.Clone(m.Meta)
+		return m, err
+	case wire.MethodStore:
+		return &s.stored, s.reader.Unmarshal(r.Head, &s.stored)
+	}
+	m := s.attempt.Method.Row().NewReply()
+	if err := codec.Unmarshal(bytes.Clone(r.Head), m); err != nil {
+		return nil, err
+	}
+	if f, ok := m.(*wire.FetchReply); ok {
+		return m, quorum.Verify(s.attempt.Msg.(*wire.Fetch), f, r.Body)
+	}
+	return m, nil
+}

@@ -1,0 +1,91 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/probe"
+)
+
+// callTimeout bounds a request for the status of a node.
+const callTimeout = 5 * time.Second
+
+// Ask requests a status from a node and decodes the answer into v.
+func (p *Peer) Ask(ctx context.Context, node foci.NodeID, what string, v any) error {
+	timeout := callTimeout
+	if what == status.AskPaths {
+		timeout += probe.Within
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := p.ask(ctx, node, wire.MethodStatus, &wire.Ask{What: what}, v)
+	if foci.KindOf(err) == foci.NoRoute { // a relay does not reach it, either: why this process does not says more
+		err = cmp.Or(p.paths.WhyDown(node), err)
+	}
+	return p.Layout().NameNodesIn(err)
+}
+
+// A request that a node is too busy for is sent again after busyPause, for up to busyFor: else
+// an administrator could do nothing while the same principal reads much.
+const (
+	busyPause = 50 * time.Millisecond
+	busyFor   = 3 * time.Second
+)
+
+// ask decodes a reply's body, which is JSON.
+func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec.Message, v any) error {
+	call := func() (*mesh.Reply, error) { return p.paths.Call(ctx, node, foci.State, m, q.Append(nil)) }
+	r, err := call()
+	for late := time.Now().Add(busyFor); foci.KindOf(err) == foci.Busy && time.Now().Before(late); r, err = call() {
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(busyPause):
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(r.Body, v); err != nil {
+		return foci.Errorf(foci.Protocol, "node %s: its answer to %q: %w", node.Short(), m, err)
+	}
+	return nil
+}
+
+// ChangeLayout has a node change the layout, or only say what that would move.
+func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.ChangeRequest, plan bool) (*status.Change, error) {
+	text, err := json.Marshal(q)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(text) > wire.MaxChange:
+		return nil, foci.Errorf(foci.TooLarge, "a change of the layout takes %d bytes, want at most %d: make several", len(text), wire.MaxChange)
+	}
+	s := new(status.Change)
+	err = p.ask(ctx, node, wire.MethodChange, &wire.Change{Plan: plan, Request: text}, s)
+	return s, p.Layout().NameNodesIn(err)
+}
+
+// Answered reports whether an error is the answer of a node, not one of the path to it.
+func Answered(err error) bool {
+	var answered *mesh.PeerError
+	return errors.As(err, &answered)
+}
+
+// StaleEpoch is the epoch of the node that refused a request because it was of an
+// older layout; 0 if err is another error.
+func StaleEpoch(err error) foci.Epoch {
+	var answered *mesh.PeerError
+	if errors.As(err, &answered) && foci.KindOf(err) == foci.StaleLayout {
+		return answered.Epoch
+	}
+	return 0
+}

@@ -1,0 +1,87 @@
+package peer
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/oprunner"
+	"github.com/foci-store/foci/internal/cluster/pathfinder"
+	core "github.com/foci-store/foci/internal/core/operation"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+type (
+	// Op describes an operation to run.
+	Op = oprunner.Op
+	// ProgressTimeout is a timeout that starts over while an operation makes progress.
+	ProgressTimeout = core.ProgressTimeout
+	// Running is an operation that was started.
+	Running = oprunner.Running
+	// Payload is the content of one record while it may be sent.
+	Payload = oprunner.Payload
+	// Bodies owns the bodies of the replies to operations.
+	Bodies = oprunner.Bodies
+)
+
+// NewPayload makes a payload in memory: see [oprunner.NewPayload].
+func NewPayload(free func()) *Payload { return oprunner.NewPayload(free) }
+
+// RereadPayload makes a payload that is read for each attempt: see
+// [oprunner.RereadPayload].
+func RereadPayload(r io.ReaderAt, size int64, free func()) *Payload {
+	return oprunner.RereadPayload(r, size, free)
+}
+
+// Run starts an operation: see [oprunner.Runner.Run].
+func (p *Peer) Run(m quorum.Machine, op Op) (giveUp func()) { return p.ops.Run(m, op) }
+
+// Start starts an operation: see [oprunner.Runner.Start].
+func (p *Peer) Start(m quorum.Machine, op Op) *Running { return p.ops.Start(m, op) }
+
+// RunAndWait runs an operation and waits for its end: see [oprunner.Runner.Wait].
+func (p *Peer) RunAndWait(ctx context.Context, m quorum.Machine, op Op) { p.ops.Wait(ctx, m, op) }
+
+// AdmitPayload makes room for an operation with a payload: see
+// [oprunner.Runner.AdmitPayload].
+func (p *Peer) AdmitPayload(of *Payload, bytes int64) error { return p.ops.AdmitPayload(of, bytes) }
+
+// Admit makes room for an operation: see [oprunner.Runner.Admit].
+func (p *Peer) Admit(bytes int64) (release func(), err error) { return p.ops.Admit(bytes) }
+
+// Inquire sends a version query to the owner of an id; the transaction machine resends
+// it after stalls and lost channels. done is called once: with the answer, with an
+// error after patience, or at once if there is neither a channel nor a relay to the
+// owner. Inquire does not wait.
+func (p *Peer) Inquire(q *wire.Query, class foci.Class, patience time.Duration, done func(quorum.Answer)) {
+	if s := p.Layout(); s != nil {
+		_, node, _ := s.Owner(q.Group, q.ID)
+		if !p.paths.IsUp(node) && p.paths.Relay(node).IsZero() {
+			done(quorum.Answer{Err: pathfinder.ErrNoLink})
+			return
+		}
+	}
+	p.ops.Ask(q, class, p.Now()+patience, done)
+}
+
+// Call sends a request to one target and waits for the answer; the transaction machine
+// resends it after stalls and lost channels.
+func (p *Peer) Call(ctx context.Context, m codec.Message, class foci.Class, deadline time.Duration) (codec.Message, []byte, error) {
+	a := p.ops.Call(ctx, m, class, deadline)
+	return a.Msg, a.Body, p.named(a.Node, a.Err)
+}
+
+// named adds the node's name to the error of a leg, beside its id.
+func (p *Peer) named(node foci.NodeID, err error) error {
+	e, ok := err.(*foci.Error)
+	l := p.Layout()
+	if !ok || l == nil || e.Where != "node "+node.Short() || l.NodeName(node) == "" {
+		return err
+	}
+	more := *e
+	more.Where = "node " + l.NodeName(node) + " (" + node.Short() + ")"
+	return &more
+}

@@ -1,0 +1,67 @@
+package peer
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/transport/probe"
+)
+
+// prober probes paths, once for all who ask meanwhile.
+type prober struct {
+	mu  sync.Mutex
+	now *probing // under way; nil: none is. Guarded by mu
+}
+
+type probing struct {
+	done  chan struct{} // closed when paths is set
+	paths status.Paths
+}
+
+// ProbePaths tests the addresses of the other nodes in the tables that this process uses. It
+// takes seconds when one does not answer.
+func (p *Peer) ProbePaths() status.Paths {
+	t := &p.prober
+	t.mu.Lock()
+	if now := t.now; now != nil {
+		t.mu.Unlock()
+		<-now.done
+		return now.paths
+	}
+	now := &probing{done: make(chan struct{})}
+	t.now = now
+	t.mu.Unlock()
+	now.paths = p.probePaths()
+	t.mu.Lock()
+	t.now = nil
+	t.mu.Unlock()
+	close(now.done)
+	return now.paths
+}
+
+func (p *Peer) probePaths() status.Paths {
+	s := status.Paths{Tables: p.OwnTables(), Classes: map[foci.Class][]foci.Table{}}
+	for class := range p.cfg.Mesh.Classes {
+		if t := p.cfg.Mesh.Classes[class].Tables; len(t) > 0 {
+			s.Classes[foci.Class(class)] = t.List()
+		}
+	}
+	var targets []probe.Target
+	for _, r := range p.Known() {
+		if r.Node == p.cfg.Mesh.Node || r.Role != foci.RoleData {
+			continue
+		}
+		for _, text := range r.Addrs {
+			if a, err := route.ParseAddress(text); err == nil && slices.Contains(s.Tables, a.Table) {
+				targets = append(targets, probe.Target{Node: r.Node, Addr: a})
+			}
+		}
+	}
+	cfg := p.cfg.Mesh
+	cfg.Cluster = p.mesh.Cluster()
+	s.Probes = probe.All(p.ctx, cfg, targets)
+	return s
+}

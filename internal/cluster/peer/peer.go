@@ -1,0 +1,186 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/membership"
+	"github.com/foci-store/foci/internal/cluster/oprunner"
+	"github.com/foci-store/foci/internal/cluster/pathfinder"
+	"github.com/foci-store/foci/internal/cluster/renewal"
+	"github.com/foci-store/foci/internal/cluster/status"
+	corepath "github.com/foci-store/foci/internal/core/path"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// redialPause is the longest pause between dials of an unreachable node by a transport
+// client. A node that is reachable again dials the members; no node dials a client,
+// whose operations wait meanwhile.
+const redialPause = 2 * time.Second
+
+// Peer is this process in the mesh.
+type Peer struct {
+	cfg     Config
+	began   time.Time
+	ctx     context.Context
+	stop    context.CancelFunc
+	tasks   sync.WaitGroup
+	started atomic.Bool // New is about to return
+
+	mesh    *mesh.Mesh
+	ops     *oprunner.Runner
+	paths   *pathfinder.Paths
+	renewal *renewal.Renewal
+	traces  *status.Traces
+	prober  prober
+	names   func(foci.NodeID) string // nodeName: every operation takes it
+
+	reachable reachable
+	*membership.Members
+}
+
+// New starts a peer. It does not wait for other processes: see Ready.
+func New(cfg Config) (*Peer, error) {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Mesh.Now == nil {
+		cfg.Mesh.Now = func() int64 { return time.Now().UnixNano() }
+	}
+	var err error // bound here, as routes are signed before there is a mesh
+	if cfg.Mesh.Auth, err = cfg.Mesh.Auth.For(cfg.Mesh.Cluster, cfg.Mesh.Node, cfg.Mesh.Role); err != nil {
+		return nil, err
+	}
+	p := &Peer{cfg: cfg, began: time.Now(), traces: cfg.Traces}
+	p.reachable.log = event.Of(p.cfg.Logger, event.Peer)
+	if p.traces == nil {
+		p.traces = new(status.Traces)
+	}
+	p.names = p.nodeName
+	p.ctx, p.stop = context.WithCancel(context.Background())
+	if err := p.wire(); err != nil {
+		p.stop()
+		return nil, err
+	}
+	if self := cfg.Mesh.Node; !self.IsZero() {
+		p.ops.PeerUp(self)
+	}
+	p.Members.Start(p.mesh)
+	p.tasks.Go(func() { p.renewal.Run(p.ctx, p.mesh.Peers) })
+	p.started.Store(true)
+	return p, nil
+}
+
+// wire makes the parts and connects them.
+func (p *Peer) wire() (err error) {
+	p.paths = pathfinder.New(pathfinder.Config{
+		Self: p.cfg.Mesh.Node, Membership: p, Now: p.Now, Note: p.traces.Note,
+		Local:    func(q *mesh.Request) error { return p.mesh.Local(q) },
+		Rerouted: func() { p.ops.RouteChanged() },
+	})
+	p.ops = oprunner.New(oprunner.Config{
+		Paths: p.paths, Layouts: planner{p}, Traces: p.traces, Now: p.Now,
+		Stall: p.cfg.Stall, Resends: p.cfg.Resends, MaxOps: p.cfg.MaxOps, MaxHeld: p.cfg.MaxHeld, Linger: p.cfg.Linger,
+	})
+	p.renewal = renewal.New(p.cfg.Mesh.Auth.Certificates(), event.Of(p.cfg.Logger, event.Certificate))
+	members := p.cfg.membership()
+	members.Links, members.Paths, members.Renewal, members.Clock = p.paths, p.paths, p.renewal, p.Now
+	members.Prefer = p.prefer
+	if p.Members, err = membership.New(members); err != nil {
+		return err
+	}
+	mc, err := p.meshConfig()
+	if err != nil {
+		return err
+	}
+	p.mesh, err = mesh.New(mc)
+	return err
+}
+
+// meshConfig is the configuration of the mesh, with onPeer and the handlers.
+func (p *Peer) meshConfig() (mc mesh.Config, err error) {
+	mc = p.cfg.Mesh
+	mc.OnPeer, mc.Logger = p.onPeer, event.Of(p.cfg.Logger, event.Mesh)
+	mc.OnListen = p.Members.Listening
+	own := p.cfg.Tables
+	if len(own) == 0 {
+		own = foci.TablesInOrder(route.TablesOf(p.cfg.Addresses)...)
+	}
+	rankTables(&mc.Classes, own)
+	if mc.Role == foci.RoleTransport {
+		if mc.Timing.BackoffMax == 0 {
+			mc.Timing.BackoffMax = redialPause
+		}
+		return mc, nil
+	}
+	if mc.Handler == nil {
+		mc.Handler, err = p.handlers()
+	}
+	return mc, err
+}
+
+// prefer has every class use the tables in this order, after those of its own.
+func (p *Peer) prefer(tables []foci.Table) {
+	classes := p.cfg.Mesh.Classes
+	rankTables(&classes, foci.TablesInOrder(tables...))
+	var ranked corepath.Classes
+	for class := range classes {
+		ranked[class] = classes[class].Tables
+	}
+	p.mesh.Prefer(ranked)
+}
+
+// Close waits a limited time for the legs of answered operations, ends all operations
+// and closes all channels. It may be called twice.
+func (p *Peer) Close() error {
+	if p.ctx.Err() == nil {
+		p.ops.Linger()
+		p.renewal.Settle()
+		if p.cfg.Mesh.Role == foci.RoleClient {
+			p.Members.Leave()
+		}
+	}
+	p.Members.Stop()
+	p.stop()
+	p.ops.Close()
+	err := p.mesh.Close()
+	p.Members.Wait()
+	p.tasks.Wait()
+	return err
+}
+
+// Now is the clock of deadlines: time since the process began.
+func (p *Peer) Now() time.Duration { return time.Since(p.began) }
+
+// Holder holds the layout by which this process works.
+func (p *Peer) Holder() *layout.Holder { return p.cfg.Layout }
+
+// Paths returns the paths to all nodes, and the links that they begin with.
+func (p *Peer) Paths() *pathfinder.Paths { return p.paths }
+
+// onPeer passes the start or loss of a link to the parts. The mesh calls it, one call
+// at a time.
+func (p *Peer) onPeer(e mesh.PeerEvent) {
+	p.reachable.observe(&e, cmp.Or(p.nodeName(e.Peer.Node), e.Peer.Node.String()))
+	if e.Up {
+		p.paths.Up(e.Peer.Node)
+		p.renewal.Check()
+		p.Members.LinkUp(e.Peer)
+		p.ops.PeerUp(e.Peer.Node)
+		if p.cfg.Met != nil {
+			p.cfg.Met(e.Peer.Node)
+		}
+		return
+	}
+	p.paths.Down(e.Peer.Node)
+	p.Members.LinkDown(e.Peer.Node)
+	p.ops.PeerDown(e.Peer.Node)
+}

@@ -1,0 +1,129 @@
+package peer
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/membership"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/path"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/txn"
+)
+
+// Config returns the configuration of an operation on a bucket: by the present layout,
+// with the nearest groups first.
+func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
+	l := p.Layout()
+	if l == nil {
+		return quorum.Config{}, membership.NoLayout()
+	}
+	affinity := id.Prefix()
+	if level == foci.One && !mutant.On(mutant.OneReplicaAlways) {
+		affinity = rand.Uint64() // a replica that is stale or damaged must not answer every read
+	}
+	groups, hedge := p.nearest(l, bucket, id, affinity)
+	epoch, _ := l.PlannedBy(bucket)
+	return quorum.Config{
+		Plan: quorum.Plan{Epoch: epoch, Groups: groups}, Level: level, Deadline: deadline, Hedge: hedge,
+		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names,
+	}, nil
+}
+
+// Nearest returns the groups of an object by the present layout, nearest owner first.
+func (p *Peer) Nearest(bucket string, id foci.ID) []foci.Group {
+	l := p.Layout()
+	if l == nil {
+		return nil
+	}
+	groups, _ := p.nearest(l, bucket, id, id.Prefix())
+	return groups
+}
+
+// nodeName is the name of a node in the present layout.
+func (p *Peer) nodeName(id foci.NodeID) string {
+	if l := p.Layout(); l != nil {
+		return l.NodeName(id)
+	}
+	return ""
+}
+
+// nearest returns the groups of an object, nearest owner first, and the hedging delay.
+// affinity chooses the first among equally near owners: see [path.Machine.Order].
+func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity uint64) ([]foci.Group, time.Duration) {
+	groups := slices.Clone(l.GroupsOf(bucket))
+	replicas := make([]path.Replica, len(groups), foci.MaxGroups)
+	for i, g := range groups {
+		_, node, _ := l.Owner(g, id)
+		replicas[i] = path.Replica{Group: g, Node: node}
+	}
+	hedge := p.paths.Order(affinity, replicas)
+	return votersFirst(l, id, replicas, groups[:0]), hedge
+}
+
+// votersFirst appends the groups of the replicas, those last that do not vote yet: an operation
+// would wait for the hedging delay when it asked one of them.
+func votersFirst(l *layout.Snapshot, id foci.ID, replicas []path.Replica, groups []foci.Group) []foci.Group {
+	for _, merging := range [...]bool{false, true} {
+		for i := range replicas {
+			if g := replicas[i].Group; l.Merging(g, id.Prefix()) == merging {
+				groups = append(groups, g)
+			}
+		}
+	}
+	return groups
+}
+
+// nonce draws from the runtime's generator, which is seeded by the system and is
+// unpredictable.
+func nonce() uint64 {
+	for {
+		if n := rand.Uint64(); n != 0 {
+			return n
+		}
+	}
+}
+
+// planner plans operations by the layout.
+type planner struct{ *Peer }
+
+// Route finds the node of a leg's target, and the path to it; it is called under the
+// lock of operations.
+func (p planner) Route(t txn.Target, class foci.Class) (txn.Path, error) {
+	l := p.Layout()
+	if l == nil {
+		return txn.Path{}, membership.NoLayout()
+	}
+	if !t.Backend.IsZero() {
+		b := l.Backend(t.Backend)
+		if b == nil {
+			return txn.Path{}, foci.Errorf(foci.NoRoute, "backend %v is not in the layout of epoch %d", t.Backend, l.Epoch)
+		}
+		return p.hop(b.Node)
+	}
+	_, node, ok := l.Owner(t.Group, t.ID)
+	if !ok {
+		return txn.Path{}, foci.Errorf(foci.NoRoute, "group %d is not in the layout of epoch %d", t.Group, l.Epoch)
+	}
+	return p.hop(node)
+}
+
+// hop is the present path to a node.
+func (p planner) hop(node foci.NodeID) (txn.Path, error) {
+	to, err := p.paths.Find(node)
+	return txn.Path{Peer: to.Node, Relay: to.Relay}, err
+}
+
+// Nearest returns the groups of an object, nearest first.
+func (p planner) Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group {
+	groups, _ := p.nearest(s, bucket, id, id.Prefix())
+	return groups
+}
+
+// Need lets an operation wait for a newer layout.
+func (p planner) Need(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot)) {
+	p.NeedLayout(epoch, until, tell)
+}

@@ -1,0 +1,157 @@
+package peer
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/membership"
+	"github.com/foci-store/foci/internal/cluster/oprunner"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// repairRestarts is small: each restart sends the missing records again, and the
+// caller will repeat a failed repair.
+const repairRestarts = 2
+
+// Repair makes two groups hold the same current content of one object, and the same
+// voids of its history from a version on, by a read of these groups alone with read repair:
+// both vote, and the records that one lacks are written to it. Two groups need not be a
+// quorum, so the result of the read is not used. done is called once, with the work that was done.
+// Outbid says that a quorum agrees, and one of these two still refuses what it lacks. With the same
+// group twice its content is confirmed by a compare-and-set.
+func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, patience time.Duration, done func(quorum.Effort, error)) {
+	r := &repair{p: p, id: id, from: from, among: []foci.Group{one, other}, deadline: p.Now() + patience, done: done}
+	switch {
+	case p.Layout() == nil:
+		r.finish(membership.NoLayout())
+	case one == other: // what it took over is in doubt
+		r.among = r.among[:1]
+		r.confirm()
+	default:
+		r.compare(func(err error) {
+			if foci.KindOf(err) == foci.Outbid {
+				r.confirm()
+				return
+			}
+			r.finish(err)
+		})
+	}
+}
+
+// repair is one call of [Peer.Repair]. Its operations run one after the other.
+type repair struct {
+	p        *Peer
+	id       foci.ID
+	from     foci.Version
+	among    []foci.Group
+	deadline time.Duration
+	effort   quorum.Effort // of all its operations
+	done     func(quorum.Effort, error)
+}
+
+func (r *repair) finish(err error) { r.done(r.effort, err) }
+
+// config is the configuration of an operation among the groups of the repair.
+func (r *repair) config() quorum.Config {
+	return quorum.Config{
+		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.among}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
+		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Owners: foci.MaxGroups,
+	}
+}
+
+// compare compares the groups of the repair and copies what they lack.
+func (r *repair) compare(done func(error)) {
+	r.read(r.config(), oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among}, done)
+}
+
+// read runs one comparison of logs and counts its effort.
+func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
+	m := quorum.NewRepair(cfg, r.id, r.from)
+	op.Done = func() {
+		r.effort.Add(m.Effort())
+		_, err := m.Result()
+		done(err)
+	}
+	r.p.Run(m, op)
+}
+
+// copyHedge is when the next group is asked for a record, if the last one is late.
+const copyHedge = 5 * time.Second
+
+// Copy fetches one transaction of an object from another group than own. done is called
+// once.
+func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, patience time.Duration, done func(*record.Record, error)) {
+	l := p.Layout()
+	if l == nil {
+		done(nil, membership.NoLayout())
+		return
+	}
+	among := slices.DeleteFunc(slices.Collect(l.Ring.Groups()), func(g foci.Group) bool { return g == own })
+	deadline := p.Now() + patience
+	y := quorum.NewAny(quorum.Config{
+		Plan: quorum.Plan{Epoch: l.Epoch, Groups: among}, Level: foci.One, Deadline: deadline, Hedge: copyHedge,
+	}, wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload})
+	p.Run(y, oprunner.Op{ID: id, Class: foci.Recovery, Deadline: deadline, Among: among, Done: func() {
+		m, body, err := y.Result()
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		e := &m.Entries[0]
+		done(&record.Record{Entry: e.Entry, ID: id, Name: m.Name, Meta: e.Meta, Payload: body}, nil)
+	}})
+}
+
+// Reachable reports whether the owner of an id in a group has an open channel.
+func (p *Peer) Reachable(g foci.Group, id foci.ID) bool {
+	l := p.Layout()
+	if l == nil {
+		return false
+	}
+	_, node, ok := l.Owner(g, id)
+	return ok && p.paths.IsUp(node)
+}
+
+// GroupReachable reports whether the node of any backend of a group has an open channel.
+func (p *Peer) GroupReachable(g foci.Group) bool {
+	l := p.Layout()
+	return l != nil && slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && p.paths.IsUp(b.Node) })
+}
+
+// Exists reads whether there is an object.
+func (p *Peer) Exists(ctx context.Context, n foci.Name, patience time.Duration) (bool, error) {
+	id := foci.ObjectID(n)
+	cfg, err := p.Config(n.Bucket, id, foci.Quorum, p.Now()+patience)
+	if err != nil {
+		return false, err
+	}
+	r := quorum.NewStat(cfg, id)
+	p.RunAndWait(ctx, r, oprunner.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
+	found, err := r.Result()
+	return found.Vote.Exists(), err
+}
+
+// StoreChunk stores a chunk, which has its version, in the groups of its bucket.
+func (p *Peer) StoreChunk(ctx context.Context, chunk *record.Record, patience time.Duration) error {
+	var place record.ChunkMeta
+	if err := codec.Unmarshal(chunk.Meta, &place); err != nil {
+		return err
+	}
+	cfg, err := p.Config(chunk.Name.Bucket, chunk.ID, foci.Quorum, p.Now()+patience)
+	if err != nil {
+		return err
+	}
+	w := quorum.NewChunk(cfg, *chunk)
+	p.RunAndWait(ctx, w, oprunner.Op{
+		ID: chunk.ID, Scope: wire.ChunkScope(chunk.Name.Bucket, place.Upload, place.Index), Bucket: chunk.Name.Bucket,
+		Class: foci.Recovery, Deadline: cfg.Deadline,
+	})
+	_, err = w.Result()
+	return err
+}

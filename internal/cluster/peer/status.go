@@ -1,0 +1,84 @@
+package peer
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/membership"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// Status describes this process.
+func (p *Peer) Status() status.Node {
+	s := status.Node{
+		ID: p.cfg.Mesh.Node, Incarnation: p.cfg.Mesh.Incarnation, Role: p.cfg.Mesh.Role, Epoch: p.cfg.Layout.Epoch(),
+		Uptime: p.Now(), Protocols: wire.Spoken(), Build: status.Build(), Backends: []status.Backend{},
+	}
+	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
+		s.Certificate, s.DenyError = certs.Ends(), certs.DenyError()
+	}
+	for _, a := range p.cfg.Addresses {
+		s.Addrs = append(s.Addrs, a.String())
+	}
+	if l := p.Layout(); l != nil {
+		s.Name = l.NodeName(s.ID)
+	}
+	s.Served = servedByClass(p.mesh.Served())
+	if p.cfg.Describe != nil {
+		p.cfg.Describe(&s)
+	}
+	return s
+}
+
+// servedByClass sums requests up by class; pings are no requests.
+func servedByClass(all []mesh.ServedStats) (sums []status.Served) {
+	for i := range all {
+		one := &all[i]
+		if n := len(sums); n == 0 || sums[n-1].Class != one.Class { // they are in the order of classes
+			sums = append(sums, status.Served{Class: one.Class})
+		}
+		sum := &sums[len(sums)-1]
+		if one.Result == "done" {
+			sum.Done += one.Took.Total()
+		} else {
+			sum.Failed += one.Took.Total()
+		}
+		sum.Took.Add(&one.Took)
+	}
+	return sums
+}
+
+// Mesh describes this process's links and channels.
+func (p *Peer) Mesh() mesh.Stats { return p.mesh.Stats() }
+
+// Txns describes this process's pending legs, the oldest first.
+func (p *Peer) Txns() status.Txns {
+	s := p.ops.Status()
+	now := p.Status()
+	s.Served = now.Served
+	for _, b := range now.Backends {
+		s.Hints += b.Hints
+	}
+	return s
+}
+
+// Trace returns the steps of an operation that this process has recorded.
+func (p *Peer) Trace(id foci.TraceID) []status.Step { return p.traces.Of(id) }
+
+// Task describes a background task of what this process stores, and starts it.
+func (p *Peer) Task(name string, start bool) (any, error) {
+	if p.cfg.Task == nil {
+		return nil, foci.Errorf(foci.NotFound, "this process stores nothing")
+	}
+	return p.cfg.Task(name, start)
+}
+
+// MaxRemembered is the most addresses that are remembered from run to run.
+const MaxRemembered = membership.MaxRemembered
+
+type (
+	// KnownRoute is the known route of a node, and the node that sent it.
+	KnownRoute = membership.KnownRoute
+	// RouteCounters count a process's messages about routes.
+	RouteCounters = membership.RouteCounters
+)

@@ -1,0 +1,91 @@
+package status
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// The questions. A trace id follows AskTrace.
+const (
+	AskNode  = wire.AskNode
+	AskMesh  = "mesh"
+	AskTxns  = "txns"
+	AskTrace = "trace "
+	AskScrub = "scrub"
+	AskPaths = "paths" // tests them: takes seconds where something does not answer
+
+	AskCompact = "compact"
+	AskRepair  = "repair"
+	AskLayout  = "layout" // answered by a Layout
+
+	AskEvents = "events " // and nanoseconds since 1970: the events after that time
+)
+
+// DoScrub asks a node to scrub all that it stores now, and answers as AskScrub does.
+const DoScrub = wire.Do + AskScrub
+
+// DoCompact asks a node to compact what it stores now, and answers as AskCompact does.
+const DoCompact = wire.Do + AskCompact
+
+// DoRepair asks a node to compare what it stores with other groups now, and answers as
+// AskRepair does.
+const DoRepair = wire.Do + AskRepair
+
+// Source is a process that reports its status. Its methods may be called at any time,
+// by several goroutines.
+type Source interface {
+	Status() Node
+	Mesh() mesh.Stats
+	Txns() Txns
+	Trace(foci.TraceID) []Step
+	// ProbePaths tests the addresses of the other nodes, which may take seconds.
+	ProbePaths() Paths
+	// Task describes a background task of what the process stores, by the question for
+	// it, and runs it first if start is set.
+	Task(name string, start bool) (any, error)
+}
+
+// Serve answers a question about a process.
+func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
+	v, err := answer(s, q.What)
+	var b []byte
+	if err == nil {
+		b, err = json.Marshal(v)
+	}
+	if err != nil {
+		in.Fail(err)
+		return
+	}
+	in.Reply(nil, b)
+}
+
+func answer(s Source, what string) (any, error) {
+	switch what {
+	case AskNode:
+		return s.Status(), nil
+	case AskMesh:
+		return s.Mesh(), nil
+	case AskPaths:
+		return s.ProbePaths(), nil
+	case AskTxns:
+		return s.Txns(), nil
+	case AskScrub, DoScrub, AskCompact, DoCompact, AskRepair, DoRepair, AskLayout:
+		name, start := strings.CutPrefix(what, wire.Do)
+		return s.Task(name, start)
+	}
+	if strings.HasPrefix(what, AskEvents) {
+		return s.Task(what, false)
+	}
+	if text, is := strings.CutPrefix(what, AskTrace); is {
+		id, err := foci.ParseTraceID(text)
+		if err != nil {
+			return nil, err
+		}
+		return s.Trace(id), nil
+	}
+	return nil, foci.Errorf(foci.Invalid, "status %.80q: want %s, %s, %s, %s, %s, %s, %s, %s or %sID", what, AskNode, AskMesh, AskPaths, AskTxns, AskScrub, AskCompact, AskRepair, AskLayout, AskTrace)
+}

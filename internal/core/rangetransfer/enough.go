@@ -1,0 +1,109 @@
+package rangetransfer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+// lostAfter is how often an owner must fail, for a minute and a half, until it counts as lost.
+// It does so only when that loss is accepted.
+const lostAfter = 8
+
+// needed is how many old owners in the groups of a bucket must be pulled from: one in the
+// first pass of copying; else n−q+1, which every quorum of q meets.
+func (m *Machine) needed(set []foci.Group) int {
+	n := len(set)
+	switch {
+	case !m.cfg.Switched && m.passes == 0:
+		return 1
+	case m.cfg.ShortSeal:
+		return Needed(n) - 1
+	}
+	return Needed(n)
+}
+
+// lacks is how many more old owners a piece needs for the buckets of a set of groups.
+func (m *Machine) lacks(p *piece, set []foci.Group) int {
+	if m.cfg.Switched && len(set) == 1 && !slices.ContainsFunc(p.sources, func(s int) bool { return m.sources[s].Group == set[0] }) {
+		return 0 // the only copy is lost, and an operator has accepted that: else there were no such move
+	}
+	owners, left, through := 0, 0, 0
+	for k, s := range p.sources {
+		if !slices.Contains(set, m.sources[s].Group) {
+			continue
+		}
+		owners++
+		if p.through[k] {
+			through++
+		}
+		if p.through[k] || m.sources[s].failures < lostAfter {
+			left++
+		}
+	}
+	n := m.needed(set)
+	if m.cfg.Accepted {
+		n = min(n, max(left, 1), owners) // one at least, if there is any: all may be unreachable for a while
+	}
+	return n - through
+}
+
+// helps reports whether a piece needs its source k.
+func (m *Machine) helps(p *piece, k int) bool {
+	g := m.sources[p.sources[k]].Group
+	return !p.through[k] && slices.ContainsFunc(m.cfg.Sets, func(set []foci.Group) bool {
+		return slices.Contains(set, g) && m.lacks(p, set) > 0
+	})
+}
+
+// wait waits for the first source that can be asked again.
+func (m *Machine) wait(now time.Duration) Step {
+	after := maxBackoff
+	for i := range m.sources {
+		if s := &m.sources[i]; s.retry > now {
+			after = min(after, s.retry-now)
+		}
+	}
+	return Step{Do: Wait, After: after, Why: m.missing()}
+}
+
+// missing says what the first piece that lacks a source waits for. It prefers one that
+// waits in vain.
+func (m *Machine) missing() (why string) {
+	for i := range m.pieces {
+		p := &m.pieces[i]
+		for _, set := range m.cfg.Sets {
+			if m.lacks(p, set) <= 0 {
+				continue
+			}
+			has, failed := 0, ""
+			for k, s := range p.sources {
+				if src := &m.sources[s]; slices.Contains(set, src.Group) {
+					has++
+					if !p.through[k] && src.err != nil {
+						failed += fmt.Sprintf("; backend %s of group %d: %v", src.Backend.Short(), src.Group, src.err)
+					}
+				}
+			}
+			need := m.needed(set)
+			if has < need {
+				return fmt.Sprintf("buckets on %s: old owners that have not lost their content: %d, needed: %d; restore these objects from a backup", groups(set), has, need)
+			}
+			if why == "" {
+				why = fmt.Sprintf("buckets on %s: old owners pulled from: %d, needed: %d%s", groups(set), need-m.lacks(p, set), need, failed)
+			}
+		}
+	}
+	return why
+}
+
+// groups names groups for people.
+func groups(set []foci.Group) string {
+	if len(set) == 1 {
+		return fmt.Sprintf("group %d", set[0])
+	}
+	return "groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(set), "[]"), " ", ", ")
+}

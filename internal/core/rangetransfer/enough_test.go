@@ -1,0 +1,88 @@
+package rangetransfer
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// TestMergeMeetsEveryQuorum finishes merges among owners that fail at random, by a node that is
+// restarted at random, with its note or without. Each
+// quorum of the old owners of a bucket, the lost one included, must then have a member
+// that was pulled from; and no owner is pulled from in vain.
+func TestMergeMeetsEveryQuorum(t *testing.T) {
+	for seed := range uint64(300) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		n := []int{1, 2, 3, 4, 5}[seed%5]
+		all := make([]foci.Group, n)
+		for i := range all {
+			all[i] = foci.Group(i + 1)
+		}
+		cfg := Config{Group: 1, Switched: true, Sets: [][]foci.Group{all, all[:(n+1)/2]}, Parts: r.IntN(9)}
+		lost := n > 3 && r.IntN(2) == 0
+		for i := range uint64(3) {
+			p := ring.Piece{Arcs: []ring.Arc{{First: i * 10, Last: i*10 + 9}}}
+			for _, g := range all {
+				if g != 1 || !lost {
+					p.Owners = append(p.Owners, ring.Member{Group: g, Backend: foci.BackendID{byte(r.IntN(2))}})
+				}
+			}
+			cfg.Pieces = append(cfg.Pieces, p)
+		}
+		through := map[ring.Member][]ring.Arc{}
+		m := New(cfg)
+		now := time.Duration(0)
+		for steps := 0; ; steps++ {
+			if steps > 10_000 {
+				t.Fatalf("seed %d: it does not end: %+v", seed, m.Status())
+			}
+			s := m.Next(now)
+			if s.Do == Finish {
+				break
+			}
+			if s.Do == Wait {
+				now += s.After
+				continue
+			}
+			if r.IntN(9) == 0 {
+				note := m.Note(r.IntN(2) == 0)
+				if m, now = New(cfg), 0; r.IntN(9) > 0 {
+					m.Resume(&note, 0)
+				}
+				continue
+			}
+			if r.IntN(2) == 0 {
+				m.Pulled(now, 0, errors.New("unreachable"))
+				continue
+			}
+			through[s.From] = append(through[s.From], s.Arcs...)
+			m.Pulled(now, 1, nil)
+		}
+		for prefix := range uint64(30) {
+			missesNone(t, seed, &cfg, through, prefix)
+		}
+	}
+}
+
+// missesNone fails the test if a quorum of the old owners of a prefix was not pulled from.
+func missesNone(t *testing.T, seed uint64, cfg *Config, through map[ring.Member][]ring.Arc, prefix uint64) {
+	t.Helper()
+	for _, set := range cfg.Sets {
+		missed := 0 // old owners that may have a write alone
+		for _, g := range set {
+			if !slices.ContainsFunc(cfg.Pieces[prefix/10].Owners, func(o ring.Member) bool {
+				return o.Group == g && slices.ContainsFunc(through[o], func(a ring.Arc) bool { return a.First <= prefix && prefix <= a.Last })
+			}) {
+				missed++
+			}
+		}
+		if quorum := len(set)/2 + 1; missed >= quorum {
+			t.Fatalf("seed %d: %d of %v are a quorum, and were not pulled from", seed, missed, set)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package rangetransfer
+
+import (
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// TestCut cuts random pieces. The parts have the same prefixes with the same owners, and there
+// are not many more than was asked for.
+func TestCut(t *testing.T) {
+	for seed := range uint64(500) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		top := uint64(math.MaxUint64)
+		if seed%2 == 0 {
+			top = r.Uint64N(300) + 1
+		}
+		pieces := []ring.Piece{{Owners: []ring.Member{{Group: 1}}}, {Owners: []ring.Member{{Group: 2}}}}
+		for first := r.Uint64N(top); ; {
+			last := first + r.Uint64N(top-first+1)
+			if seed == 1 {
+				first, last = 0, top
+			}
+			p := &pieces[r.IntN(2)]
+			p.Arcs = append(p.Arcs, ring.Arc{First: first, Last: last})
+			if last >= top-1 || r.IntN(9) == 0 {
+				break
+			}
+			first = last + 2
+		}
+		most := 1 + r.IntN(300)
+		parts := cut(pieces, most)
+		if len(parts) > most+2 {
+			t.Errorf("seed %d: %d parts, want about %d", seed, len(parts), most)
+		}
+		for i := range pieces {
+			var arcs []ring.Arc
+			for _, p := range parts {
+				if reflect.DeepEqual(p.Owners, pieces[i].Owners) {
+					arcs = append(arcs, p.Arcs...)
+				}
+			}
+			if got := join(arcs); len(got)+len(pieces[i].Arcs) > 0 && !reflect.DeepEqual(got, pieces[i].Arcs) {
+				t.Fatalf("seed %d: the parts of %v have %v", seed, pieces[i].Arcs, got)
+			}
+		}
+	}
+}
+
+// TestNoteOfAnotherMove has another number of parts: it is not used.
+func TestNoteOfAnotherMove(t *testing.T) {
+	owners := []ring.Member{{Group: 1, Backend: foci.BackendID{1}}}
+	cfg := Config{Group: 1, Switched: true, Sets: [][]foci.Group{{1}}, Pieces: []ring.Piece{{Arcs: []ring.Arc{{First: 0, Last: 99}}, Owners: owners}}, Parts: 4}
+	for _, through := range [][]byte{nil, {0xff, 0xff}} {
+		m := New(cfg)
+		if m.Resume(&Note{Through: through}, 0); m.Next(0).Do != Pull {
+			t.Errorf("%x is taken for progress", through)
+		}
+	}
+}

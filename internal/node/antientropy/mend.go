@@ -1,0 +1,55 @@
+package antientropy
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// mendAll replaces the known bad records of the node's backends by what other groups have
+// of them. Where that has made room for more of them, it asks for a scrub, which lists these.
+func (c *Repairer) mendAll(ctx context.Context) {
+	c.cfg.Own(func(lb *layout.Backend, b *store.Backend) {
+		all, more := b.Bad()
+		mended := 0
+		for _, bad := range all {
+			if ctx.Err() != nil {
+				return
+			}
+			log := c.cfg.Log.With("backend", lb.ID.Short(), "segment", bad.Segment, "offset", bad.Offset, "id", bad.ID.Short(), "version", bad.Version)
+			if err := c.mend(b, lb.Group, &bad); err != nil {
+				log.Debug("bad record cannot be replaced yet", "err", err)
+				continue
+			}
+			log.Info("bad record replaced by that of another group")
+			mended++
+		}
+		if more && mended > 0 {
+			if err := b.Scrub(); err != nil {
+				c.cfg.Log.Warn("more records are bad than are listed", "backend", lb.ID.Short(), "err", err)
+			}
+		}
+	})
+}
+
+func (c *Repairer) mend(b *store.Backend, own foci.Group, bad *damage.Record) error {
+	type copied struct {
+		rec *record.Record
+		err error
+	}
+	ended := make(chan copied, 1)
+	c.cfg.Copy(bad.ID, bad.Version, own, patience, func(r *record.Record, err error) { ended <- copied{r, err} })
+	got := <-ended
+	if got.err != nil {
+		return got.err
+	}
+	var mendErr error
+	if err := c.cfg.OnDisk(b.ID(), func() { mendErr = b.Mend(bad, got.rec) }); err != nil {
+		return err
+	}
+	return mendErr
+}

@@ -1,0 +1,173 @@
+package antientropy
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// difference is what a comparison has found.
+type difference struct {
+	ids  []foci.ID // objects that differ
+	more bool      // there are others
+	err  error     // why it is not known
+}
+
+// compare compares the two backends, and finds at most so many objects.
+func (c *Repairer) compare(ctx context.Context, t *task, most int) difference {
+	var d difference
+	if err := c.cfg.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, most) }); err != nil {
+		return difference{err: err}
+	}
+	return d
+}
+
+// compareSets does the work of compare, and may block on the disk.
+func (c *Repairer) compareSets(ctx context.Context, t *task, most int) (d difference) {
+	d.err = c.comparable(t)
+	for i := 0; i < len(t.sets) && d.err == nil; i++ {
+		if len(d.ids) == most {
+			d.more = true
+			break
+		}
+		var ids []foci.ID
+		var more bool
+		ids, more, d.err = c.differences(ctx, t, t.sets[i], most-len(d.ids))
+		d.ids, d.more = append(d.ids, ids...), d.more || more
+	}
+	if d.err != nil {
+		c.cfg.Log.Debug("replicas cannot be compared", "backend", t.own.Backend.Short(), "with", t.other.Backend.Short(), "err", d.err)
+	}
+	return d
+}
+
+// comparable returns why the pair is not compared now.
+func (c *Repairer) comparable(t *task) error {
+	if err := c.cfg.Lost(t.own.Backend); err != nil {
+		return err
+	}
+	if !c.cfg.Reachable(t.other.Group, anyOf(t)) {
+		return foci.Errorf(foci.Unreachable, "node %s is unreachable", t.node)
+	}
+	hints, err := t.store.Hints(store.Hint{Group: t.other.Group}, 1)
+	if err == nil && len(hints) > 0 && hints[0].Group == t.other.Group {
+		err = foci.Errorf(foci.Busy, "hints for group %d are delivered first", t.other.Group)
+	}
+	return err
+}
+
+// anyOf is an id that both backends own.
+func anyOf(t *task) (id foci.ID) {
+	binary.BigEndian.PutUint64(id[:], t.arcs[0].First)
+	return id
+}
+
+// differences finds objects of one set that differ; more says that there are others.
+func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most int) (found []foci.ID, more bool, err error) {
+	d := digest.NewDescent(digest.MaxDepth)
+	for q := d.Next(); q != nil; q = d.Next() {
+		ours, depth, err := t.store.Sums(set).Answer(digest.Live, q, t.arcs)
+		if err != nil {
+			return nil, false, err
+		}
+		theirs, err := ask[wire.SumsReply](ctx, c, &wire.Sums{Target: t.target(), Compared: wire.Compared{Arcs: t.arcs}, From: uint8(q.From), To: uint8(q.To), Cells: q.Cells, Set: set})
+		if err == nil {
+			err = d.Observe(q, min(depth, int(theirs.Depth)), ours, theirs.Sums)
+		}
+		if err != nil {
+			return nil, false, err
+		}
+	}
+	cells, level, more := d.Different()
+	if len(cells) == 0 {
+		return nil, false, nil
+	}
+	found, cut, err := c.objects(ctx, t, set, level, cells, most)
+	return found, more || cut, err
+}
+
+// objects finds the objects that differ in some cells.
+func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, cells []uint32, most int) (found []foci.ID, more bool, err error) {
+	q := wire.Objects{Target: t.target(), Compared: wire.Compared{Arcs: t.arcs}, Level: uint8(level), Cells: cells, Set: set}
+	for {
+		page, err := ask[wire.ObjectsReply](ctx, c, &q)
+		if err != nil {
+			return nil, false, err
+		}
+		if n := len(page.Objects); page.More && (n == 0 || bytes.Compare(page.Objects[n-1].ID[:], q.After[:]) <= 0) {
+			return nil, false, foci.Errorf(foci.Protocol, "a page of objects that does not go on")
+		}
+		pairing := digest.Pair(page.Objects, most-len(found))
+		last := len(page.Objects) - 1
+		err = t.store.Sums(set).Objects(digest.Live, level, cells, t.arcs, q.After, func(o *wire.ObjectSum) bool {
+			if page.More && bytes.Compare(o.ID[:], page.Objects[last].ID[:]) > 0 {
+				return false // it is on the next page
+			}
+			return pairing.Own(o)
+		})
+		if err != nil {
+			return nil, false, err
+		}
+		found = append(found, pairing.End()...)
+		if !page.More || len(found) == most {
+			return found, page.More || len(found) == most, nil
+		}
+		q.After = page.Objects[last].ID
+	}
+}
+
+func (t *task) target() wire.Target {
+	return wire.Target{Epoch: t.epoch, Group: t.other.Group, Backend: t.other.Backend}
+}
+
+// ask sends a question to the other backend.
+func ask[A any, PA interface {
+	*A
+	codec.Message
+}](ctx context.Context, c *Repairer, q codec.Message) (PA, error) {
+	m, err := c.cfg.Call(ctx, q, patience)
+	if err != nil {
+		return nil, err
+	}
+	a, ok := m.(PA)
+	if !ok {
+		return nil, foci.Errorf(foci.Protocol, "unexpected %T", m)
+	}
+	return a, nil
+}
+
+// repairAll repairs the objects that differ, some at a time, and returns how many it has
+// repaired. It notes the first failure.
+func (c *Repairer) repairAll(ctx context.Context, t *task, d *difference) int {
+	var repaired atomic.Int64
+	var eg errgroup.Group
+	eg.SetLimit(maxRepairs)
+	for _, id := range d.ids {
+		if ctx.Err() != nil {
+			break
+		}
+		eg.Go(func() error {
+			ended := make(chan error, 1)
+			c.cfg.Repair(id, t.own.Group, t.other.Group, patience, func(err error) { ended <- err })
+			err := <-ended
+			if err == nil {
+				repaired.Add(1)
+			}
+			return err
+		})
+	}
+	if err := eg.Wait(); err != nil && ctx.Err() == nil {
+		d.err = foci.Errorf(foci.KindOf(err), "%d of %d objects are not repaired yet: %w", len(d.ids)-int(repaired.Load()), len(d.ids), err)
+		c.cfg.Log.Warn("replicas differ", "backend", t.own.Backend.Short(), "with", t.other.Backend.Short(), "err", d.err)
+	}
+	return int(repaired.Load())
+}

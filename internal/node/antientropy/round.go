@@ -1,0 +1,107 @@
+package antientropy
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// finish compares the pairs again that could not be compared, while they may be soon: who
+// asks after a node came back wants what it missed compared, too.
+func (c *Repairer) finish(ctx context.Context) {
+	begun := time.Now()
+	soon := func(t *task) bool { return time.Since(begun) < waits(c.failure(t)) }
+	for slices.ContainsFunc(c.tasks(), func(t task) bool { return soon(&t) }) && pause(ctx, failedAgain) {
+		c.round(ctx, soon)
+	}
+}
+
+// waits is how long an asked comparison is tried that fails so.
+func waits(k foci.Kind) time.Duration {
+	switch k {
+	case foci.Busy: // hints are delivered first
+		return patience
+	case foci.Unreachable, foci.NotReady: // as a node that has just started
+		return settle
+	}
+	return 0
+}
+
+// round compares the pairs that are due, and repairs what differs twice. It reports whether
+// it has repaired something and there is more.
+func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool) {
+	found, room := map[pair][]foci.ID{}, maxRound
+	for _, t := range c.tasks() {
+		if room == 0 {
+			again = true
+			break
+		}
+		if !due(&t) {
+			continue
+		}
+		d := c.compare(ctx, &t, min(room, maxFound))
+		if len(d.ids) > 0 {
+			found[t.pair] = d.ids
+			room -= len(d.ids)
+			continue
+		}
+		c.conclude(&t, d, 0)
+	}
+	if len(found) == 0 || !pause(ctx, settle) {
+		return false
+	}
+	all := 0
+	for _, t := range c.tasks() { // the layout may be another one
+		before := found[t.pair]
+		if len(before) == 0 {
+			continue
+		}
+		d := c.compare(ctx, &t, maxFound)
+		d.ids = common(before, d.ids)
+		repaired := c.repairAll(ctx, &t, &d)
+		if ctx.Err() != nil {
+			return false
+		}
+		c.conclude(&t, d, repaired)
+		again, all = again || d.more, all+repaired
+	}
+	return again && all > 0
+}
+
+// conclude reports how a comparison ended.
+func (c *Repairer) conclude(t *task, d difference, repaired int) {
+	c.report(t, func(r *status.Comparison) {
+		r.Ended, r.Error = time.Now(), ""
+		delete(c.failed, t.pair)
+		r.Repaired += uint64(repaired)
+		if d.err != nil {
+			r.Error, c.failed[t.pair] = d.err.Error(), foci.KindOf(d.err)
+			return
+		}
+		c.known[t.pair] = t.arcs
+		if r.Differ, r.More = len(d.ids), d.more; len(d.ids) == 0 && !d.more {
+			r.Equal = r.Ended
+		}
+	})
+}
+
+// common returns the ids that are in both lists.
+func common(a, b []foci.ID) []foci.ID {
+	in := make(map[foci.ID]bool, len(b))
+	for _, id := range b {
+		in[id] = true
+	}
+	return slices.DeleteFunc(a, func(id foci.ID) bool { return !in[id] })
+}
+
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,66 @@
+package antientropy
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// pair is two backends of different groups; the first is the node's own.
+type pair struct{ own, other ring.Member }
+
+// task is the comparison of a pair.
+type task struct {
+	pair
+	store *store.Backend
+	epoch foci.Epoch
+	arcs  []ring.Arc // that both own
+	sets  []uint32   // of groups that have both groups: see [layout.Snapshot.SharedSets]
+	node  string
+}
+
+// isNew reports whether a part of what a pair shares was never compared.
+func (c *Repairer) isNew(t *task) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !slices.Equal(c.known[t.pair], t.arcs)
+}
+
+// failure is how the last comparison of the pair failed; Internal if it did not.
+func (c *Repairer) failure(t *task) foci.Kind {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failed[t.pair]
+}
+
+// tasks are the pairs that this node compares, by the present layout.
+func (c *Repairer) tasks() []task {
+	l := c.cfg.Layout()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l != c.layout {
+		c.layout, c.all = l, nil
+		c.cfg.Own(func(lb *layout.Backend, b *store.Backend) { c.all = append(c.all, tasksOf(l, lb, b)...) })
+		slices.SortStableFunc(c.all, func(a, b task) int { return cmp.Compare(a.other.Group, b.other.Group) })
+	}
+	return c.all
+}
+
+func tasksOf(l *layout.Snapshot, lb *layout.Backend, b *store.Backend) (all []task) {
+	own := ring.Member{Group: lb.Group, Backend: lb.ID}
+	for i := range l.Backends {
+		o := &l.Backends[i]
+		if o.Group <= lb.Group {
+			continue
+		}
+		other := ring.Member{Group: o.Group, Backend: o.ID}
+		if arcs := l.Ring.Shared(own, other); len(arcs) > 0 {
+			all = append(all, task{pair: pair{own, other}, store: b, epoch: l.Epoch, arcs: arcs, sets: l.SharedSets(lb.Group, o.Group), node: l.NodeName(o.Node)})
+		}
+	}
+	return all
+}

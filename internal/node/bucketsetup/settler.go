@@ -1,0 +1,202 @@
+package bucketsetup
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+const (
+	again    = 200 * time.Millisecond // after which groups are asked again that did not answer
+	standIn  = 2 * time.Second        // after which the next keeper asks, too
+	patience = 2 * time.Second        // for the answer of a backend
+	atOnce   = 16                     // backends that are asked at a time
+)
+
+// Config is what a Settler needs of its node.
+type Config struct {
+	Node   func() foci.NodeID
+	Log    *slog.Logger
+	Layout func() *layout.Snapshot
+	// Call asks a backend.
+	Call func(context.Context, codec.Message, time.Duration) (codec.Message, error)
+	// Change replaces the present layout by what a function makes of it. why is for the
+	// layout's history; "": nothing is.
+	Change func(_ context.Context, why string, _ func(*layout.Snapshot) (*layout.Layout, error)) error
+}
+
+// Settler ends the creation of buckets.
+type Settler struct {
+	cfg    Config
+	wake   chan struct{}
+	waited map[foci.Epoch]time.Time // since when this keeper knows a creation, by its epoch; of Run alone
+}
+
+// New makes the settler of a node. Nothing runs before Run.
+func New(cfg Config) *Settler {
+	return &Settler{cfg: cfg, wake: make(chan struct{}, 1), waited: map[foci.Epoch]time.Time{}}
+}
+
+// Wake says that there is another layout. It never blocks.
+func (s *Settler) Wake() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run settles buckets until ctx ends.
+func (s *Settler) Run(ctx context.Context) {
+	look := time.NewTicker(again)
+	defer look.Stop()
+	for {
+		var open []string
+		if l := s.cfg.Layout(); l != nil {
+			open = l.CreatingBuckets()
+		}
+		if len(open) == 0 {
+			clear(s.waited)
+			select {
+			case <-ctx.Done():
+				return
+			case <-s.wake:
+			}
+			continue
+		}
+		for _, name := range open {
+			if s.isTurn(name) {
+				s.settle(ctx, name)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		case <-look.C:
+		}
+	}
+}
+
+// isTurn reports whether this node asks for a bucket: the first keeper at once, each other
+// one when those before it have had time. If two ask, the layout takes one decision.
+func (s *Settler) isTurn(name string) bool {
+	l := s.cfg.Layout()
+	c := l.Buckets[name].Creating
+	place := slices.Index(l.KeeperIDs(), s.cfg.Node())
+	if c == nil || place < 0 {
+		return false
+	}
+	if _, known := s.waited[c.Epoch]; !known {
+		s.waited[c.Epoch] = time.Now()
+	}
+	return time.Since(s.waited[c.Epoch]) >= time.Duration(place)*standIn
+}
+
+// settle asks the groups that a bucket has and, if enough have answered, ends its creation.
+func (s *Settler) settle(ctx context.Context, name string) {
+	l := s.cfg.Layout()
+	c := l.Buckets[name].Creating
+	if c == nil {
+		return
+	}
+	found, known := s.look(ctx, l, name)
+	if !found && !known {
+		return
+	}
+	why := ""
+	if found {
+		why = "bucket " + name + " is not created: it has keys or their tombstones"
+	}
+	err := s.cfg.Change(ctx, why, func(now *layout.Snapshot) (*layout.Layout, error) {
+		if b := now.Buckets[name]; b.Creating == nil || b.Creating.Epoch != c.Epoch {
+			return nil, errSettled
+		}
+		return now.DecideBucket(name, !found)
+	})
+	switch {
+	case err == nil && found:
+		s.cfg.Log.Info("a bucket was not created, because it holds keys or their tombstones", "bucket", name)
+	case err == nil:
+		s.cfg.Log.Info("a bucket was created", "bucket", name, "groups", c.Groups)
+	default:
+		s.cfg.Log.Debug("a bucket is still being created", "bucket", name, "err", err)
+	}
+}
+
+var errSettled = foci.Errorf(foci.Conflict, "another keeper has decided")
+
+// look lists a bucket on its groups. found reports whether one of them has a key; known,
+// whether so many have answered that no object can be elsewhere. It waits for all of them: one
+// may have what was never acknowledged.
+func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (found, known bool) {
+	groups := l.GroupsOf(name)
+	type answer struct {
+		keys int
+		err  error
+	}
+	answers := make(chan answer, len(groups))
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, g := range groups {
+		go func() {
+			keys, err := s.list(ctx, l, g, name)
+			answers <- answer{keys, err}
+		}()
+	}
+	empty := 0
+	for range groups {
+		a := <-answers
+		switch {
+		case a.err != nil:
+			s.cfg.Log.Debug("a group does not say whether it has objects of a bucket", "bucket", name, "err", a.err)
+		case a.keys > 0 && !mutant.On(mutant.BucketOverObjects):
+			return true, true
+		default:
+			empty++
+		}
+	}
+	return false, empty >= rangetransfer.Needed(len(groups))
+}
+
+// list is how many keys the backends of a group show of a bucket; none only if all have
+// answered.
+func (s *Settler) list(ctx context.Context, l *layout.Snapshot, g foci.Group, name string) (keys int, err error) {
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(atOnce)
+	counts := make([]int, len(l.Backends))
+	for i := range l.Backends {
+		if l.Backends[i].Group != g {
+			continue
+		}
+		eg.Go(func() error {
+			m, err := s.cfg.Call(ctx, &wire.List{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, Bucket: name, Limit: 1}, patience)
+			if err != nil {
+				return err
+			}
+			rep, ok := m.(*wire.ListReply)
+			if !ok {
+				return foci.Errorf(foci.Protocol, "unexpected %T", m)
+			}
+			counts[i] = len(rep.Keys)
+			return nil
+		})
+	}
+	err = eg.Wait()
+	for _, n := range counts {
+		keys += n
+	}
+	if keys > 0 {
+		err = nil // one key is enough
+	}
+	return keys, err
+}

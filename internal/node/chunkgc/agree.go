@@ -1,0 +1,83 @@
+package chunkgc
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// item is what all groups of an object must agree on.
+type item interface {
+	object() foci.ID
+	bucket() string
+}
+
+// leads reports whether a group collects for all groups of a bucket: the first one does.
+func leads(l *layout.Snapshot, g foci.Group, bucket string) bool {
+	return slices.Min(l.GroupsOf(bucket)) == g
+}
+
+// agreed returns those items to which every owner of their objects says yes. It asks one
+// owner after the other, of the first group last.
+func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all []T, question func(wire.Target, []T) codec.Message) []T {
+	for _, t := range owners(l, all) {
+		var about []T
+		var at []int
+		for i, it := range all {
+			if b, _, _ := l.Owner(t.Group, it.object()); b == t.Backend && slices.Contains(l.GroupsOf(it.bucket()), t.Group) {
+				about, at = append(about, it), append(at, i)
+			}
+		}
+		if len(about) == 0 {
+			continue // another owner has said no to all that this one was to be asked about
+		}
+		yes, err := c.verdicts(ctx, t, about[0].object(), question(t, about))
+		if err == nil && len(yes) != len(about) {
+			err = foci.Errorf(foci.Protocol, "%d verdicts on %d questions", len(yes), len(about))
+		}
+		if err != nil {
+			c.cfg.Log.Debug("it is not known what may be freed", "group", t.Group, "backend", t.Backend.Short(), "err", err)
+		}
+		for k, i := range slices.Backward(at) {
+			if err != nil && !mutant.On(mutant.DestroyedByQuorum) || err == nil && !yes[k] {
+				all = slices.Delete(all, i, i+1)
+			}
+		}
+	}
+	return all
+}
+
+// owners are the backends that own the objects, those of the first group last.
+func owners[T item](l *layout.Snapshot, all []T) (targets []wire.Target) {
+	for _, it := range all {
+		for _, g := range l.GroupsOf(it.bucket()) {
+			b, _, _ := l.Owner(g, it.object())
+			if t := (wire.Target{Epoch: l.Epoch, Group: g, Backend: b}); !slices.Contains(targets, t) {
+				targets = append(targets, t)
+			}
+		}
+	}
+	slices.SortStableFunc(targets, func(a, b wire.Target) int { return cmp.Compare(b.Group, a.Group) })
+	return targets
+}
+
+// verdicts asks one owner. It does not wait for one that is down.
+func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, question codec.Message) ([]bool, error) {
+	if !c.cfg.Reachable(t.Group, id) {
+		return nil, foci.Errorf(foci.Unreachable, "the owner is unreachable")
+	}
+	m, err := c.cfg.Call(ctx, question, patience)
+	if err != nil {
+		return nil, err
+	}
+	if reply, ok := m.(*wire.Verdicts); ok {
+		return reply.Yes, nil
+	}
+	return nil, foci.Errorf(foci.Protocol, "unexpected %T", m)
+}

@@ -1,0 +1,86 @@
+package chunkgc
+
+import (
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// tombstone is one of which nothing else is left here.
+type tombstone struct {
+	wire.Tombstone
+	name foci.Name
+}
+
+func (t *tombstone) object() foci.ID { return t.Object }
+func (t *tombstone) bucket() string  { return t.name.Bucket }
+
+// destroy destroys those tombstones that all groups have, and of which nothing else is left
+// in any. The first group of a bucket does it for all, and destroys its own last: if another
+// fails, it is asked again the next time.
+func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.Record) {
+	l := c.cfg.Layout()
+	if l == nil {
+		return
+	}
+	var all []*tombstone
+	for i := range heads {
+		if r := &heads[i]; r.Op.IsTombstone() && leads(l, own, r.Name.Bucket) && !l.IsMoving(r.ID.Prefix()) {
+			all = append(all, &tombstone{wire.Tombstone{Object: r.ID, Version: r.Version}, r.Name})
+		}
+	}
+	for some := range slices.Chunk(all, wire.MaxRemoved) {
+		for _, destroy := range []bool{false, true} {
+			some = agreed(ctx, c, l, some, func(t wire.Target, about []*tombstone) codec.Message {
+				q := &wire.Removed{Target: t, Destroy: destroy}
+				for _, o := range about {
+					q.Objects = append(q.Objects, o.Tombstone)
+				}
+				return q
+			})
+		}
+		c.destroyed.Add(uint64(len(some)))
+	}
+}
+
+// Removed answers a collector about tombstones that b may have, and destroys them if it is
+// to. It says no to all that moves, and to a collector that works by another layout: a
+// backend that takes over an object pulls from one owner after the other.
+//
+// Kinds of errors: those of [store.Backend.Destroy].
+func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {
+	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Objects))}
+	var ids []foci.ID
+	var versions []foci.Version
+	var at []int
+	for i := range m.Objects {
+		o := &m.Objects[i]
+		if m.Epoch != l.Epoch || l.IsMoving(o.Object.Prefix()) {
+			continue
+		}
+		only, err := b.OnlyTombstone(o.Object, o.Version)
+		if err != nil {
+			return nil, err
+		}
+		if reply.Yes[i] = only; only {
+			ids, versions, at = append(ids, o.Object), append(versions, o.Version), append(at, i)
+		}
+	}
+	if !m.Destroy || len(ids) == 0 {
+		return reply, nil
+	}
+	gone, err := b.Destroy(ids, versions)
+	if err != nil {
+		return nil, err
+	}
+	for k, i := range at {
+		reply.Yes[i] = gone[k]
+	}
+	return reply, nil
+}

@@ -1,0 +1,47 @@
+package chunkgc
+
+import (
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// freeStrays frees chunks that a backend has of buckets on other groups: their upload began
+// before the bucket got its groups, and no object can name it any more. Nobody else would.
+func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, heads []record.Record) {
+	l := c.cfg.Layout()
+	for i := range heads {
+		r := &heads[i]
+		if r.Op != record.OpChunk || l == nil || slices.Contains(l.GroupsOf(r.Name.Bucket), lb.Group) {
+			continue
+		}
+		stored := make(chan error, 1)
+		b.Put(&wire.Store{Target: wire.Target{Epoch: l.Epoch, Group: lb.Group}, Record: emptied(r)}, func(_ bool, err error) { stored <- err })
+		select {
+		case err := <-stored:
+			if err != nil {
+				c.cfg.Log.Debug("a chunk on a former group of its bucket is not freed yet", "object", r.Name, "err", err)
+				if foci.KindOf(err) != foci.BelowWatermark {
+					return // the others would fail, too
+				}
+				continue
+			}
+			c.freed.Add(1)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// emptied is an empty record above a chunk.
+func emptied(chunk *record.Record) record.Record {
+	empty := record.Record{Entry: record.Entry{Op: record.OpChunk, Version: chunk.Version}, ID: chunk.ID, Name: chunk.Name, Meta: chunk.Meta}
+	empty.Version.Time++
+	empty.Seal()
+	return empty
+}

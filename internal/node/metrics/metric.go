@@ -1,0 +1,65 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/foci-store/foci/internal/base/latency"
+)
+
+// metric is one family: its name, what it says, and its labels.
+type metric struct {
+	name   string
+	help   string
+	kind   prometheus.ValueType
+	labels []string
+	desc   *prometheus.Desc
+}
+
+// all are the families of this package, in the order of the documentation.
+var all []*metric
+
+func family(kind prometheus.ValueType, name, help string, labels ...string) *metric {
+	m := &metric{name: "foci_" + name, help: help, kind: kind, labels: labels}
+	m.desc = prometheus.NewDesc(m.name, help, labels, nil)
+	all = append(all, m)
+	return m
+}
+
+func gauge(name, help string, labels ...string) *metric {
+	return family(prometheus.GaugeValue, name, help, labels...)
+}
+
+func counter(name, help string, labels ...string) *metric {
+	return family(prometheus.CounterValue, name, help, labels...)
+}
+
+// histogram is a family of the durations that package latency counts.
+func histogram(name, help string, labels ...string) *metric {
+	return family(prometheus.UntypedValue, name, help, labels...)
+}
+
+// kindName is the family's type, as Prometheus names it.
+func (m *metric) kindName() string {
+	switch m.kind {
+	case prometheus.CounterValue:
+		return "counter"
+	case prometheus.UntypedValue:
+		return "histogram"
+	}
+	return "gauge"
+}
+
+// emitCounts sends a histogram.
+func (m *metric) emitCounts(out chan<- prometheus.Metric, c *latency.Counts, labels ...string) {
+	below, n := make(map[float64]uint64, len(latency.Bounds)), uint64(0)
+	for i, bound := range latency.Bounds {
+		n += c.Buckets[i]
+		below[bound.Seconds()] = n
+	}
+	out <- prometheus.MustNewConstHistogram(m.desc, c.Total(), c.Sum.Seconds(), below, labels...)
+}
+
+// emit sends one value.
+func (m *metric) emit(out chan<- prometheus.Metric, v float64, labels ...string) {
+	out <- prometheus.MustNewConstMetric(m.desc, m.kind, v, labels...)
+}

@@ -1,0 +1,52 @@
+package rebalance
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+const forgetAgain = time.Minute // after an error
+
+// tidy reports whether a backend has forgotten all that it does not need. The caller holds
+// mu.
+func (f *Filler) tidy(l *layout.Snapshot, id foci.BackendID) bool {
+	b := l.Backend(id)
+	return b != nil && slices.Equal(f.left[id], l.Left(b))
+}
+
+// forget has a backend give back the space of what others own by now. It ends early when
+// there is another layout: that may bring the objects back.
+func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
+	id := w.to.ID()
+	b := l.Backend(id)
+	if b == nil {
+		f.cfg.Gone(id)
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	arcs, last, p := l.Left(b), time.Now(), pace{}
+	objects, err := w.to.Forget(ctx, arcs, l.Epoch+1, func(int) {
+		if f.cfg.Layout().Epoch != l.Epoch || f.cfg.Own()[id] == nil || p.rest(ctx, 0, time.Since(last)) != nil {
+			cancel()
+		}
+		last = time.Now()
+	})
+	if objects > 0 {
+		f.cfg.Log.Info("the backend has forgotten objects that others own by now", "backend", id.Short(), "objects", objects)
+	}
+	if err != nil && foci.KindOf(err) != foci.Corrupt { // what cannot be read is left
+		if ctx.Err() == nil {
+			f.cfg.Log.Warn("the backend cannot forget what others own by now", "backend", id.Short(), "err", err)
+			w.pause(ctx, forgetAgain)
+		}
+		return
+	}
+	f.mu.Lock()
+	f.left[id] = arcs
+	f.mu.Unlock()
+}

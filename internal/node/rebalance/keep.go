@@ -1,0 +1,99 @@
+package rebalance
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// store stores what an answer has, and returns when it is durable. What is there already
+// changes nothing.
+func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, body []byte) error {
+	var stored sync.WaitGroup
+	var failed atomic.Pointer[error]
+	for i := range reply.Logs {
+		log := &reply.Logs[i]
+		isNew := new(atomic.Bool)
+		for j := range log.Entries {
+			e := &log.Entries[j]
+			if int(e.Length) > len(body) {
+				return foci.Errorf(foci.Protocol, "%d bytes of payload are left for %d", len(body), e.Length)
+			}
+			s := &wire.Store{
+				Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Inherited: true, // whatever is promised: old owners have it
+				Record:   record.Record{Entry: e.Entry, ID: ids[i], Name: log.Name, Meta: e.Meta, Payload: body[:e.Length:e.Length]},
+				Evidence: version.Evidence{Held: e.Version.Time}, // the other has it
+			}
+			body = body[e.Length:]
+			if err := s.Record.Check(); err != nil {
+				return foci.Errorf(foci.Protocol, "version %v of object %s: %w", e.Version, ids[i].Short(), err)
+			}
+			s.Checked = true
+			stored.Add(1)
+			p.putBelow(ctx, s, func(dup bool, err error) {
+				if err != nil {
+					failed.CompareAndSwap(nil, &err)
+				} else if !dup {
+					p.heir.brought(s.Record.ID, &s.Record.Entry)
+					if isNew.CompareAndSwap(false, true) {
+						p.moved.Add(1)
+						p.count.Add(1)
+					}
+				}
+				stored.Done()
+			})
+		}
+	}
+	stored.Wait()
+	if err := failed.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// putBelow stores a record even if it is below the watermark. That may rise meanwhile, for
+// tombstones of other objects: none is destroyed in a range that moves.
+func (p *puller) putBelow(ctx context.Context, s *wire.Store, done func(bool, error)) {
+	s.Watermark = p.to.Watermark(s.Record.ID)
+	p.put(ctx, s, func(dup bool, err error) {
+		if err == nil || foci.KindOf(err) != foci.BelowWatermark {
+			done(dup, err)
+			return
+		}
+		go func() { // this is the goroutine that commits, and the new watermark may not be visible yet
+			if err := pause(ctx, time.Millisecond); err != nil {
+				done(false, err)
+				return
+			}
+			p.putBelow(ctx, s, done)
+		}()
+	})
+}
+
+// put stores a record once there is room for it.
+func (p *puller) put(ctx context.Context, s *wire.Store, done func(bool, error)) {
+	for {
+		full, called := false, new(atomic.Bool)
+		p.to.Put(s, func(dup bool, err error) {
+			if foci.KindOf(err) == foci.Busy && !called.Load() { // on this goroutine, then
+				full = true
+				return
+			}
+			done(dup, err)
+		})
+		if !full {
+			called.Store(true)
+			return
+		}
+		if err := pause(ctx, 10*time.Millisecond); err != nil {
+			done(false, err)
+			return
+		}
+	}
+}

@@ -1,0 +1,282 @@
+package rebalance
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+const (
+	patience = 30 * time.Second // for an answer
+	// hasty is patience for the first answer of a node without a link: it may be gone for
+	// ever, and others have what it has.
+	hasty    = 3 * time.Second
+	maxPulls = 4  // at a time, of up to 4 MiB
+	idsAPull = 64 // also at most in other questions about objects
+
+	// topLevel is where a comparison is cut into parts, each of which finds all that
+	// differs: one of the whole would end at its limit, at the same objects each time.
+	topLevel = 12
+	topCells = digest.MaxAsked >> (digest.MaxDepth - topLevel) // in a part
+)
+
+// puller brings a backend what another one has in some arcs.
+type puller struct {
+	cfg   *Config
+	pace  *pace
+	to    *store.Backend
+	from  ring.Member
+	epoch foci.Epoch
+	arcs  []ring.Arc
+	wait  time.Duration // for an answer; patience after the first one
+	sets  []uint32      // of groups that have both groups: see [layout.Snapshot.SharedSets]
+	set   uint32        // that is compared now
+	depth int           // of the shallower tree of sums, once it is known
+	// history has earlier versions brought, too: sums are of current content alone.
+	history  bool
+	heir     *heir                 // of a merge; nil: the old owner still votes
+	promised foci.Version          // by the other when it was sealed
+	sealed   bool                  // promised is known
+	rotten   atomic.Pointer[error] // of the first object that the other cannot read; nil: none
+	moved    atomic.Int64          // objects of which the other had something new
+	count    *atomic.Int64
+}
+
+// run returns how many objects it has brought. If err is nil, all that the other backend
+// had when run began is there. If it is Corrupt, that is so but for what the other cannot read.
+func (p *puller) run(ctx context.Context) (moved int, err error) {
+	for i := 0; i < len(p.sets) && err == nil; i++ {
+		p.set = p.sets[i]
+		err = p.differing(ctx, func(level int, cells []uint32) error { return p.bring(ctx, level, cells) })
+		if err == nil && p.history {
+			err = p.earlier(ctx)
+		}
+	}
+	if err == nil && p.heir != nil {
+		err = p.given(ctx)
+	}
+	if bad := p.rotten.Load(); err == nil && bad != nil {
+		err = *bad
+	}
+	return int(p.moved.Load()), err
+}
+
+// differing calls found for the cells whose sums differ, some at a time.
+func (p *puller) differing(ctx context.Context, found func(level int, cells []uint32) error) error {
+	cells, level, err := p.descend(ctx, descentInto(p.arcs))
+	for len(cells) > 0 && err == nil {
+		n := min(len(cells), topCells)
+		var leaves []uint32
+		var depth int
+		leaves, depth, err = p.descend(ctx, digest.NewDescentFrom(level, cells[:n], p.depth))
+		if err == nil && len(leaves) > 0 {
+			err = found(depth, leaves)
+		}
+		cells = cells[n:]
+	}
+	return err
+}
+
+// descentInto begins a comparison at the cells of some arcs, if these are few: each level takes a
+// round trip. The level is one from which a question reaches no deeper than any tree.
+func descentInto(arcs []ring.Arc) *digest.Descent {
+	const level, few = digest.MinDepth - 4, 16
+	var cells []uint32
+	for _, a := range arcs { // ascending
+		for c := uint32(a.First >> (64 - level)); c <= uint32(a.Last>>(64-level)); c++ {
+			if n := len(cells); n == 0 || cells[n-1] != c {
+				cells = append(cells, c)
+			}
+			if len(cells) > few {
+				return digest.NewDescent(topLevel)
+			}
+		}
+	}
+	return digest.NewDescentFrom(level, cells, topLevel)
+}
+
+// descend finds the cells whose sums differ.
+func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32, level int, err error) {
+	for q := d.Next(); q != nil; q = d.Next() {
+		ours, depth, err := p.ours(ctx, q)
+		if err != nil {
+			return nil, 0, err
+		}
+		theirs, _, err := ask[wire.SumsReply](ctx, p, &wire.Sums{Target: p.target(), Compared: p.compared(), From: uint8(q.From), To: uint8(q.To), Cells: q.Cells, Set: p.set})
+		if err == nil && !mutant.On(mutant.WatermarksLeftBehind) {
+			err = p.to.RaiseWatermarks(p.arcs, theirs.Watermark)
+		}
+		if err == nil {
+			err = p.to.Inherit(&theirs.Bequest)
+		}
+		if err == nil && theirs.KeepsHistory {
+			err = p.to.KeepHistory()
+		}
+		if err == nil && !p.sealed {
+			p.promised, p.sealed = theirs.Promised, true
+		}
+		if err == nil {
+			p.wait = patience
+			p.depth = min(depth, int(theirs.Depth))
+			err = d.Observe(q, p.depth, ours, theirs.Sums)
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+	cells, level, more := d.Different()
+	if more {
+		err = foci.Errorf(foci.Internal, "a part of a comparison has more than %d cells", digest.MaxAsked)
+	}
+	return cells, level, err
+}
+
+// ours are the sums of the backend itself. It waits for them: after a kill they are taken from
+// the index.
+func (p *puller) ours(ctx context.Context, q *digest.Question) (sums []record.Sum, depth int, err error) {
+	for {
+		sums, depth, err = p.to.Sums(p.set).Answer(digest.All, q, p.arcs)
+		var e *foci.Error
+		if !errors.As(err, &e) || e.Kind != foci.Busy {
+			return sums, depth, err
+		}
+		if err := pause(ctx, e.RetryAfter); err != nil {
+			return nil, 0, err
+		}
+	}
+}
+
+// bring pulls the objects in some cells of which the other has more, or something else.
+func (p *puller) bring(ctx context.Context, level int, cells []uint32) error {
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(maxPulls)
+	err := p.lacking(ctx, level, cells, false, func(ids []foci.ID) {
+		most := min(p.pace.most(), max(restedIDs, len(ids)/maxPulls)) // few large objects come by several pulls, too
+		for len(ids) > 0 {
+			n := min(len(ids), most)
+			some := ids[:n]
+			eg.Go(func() error { return p.pull(ctx, some) })
+			ids = ids[n:]
+		}
+	})
+	if pulled := eg.Wait(); pulled != nil {
+		return pulled // it has ended the search as well
+	}
+	return err
+}
+
+// lacking finds the objects of which the other may have something that is not here, a page at a
+// time. With both, also those of which it lacks something.
+func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bool, found func([]foci.ID)) error {
+	q := wire.Objects{Target: p.target(), Compared: p.compared(), Level: uint8(level), Cells: cells, Set: p.set}
+	for {
+		page, _, err := ask[wire.ObjectsReply](ctx, p, &q)
+		if err != nil {
+			return err
+		}
+		last := foci.ID{}
+		if n := len(page.Objects); n > 0 {
+			last = page.Objects[n-1].ID
+		}
+		if page.More && bytes.Compare(last[:], q.After[:]) <= 0 {
+			return foci.Errorf(foci.Protocol, "a page of objects that does not go on")
+		}
+		pairing := digest.PairLacking(page.Objects)
+		if both {
+			pairing = digest.Pair(page.Objects, math.MaxInt)
+		}
+		err = p.to.Sums(p.set).Objects(digest.All, level, cells, p.arcs, q.After, func(o *wire.ObjectSum) bool {
+			return (both && !page.More || bytes.Compare(o.ID[:], last[:]) <= 0) && pairing.Own(o)
+		})
+		if err != nil {
+			return err
+		}
+		found(pairing.End())
+		if !page.More {
+			return nil
+		}
+		q.After = last
+	}
+}
+
+// pull brings the logs of some objects.
+func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
+	q := wire.Pull{Target: p.target(), IDs: ids}
+	for len(q.IDs) > 0 {
+		reply, body, err := ask[wire.Pulled](ctx, p, &q)
+		if p.skips(err) {
+			q.IDs, q.From = q.IDs[1:], foci.Version{}
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		began := time.Now() // how long the answer took says how far the other is, too
+		if len(reply.Logs) == 0 || len(reply.Logs) > len(q.IDs) {
+			return foci.Errorf(foci.Protocol, "%d logs of %d objects", len(reply.Logs), len(q.IDs))
+		}
+		if err := p.store(ctx, q.IDs, reply, body); err != nil {
+			return err
+		}
+		q.From = foci.Version{}
+		last := reply.Logs[len(reply.Logs)-1]
+		q.IDs = q.IDs[len(reply.Logs)-1:]
+		if !last.More {
+			q.IDs = q.IDs[1:]
+		} else if n := len(last.Entries); n == 0 {
+			return foci.Errorf(foci.Protocol, "a log that does not go on")
+		} else {
+			q.From = last.Entries[n-1].Version.Next()
+		}
+		if err := p.pace.rest(ctx, int64(len(body)+headCost*len(reply.Logs)), time.Since(began)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skips reports whether a Pull failed because the other cannot read the first object, and notes
+// that. The others must not wait for it.
+func (p *puller) skips(err error) bool {
+	if err == nil || foci.KindOf(err) != foci.Corrupt {
+		return false
+	}
+	p.rotten.CompareAndSwap(nil, &err)
+	return true
+}
+
+func (p *puller) target() wire.Target {
+	return wire.Target{Epoch: p.epoch, Group: p.from.Group, Backend: p.from.Backend}
+}
+
+func (p *puller) compared() wire.Compared { return wire.Compared{Arcs: p.arcs, Removed: true} }
+
+// ask sends a question to the other backend.
+func ask[A any, PA interface {
+	*A
+	codec.Message
+}](ctx context.Context, p *puller, q codec.Message) (PA, []byte, error) {
+	m, body, err := p.cfg.Call(ctx, q, p.wait)
+	if err != nil {
+		return nil, nil, err
+	}
+	a, ok := m.(PA)
+	if !ok {
+		return nil, nil, foci.Errorf(foci.Protocol, "unexpected %T", m)
+	}
+	return a, body, nil
+}

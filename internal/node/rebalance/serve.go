@@ -1,0 +1,84 @@
+package rebalance
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// An answer has one object at least, and no other once it is so large, in bytes.
+const (
+	enoughPulled = 1 << 20
+	enoughHeads  = 512 << 10            // entries and metadata
+	mostHeads    = wire.MaxHead * 3 / 4 // unless one object has more
+)
+
+// Serve answers a backend that fills itself with what another one has, or a backup.
+func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err error) {
+	reply.Epoch = m.Epoch
+	from, heads := m.From, 0
+	for _, id := range m.IDs {
+		log, payload, err := part(b, id, from, m.Part, foci.MaxPayload-len(body))
+		if err != nil && len(reply.Logs) > 0 {
+			break // it is the first of the next answer, which says why
+		}
+		if err != nil {
+			return reply, nil, err
+		}
+		size := 0
+		for i := range log.Entries {
+			size += len(log.Entries[i].Meta) + 64
+		}
+		if log.More && len(log.Entries) == 0 || heads > 0 && heads+size > mostHeads { // it does not fit any more
+			break
+		}
+		heads += size
+		body = append(body, payload...)
+		reply.Logs = append(reply.Logs, log)
+		from = foci.Version{}
+		if log.More || len(body) >= enoughPulled || heads >= enoughHeads {
+			break
+		}
+	}
+	return reply, body, nil
+}
+
+// part reads what is wanted of an object's log.
+func part(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, room int) (wire.FetchReply, []byte, error) {
+	if want == wire.PullAll {
+		return whole(b, id, from, room)
+	}
+	outline := wire.Fetch{ID: id, From: from, Limit: 1}
+	if want == wire.PullOutline {
+		outline.Limit = wire.MaxFetchEntries
+	}
+	log, _, err := b.Fetch(&outline, nil)
+	switch {
+	case err != nil:
+		return log, nil, err
+	case len(log.Entries) > 0 && log.Entries[0].Op == record.OpChunk:
+		return wire.FetchReply{}, nil, nil
+	case want == wire.PullOutline:
+		return log, nil, nil
+	}
+	return whole(b, id, from, room)
+}
+
+// whole reads an object's log from a version on, as far as whole payloads fit.
+func whole(b *store.Backend, id foci.ID, from foci.Version, room int) (wire.FetchReply, []byte, error) {
+	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: enoughHeads / foci.MaxMetaLen, MaxBytes: uint32(room)}, nil)
+	if err != nil {
+		return log, nil, err
+	}
+	size := 0
+	for i := range log.Entries {
+		e := &log.Entries[i]
+		if e.Bytes < e.Length {
+			log.Entries, log.More = log.Entries[:i], true
+			break
+		}
+		size += int(e.Bytes)
+	}
+	return log, payload[:size], nil
+}

@@ -1,0 +1,33 @@
+package rebalance
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// Status describes the moves to this node's backends.
+func (f *Filler) Status() []status.Move {
+	all := []status.Move{}
+	l := f.cfg.Layout()
+	if l == nil {
+		return all
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i := range l.Moves {
+		m := &l.Moves[i]
+		w := f.filling[m.To]
+		if w == nil {
+			continue // it was told of the move only now
+		}
+		s := status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load()}
+		if why := w.why.Load(); why != nil {
+			s.Why = *why
+		}
+		all = append(all, s)
+	}
+	slices.SortFunc(all, func(a, b status.Move) int { return cmp.Compare(a.Backend.String(), b.Backend.String()) })
+	return all
+}

@@ -1,0 +1,227 @@
+package rollback
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskgen"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Config is what Lives needs of its node.
+type Config struct {
+	FS     vfs.FS
+	Dir    string // of the node
+	Self   foci.NodeID
+	Layout func() *layout.Snapshot
+	// Backends are those that the node has opened at its start, and Dirs their directories.
+	Backends map[foci.BackendID]*store.Backend
+	Dirs     map[foci.BackendID]string
+	// Anew are backends that once began with an empty directory in the place of a lost one. If
+	// theirs is still new, it counts as lost until the layout gives it the place.
+	Anew []foci.BackendID
+	// Tell sends a message to another node and waits for the answer.
+	Tell func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error)
+	// Lost is called once for a backend that is found to be lost, when its directory has
+	// the birth by which it can take the place of the lost one; nil: nothing is called.
+	Lost func(foci.BackendID)
+	Log  *slog.Logger
+}
+
+// Lives judges the backends of one node and remembers those of the others.
+type Lives struct {
+	cfg      Config
+	own      atomic.Pointer[map[foci.BackendID]*own] // replaced under mu
+	founding bool
+	judged   chan struct{} // verdicts may have changed
+	learned  chan struct{} // the memory has changed
+	tasks    sync.WaitGroup
+
+	mu     sync.Mutex // guards the fields below
+	judge  *diskgen.Judge
+	memory diskgen.Memory
+	peers  map[foci.NodeID]chan struct{} // signals that a link to the node has come up
+}
+
+type own struct {
+	*store.Backend
+	dir      string
+	life     wire.Life // as it was at the start
+	verdict  atomic.Pointer[verdict]
+	reported bool // that it is lost; belongs to the goroutine of Run
+}
+
+// verdict is one that holds under a layout until another node is heard.
+type verdict struct {
+	layout *layout.Snapshot
+	diskgen.Verdict
+}
+
+// New loads what the node remembers. Nothing runs before Run.
+func New(cfg Config) *Lives {
+	r := &Lives{
+		cfg: cfg, judged: make(chan struct{}, 1), learned: make(chan struct{}, 1), peers: map[foci.NodeID]chan struct{}{},
+	}
+	all := map[foci.BackendID]*own{}
+	var began []wire.Life
+	for id, b := range cfg.Backends {
+		if o := newOwn(b, cfg.Dirs[id]); o != nil {
+			all[id] = o
+			began = append(began, o.life)
+		}
+	}
+	r.own.Store(&all)
+	r.judge = diskgen.NewJudge(began)
+	r.founding = r.judge.Founding()
+	for _, id := range cfg.Anew {
+		if o := all[id]; o != nil && o.life.New {
+			r.judge.Replace(id)
+		}
+	}
+	r.memory = r.load()
+	return r
+}
+
+// newOwn returns nil for a backend whose log is damaged: it answers nothing, whatever
+// others know.
+func newOwn(b *store.Backend, dir string) *own {
+	if b.Stats().NotReady != "" {
+		return nil
+	}
+	o := &own{Backend: b, dir: dir, life: wire.Life{Backend: b.ID(), Birth: b.Birth(), New: b.New()}}
+	o.life.Began.Segment, o.life.Began.Offset = b.Began()
+	return o
+}
+
+// Add adds a backend that the node has opened since its start, and tells the other nodes.
+// If the backend had another directory, which is lost, the caller claims its place.
+func (r *Lives) Add(b *store.Backend, dir string, lost bool) {
+	o := newOwn(b, dir)
+	if o == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := maps.Clone(*r.own.Load())
+	all[b.ID()] = o
+	r.judge.Add(o.life)
+	if o.reported = lost; lost {
+		r.judge.Replace(b.ID())
+	}
+	r.own.Store(&all)
+	r.tellAll()
+	signal(r.judged)
+}
+
+// Judge decides whether a backend votes.
+func (r *Lives) Judge(id foci.BackendID) diskgen.Verdict {
+	o, l := (*r.own.Load())[id], r.cfg.Layout()
+	if o == nil || l == nil {
+		return diskgen.Votes
+	}
+	if v := o.verdict.Load(); v != nil && v.layout == l {
+		return v.Verdict
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v := &verdict{l, r.judge.Verdict(id, placeOf(l, id, r.cfg.Self))}
+	o.verdict.Store(v)
+	return v.Verdict
+}
+
+// placeOf is what the layout says of a backend of a node.
+func placeOf(l *layout.Snapshot, id foci.BackendID, self foci.NodeID) *diskgen.Place {
+	p := &diskgen.Place{Moving: isMoving(l, id), Others: othersOf(l, self)}
+	if b := l.Backend(id); b != nil {
+		p.Birth = b.Birth
+	}
+	return p
+}
+
+// isMoving reports whether a backend takes over all that it owns. One that only grows has
+// content that it votes with.
+func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
+	b, m := l.Backend(id), l.MoveTo(id)
+	switch {
+	case b == nil || m == nil:
+		return false
+	case m.Switched == 0:
+		return len(b.Points) == 0
+	}
+	var left uint64 // prefixes that it owns and does not take over; the whole ring counts as 0
+	self := ring.Member{Group: b.Group, Backend: id}
+	for _, a := range l.Ring.Shared(self, self) {
+		left += a.Last - a.First + 1
+	}
+	for _, a := range m.Arcs {
+		left -= uint64(a.End - a.From)
+	}
+	return left == 0
+}
+
+// othersOf are the nodes that store, but one.
+func othersOf(l *layout.Snapshot, self foci.NodeID) (all []foci.NodeID) {
+	seen := map[foci.NodeID]bool{self: true}
+	for i := range l.Backends {
+		if n := l.Backends[i].Node; !seen[n] {
+			seen[n] = true
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// Refusal returns nil for a backend that votes. It is Busy while other nodes must be heard,
+// and NotReady when the backend is lost.
+func (r *Lives) Refusal(id foci.BackendID) error {
+	v := r.Judge(id)
+	if v == diskgen.Votes {
+		return nil
+	}
+	e := &foci.Error{Where: "backend " + id.Short() + " in " + (*r.own.Load())[id].dir}
+	switch v {
+	case diskgen.Waits:
+		e.Kind, e.RetryAfter = foci.Busy, 50*time.Millisecond
+		e.Msg = "its directory is new, and it is not known yet whether the backend had another one before"
+		e.Fix = "start the other nodes"
+	case diskgen.Older:
+		e.Kind, e.Msg = foci.NotReady, "its directory was put back from an older copy: other nodes know of later records"
+		e.Fix = "put the latest content back if there is still some; else it is filled from the other groups"
+	default:
+		e.Kind, e.Msg = foci.NotReady, "its directory was emptied or replaced: the backend had another one before"
+		e.Fix = "put that back if it still exists; else this one is filled from the other groups"
+	}
+	return e
+}
+
+// hear takes the answer of another node.
+func (r *Lives) hear(from foci.NodeID, reply *wire.LivesReply) {
+	r.mu.Lock()
+	r.judge.Hear(from, reply)
+	r.forgetVerdicts()
+	r.mu.Unlock()
+	signal(r.judged)
+}
+
+// forgetVerdicts has the backends judged anew. The caller holds mu.
+func (r *Lives) forgetVerdicts() {
+	for _, o := range *r.own.Load() {
+		o.verdict.Store(nil)
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,219 @@
+package rollback
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskgen"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/frame"
+)
+
+// node is the first of two, with one backend in /backend. Its field Tell stands for the
+// second.
+func node(t *testing.T, fs vfs.FS) (Config, foci.BackendID) {
+	t.Helper()
+	plan := &layout.Plan{Cluster: "test"}
+	for i, name := range []string{"a", "b"} {
+		addr, err := route.ParseAddress("127.0.0.1:" + []string{"1", "2"}[i] + ":2-0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		plan.Nodes = append(plan.Nodes, layout.PlanNode{Name: name, Addrs: []route.Address{addr}, Backends: []layout.PlanBackend{{Group: foci.Group(i + 1)}}})
+	}
+	l, err := layout.Init(plan, rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := layout.NewSnapshot(l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := l.Backends[0].ID
+	b, err := store.Open(store.Options{FS: fs, Dir: "/backend", Cluster: "test", ID: id, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := b.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return Config{
+		FS: fs, Dir: "/", Self: l.Nodes[0].ID, Layout: func() *layout.Snapshot { return s }, Log: slog.New(slog.DiscardHandler),
+		Backends: map[foci.BackendID]*store.Backend{id: b}, Dirs: map[foci.BackendID]string{id: "/backend"},
+	}, id
+}
+
+// run runs until the test has ended.
+func run(t *testing.T, r *Lives) {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		r.Run(ctx)
+	}()
+	t.Cleanup(func() {
+		cancel()
+		<-ended
+	})
+}
+
+func soon(t *testing.T, what string, is func() bool) {
+	t.Helper()
+	testwait.True(t, 10*time.Second, what, is)
+}
+
+// TestNodeOfAnEarlierVersion does not know the method: it knows nothing that speaks
+// against a new directory. Until it answers, clients are to come again.
+func TestNodeOfAnEarlierVersion(t *testing.T) {
+	cfg, id := node(t, vfs.NewCrashable())
+	var up atomic.Bool
+	cfg.Tell = func(_ context.Context, to foci.NodeID, _ *wire.Lives) (*wire.LivesReply, error) {
+		if !up.Load() {
+			return nil, foci.Errorf(foci.Unreachable, "no link")
+		}
+		refusal := wire.Error{Kind: foci.Protocol, Text: "method 24 is not known here"}
+		return nil, frame.DecodeError(to, refusal.Append(nil))
+	}
+	r := New(cfg)
+	run(t, r)
+	if err := r.Refusal(id); foci.KindOf(err) != foci.Busy {
+		t.Errorf("before anybody has answered: %v", err)
+	}
+	up.Store(true)
+	soon(t, "the backend votes", func() bool { return r.Refusal(id) == nil })
+	soon(t, "that is durable", func() bool { return !cfg.Backends[id].New() })
+}
+
+// TestLossIsReportedOnce: a directory that had voted gets a new birth before its loss is
+// reported.
+func TestLossIsReportedOnce(t *testing.T) {
+	cfg, id := node(t, vfs.NewCrashable())
+	b := cfg.Backends[id]
+	if err := b.Settle(); err != nil {
+		t.Fatal(err)
+	}
+	first := b.Birth()
+	cfg.Tell = func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error) {
+		return &wire.LivesReply{Known: []wire.Life{{Backend: id, Birth: first, End: wire.LogPos{Segment: 99}}}}, nil
+	}
+	lost := make(chan foci.Birth, 9)
+	cfg.Lost = func(foci.BackendID) { lost <- b.Birth() }
+	r := New(cfg)
+	if v := r.Judge(id); v != diskgen.Votes {
+		t.Errorf("before anybody contradicts: %v", v)
+	}
+	run(t, r)
+	if birth := <-lost; birth == first || birth != b.Birth() || !b.New() {
+		t.Errorf("its birth was %v when its loss was reported, %v before", birth, first)
+	}
+	if err := r.Refusal(id); r.Judge(id) != diskgen.Older || foci.KindOf(err) != foci.NotReady {
+		t.Errorf("%v", err)
+	}
+	r.Met(cfg.Layout().Nodes[1].ID)
+	r.hear(cfg.Layout().Nodes[1].ID, &wire.LivesReply{})
+	if len(lost) > 0 || r.Judge(id) != diskgen.Older {
+		t.Error("it was reported again, or votes")
+	}
+}
+
+// TestMemoryIsKept: what was heard is there after a restart, unless the file could not be
+// written or is damaged. Neither stops the node.
+func TestMemoryIsKept(t *testing.T) {
+	disk := vfs.NewCrashable()
+	var full atomic.Bool
+	cfg, _ := node(t, vfs.WithErrors(disk, func(op vfs.Op) error {
+		if full.Load() && op.Path == "/lives.json.tmp" {
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+	other := cfg.Layout().Backends[1].ID
+	r := New(cfg)
+	r.memory.Observe(1, &wire.Life{Backend: other, Birth: foci.Birth{1}, End: wire.LogPos{Segment: 2, Offset: 3}}, foci.Birth{})
+	r.memory.Observe(1, &wire.Life{Backend: foci.BackendID{9}}, foci.Birth{}) // of no layout
+	want := r.memory[other]
+	if !r.save() {
+		t.Error("not saved")
+	}
+	if got := New(cfg).memory; len(got) != 1 || got[other] != want {
+		t.Errorf("loaded %+v, want %+v", got, want)
+	}
+	full.Store(true)
+	if r.save() {
+		t.Error("saved on a full disk")
+	}
+	if err := vfs.WriteFile(disk, "/lives.json", []byte("{")); err != nil {
+		t.Fatal(err)
+	}
+	if got := New(cfg).memory; got == nil || len(got) > 0 {
+		t.Errorf("loaded %+v of a damaged file", got)
+	}
+}
+
+// TestGrowingBackendIsJudged: a backend that is filled for the first time is judged by its
+// move. One that takes over more has content that it votes with, and may be lost.
+func TestGrowingBackendIsJudged(t *testing.T) {
+	cfg, old := node(t, vfs.NewCrashable())
+	l, added := cfg.Layout().Layout, foci.BackendID{7}
+	snapshot := func(next *layout.Layout, err error) *layout.Snapshot {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		l = next
+		s, err := layout.NewSnapshot(l)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	want := func(s *layout.Snapshot, id foci.BackendID, moving bool) {
+		t.Helper()
+		if isMoving(s, id) != moving {
+			t.Errorf("epoch %d: backend %s is moving: %v", s.Epoch, id.Short(), !moving)
+		}
+	}
+	want(cfg.Layout(), old, false)
+	want(snapshot(l.Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: l.Nodes[1].ID, Group: 1}}}, rand.Reader)), added, true)
+	want(snapshot(l.SwitchMove(added)), added, true)
+	want(snapshot(l.FinishMove(added, foci.Birth{1})), added, false)
+	grows := snapshot(l.Change(&layout.Change{Weights: map[foci.BackendID]uint32{old: 2 * l.Backends[0].Weight}}, rand.Reader))
+	if grows.MoveTo(old) == nil {
+		t.Fatal("it does not grow")
+	}
+	want(grows, old, false)
+	want(snapshot(l.SwitchMove(old)), old, false)
+}
+
+// TestAddedBackendIsJudged: a node opens a backend while it runs. What others answered
+// before was not about it.
+func TestAddedBackendIsJudged(t *testing.T) {
+	cfg, id := node(t, vfs.NewCrashable())
+	told := make(chan int, 99)
+	cfg.Tell = func(_ context.Context, _ foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
+		told <- len(m.Lives)
+		return &wire.LivesReply{Known: []wire.Life{{Backend: id, Birth: foci.Birth{1}}}}, nil
+	}
+	later := cfg.Backends[id]
+	cfg.Backends = nil
+	r := New(cfg)
+	run(t, r)
+	r.Add(later, "/backend", false)
+	if n := <-told; n != 1 {
+		t.Errorf("told of %d backends", n)
+	}
+	soon(t, "it is lost", func() bool { return r.Judge(id) == diskgen.Replaced })
+}

@@ -1,0 +1,80 @@
+package record
+
+import (
+	"crypto/sha256"
+
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// Fence is a fencing token: the number under which a lock was held. A change with a fence is
+// made only if the object has seen no greater token of that lock.
+type Fence struct {
+	Lock  LockID
+	Token uint64 // from 1 on; zero: no fence
+}
+
+// LockID is the beginning of the SHA-256 of a lock's name.
+type LockID [16]byte
+
+// LockIDOf is the id of a lock.
+func LockIDOf(name string) LockID {
+	sum := sha256.Sum256([]byte(name))
+	return LockID(sum[:])
+}
+
+// IsZero reports whether there is no fence.
+func (f *Fence) IsZero() bool { return f.Token == 0 }
+
+// MaxFences is of how many locks an object remembers the tokens.
+const MaxFences = 3
+
+const fenceSize = 16 + 8
+
+// Fences are the greatest tokens that an object has seen, at most one of each lock.
+type Fences []Fence
+
+// Of is the token of a lock; zero: none was seen.
+func (s Fences) Of(l LockID) uint64 {
+	for i := range s {
+		if s[i].Lock == l {
+			return s[i].Token
+		}
+	}
+	return 0
+}
+
+// With is s with a fence, unless it has a greater token of that lock. s does not change.
+func (s Fences) With(f Fence) Fences {
+	if f.IsZero() || f.Token <= s.Of(f.Lock) {
+		return s
+	}
+	all := make(Fences, 0, len(s)+1)
+	for _, g := range s {
+		if g.Lock != f.Lock {
+			all = append(all, g)
+		}
+	}
+	return append(all, f)
+}
+
+// Append encodes.
+func (s Fences) Append(b []byte) []byte {
+	for i := range s {
+		b = codec.AppendU64(append(b, s[i].Lock[:]...), s[i].Token)
+	}
+	return b
+}
+
+func decodeFences(r *codec.Reader, n int) Fences {
+	if n == 0 {
+		return nil
+	}
+	s := make(Fences, n)
+	for i := range s {
+		r.Fixed(s[i].Lock[:])
+		if s[i].Token = r.U64(); s[i].IsZero() {
+			r.Fail()
+		}
+	}
+	return s
+}

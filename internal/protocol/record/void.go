@@ -1,0 +1,68 @@
+package record
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// Void says which earlier transaction an operation that [Op.Voids] takes away. The
+// record's metadata begins with it.
+type Void struct {
+	Version foci.Version // of that transaction
+	Above   bool         // and the appends above it, up to the next base
+}
+
+// VoidSize is the length of an encoded Void.
+const VoidSize = 16 + 1
+
+// Append encodes.
+func (w *Void) Append(b []byte) []byte {
+	return codec.AppendBool(codec.AppendVersion(b, w.Version), w.Above)
+}
+
+// Decode decodes.
+func (w *Void) Decode(r *codec.Reader) { w.Version, w.Above = r.Version(), r.Bool() }
+
+// Covers reports whether the transaction v is taken away; base is the newest base at or
+// below v, zero if there is none.
+func (w *Void) Covers(v, base foci.Version) bool {
+	return v == w.Version || w.Above && w.Version.Less(v) && !w.Version.Less(base)
+}
+
+// VoidOf reads the Void that metadata begins with. meta may be cut behind it.
+func VoidOf(meta []byte) (w Void, err error) {
+	return w, codec.Unmarshal(meta[:min(len(meta), VoidSize)], &w)
+}
+
+// Standing is the beginning of the metadata of a record of op that says what the record does to
+// others, or stands for: a [Void] or a [Lineage].
+func Standing(op Op, meta []byte) []byte { return meta[:len(meta)-len(ContentMeta(op, meta))] }
+
+// ContentMeta is the metadata of the content that a record of op stores.
+func ContentMeta(op Op, meta []byte) []byte {
+	switch {
+	case op.Voids():
+		return meta[min(len(meta), VoidSize):]
+	case op.IsBallot():
+		return meta[min(len(meta), lineageSize(meta)):]
+	}
+	return meta
+}
+
+// checkVoid reports a record that takes a version away and does not say which, or one
+// that is not older than itself.
+func (c *Record) checkVoid() error {
+	if !c.Op.Voids() {
+		return nil
+	}
+	w, err := VoidOf(c.Meta)
+	switch {
+	case err != nil, c.Op != OpRestore && len(c.Meta) != VoidSize:
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v of %d bytes of metadata does not say what it takes away", c.Version, c.Name, c.Op, len(c.Meta))
+	case w.Version.IsZero() || !w.Version.Less(c.Version):
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v of %v, which is not older", c.Version, c.Name, c.Op, w.Version)
+	case c.Op != OpRestore && (c.Length != 0 || c.Manifest):
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v carries no payload", c.Version, c.Name, c.Op)
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// MaxAwait is the longest that a replica lets an Await wait.
+const MaxAwait = 20 * time.Second
+
+// Await asks a replica to answer when it has a transaction of the object that is newer than
+// After, and after Wait at the latest (a long poll).
+type Await struct {
+	Target
+	ID    foci.ID
+	After foci.Version
+	Wait  time.Duration // at most MaxAwait, whole milliseconds
+	Scope
+}
+
+// Append encodes.
+func (a *Await) Append(b []byte) []byte {
+	b = codec.AppendVersion(append(a.append(b), a.ID[:]...), a.After)
+	return a.appendScope(codec.AppendU32(b, uint32(a.Wait/time.Millisecond)))
+}
+
+// Decode decodes.
+func (a *Await) Decode(r *codec.Reader) {
+	a.decode(r)
+	r.Fixed(a.ID[:])
+	a.After = r.Version()
+	a.Wait = min(time.Duration(r.U32())*time.Millisecond, MaxAwait)
+	a.decodeScope(r)
+}
+
+// About is the object.
+func (a *Await) About() foci.ID { return a.ID }
+
+func (a *Await) needs() Need { return a.reads(a.ID) }
+
+// Awaited answers Await.
+type Awaited struct {
+	Epoch  foci.Epoch
+	Newest foci.Version // of the object, at the replica; not newer than After: the time is over
+}
+
+// Append encodes.
+func (a *Awaited) Append(b []byte) []byte {
+	return codec.AppendVersion(codec.AppendU64(b, uint64(a.Epoch)), a.Newest)
+}
+
+// Decode decodes.
+func (a *Awaited) Decode(r *codec.Reader) {
+	a.Epoch = foci.Epoch(r.U64())
+	a.Newest = r.Version()
+}

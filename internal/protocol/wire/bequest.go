@@ -1,0 +1,84 @@
+package wire
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// The limits of a [Bequest].
+const (
+	MaxAhead  = 4096
+	MaxDoubts = 4096
+)
+
+// Bequest is what a backend that takes over a part of the ring must know of the promises that
+// an old owner has made to compare-and-set.
+type Bequest struct {
+	// Promised: the old owner takes no older record of any object, but for those in Ahead.
+	Promised foci.Version
+	// Ahead and Doubts are told with the sums of the whole ring only.
+	Ahead  []Ahead // by id
+	Doubts []Doubt // ascending, none overlaps with another
+}
+
+// Ahead is a promise for one object, far ahead of the clocks.
+type Ahead struct {
+	ID     foci.ID
+	Ballot foci.Version
+}
+
+// Doubt is a part of the ring in which old owners of the backend did not all have the same.
+// Of records up to a version it is not known whether they count.
+type Doubt struct {
+	Arc
+	Until foci.Version
+}
+
+// IsNone reports whether the old owner has promised nothing.
+func (q *Bequest) IsNone() bool { return q.Promised.IsZero() && len(q.Ahead) == 0 }
+
+func (q *Bequest) append(b []byte) []byte {
+	b = codec.AppendU32(codec.AppendVersion(b, q.Promised), uint32(len(q.Ahead)))
+	for i := range q.Ahead {
+		b = codec.AppendVersion(append(b, q.Ahead[i].ID[:]...), q.Ahead[i].Ballot)
+	}
+	return AppendDoubts(b, q.Doubts)
+}
+
+func (q *Bequest) decode(r *codec.Reader) {
+	*q = Bequest{}
+	if r.More() {
+		q.Promised = r.Version()
+	}
+	if !r.More() {
+		return
+	}
+	q.Ahead = make([]Ahead, r.Count(MaxAhead, len(foci.ID{})+16))
+	for i := range q.Ahead {
+		r.Fixed(q.Ahead[i].ID[:])
+		q.Ahead[i].Ballot = r.Version()
+	}
+	q.Doubts = DecodeDoubts(r)
+}
+
+// AppendDoubts encodes.
+func AppendDoubts(b []byte, all []Doubt) []byte {
+	b = codec.AppendU32(b, uint32(len(all)))
+	for i := range all {
+		b = codec.AppendVersion(codec.AppendU64(codec.AppendU64(b, all[i].First), all[i].Last), all[i].Until)
+	}
+	return b
+}
+
+// DecodeDoubts decodes.
+func DecodeDoubts(r *codec.Reader) []Doubt {
+	all := make([]Doubt, r.Count(MaxDoubts, 32))
+	for i := range all {
+		d := &all[i]
+		d.First, d.Last, d.Until = r.U64(), r.U64(), r.Version()
+		if d.First > d.Last || i > 0 && d.First <= all[i-1].Last {
+			r.Fail()
+		}
+	}
+	return all
+}

@@ -1,0 +1,54 @@
+package wire
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// MaxBuckets is the most names in one answer to Buckets.
+const MaxBuckets = 1024
+
+// Buckets asks one backend for the names of buckets of which it has a key, or the tombstone of
+// one, in order. It names only those that the asker may read.
+type Buckets struct {
+	Target
+	After string // exclusive; "" = from the beginning
+}
+
+// Append encodes.
+func (q *Buckets) Append(b []byte) []byte { return codec.AppendString(q.append(b), q.After) }
+
+// Decode decodes.
+func (q *Buckets) Decode(r *codec.Reader) {
+	q.decode(r)
+	q.After = r.String(foci.MaxBucketLen)
+}
+
+// About is zero: the names are those of a backend.
+func (q *Buckets) About() foci.ID { return foci.ID{} }
+
+// BucketsReply answers Buckets.
+type BucketsReply struct {
+	Epoch foci.Epoch
+	Names []string
+	Next  string // After of the next page; "": this is the last one
+}
+
+// Append encodes.
+func (a *BucketsReply) Append(b []byte) []byte {
+	b = codec.AppendU32(codec.AppendU64(b, uint64(a.Epoch)), uint32(len(a.Names)))
+	for _, n := range a.Names {
+		b = codec.AppendString(b, n)
+	}
+	return codec.AppendString(b, a.Next)
+}
+
+// Decode decodes.
+func (a *BucketsReply) Decode(r *codec.Reader) {
+	a.Epoch = foci.Epoch(r.U64())
+	a.Names = make([]string, r.Count(MaxBuckets, 4))
+	for i := range a.Names {
+		a.Names[i] = r.String(foci.MaxBucketLen)
+	}
+	a.Next = r.String(foci.MaxBucketLen)
+}

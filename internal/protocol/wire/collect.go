@@ -1,0 +1,116 @@
+package wire
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// MaxUploads is the most uploads in one question.
+const MaxUploads = 256
+
+// Upload is an upload that an object may name.
+type Upload struct {
+	Object  foci.ID
+	Upload  foci.UploadID
+	Version foci.Version // of its chunks
+}
+
+// Uploads asks a replica which uploads its objects do not name, so that their chunks may be
+// freed.
+type Uploads struct {
+	Target
+	// Refuse: the replica is to refuse from now on heads that name such an upload for the first
+	// time. Without it an answer is of the moment.
+	Refuse  bool
+	Uploads []Upload
+}
+
+// Append encodes.
+func (u *Uploads) Append(b []byte) []byte {
+	b = codec.AppendU32(codec.AppendBool(u.append(b), u.Refuse), uint32(len(u.Uploads)))
+	for i := range u.Uploads {
+		o := &u.Uploads[i]
+		b = codec.AppendVersion(append(append(b, o.Object[:]...), o.Upload[:]...), o.Version)
+	}
+	return b
+}
+
+// Decode decodes.
+func (u *Uploads) Decode(r *codec.Reader) {
+	u.decode(r)
+	u.Refuse = r.Bool()
+	u.Uploads = make([]Upload, r.Count(MaxUploads, len(foci.ID{})+len(foci.UploadID{})+16))
+	for i := range u.Uploads {
+		o := &u.Uploads[i]
+		r.Fixed(o.Object[:])
+		r.Fixed(o.Upload[:])
+		o.Version = r.Version()
+	}
+}
+
+// About is zero: the request is for the backend that the target names.
+func (u *Uploads) About() foci.ID { return foci.ID{} }
+
+// Removed asks a replica whether of some objects it has nothing but a tombstone, of that
+// version, or nothing any more.
+type Removed struct {
+	Target
+	Destroy bool // it is to destroy these tombstones
+	Objects []Tombstone
+}
+
+// MaxRemoved is the most objects in one question.
+const MaxRemoved = 1024
+
+// Tombstone is the remove of an object.
+type Tombstone struct {
+	Object  foci.ID
+	Version foci.Version
+}
+
+// Append encodes.
+func (m *Removed) Append(b []byte) []byte {
+	b = codec.AppendU32(codec.AppendBool(m.append(b), m.Destroy), uint32(len(m.Objects)))
+	for i := range m.Objects {
+		b = codec.AppendVersion(append(b, m.Objects[i].Object[:]...), m.Objects[i].Version)
+	}
+	return b
+}
+
+// Decode decodes.
+func (m *Removed) Decode(r *codec.Reader) {
+	m.decode(r)
+	m.Destroy = r.Bool()
+	m.Objects = make([]Tombstone, r.Count(MaxRemoved, len(foci.ID{})+16))
+	for i := range m.Objects {
+		r.Fixed(m.Objects[i].Object[:])
+		m.Objects[i].Version = r.Version()
+	}
+}
+
+// About is zero: the request is for the backend that the target names.
+func (m *Removed) About() foci.ID { return foci.ID{} }
+
+// Verdicts answers Uploads or Removed, in the order of the question.
+type Verdicts struct {
+	Epoch foci.Epoch
+	Yes   []bool // no object names the upload; only the tombstone is left
+}
+
+// Append encodes.
+func (v *Verdicts) Append(b []byte) []byte {
+	b = codec.AppendU32(codec.AppendU64(b, uint64(v.Epoch)), uint32(len(v.Yes)))
+	for _, is := range v.Yes {
+		b = codec.AppendBool(b, is)
+	}
+	return b
+}
+
+// Decode decodes.
+func (v *Verdicts) Decode(r *codec.Reader) {
+	v.Epoch = foci.Epoch(r.U64())
+	v.Yes = make([]bool, r.Count(MaxRemoved, 1))
+	for i := range v.Yes {
+		v.Yes[i] = r.Bool()
+	}
+}

@@ -1,0 +1,219 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// The limits of a comparison of two replicas.
+const (
+	MaxCells      = 4096          // in one request
+	MaxCellSums   = 16 * MaxCells // in one answer
+	MaxObjectSums = 4096          // objects in one answer
+	MaxArcs       = 4096          // in one request
+)
+
+// Arc is the prefixes of ids from First to Last, both included. It does not wrap.
+type Arc struct{ First, Last uint64 }
+
+// IDs returns the first and the last id in a.
+func (a Arc) IDs() (first, last foci.ID) {
+	for i := range last {
+		last[i] = 0xff
+	}
+	binary.BigEndian.PutUint64(first[:], a.First)
+	binary.BigEndian.PutUint64(last[:], a.Last)
+	return first, last
+}
+
+// Within returns the part of a that lies in o; ok is false if there is none.
+func (a Arc) Within(o Arc) (part Arc, ok bool) {
+	part = Arc{max(a.First, o.First), min(a.Last, o.Last)}
+	return part, part.First <= part.Last
+}
+
+// Compared is what two replicas compare: the ids in some arcs, which ascend.
+type Compared struct {
+	Arcs []Arc
+	// Removed: a lone tombstone counts, as it must when a range is handed over. It does
+	// not when replicas are compared, which may destroy it at different times.
+	Removed bool
+}
+
+func (c *Compared) append(b []byte) []byte {
+	b = codec.AppendU32(codec.AppendBool(b, c.Removed), uint32(len(c.Arcs)))
+	for _, a := range c.Arcs {
+		b = codec.AppendU64(codec.AppendU64(b, a.First), a.Last)
+	}
+	return b
+}
+
+func (c *Compared) decode(r *codec.Reader) {
+	c.Removed = r.Bool()
+	c.Arcs = make([]Arc, r.Count(MaxArcs, 16))
+	for i := range c.Arcs {
+		a := &c.Arcs[i]
+		a.First, a.Last = r.U64(), r.U64()
+		if a.First > a.Last || i > 0 && a.First <= c.Arcs[i-1].Last {
+			r.Fail()
+		}
+	}
+}
+
+// Sums asks for the digest sums of all cells of level To in some cells of level From. A
+// cell of level n is the ids with one prefix of n bits: see package digest.
+type Sums struct {
+	Target
+	Compared
+	From, To uint8
+	Cells    []uint32
+	Set      uint32 // of groups: only objects whose buckets are on it count; 0: the default groups
+}
+
+// Append encodes.
+func (s *Sums) Append(b []byte) []byte {
+	return codec.AppendU32(appendCells(append(s.Compared.append(s.Target.append(b)), s.From, s.To), s.Cells), s.Set)
+}
+
+// Decode decodes.
+func (s *Sums) Decode(r *codec.Reader) {
+	s.Target.decode(r)
+	s.Compared.decode(r)
+	s.From, s.To = r.U8(), r.U8()
+	s.Cells = decodeCells(r)
+	s.Set = laterU32(r)
+}
+
+// About is zero: the request is for the backend that the target names.
+func (s *Sums) About() foci.ID { return foci.ID{} }
+
+// laterU32 reads a field that earlier programs do not send; missing: 0.
+func laterU32(r *codec.Reader) uint32 {
+	if !r.More() {
+		return 0
+	}
+	return r.U32()
+}
+
+func appendCells(b []byte, cells []uint32) []byte {
+	b = codec.AppendU32(b, uint32(len(cells)))
+	for _, c := range cells {
+		b = codec.AppendU32(b, c)
+	}
+	return b
+}
+
+func decodeCells(r *codec.Reader) []uint32 {
+	cells := make([]uint32, r.Count(MaxCells, 4))
+	for i := range cells {
+		cells[i] = r.U32()
+	}
+	return cells
+}
+
+// SumsReply has the sums, in the order of the cells.
+type SumsReply struct {
+	Epoch foci.Epoch
+	Depth uint8 // of the replica's tree
+	Sums  []record.Sum
+	// Watermark is the newest in the arcs, if a lone tombstone counts: who takes them over
+	// goes on refusing what is older.
+	Watermark foci.Version
+	Bequest   // if a lone tombstone counts
+	// KeepsHistory reports that the replica keeps all history until a retention is configured.
+	// A backend that takes over the token ranges must do the same.
+	KeepsHistory bool
+}
+
+// Append encodes.
+func (s *SumsReply) Append(b []byte) []byte {
+	b = codec.AppendU32(append(codec.AppendU64(b, uint64(s.Epoch)), s.Depth), uint32(len(s.Sums)))
+	for _, sum := range s.Sums {
+		b = sum.Append(b)
+	}
+	return codec.AppendBool(s.Bequest.append(codec.AppendVersion(b, s.Watermark)), s.KeepsHistory)
+}
+
+// Decode decodes.
+func (s *SumsReply) Decode(r *codec.Reader) {
+	s.Epoch, s.Depth = foci.Epoch(r.U64()), r.U8()
+	s.Sums = make([]record.Sum, r.Count(MaxCellSums, record.SumSize))
+	for i := range s.Sums {
+		s.Sums[i].Decode(r)
+	}
+	if s.Watermark = (foci.Version{}); r.More() {
+		s.Watermark = r.Version()
+	}
+	s.Bequest.decode(r)
+	s.KeepsHistory = r.More() && r.Bool()
+}
+
+// Objects asks for the objects and chunks in some cells of one level, which ascend,
+// above an id.
+type Objects struct {
+	Target
+	Compared
+	Level uint8
+	Cells []uint32
+	After foci.ID
+	// History asks only for those that have records below their current content, which the
+	// sums leave out; others may be among them. Level and cells do not count. Earlier programs
+	// do not know the field, and answer with all.
+	History bool
+	Set     uint32 // as in Sums
+}
+
+// Append encodes.
+func (o *Objects) Append(b []byte) []byte {
+	b = appendCells(append(o.Compared.append(o.Target.append(b)), o.Level), o.Cells)
+	return codec.AppendU32(codec.AppendBool(append(b, o.After[:]...), o.History), o.Set)
+}
+
+// Decode decodes.
+func (o *Objects) Decode(r *codec.Reader) {
+	o.Target.decode(r)
+	o.Compared.decode(r)
+	o.Level = r.U8()
+	o.Cells = decodeCells(r)
+	r.Fixed(o.After[:])
+	o.History = r.More() && r.Bool()
+	o.Set = laterU32(r)
+}
+
+// About is zero: the request is for the backend that the target names.
+func (o *Objects) About() foci.ID { return foci.ID{} }
+
+// ObjectSum is an object or chunk and what it adds to the sums of its replica.
+type ObjectSum struct {
+	ID  foci.ID
+	Sum record.Sum
+}
+
+// ObjectsReply has the first objects, by id.
+type ObjectsReply struct {
+	Epoch   foci.Epoch
+	Objects []ObjectSum
+	More    bool
+}
+
+// Append encodes.
+func (o *ObjectsReply) Append(b []byte) []byte {
+	b = codec.AppendU32(codec.AppendBool(codec.AppendU64(b, uint64(o.Epoch)), o.More), uint32(len(o.Objects)))
+	for i := range o.Objects {
+		b = o.Objects[i].Sum.Append(append(b, o.Objects[i].ID[:]...))
+	}
+	return b
+}
+
+// Decode decodes.
+func (o *ObjectsReply) Decode(r *codec.Reader) {
+	o.Epoch, o.More = foci.Epoch(r.U64()), r.Bool()
+	o.Objects = make([]ObjectSum, r.Count(MaxObjectSums, len(foci.ID{})+record.SumSize))
+	for i := range o.Objects {
+		r.Fixed(o.Objects[i].ID[:])
+		o.Objects[i].Sum.Decode(r)
+	}
+}

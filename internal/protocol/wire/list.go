@@ -1,0 +1,212 @@
+package wire
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// Limits of a listing.
+const (
+	// MaxListed is the most keys in one answer to List: a page of 1,000 of a client,
+	// the next one, which says that there is another page, and some removed keys.
+	MaxListed = 1024
+	// defaultListed is the most keys for a client that names no limit, or too high a
+	// one: the limit of earlier builds.
+	defaultListed = 1000
+	// MaxListedMeta is the most metadata in one answer, in bytes; the keys leave room for it in a head.
+	MaxListedMeta = 512 << 10
+)
+
+// List asks one backend for the keys of a bucket, tombstones included, in
+// order, after a key.
+type List struct {
+	Target
+	Bucket string
+	Prefix string
+	After  string // exclusive; "" = from the beginning
+	Limit  uint32 // 0 or more than MaxListed: 1000
+
+	// Delimiter: of the keys that are equal up to its first occurrence after Prefix
+	// the backend returns the first one that is not removed (the witness of their
+	// common prefix), and skips the others. "": all keys. A replica that does not know
+	// this field returns all keys.
+	Delimiter string
+	Removed   bool // a removed key is a witness too
+
+	// Describe asks for metadata, too. A replica that does not know this field tells none.
+	Describe Share
+}
+
+// Share is a part of the keys: one replica tells the metadata of the first half and another one that of the second, so
+// that neither reads all.
+type Share uint8
+
+// The shares of keys, by the lowest bit of the object's id.
+const (
+	FirstHalf  Share = 1
+	SecondHalf Share = 2
+	AllKeys          = FirstHalf | SecondHalf
+)
+
+// Has reports whether an object is of the share.
+func (s Share) Has(id *foci.ID) bool { return s>>(id[len(id)-1]&1)&1 == 1 }
+
+// Append encodes.
+func (l *List) Append(b []byte) []byte {
+	b = codec.AppendString(codec.AppendString(l.append(b), l.Bucket), l.Prefix)
+	b = codec.AppendU32(codec.AppendString(b, l.After), l.Limit)
+	return append(codec.AppendBool(codec.AppendString(b, l.Delimiter), l.Removed), byte(l.Describe))
+}
+
+// Decode decodes.
+func (l *List) Decode(r *codec.Reader) {
+	l.decode(r)
+	l.Bucket = r.String(foci.MaxBucketLen)
+	l.Prefix = r.String(foci.MaxKeyLen)
+	l.After = r.String(foci.MaxKeyLen)
+	l.Limit = r.U32()
+	if l.Limit == 0 || l.Limit > MaxListed {
+		l.Limit = defaultListed
+	}
+	l.Delimiter, l.Removed = "", false
+	if r.More() {
+		l.Delimiter = r.String(foci.MaxKeyLen)
+		l.Removed = r.Bool()
+	}
+	if l.Describe = 0; r.More() {
+		l.Describe = Share(r.U8()) & AllKeys
+	}
+}
+
+// Listed is one key of a bucket and what the backend holds of it.
+type Listed struct {
+	Key  string
+	Vote record.Vote
+	Tag  Tag
+	// Skips: the key is the witness of its common prefix, and the page has no more
+	// keys of that prefix.
+	Skips bool
+
+	Described bool   // Meta counts
+	Meta      []byte // of the content of the base
+}
+
+// Tag describes the content of an object that is one put, or one append to nothing.
+// The size and the time of the content are those of the vote.
+type Tag struct {
+	Content Content
+	Hash    record.Hash // of the record (ADR 0003); zero without Content
+}
+
+// Content says where the content of an object is.
+type Content uint8
+
+// The kinds of content.
+const (
+	Untagged Content = 0 // removed, or more than one record, or of a replica that tells no tags
+	Whole    Content = 1 // the record's payload
+	Chunked  Content = 2 // in chunks, which the payload names
+)
+
+// Describes reports whether the tag is of the content that a vote counts: the sum of
+// a vote on a single record follows from the record's hash.
+func (t *Tag) Describes(v *record.Vote) bool {
+	e := record.Entry{Version: v.Base, Op: v.BaseOp, Hash: t.Hash}
+	if v.Base.IsZero() {
+		e.Version, e.Op = v.Newest, record.OpAppend
+	}
+	return t.Content != Untagged && v.Count == 1 && e.Sum() == v.Sum
+}
+
+// ListReply answers List.
+type ListReply struct {
+	Epoch foci.Epoch
+	Keys  []Listed
+	More  bool // there are keys after Until
+
+	// Until is where the page ends, if More: it has all that was asked for up to this
+	// key. "": it ends with its last key, or with the common prefix of which that is
+	// the witness.
+	Until string
+}
+
+// tagged and skips are bits of what is said of a key behind the list of keys.
+const (
+	contentBits   = 0x03
+	skipsBit      = 0x04
+	describedBit  = 0x08
+	allListedBits = contentBits | skipsBit | describedBit
+)
+
+// Append encodes.
+func (l *ListReply) Append(b []byte) []byte {
+	b = codec.AppendBool(codec.AppendU64(b, uint64(l.Epoch)), l.More)
+	b = codec.AppendU32(b, uint32(len(l.Keys)))
+	for i := range l.Keys {
+		b = l.Keys[i].Vote.Append(codec.AppendString(b, l.Keys[i].Key))
+	}
+	return l.appendMore(b)
+}
+
+// appendMore encodes what earlier builds did not have.
+func (l *ListReply) appendMore(b []byte) []byte {
+	b = codec.AppendString(b, l.Until)
+	for i := range l.Keys {
+		k := &l.Keys[i]
+		bits := byte(k.Tag.Content)
+		if k.Skips {
+			bits |= skipsBit
+		}
+		if k.Described {
+			bits |= describedBit
+		}
+		if b = append(b, bits); k.Tag.Content != Untagged {
+			b = append(b, k.Tag.Hash[:]...)
+		}
+		if k.Described {
+			b = codec.AppendBytes(b, k.Meta)
+		}
+	}
+	return b
+}
+
+// Decode decodes.
+func (l *ListReply) Decode(r *codec.Reader) {
+	l.Epoch = foci.Epoch(r.U64())
+	l.More = r.Bool()
+	n := r.Count(MaxListed, record.VoteSize+4)
+	l.Keys = make([]Listed, n)
+	for i := range l.Keys {
+		l.Keys[i].Key = r.String(foci.MaxKeyLen)
+		l.Keys[i].Vote.Decode(r)
+	}
+	l.Until = ""
+	if r.More() {
+		l.decodeMore(r)
+	}
+}
+
+func (l *ListReply) decodeMore(r *codec.Reader) {
+	l.Until = r.String(foci.MaxKeyLen)
+	for i := range l.Keys {
+		k := &l.Keys[i]
+		bits := r.U8()
+		k.Tag.Content, k.Skips, k.Described = Content(bits&contentBits), bits&skipsBit != 0, bits&describedBit != 0
+		if bits&^allListedBits != 0 || k.Tag.Content > Chunked {
+			r.Fail()
+		}
+		if k.Tag.Content != Untagged {
+			r.Fixed(k.Tag.Hash[:])
+		}
+		if k.Described {
+			k.Meta = r.Bytes(foci.MaxMetaLen)
+		}
+	}
+}
+
+// About is zero: a listing is of one backend.
+func (l *List) About() foci.ID { return foci.ID{} }
+
+func (l *List) needs() Need { return Need{Op: rights.Read, Verb: "list", Bucket: l.Bucket} }

@@ -1,0 +1,89 @@
+package wire
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+)
+
+// MaxLives is how many backends of one node a message can tell of.
+const MaxLives = 1024
+
+// LogPos is a position in the log of a backend.
+type LogPos struct {
+	Segment uint64
+	Offset  int64 // bytes
+}
+
+// Before reports whether the position is nearer to the log's beginning.
+func (p LogPos) Before(o LogPos) bool {
+	return p.Segment < o.Segment || p.Segment == o.Segment && p.Offset < o.Offset
+}
+
+func (p LogPos) append(b []byte) []byte {
+	return codec.AppendU64(codec.AppendU64(b, p.Segment), uint64(p.Offset))
+}
+
+func (p *LogPos) decode(r *codec.Reader) { p.Segment, p.Offset = r.U64(), int64(r.U64()) }
+
+// Life is what a node knows of one life of a backend.
+type Life struct {
+	Backend foci.BackendID
+	Birth   foci.Birth // of its directory
+	Began   LogPos     // where the log ended when the node was started
+	End     LogPos     // what the log has durably reached since
+	New     bool       // the directory has not voted yet
+}
+
+const lifeSize = 16 + 16 + 4*8 + 1
+
+func appendLives(b []byte, all []Life) []byte {
+	b = codec.AppendU32(b, uint32(len(all)))
+	for i := range all {
+		l := &all[i]
+		b = l.End.append(l.Began.append(append(append(b, l.Backend[:]...), l.Birth[:]...)))
+		b = codec.AppendBool(b, l.New)
+	}
+	return b
+}
+
+func decodeLives(r *codec.Reader) []Life {
+	all := make([]Life, r.Count(MaxLives, lifeSize))
+	for i := range all {
+		l := &all[i]
+		r.Fixed(l.Backend[:])
+		r.Fixed(l.Birth[:])
+		l.Began.decode(r)
+		l.End.decode(r)
+		l.New = r.Bool()
+	}
+	return all
+}
+
+// Lives tells another node of the backends of the sender, and asks what it knows.
+type Lives struct {
+	Founding bool // the sender had only new backends when it was started
+	Lives    []Life
+}
+
+// Append encodes.
+func (l *Lives) Append(b []byte) []byte {
+	return appendLives(codec.AppendBool(b, l.Founding), l.Lives)
+}
+
+// Decode decodes.
+func (l *Lives) Decode(r *codec.Reader) { l.Founding, l.Lives = r.Bool(), decodeLives(r) }
+
+// LivesReply has the lives that the answerer knew before, of those backends of which it
+// knew another one, or that their logs had been longer.
+type LivesReply struct {
+	Founding bool // the answerer had only new backends when it was started
+	Known    []Life
+}
+
+// Append encodes.
+func (l *LivesReply) Append(b []byte) []byte {
+	return appendLives(codec.AppendBool(b, l.Founding), l.Known)
+}
+
+// Decode decodes.
+func (l *LivesReply) Decode(r *codec.Reader) { l.Founding, l.Known = r.Bool(), decodeLives(r) }

@@ -1,0 +1,94 @@
+package wire
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/version"
+)
+
+// Prepare is the first phase of a compare-and-set: it asks a replica to promise that it
+// will take no record of the object that is older than the ballot, and for its vote. With a zero
+// ballot it promises nothing, and tells its vote all the same.
+type Prepare struct {
+	Target
+	ID     foci.ID
+	Ballot foci.Version
+	Limit  uint32 // entries in the reply; at most MaxFetchEntries
+	Scope
+
+	// Evidence is what the replica itself has found out about the ballot's time. It does not
+	// travel.
+	Evidence version.Evidence
+}
+
+// Append encodes.
+func (p *Prepare) Append(b []byte) []byte {
+	b = codec.AppendVersion(append(p.append(b), p.ID[:]...), p.Ballot)
+	return p.appendScope(codec.AppendU32(b, p.Limit))
+}
+
+// Decode decodes.
+func (p *Prepare) Decode(r *codec.Reader) {
+	p.decode(r)
+	r.Fixed(p.ID[:])
+	p.Ballot = r.Version()
+	p.Limit = min(r.U32(), MaxFetchEntries)
+	p.decodeScope(r)
+}
+
+// PrepareReply is a promise, with the replica's vote and its log from the base up, all of
+// it durable.
+type PrepareReply struct {
+	Epoch foci.Epoch
+	Clock int64
+	Promises
+	// Outbid: the replica has promised, or holds, something newer than the ballot: that is
+	// Promised, and there is no vote.
+	Outbid  bool
+	Vote    record.Vote
+	Name    foci.Name
+	Entries []FetchedEntry // without payload; the base, which is the first, has its metadata; see AddFenced
+	More    bool           // there are more entries than the Limit
+}
+
+// Append encodes.
+func (p *PrepareReply) Append(b []byte) []byte {
+	b = codec.AppendU64(codec.AppendU64(b, uint64(p.Epoch)), uint64(p.Clock))
+	b = p.Vote.Append(codec.AppendBool(p.Promises.append(b), p.Outbid))
+	b = codec.AppendString(codec.AppendString(b, p.Name.Bucket), p.Name.Key)
+	return appendEntries(b, p.More, p.Entries)
+}
+
+// Decode decodes.
+func (p *PrepareReply) Decode(r *codec.Reader) {
+	p.Epoch = foci.Epoch(r.U64())
+	p.Clock = r.I64()
+	p.Promises.decode(r)
+	p.Outbid = r.Bool()
+	p.Vote.Decode(r)
+	p.Name.Bucket = r.String(foci.MaxBucketLen)
+	p.Name.Key = r.String(foci.MaxKeyLen)
+	p.More, p.Entries = decodeEntries(r)
+}
+
+// About is the object.
+func (p *Prepare) About() foci.ID { return p.ID }
+
+// needs is the right to write; who has that may know the object's state, as with a
+// [Query] for a write.
+func (p *Prepare) needs() Need {
+	n := p.reads(p.ID)
+	n.Op, n.Verb = rights.Write, "write"
+	return n
+}
+
+// AddFenced puts a record before the entries that is older than the base, and has fencing tokens that the
+// base has not.
+func (p *PrepareReply) AddFenced(e []FetchedEntry) {
+	if len(p.Entries) == MaxFetchEntries {
+		p.Entries, p.More = p.Entries[:MaxFetchEntries-1], true
+	}
+	p.Entries = append(e[:len(e):len(e)], p.Entries...)
+}

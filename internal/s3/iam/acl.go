@@ -1,0 +1,107 @@
+package iam
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// AllUsers is the group of everybody, also of those who do not sign.
+const AllUsers = "http://acs.amazonaws.com/groups/global/AllUsers"
+
+// Permissions of an ACL.
+const (
+	FullControl = "FULL_CONTROL"
+	Read        = "READ"
+	Write       = "WRITE"
+	readACL     = "READ_ACP"
+	writeACL    = "WRITE_ACP"
+)
+
+// Grant lets an access key, or AllUsers, do something.
+type Grant struct{ Grantee, Permission string }
+
+// ACL is what a bucket's owner lets others do.
+type ACL []Grant
+
+var permissions = []string{FullControl, Read, readACL, Write, writeACL}
+
+// Permitted reports whether a permission is one of S3's.
+func Permitted(permission string) bool { return slices.Contains(permissions, permission) }
+
+// Canned are the ACLs with a name.
+var canned = map[string]ACL{
+	"private":           nil,
+	"public-read":       {{AllUsers, Read}},
+	"public-read-write": {{AllUsers, Read}, {AllUsers, Write}},
+}
+
+// Canned returns the ACL of a name.
+func Canned(name string) (ACL, error) {
+	acl, ok := canned[name]
+	switch {
+	case ok:
+		return acl, nil
+	case name == "authenticated-read":
+		return nil, s3err.NotImplemented("the ACL authenticated-read")
+	}
+	return nil, s3err.Argument("x-amz-acl", name, "")
+}
+
+// Given reads the grants in the headers: id="KEY", uri="GROUP", or KEY. It reports whether there
+// are any.
+func Given(h http.Header) (ACL, bool, error) {
+	var all ACL
+	found := false
+	for _, permission := range permissions {
+		text := h.Get("X-Amz-Grant-" + strings.ReplaceAll(permission, "_", "-"))
+		if text == "" {
+			continue
+		}
+		found = true
+		for one := range strings.SplitSeq(text, ",") {
+			kind, who, ok := strings.Cut(strings.TrimSpace(one), "=")
+			if !ok {
+				kind, who = "id", kind
+			}
+			who = strings.Trim(who, `"`)
+			if kind != "id" && (kind != "uri" || who != AllUsers) || who == "" {
+				return nil, true, s3err.NotImplemented("a grant to " + strings.TrimSpace(one))
+			}
+			all = append(all, Grant{who, permission})
+		}
+	}
+	return all, found, nil
+}
+
+// reading and writing are the actions that a permission stands for. As in S3's early days that of
+// a bucket is for its objects, too, as these have no ACLs of their own.
+var (
+	reading = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads", "s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"}
+	writing = []string{"s3:PutObject", "s3:DeleteObject"}
+)
+
+// Allows reports whether someone may do something.
+func (a ACL) Allows(r *Request) bool {
+	return slices.ContainsFunc(a, func(g Grant) bool {
+		if g.Grantee != AllUsers && (r.Principal == "" || g.Grantee != r.Principal) {
+			return false
+		}
+		return (g.Permission == Read || g.Permission == FullControl) && slices.Contains(reading, r.Action) ||
+			(g.Permission == Write || g.Permission == FullControl) && slices.Contains(writing, r.Action)
+	})
+}
+
+// OtherReader returns a grantee, other than the given user, whom the ACL allows to read the
+// bucket's objects. It returns AllUsers if the objects are public, and "" if there is none.
+func (a ACL) OtherReader(user string) string {
+	reader := ""
+	for _, g := range a {
+		if (g.Permission == Read || g.Permission == FullControl) && g.Grantee != user && reader != AllUsers {
+			reader = g.Grantee
+		}
+	}
+	return reader
+}

@@ -1,0 +1,88 @@
+package iam
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/s3op"
+)
+
+// renamed are the actions of calls that are not called as the call is.
+var renamed = map[string]string{
+	"HeadObject": "GetObject", "CopyObject": "PutObject", "PostObject": "PutObject", "CreateMultipartUpload": "PutObject",
+	"UploadPart": "PutObject", "UploadPartCopy": "PutObject", "CompleteMultipartUpload": "PutObject",
+	"ListParts": "ListMultipartUploadParts", "ListMultipartUploads": "ListBucketMultipartUploads",
+	"HeadBucket": "ListBucket", "ListObjects": "ListBucket", "ListObjectsV2": "ListBucket", "ListObjectVersions": "ListBucketVersions",
+	"DeleteObjects": "DeleteObject", "ListBuckets": "ListAllMyBuckets",
+	"GetBucketCors": "GetBucketCORS", "PutBucketCors": "PutBucketCORS", "DeleteBucketCors": "PutBucketCORS",
+	"DeleteBucketTagging": "PutBucketTagging", "DeleteBucketOwnershipControls": "PutBucketOwnershipControls",
+	"GetBucketLifecycleConfiguration": "GetLifecycleConfiguration", "PutBucketLifecycleConfiguration": "PutLifecycleConfiguration", "DeleteBucketLifecycle": "PutLifecycleConfiguration",
+	"GetObjectLockConfiguration": "GetBucketObjectLockConfiguration", "PutObjectLockConfiguration": "PutBucketObjectLockConfiguration",
+	"GetBucketEncryption": "GetEncryptionConfiguration", "PutBucketEncryption": "PutEncryptionConfiguration", "DeleteBucketEncryption": "PutEncryptionConfiguration",
+	"GetBucketReplication": "GetReplicationConfiguration", "PutBucketReplication": "PutReplicationConfiguration", "DeleteBucketReplication": "PutReplicationConfiguration",
+}
+
+// versioned are the actions that have another name for one version of an object.
+var versioned = []string{"GetObject", "DeleteObject", "GetObjectAttributes", "GetObjectAcl", "PutObjectAcl", "GetObjectTagging", "PutObjectTagging", "DeleteObjectTagging"}
+
+// Action is what policies call a call, or the same for one version.
+func Action(call string, version bool) string {
+	if name := renamed[call]; name != "" {
+		call = name
+	}
+	if version {
+		for _, name := range versioned {
+			if name == call {
+				return "s3:" + strings.Replace(call, "Object", "ObjectVersion", 1)
+			}
+		}
+	}
+	return "s3:" + call
+}
+
+// ofObjects maps each action, in lower case, to whether its resource is an object.
+var ofObjects = func() map[string]bool {
+	all := map[string]bool{"s3:bypassgovernanceretention": true}
+	for _, o := range s3op.All {
+		if o.Level == s3op.Service {
+			continue // no bucket policy is consulted
+		}
+		object := o.Level == s3op.Object || o.Name == "DeleteObjects" || o.Name == "PostObject"
+		all[strings.ToLower(Action(o.Name, false))] = object
+		all[strings.ToLower(Action(o.Name, true))] = object
+	}
+	return all
+}()
+
+const invalidAction = "Policy has invalid action"
+
+// actionName matches a well-formed action without wildcards, in lower case.
+var actionName = regexp.MustCompile(`^s3:[a-z]+$`)
+
+// checkAction fails unless an action, which may have wildcards, matches a known action and
+// applies to at least one of the resources.
+func checkAction(text string, resources []string) error {
+	name := strings.ToLower(text)
+	if name == "*" || name == "s3:*" {
+		return nil
+	}
+	known, object, p := false, false, glob(name)
+	for action, ofObject := range ofObjects {
+		if strings.HasPrefix(name, "s3:") && p.match(action) {
+			known, object = true, object || ofObject
+		}
+	}
+	applies := func(r string) bool {
+		return strings.HasSuffix(r, "*") && !strings.Contains(r, "/") || strings.Contains(r, "/") == object
+	}
+	switch {
+	case !known && actionName.MatchString(name):
+		return malformed("The action %.100s is not supported in a bucket policy: remove it or correct its name", text)
+	case !known:
+		return invalid(invalidAction, text)
+	case !slices.ContainsFunc(resources, applies):
+		return invalid("Action does not apply to any resource(s) in statement", text)
+	}
+	return nil
+}

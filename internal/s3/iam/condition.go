@@ -1,0 +1,118 @@
+package iam
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A condition compares one key of a request with a list of values.
+type condition struct {
+	operator
+	key string // in lower case
+	// tests has one test for each value. The condition matches if any test passes.
+	tests []test
+}
+
+// holds evaluates the condition. If the request lacks the key, only negated operators and
+// operators with IfExists hold.
+func (c *condition) holds(r *Request) bool {
+	got, ok := r.lookup(c.key)
+	switch {
+	case c.null:
+		got = strconv.FormatBool(!ok)
+	case !ok:
+		return c.not || c.ifExists
+	}
+	return slices.ContainsFunc(c.tests, func(t test) bool { return t(r, got) }) != c.not
+}
+
+// conditions parses the values of Condition. It omits invalid conditions, which widens the
+// statement. complete reports whether no condition was omitted.
+func (p *parser) conditions(values []json.RawMessage, actions []string) (all []condition, complete bool) {
+	if len(values) != 1 || isNull(values[0]) {
+		return nil, len(values) <= 1 // checkMembers reports a repeated Condition
+	}
+	blocks, complete := parseObject(values[0])
+	if !complete {
+		p.failed(malformed("Condition must be a JSON object"))
+	}
+	for _, block := range blocks {
+		op, members, err := parseBlock(block)
+		if p.failed(err) {
+			complete = false
+			continue
+		}
+		for _, m := range members {
+			c, err := p.condition(op, m, actions)
+			if p.failed(err) {
+				complete = false
+				continue
+			}
+			all = append(all, c)
+		}
+	}
+	return all, complete
+}
+
+// parseBlock parses an operator and returns its keys.
+func parseBlock(block member) (operator, object, error) {
+	op, err := parseOperator(block.name)
+	if err != nil {
+		return op, nil, err
+	}
+	members, ok := parseObject(block.values[0])
+	if !ok {
+		return op, nil, malformed("The value of %s must be a JSON object of condition keys", op.name)
+	}
+	return op, members, block.checkOnce()
+}
+
+func (p *parser) condition(op operator, m member, actions []string) (condition, error) {
+	c := condition{operator: op, key: strings.ToLower(m.name)}
+	if err := c.checkKey(m, actions); err != nil {
+		return c, err
+	}
+	values := elements(m.values[0])
+	if len(values) == 0 {
+		return c, malformed("The condition %s on %s has no value", op.name, m.name)
+	}
+	for _, text := range values {
+		want, isString := stringOf(text) // a number or a boolean means the same as its text
+		if !isString && (isNull(text) || text[0] == '{' || text[0] == '[') {
+			return c, malformed("The value %.100s of %s must be a string, a number or a boolean", want, m.name)
+		}
+		if c.key == sourceIP {
+			if _, err := parseNetwork(want); err != nil {
+				return c, invalid("Invalid IP address in Conditions", want)
+			}
+			if op.compares != addressType && strings.Contains(want, "/") {
+				return c, malformed("%s cannot compare %s with the network %s: use IpAddress or NotIpAddress", op.name, m.name, want)
+			}
+		}
+		t, err := op.compile(want, p.variables)
+		if err != nil {
+			return c, malformed("The value %.100q of %s on %s is invalid: %s", want, op.name, m.name, reason(err))
+		}
+		c.tests = append(c.tests, t)
+	}
+	return c, nil
+}
+
+// checkKey fails unless the key is supported and fits the operator and the actions.
+func (c *condition) checkKey(m member, actions []string) error {
+	info, known := keys[c.key]
+	if !known {
+		return unknownKey(m.name)
+	}
+	for _, a := range actions {
+		if !strings.ContainsAny(a, "*?") && !info.definedFor(a) {
+			return invalid("Conditions do not apply to combination of actions and resources in statement", m.name+" with "+a)
+		}
+	}
+	if c.compares&(info.types|stringType) == 0 {
+		return malformed("The operator %s does not apply to the type of %s: use an operator of the key's type, or a String operator", c.name, m.name)
+	}
+	return m.checkOnce()
+}

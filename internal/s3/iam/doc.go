@@ -1,0 +1,7 @@
+// Package iam evaluates bucket policies and ACLs. Package rights evaluates the rights of
+// an access key; a policy can allow more than those rights, and can deny anything.
+//
+// [ParsePolicy] validates a policy before it is stored, and refuses every element that it
+// cannot enforce. [LoadPolicy] reads a stored policy and fails closed on such elements.
+// The package has no state.
+package iam

@@ -1,0 +1,83 @@
+package iam
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+)
+
+// A member is a name of a JSON object with all of its values. encoding/json would keep only
+// the last value of a repeated name, which can turn a Deny into an Allow.
+type member struct {
+	name   string
+	values []json.RawMessage
+}
+
+// object is a JSON object, in the order of the text. Names that differ only in letter case
+// are the same member.
+type object []member
+
+// parseObject splits valid JSON into members. It reports false if text is not an object.
+func parseObject(text []byte) (object, bool) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	if open, err := d.Token(); err != nil || open != json.Delim('{') {
+		return nil, false
+	}
+	var o object
+	index := map[string]int{}
+	for d.More() {
+		t, err := d.Token()
+		name, ok := t.(string)
+		var value json.RawMessage
+		if err != nil || !ok || d.Decode(&value) != nil {
+			return nil, false
+		}
+		folded := strings.ToLower(strings.ToUpper(name))
+		i, seen := index[folded]
+		if !seen {
+			i, index[folded] = len(o), len(o)
+			o = append(o, member{name: name})
+		}
+		o[i].values = append(o[i].values, value)
+	}
+	return o, true
+}
+
+// get returns every value of a name.
+func (o object) get(name string) []json.RawMessage {
+	for _, m := range o {
+		if strings.EqualFold(m.name, name) {
+			return m.values
+		}
+	}
+	return nil
+}
+
+// checkOnce fails if the member is repeated.
+func (m member) checkOnce() error {
+	if len(m.values) > 1 {
+		return malformed("%.100q appears more than once in the same JSON object: merge its values", m.name)
+	}
+	return nil
+}
+
+// elements returns the elements of a JSON array, or any other value as the only element.
+func elements(text json.RawMessage) []json.RawMessage {
+	var all []json.RawMessage
+	if bytes.HasPrefix(text, []byte("[")) && json.Unmarshal(text, &all) == nil {
+		return all
+	}
+	return []json.RawMessage{text}
+}
+
+// stringOf returns the value of a JSON string. Any other JSON value is returned as it was
+// written, for use in an error, and stringOf reports false.
+func stringOf(text json.RawMessage) (string, bool) {
+	var s string
+	if bytes.HasPrefix(text, []byte(`"`)) && json.Unmarshal(text, &s) == nil {
+		return s, true
+	}
+	return string(text), false
+}
+
+func isNull(text json.RawMessage) bool { return string(text) == "null" }

@@ -1,0 +1,74 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+)
+
+// A dataType is a set of the types that condition operators compare.
+type dataType uint8
+
+const (
+	stringType dataType = 1 << iota
+	numberType
+	dateType
+	boolType
+	addressType
+	arnType // no supported key has this type
+
+	anyType = ^dataType(0)
+)
+
+// keyInfo describes a condition key.
+type keyInfo struct {
+	// types are the types that the key can be compared as, besides a string.
+	types dataType
+	// actions are the actions that define the key. Nil means all actions.
+	actions []string
+}
+
+func (k keyInfo) definedFor(action string) bool {
+	return k.actions == nil || slices.ContainsFunc(k.actions, func(a string) bool { return strings.EqualFold(a, action) })
+}
+
+const sourceIP = "aws:sourceip"
+
+var listActions = []string{"s3:ListBucket", "s3:ListBucketVersions"}
+
+// keys are the supported condition keys, in lower case. Each has at most one value in a
+// request and can also be used as a policy variable.
+var keys = map[string]keyInfo{
+	sourceIP:              {types: addressType},
+	"aws:securetransport": {types: boolType},
+	"aws:currenttime":     {types: dateType},
+	"aws:epochtime":       {types: dateType | numberType},
+	"aws:useragent":       {},
+	"aws:referer":         {},
+	"aws:username":        {},
+	"s3:prefix":           {actions: listActions},
+	"s3:delimiter":        {actions: listActions},
+	"s3:max-keys":         {actions: listActions, types: numberType},
+	"s3:x-amz-acl":        {actions: []string{"s3:PutObject", "s3:PutBucketAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl"}},
+	"s3:versionid": {actions: []string{
+		"s3:GetObjectVersion", "s3:DeleteObjectVersion", "s3:GetObjectVersionAttributes", "s3:GetObjectVersionAcl", "s3:PutObjectVersionAcl",
+		"s3:GetObjectVersionTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectVersionTagging",
+	}},
+}
+
+// unsupportedKeys are prefixes of the other condition keys that AWS defines.
+var unsupportedKeys = strings.Fields(`
+	aws:assumedroot aws:called aws:chatbot aws:ec2 aws:federated aws:multifactor aws:principal aws:request aws:resource
+	aws:source aws:tagkeys aws:token aws:userid aws:via aws:vpc
+	s3:access s3:authtype s3:buckettag s3:dataaccesspoint s3:existing s3:if- s3:inventory s3:job s3:location s3:object
+	s3:request s3:resource s3:signature s3:tls s3:x-amz-`)
+
+// unknownKey returns the error for a key that is not in keys. A key that AWS refuses too
+// gets AWS's message.
+func unknownKey(name string) error {
+	key := strings.ToLower(name)
+	service, _, _ := strings.Cut(key, ":")
+	if service != "aws" && service != "s3" || slices.ContainsFunc(unsupportedKeys, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+		return malformed("The condition key %.100q is not supported: remove the condition or use another key", name)
+	}
+	return invalid("Policy has an invalid condition key", name)
+}

@@ -1,0 +1,250 @@
+package iam
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// MaxPolicy is the size limit of a policy, in bytes.
+const MaxPolicy = 20 << 10
+
+// ParsePolicy parses a policy that a client wants to store. It fails with MalformedPolicy,
+// and names the cause, unless every element can be enforced as AWS documents it.
+func ParsePolicy(bucket string, text []byte) (*Policy, error) {
+	if len(text) > MaxPolicy {
+		return nil, malformed("The policy has over %d bytes", MaxPolicy)
+	}
+	p := parser{bucket: bucket}
+	policy := p.policy(text)
+	if p.err != nil {
+		return nil, p.err
+	}
+	return policy, nil
+}
+
+// LoadPolicy parses a stored policy, which another release may have accepted. It never
+// fails. Where ParsePolicy would refuse an element, the result fails closed: in an Allow statement
+// the element matches no request, and in a Deny statement it matches every request that it could
+// refer to.
+func LoadPolicy(bucket string, text []byte) *Policy {
+	p := parser{bucket: bucket}
+	policy := p.policy(text)
+	policy.degraded = p.err != nil
+	return policy
+}
+
+// TrimPolicy removes a byte order mark and white space from the start of a policy.
+func TrimPolicy(text []byte) []byte {
+	return bytes.TrimLeft(bytes.TrimPrefix(text, []byte("\ufeff")), " \t\r\n")
+}
+
+func malformed(format string, args ...any) *s3err.Fault {
+	return s3err.MalformedPolicy.With(format, args...)
+}
+
+// invalid returns one of AWS's fixed messages, which clients compare literally. The
+// offending value goes in the Detail element of the response.
+func invalid(message, value string) error {
+	return malformed("%s", message).About("Detail", foci.Clip(value))
+}
+
+// A parser records the first error and continues with a fail-closed substitute, so that
+// ParsePolicy and LoadPolicy share one reading of the text.
+type parser struct {
+	bucket    string
+	variables variableMode
+	err       error
+}
+
+// failed records err, and reports whether it is an error.
+func (p *parser) failed(err error) bool {
+	p.err = cmp.Or(p.err, err)
+	return err != nil
+}
+
+// denyAll replaces text that is too malformed to tell whether it is a Deny.
+var denyAll = statement{deny: true, principals: []string{everybody}, actions: []pattern{anything}, resources: []pattern{anything}}
+
+func (p *parser) policy(text []byte) *Policy {
+	text = TrimPolicy(text)
+	o, ok := parseObject(text)
+	if !bytes.HasPrefix(text, []byte("{")) {
+		p.failed(malformed("Policies must be valid JSON and the first byte must be '{'"))
+	}
+	if !ok || !json.Valid(text) {
+		p.failed(malformed("This policy contains invalid Json"))
+		return &Policy{statements: []statement{denyAll}}
+	}
+	lists := o.get("Statement")
+	if lists == nil {
+		p.failed(malformed("Missing required field Statement"))
+		return &Policy{statements: []statement{denyAll}}
+	}
+	p.checkMembers(o, "Version", "Id", "Statement")
+	p.checkLabel(o, "Id")
+	p.variables = p.version(o.get("Version"))
+	policy := new(Policy)
+	for i, list := range lists {
+		all := elements(list)
+		if len(all) == 0 || isNull(list) {
+			p.failed(malformed("Could not parse the policy: Statement is empty!"))
+			continue
+		}
+		for _, text := range all {
+			// If Statement is repeated, keep every Deny, but Allow statements only from the last
+			// list.
+			if s, ok := p.statement(text); ok && (s.deny || i == len(lists)-1) {
+				policy.statements = append(policy.statements, s)
+			}
+		}
+	}
+	return policy
+}
+
+func (p *parser) version(values []json.RawMessage) variableMode {
+	if len(values) > 1 {
+		return variablesUnknown
+	}
+	if values == nil || isNull(values[0]) {
+		return variablesOff
+	}
+	version, _ := stringOf(values[0])
+	switch version {
+	case "2008-10-17":
+		return variablesOff
+	case "2012-10-17":
+		return variablesOn
+	}
+	p.failed(invalid("The policy must contain a valid version string", version))
+	return variablesUnknown
+}
+
+// checkMembers reports whether an object has only the given names, each at most once.
+func (p *parser) checkMembers(o object, names ...string) bool {
+	ok := true
+	for _, m := range o {
+		err := m.checkOnce()
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, m.name) }) {
+			err = malformed("The policy element %.100q is not supported here: use %s", m.name, strings.Join(names, ", "))
+		}
+		ok = !p.failed(err) && ok
+	}
+	return ok
+}
+
+// checkLabel validates Id or Sid, which do not affect decisions.
+func (p *parser) checkLabel(o object, name string) {
+	for _, text := range o.get(name) {
+		if _, ok := stringOf(text); !ok && !isNull(text) {
+			p.failed(malformed("%s must be a string", name))
+		}
+	}
+}
+
+// statement parses one statement. It reports false for an Allow that must be ignored.
+func (p *parser) statement(text json.RawMessage) (statement, bool) {
+	o, ok := parseObject(text)
+	if !ok {
+		p.failed(malformed("Each Statement must be a JSON object"))
+		return denyAll, true
+	}
+	ok = p.checkMembers(o, "Sid", "Effect", "Principal", "Action", "Resource", "Condition")
+	p.checkLabel(o, "Sid")
+	s := statement{deny: p.denies(o.get("Effect"))}
+	s.principals = p.principals(o.get("Principal"), s.deny)
+	resources, actions := stringsOf(o.get("Resource")), stringsOf(o.get("Action"))
+	s.resources = p.resources(resources, s.deny)
+	var complete bool
+	s.conditions, complete = p.conditions(o.get("Condition"), actions)
+	s.actions = p.actions(actions, resources, s.deny)
+	return s, s.deny || ok && complete
+}
+
+// denies reports whether a statement must be treated as a Deny. Every statement that is not clearly
+// an Allow is a Deny.
+func (p *parser) denies(effects []json.RawMessage) bool {
+	if effects == nil {
+		p.failed(malformed("Missing required field Effect"))
+	}
+	deny := effects == nil
+	for _, text := range effects {
+		effect, _ := stringOf(text)
+		if effect != "Allow" && effect != "Deny" {
+			p.failed(malformed("Invalid effect: %.50s", effect))
+		}
+		deny = deny || effect != "Allow"
+	}
+	return deny
+}
+
+// stringsOf flattens the values of Action or Resource. An element that is not a string keeps
+// its JSON text, which is never a valid action or resource.
+func stringsOf(values []json.RawMessage) []string {
+	var all []string
+	for _, value := range values {
+		for _, text := range elements(value) {
+			s, _ := stringOf(text)
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+const resourcePrefix = "arn:aws:s3:::"
+
+func (p *parser) resources(all []string, deny bool) []pattern {
+	if len(all) == 0 {
+		all = []string{""}
+	}
+	var out []pattern
+	for _, text := range all {
+		r, err := p.resource(text)
+		switch {
+		case !p.failed(err):
+			out = append(out, r)
+		case deny:
+			out = append(out, p.widenResource(text))
+		}
+	}
+	return out
+}
+
+func (p *parser) resource(text string) (pattern, error) {
+	r, ok := strings.CutPrefix(text, resourcePrefix)
+	if !ok || r != p.bucket && !strings.HasPrefix(r, p.bucket+"/") && r != p.bucket+"*" {
+		return nil, invalid("Policy has invalid resource", text)
+	}
+	return compile(r, true, p.variables)
+}
+
+// widenResource returns a pattern that covers whatever a refused resource could mean:
+// everything below the text that precedes its first variable.
+func (p *parser) widenResource(text string) pattern {
+	if key, ok := strings.CutPrefix(text, resourcePrefix+p.bucket+"/"); ok {
+		fixed, _, _ := strings.Cut(key, "${")
+		return glob(p.bucket + "/" + fixed + "*")
+	}
+	return anything
+}
+
+func (p *parser) actions(all, resources []string, deny bool) []pattern {
+	if len(all) == 0 {
+		p.failed(invalid(invalidAction, ""))
+		if deny {
+			return []pattern{anything}
+		}
+	}
+	var out []pattern
+	for _, action := range all {
+		if !p.failed(checkAction(action, resources)) || deny {
+			out = append(out, glob(strings.ToLower(action)))
+		}
+	}
+	return out
+}

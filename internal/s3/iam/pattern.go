@@ -1,0 +1,170 @@
+package iam
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// A pattern is a resource, an action or a condition value, split into literal text,
+// wildcards and policy variables.
+type pattern []token
+
+type token struct {
+	kind tokenKind
+	// text is the literal text, or the default value of a variable.
+	text string
+	// key is the condition key of a variable, in lower case.
+	key        string
+	hasDefault bool
+}
+
+type tokenKind uint8
+
+const (
+	literal tokenKind = iota
+	anyText           // *
+	anyChar           // ?
+	variable
+)
+
+// anything matches every text.
+var anything = pattern{{kind: anyText}}
+
+// variableMode says how a policy treats "${". It depends on the policy's Version.
+type variableMode uint8
+
+const (
+	variablesOff     variableMode = iota // 2008-10-17 or no Version: "${" is literal text
+	variablesOn                          // 2012-10-17
+	variablesUnknown                     // the Version is invalid or ambiguous: "${" is an error
+)
+
+// glob compiles a text that has wildcards and no variables.
+func glob(text string) pattern {
+	p, _ := compile(text, true, variablesOff) // only variables can be malformed
+	return p
+}
+
+// compile splits text into tokens. Unless wildcards is set, "*" and "?" are literal text.
+func compile(text string, wildcards bool, mode variableMode) (pattern, error) {
+	var p pattern
+	for text != "" {
+		t, size := token{}, 1
+		switch {
+		case wildcards && text[0] == '*':
+			t.kind = anyText
+		case wildcards && text[0] == '?':
+			t.kind = anyChar
+		case mode != variablesOff && strings.HasPrefix(text, "${"):
+			var err error
+			if t, size, err = parseVariable(text, mode); err != nil {
+				return nil, err
+			}
+		default:
+			size = len(text)
+			if next := strings.IndexAny(text[1:], "*?$"); next >= 0 {
+				size = 1 + next
+			}
+			t.text = text[:size]
+		}
+		p, text = append(p, t), text[size:]
+	}
+	return p, nil
+}
+
+// variableSyntax matches ${KEY} and ${KEY, 'DEFAULT'}.
+var variableSyntax = regexp.MustCompile(`^\$\{\s*([^\s,'{}]+)\s*(,\s*'([^']*)'\s*)?\}`)
+
+// parseVariable parses the variable at the start of text and returns its length in bytes.
+func parseVariable(text string, mode variableMode) (token, int, error) {
+	m := variableSyntax.FindStringSubmatch(text)
+	if m == nil {
+		return token{}, 0, malformed("The policy variable in %.100q is malformed: write ${KEY} or ${KEY, 'DEFAULT'}", text)
+	}
+	t := token{kind: variable, key: strings.ToLower(m[1]), hasDefault: m[2] != "", text: m[3]}
+	_, known := keys[t.key]
+	switch {
+	case mode == variablesUnknown:
+		return t, 0, malformed("The policy variable %.100s needs exactly one Version, 2012-10-17", m[0])
+	case !t.hasDefault && (t.key == "*" || t.key == "?" || t.key == "$"):
+		t = token{text: t.key}
+	case !known:
+		return t, 0, malformed("The policy variable %.100s is not supported: use a supported condition key, such as ${aws:username}", m[0])
+	case strings.ContainsAny(t.text, "*?") || strings.Contains(t.text, "${"):
+		return t, 0, malformed("The policy variable %.100s is not supported: its default must not contain a wildcard or a variable", m[0])
+	}
+	return t, len(m[0]), nil
+}
+
+// resolve replaces each variable with its value in the request. The value is literal text,
+// so a client cannot introduce a wildcard. resolve reports false if a variable has neither
+// a value nor a default; such a pattern matches nothing.
+func (p pattern) resolve(r *Request) (pattern, bool) {
+	if !slices.ContainsFunc(p, func(t token) bool { return t.kind == variable }) {
+		return p, true
+	}
+	p = slices.Clone(p)
+	for i, t := range p {
+		if t.kind != variable {
+			continue
+		}
+		value, ok := r.lookup(t.key)
+		switch {
+		case ok:
+			p[i] = token{text: value}
+		case t.hasDefault:
+			p[i] = token{text: t.text}
+		default:
+			return nil, false
+		}
+	}
+	return p, true
+}
+
+// match reports whether text matches a resolved pattern. Only the last "*" is ever retried,
+// so the time is at most proportional to the product of both lengths.
+func (p pattern) match(text string) bool {
+	star, retry := -1, ""
+	for i := 0; i < len(p) || text != ""; {
+		switch {
+		case i < len(p) && p[i].kind == anyText:
+			if i == len(p)-1 {
+				return true
+			}
+			star, retry = i, text
+		case i < len(p) && p[i].kind == anyChar && text != "":
+			text = skipChar(text)
+		case i < len(p) && p[i].kind == literal && strings.HasPrefix(text, p[i].text):
+			text = text[len(p[i].text):]
+		case star >= 0 && retry != "":
+			retry = skipChar(retry)
+			i, text = star, retry
+		default:
+			return false
+		}
+		i++
+	}
+	return true
+}
+
+// matchFold compares text with a resolved pattern that has no wildcards, ignoring case.
+func (p pattern) matchFold(text string) bool {
+	for _, t := range p {
+		rest := text
+		for range t.text {
+			rest = skipChar(rest)
+		}
+		if !strings.EqualFold(t.text, text[:len(text)-len(rest)]) {
+			return false
+		}
+		text = rest
+	}
+	return text == ""
+}
+
+func skipChar(text string) string {
+	_, size := utf8.DecodeRuneInString(text)
+	return text[size:]
+}

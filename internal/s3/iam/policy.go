@@ -1,0 +1,102 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+)
+
+// Policy is a parsed bucket policy.
+type Policy struct {
+	statements []statement
+	degraded   bool
+}
+
+type statement struct {
+	deny       bool
+	principals []string  // user names, or everybody
+	actions    []pattern // in lower case
+	resources  []pattern // resources are patterns for BUCKET or BUCKET/KEY.
+	conditions []condition
+}
+
+// everybody is the principal that matches all requests, including anonymous ones.
+const everybody = "*"
+
+// Request is the input of an access decision.
+type Request struct {
+	// Principal is the user's name. It is empty if the request is not signed.
+	Principal string
+	Action    string
+	// Resource is BUCKET or BUCKET/KEY.
+	Resource string
+	// Value returns the value of a condition key, which is given in lower case, and reports
+	// whether the request has the key.
+	Value func(key string) (string, bool)
+}
+
+// lookup returns the value of a condition key. A key exists only for the actions that define
+// it: a "prefix" parameter on a GetObject request is not s3:prefix.
+func (r *Request) lookup(key string) (string, bool) {
+	if !keys[key].definedFor(r.Action) {
+		return "", false
+	}
+	return r.Value(key)
+}
+
+// Decision is the result of evaluating a policy.
+type Decision uint8
+
+// The decisions.
+const (
+	Silent  Decision = iota // no statement matches
+	Allowed                 // an Allow matches and no Deny does
+	Denied                  // a Deny matches, which overrides rights and ACLs too
+)
+
+// Decide evaluates the policy for a request. A nil policy is silent.
+func (p *Policy) Decide(r *Request) Decision {
+	d := Silent
+	if p == nil {
+		return d
+	}
+	action := strings.ToLower(r.Action)
+	for i := range p.statements {
+		s := &p.statements[i]
+		if !s.covers(r, action) {
+			continue
+		}
+		if s.deny {
+			return Denied
+		}
+		d = Allowed
+	}
+	return d
+}
+
+// covers reports whether the statement matches a request. action is r.Action in lower case.
+func (s *statement) covers(r *Request, action string) bool {
+	resource := func(p pattern) bool {
+		p, ok := p.resolve(r)
+		return ok && p.match(r.Resource)
+	}
+	return (slices.Contains(s.principals, everybody) || slices.Contains(s.principals, r.Principal)) &&
+		slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(action) }) &&
+		slices.ContainsFunc(s.resources, resource) &&
+		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(r) })
+}
+
+// Public reports whether the policy allows something to everybody without a condition.
+func (p *Policy) Public() bool {
+	return slices.ContainsFunc(p.statements, func(s statement) bool {
+		return !s.deny && slices.Contains(s.principals, everybody) && s.conditions == nil
+	})
+}
+
+// Grants reports whether an Allow statement names the user as a principal.
+func (p *Policy) Grants(user string) bool {
+	return slices.ContainsFunc(p.statements, func(s statement) bool { return !s.deny && slices.Contains(s.principals, user) })
+}
+
+// Degraded reports whether [LoadPolicy] had to narrow an Allow, widen a Deny or skip an
+// element, because [ParsePolicy] refuses the text.
+func (p *Policy) Degraded() bool { return p != nil && p.degraded }

@@ -1,0 +1,69 @@
+package objmeta
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Judge judges the conditions whose names begin with prefix, as RFC 9110 orders them. It fails with
+// PreconditionFailed or, of reads, NotModified.
+func Judge(h http.Header, prefix string, info *client.Info, a *Attributes) error {
+	etag, at := a.ETag(info), a.Modified(info).Truncate(time.Second)
+	if match := h.Get(prefix + "If-Match"); match != "" {
+		if !names(match, etag) {
+			return s3err.PreconditionFailed
+		}
+	} else if since, ok := TimeIn(h, prefix+"If-Unmodified-Since"); ok && at.After(since) {
+		return s3err.PreconditionFailed
+	}
+	unchanged := false
+	if none := h.Get(prefix + "If-None-Match"); none != "" {
+		unchanged = names(none, etag)
+	} else if since, ok := TimeIn(h, prefix+"If-Modified-Since"); ok {
+		unchanged = !at.After(since)
+	}
+	switch {
+	case !unchanged:
+		return nil
+	case prefix != "":
+		return s3err.PreconditionFailed
+	}
+	return s3err.NotModified
+}
+
+// names reports whether a list of ETags has this one, or is "*".
+func names(list, etag string) bool {
+	for one := range strings.SplitSeq(list, ",") {
+		one = strings.Trim(strings.TrimPrefix(strings.TrimSpace(one), "W/"), `"`)
+		if one == "*" || one == etag {
+			return true
+		}
+	}
+	return false
+}
+
+// TimeIn reads a time in a header. It reports whether there is one.
+func TimeIn(h http.Header, name string) (time.Time, bool) {
+	text := h.Get(name)
+	if text == "" { // to parse it would make three errors
+		return time.Time{}, false
+	}
+	t, err := http.ParseTime(text)
+	return t, err == nil
+}
+
+// RangeIsOld reports whether a range is wanted of other content only (If-Range).
+func RangeIsOld(h http.Header, info *client.Info, a *Attributes) bool {
+	only := h.Get("If-Range")
+	if only == "" {
+		return false
+	}
+	if at, err := http.ParseTime(only); err == nil {
+		return a.Modified(info).Truncate(time.Second).After(at)
+	}
+	return !names(only, a.ETag(info))
+}

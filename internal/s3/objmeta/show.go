@@ -1,0 +1,48 @@
+package objmeta
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/foci-store/foci/client"
+)
+
+// overrides are the parameters that replace headers of an answer.
+var overrides = map[string]string{
+	"response-content-type": "Content-Type", "response-content-language": "Content-Language", "response-expires": "Expires",
+	"response-cache-control": "Cache-Control", "response-content-disposition": "Content-Disposition", "response-content-encoding": "Content-Encoding",
+}
+
+const defaultType = "binary/octet-stream"
+
+// Show writes the headers that describe an object, or those that the query wants instead.
+func (a *Attributes) Show(h http.Header, info *client.Info, query url.Values) {
+	set := func(name, value string) {
+		if value != "" {
+			h.Set(name, value)
+		}
+	}
+	h.Set("Content-Type", defaultType)
+	set("Content-Type", a.ContentType)
+	set("Cache-Control", a.CacheControl)
+	set("Content-Disposition", a.ContentDisposition)
+	set("Content-Encoding", a.ContentEncoding)
+	set("Content-Language", a.ContentLanguage)
+	set("Expires", a.Expires)
+	set("X-Amz-Website-Redirect-Location", a.Redirect)
+	set("X-Amz-Version-Id", a.Version)
+	for name, value := range a.Metadata {
+		h[metaPrefix+name] = []string{value}
+	}
+	if tags, err := ParseTags(a.Tags); err == nil && len(tags) > 0 {
+		h.Set("X-Amz-Tagging-Count", fmt.Sprint(len(tags)))
+	}
+	for parameter, name := range overrides {
+		set(name, query.Get(parameter))
+	}
+	h.Set("Accept-Ranges", "bytes")
+	h.Set("X-Amz-Storage-Class", "STANDARD")
+	h.Set("ETag", Quoted(a.ETag(info)))
+	h.Set("Last-Modified", a.Modified(info).UTC().Format(http.TimeFormat))
+}

@@ -1,0 +1,75 @@
+package objmeta
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci"
+)
+
+// Sizes are the sizes of an object's parts in order, each with how many parts in a row
+// have it.
+type Sizes []struct {
+	size  int64
+	times int
+}
+
+// MaxSizes is how many different sizes in a row are kept: more do not fit the metadata.
+const MaxSizes = 100
+
+// String is the text form.
+func (p Sizes) String() string {
+	var words []string
+	for _, s := range p {
+		words = append(words, fmt.Sprintf("%dx%d", s.size, s.times))
+	}
+	return strings.Join(words, ",")
+}
+
+// ParseSizes reads the text form. It fails for that of an object that has too many.
+func ParseSizes(text string) (Sizes, error) {
+	var p Sizes
+	for word := range strings.SplitSeq(text, ",") {
+		size, times, _ := strings.Cut(word, "x")
+		n, err1 := strconv.ParseInt(size, 10, 64)
+		k, err2 := strconv.Atoi(times)
+		if err1 != nil || err2 != nil {
+			return nil, foci.Errorf(foci.NotFound, "no sizes of parts")
+		}
+		p = p.Add(n, k)
+	}
+	return p, nil
+}
+
+// Add adds parts at the end.
+func (p Sizes) Add(size int64, times int) Sizes {
+	if n := len(p); n > 0 && p[n-1].size == size {
+		p[n-1].times += times
+		return p
+	}
+	return append(p, struct {
+		size  int64
+		times int
+	}{size, times})
+}
+
+// Count is how many parts there are.
+func (p Sizes) Count() (n int) {
+	for _, s := range p {
+		n += s.times
+	}
+	return n
+}
+
+// Find is where part number begins, and how long it is.
+func (p Sizes) Find(number int) (from, length int64, ok bool) {
+	for _, s := range p {
+		if number <= s.times {
+			return from + int64(number-1)*s.size, s.size, true
+		}
+		number -= s.times
+		from += int64(s.times) * s.size
+	}
+	return 0, 0, false
+}

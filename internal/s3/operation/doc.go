@@ -1,3 +1,0 @@
-// Package operation knows the calls of the S3 API by name, and finds the one that a request
-// makes. It has no state.
-package operation

@@ -1,0 +1,43 @@
+package s3err
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+
+	"github.com/foci-store/foci"
+)
+
+// Of makes an error what S3 clients understand: they try again after 500 and 503.
+func Of(err error) *Fault {
+	var known *Fault
+	var large *http.MaxBytesError
+	switch {
+	case errors.As(err, &known):
+		return known
+	case errors.As(err, &large):
+		return EntityTooLarge.Because(err)
+	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.Canceled):
+		return RequestTimeout.Because(err)
+	}
+	switch foci.KindOf(err) {
+	case foci.NotFound:
+		return NoSuchKey.Because(err)
+	case foci.PreconditionFailed:
+		return PreconditionFailed.Because(err)
+	case foci.Busy:
+		return SlowDown.Because(err)
+	case foci.Invalid:
+		return InvalidArgument.With("%s", err.Error())
+	case foci.TooLarge:
+		return EntityTooLarge.With("%s", err.Error())
+	case foci.Denied:
+		return AccessDenied.Because(err)
+	case foci.Canceled:
+		return RequestTimeout.Because(err)
+	case foci.NoQuorum, foci.NoRoute, foci.Unreachable, foci.Stalled, foci.StaleLayout, foci.NotReady, foci.ReadOnly, foci.Closed:
+		return ServiceUnavailable.Because(err)
+	}
+	return Internal.Because(err)
+}

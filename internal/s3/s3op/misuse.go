@@ -1,0 +1,36 @@
+package s3op
+
+import (
+	"net/http"
+	"net/url"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Misuse returns the error of a request that looks like one call and would be answered as
+// another; nil if there is none.
+func Misuse(r *http.Request, level Level, query url.Values) error {
+	upload, part := query.Has("uploadId"), query.Has("partNumber")
+	if from := r.Header.Get("X-Amz-Copy-Source"); from != "" && r.Method != http.MethodPut && (r.Method != http.MethodPost || upload) {
+		return s3err.Argument("x-amz-copy-source", from, "You can only specify a copy source header for copy requests.")
+	}
+	if level != Object {
+		return nil
+	}
+	switch {
+	case r.Method == http.MethodGet && query.Has("uploads"):
+		return s3err.InvalidRequest.With("Key is not expected for the GET method ?uploads subresource")
+	case r.Method == http.MethodGet && query.Has("versions"):
+		return s3err.InvalidRequest.With("There is no such thing as the ?versions sub-resource for a key")
+	case r.Method == http.MethodPut && part && !upload: // must not replace the object
+		return s3err.Argument("partNumber", "partNumber", "This operation does not accept partNumber without uploadId")
+	case r.Method == http.MethodPut && upload && !part:
+		return NotAllowed(r.Method, "UPLOAD")
+	}
+	return nil
+}
+
+// NotAllowed says that a method makes no sense for something.
+func NotAllowed(method, resource string) error {
+	return s3err.MethodNotAllowed.About("Method", method).About("ResourceType", resource)
+}

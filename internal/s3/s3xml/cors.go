@@ -1,0 +1,94 @@
+package s3xml
+
+import (
+	"encoding/xml"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// CORSRule lets pages of some origins make some requests.
+type CORSRule struct {
+	AllowedOrigin []string
+	AllowedMethod []string
+	AllowedHeader []string
+	ExposeHeader  []string
+	MaxAgeSeconds int
+}
+
+const maxRules = 100
+
+// ReadCORS reads the body of PutBucketCors.
+func ReadCORS(r io.Reader) ([]CORSRule, error) {
+	var rules []CORSRule
+	err := read(r, "CORSConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
+		if len(rules) == maxRules {
+			return s3err.MalformedXML.With("over %d rules", maxRules)
+		}
+		rules = append(rules, CORSRule{})
+		return x.DecodeElement(&rules[len(rules)-1], e)
+	})
+	if err == nil && len(rules) == 0 {
+		err = s3err.MalformedXML.Because(errors.New("no rules"))
+	}
+	for i := range rules {
+		if err == nil {
+			err = rules[i].check()
+		}
+	}
+	return rules, err
+}
+
+func (r *CORSRule) check() error {
+	if len(r.AllowedMethod) == 0 || len(r.AllowedOrigin) == 0 {
+		return s3err.MalformedXML.Because(errors.New("a rule without method or origin"))
+	}
+	for _, m := range r.AllowedMethod {
+		if !IsCORSMethod(m) {
+			return s3err.InvalidRequest.With("Found unsupported HTTP method in CORS config. Unsupported method is %.20s", m)
+		}
+	}
+	for _, o := range r.AllowedOrigin {
+		if strings.Count(o, "*") > 1 {
+			return s3err.InvalidRequest.With(`AllowedOrigin "%.100s" can not have more than one wildcard.`, o)
+		}
+	}
+	for _, h := range slices.Concat(r.AllowedHeader, r.ExposeHeader) {
+		if !IsHeader(h) {
+			return s3err.InvalidRequest.With(`AllowedHeader "%.100s" contains invalid character.`, h)
+		}
+	}
+	return nil
+}
+
+// IsCORSMethod reports whether a rule may allow a method.
+func IsCORSMethod(m string) bool {
+	return slices.Contains([]string{"GET", "PUT", "HEAD", "POST", "DELETE"}, m)
+}
+
+// IsHeader reports whether text may name a header, or a pattern of some.
+func IsHeader(text string) bool {
+	return text != "" && !strings.ContainsFunc(text, func(r rune) bool {
+		return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r)
+	})
+}
+
+// Allows reports whether the rule is for a request.
+func (r *CORSRule) Allows(origin, method string, headers []string) bool {
+	return slices.ContainsFunc(r.AllowedOrigin, func(o string) bool { return matches(o, origin) }) && slices.Contains(r.AllowedMethod, method) &&
+		!slices.ContainsFunc(headers, func(h string) bool {
+			return !slices.ContainsFunc(r.AllowedHeader, func(a string) bool { return matches(strings.ToLower(a), strings.ToLower(h)) })
+		})
+}
+
+// matches compares with a pattern in which one "*" stands for any text.
+func matches(pattern, text string) bool {
+	before, after, star := strings.Cut(pattern, "*")
+	if !star {
+		return pattern == text
+	}
+	return len(text) >= len(before)+len(after) && strings.HasPrefix(text, before) && strings.HasSuffix(text, after)
+}

@@ -1,0 +1,34 @@
+package s3xml
+
+import (
+	"strings"
+	"testing"
+)
+
+// No input yields an enabled rule whose actions are out of range, and an accepted configuration
+// has no rule with a problem.
+func FuzzLifecycle(f *testing.F) {
+	for _, rule := range []string{
+		"<Prefix>a</Prefix><Filter/><Expiration><Days>1</Days></Expiration>",
+		"<Filter><And><Tag><Key>a</Key></Tag><ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter><Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>",
+		"<NoncurrentVersionExpiration><NoncurrentDays>-1</NoncurrentDays></NoncurrentVersionExpiration>",
+		"<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>",
+	} {
+		f.Add("<LifecycleConfiguration><Rule><Status>Enabled</Status>" + rule + "</Rule></LifecycleConfiguration>")
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		_, refused := ReadLifecycle(strings.NewReader(text))
+		rules, err := ReadStoredLifecycle(strings.NewReader(text))
+		if err != nil && refused == nil {
+			t.Errorf("an accepted configuration cannot be read once stored: %v", err)
+		}
+		for _, r := range rules {
+			if r.Problem != nil && refused == nil {
+				t.Errorf("accepted despite %v", r.Problem)
+			}
+			if r.Enabled && (min(r.ExpireDays, r.NoncurrentDays, r.KeepNoncurrent, r.AbortDays) < 0 || r.ExpireDays > 0 && !r.ExpireDate.IsZero()) {
+				t.Errorf("enabled: %+v", r)
+			}
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package s3xml
+
+import (
+	"encoding/xml"
+	"errors"
+	"io"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Bounds of requests.
+const (
+	maxBody    = 8 << 20 // 10,000 parts with checksums, or 1,000 keys of escaped characters
+	MaxDeletes = 1000
+	maxDepth   = 8
+)
+
+// Delete asks to remove several objects.
+type Delete struct {
+	Quiet   bool
+	Objects []Victim
+}
+
+// Victim is an object to be removed.
+type Victim struct {
+	Key       string
+	VersionID string `xml:"VersionId"`
+
+	// Conditions.
+	ETag             string
+	LastModifiedTime string
+	Size             string
+}
+
+// ReadDelete reads the body of DeleteObjects.
+func ReadDelete(r io.Reader) (*Delete, error) {
+	var d Delete
+	err := read(r, "Delete", func(x *xml.Decoder, e *xml.StartElement) error {
+		switch e.Name.Local {
+		case "Quiet":
+			return x.DecodeElement(&d.Quiet, e)
+		case "Object":
+			if len(d.Objects) == MaxDeletes {
+				return s3err.MalformedXML.With("over %d keys", MaxDeletes)
+			}
+			d.Objects = append(d.Objects, Victim{})
+			return x.DecodeElement(&d.Objects[len(d.Objects)-1], e)
+		}
+		return x.Skip()
+	})
+	return &d, err
+}
+
+// Part is a part of an upload as its completion names it.
+type Part struct {
+	PartNumber int
+	ETag       string
+	Checksums
+}
+
+// ReadComplete reads the body of CompleteMultipartUpload, with up to limit parts.
+func ReadComplete(r io.Reader, limit int) ([]Part, error) {
+	var parts []Part
+	err := read(r, "CompleteMultipartUpload", func(x *xml.Decoder, e *xml.StartElement) error {
+		if e.Name.Local != "Part" {
+			return x.Skip()
+		}
+		if len(parts) == limit {
+			return s3err.MalformedXML.With("over %d parts", limit)
+		}
+		parts = append(parts, Part{})
+		return x.DecodeElement(&parts[len(parts)-1], e)
+	})
+	if err == nil && len(parts) == 0 {
+		err = s3err.MalformedXML.Because(errors.New("no parts"))
+	}
+	return parts, err
+}
+
+// ReadCreateBucket reads the body of CreateBucket, which may be empty. Each region is
+// accepted. It returns the tags that the bucket is to have.
+func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
+	err = read(r, "CreateBucketConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
+		if e.Name.Local != "Tags" {
+			return x.Skip()
+		}
+		var set struct{ Tag []Tag }
+		err := x.DecodeElement(&set, e)
+		tags = append(tags, set.Tag...)
+		return err
+	})
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	return tags, err
+}
+
+// read calls each for the elements below the root. It fails with MalformedXML for what is
+// no such document, with io.EOF as its cause if there is nothing.
+func read(r io.Reader, root string, each func(*xml.Decoder, *xml.StartElement) error) error {
+	limited := &io.LimitedReader{R: r, N: maxBody + 1}
+	x := xml.NewTokenDecoder(&shallow{in: xml.NewDecoder(limited)})
+	err := walk(x, root, each)
+	var known *s3err.Fault
+	switch {
+	case limited.N == 0:
+		return s3err.MalformedXML.With("over %d bytes", maxBody)
+	case err == nil || errors.As(err, &known):
+		return err
+	}
+	return s3err.MalformedXML.Because(err)
+}
+
+func walk(x *xml.Decoder, root string, each func(*xml.Decoder, *xml.StartElement) error) error {
+	inside := false
+	for {
+		t, err := x.Token()
+		if err != nil {
+			return err
+		}
+		switch t := t.(type) {
+		case xml.StartElement:
+			if !inside && t.Name.Local != root {
+				return s3err.MalformedXML.With("the root is not %s", root)
+			}
+			if !inside {
+				inside = true
+				continue
+			}
+			if err := each(x, &t); err != nil {
+				return err
+			}
+		case xml.EndElement:
+			return nil // of the root: each has read those of its elements
+		}
+	}
+}
+
+// shallow refuses documents that are nested deeper than any of S3's: the decoder keeps
+// all open elements in memory.
+type shallow struct {
+	in    *xml.Decoder
+	depth int
+}
+
+var errDeep = errors.New("nested too deep")
+
+// Token implements xml.TokenReader.
+func (s *shallow) Token() (xml.Token, error) {
+	t, err := s.in.RawToken()
+	switch t.(type) {
+	case xml.StartElement:
+		s.depth++
+	case xml.EndElement:
+		s.depth--
+	}
+	if s.depth > maxDepth {
+		return nil, errDeep
+	}
+	return t, err
+}

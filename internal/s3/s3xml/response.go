@@ -1,0 +1,210 @@
+package s3xml
+
+import (
+	"bytes"
+	"encoding/xml"
+	"strconv"
+	"time"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Time is a time as S3's XML has it.
+type Time time.Time
+
+// MarshalText implements encoding.TextMarshaler.
+func (t Time) MarshalText() ([]byte, error) {
+	return t.append(nil), nil
+}
+
+func (t Time) append(b []byte) []byte {
+	return time.Time(t).UTC().AppendFormat(b, "2006-01-02T15:04:05.000Z")
+}
+
+// Error is the body of each error.
+type Error struct {
+	XMLName   xml.Name `xml:"Error"`
+	Code      string
+	Message   string
+	Details   []s3err.Detail
+	Resource  string
+	RequestID string `xml:"RequestId"`
+}
+
+// Owner is who owns buckets and objects: all belong to the cluster.
+type Owner struct {
+	ID          string
+	DisplayName string
+}
+
+// Buckets answers ListBuckets.
+type Buckets struct {
+	XMLName           xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListAllMyBucketsResult"`
+	Owner             Owner
+	Buckets           []Bucket `xml:"Buckets>Bucket"`
+	Prefix            string   `xml:",omitempty"`
+	ContinuationToken string   `xml:",omitempty"`
+}
+
+// Bucket is one of them.
+type Bucket struct {
+	Name         string
+	CreationDate Time
+	BucketRegion string
+}
+
+// Location answers GetBucketLocation.
+type Location struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ LocationConstraint"`
+	Region  string   `xml:",chardata"`
+}
+
+// Listing answers both versions of ListObjects.
+type Listing struct {
+	XMLName               xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListBucketResult"`
+	Name                  string
+	Prefix                string `xml:",omitempty"`
+	Marker                string `xml:",omitempty"` // version 1
+	NextMarker            string `xml:",omitempty"`
+	StartAfter            string `xml:",omitempty"`
+	ContinuationToken     string `xml:",omitempty"`
+	NextContinuationToken string `xml:",omitempty"`
+	KeyCount              *int   // version 2
+	MaxKeys               int
+	Delimiter             string `xml:",omitempty"`
+	EncodingType          string `xml:",omitempty"`
+	IsTruncated           bool
+	Contents              []byte `xml:",innerxml"` // by [Object.Write]
+	CommonPrefixes        []Prefix
+}
+
+// Write writes an element of a Listing. A page has a thousand: package xml takes six times as long.
+func (o *Object) Write(b *bytes.Buffer) {
+	b.WriteString("<Contents>")
+	writeElement(b, "Key", o.Key)
+	writeElement(b, "LastModified", string(o.LastModified.append(b.AvailableBuffer())))
+	writeElement(b, "ETag", o.ETag)
+	writeElement(b, "Size", strconv.FormatInt(o.Size, 10))
+	writeElement(b, "StorageClass", o.StorageClass)
+	if o.Owner != nil {
+		b.WriteString("<Owner>")
+		writeElement(b, "ID", o.Owner.ID)
+		writeElement(b, "DisplayName", o.Owner.DisplayName)
+		b.WriteString("</Owner>")
+	}
+	if o.ChecksumAlgorithm != "" {
+		writeElement(b, "ChecksumAlgorithm", o.ChecksumAlgorithm)
+		writeElement(b, "ChecksumType", o.ChecksumType)
+	}
+	b.WriteString("</Contents>")
+}
+
+func writeElement(b *bytes.Buffer, name, text string) {
+	b.WriteByte('<')
+	b.WriteString(name)
+	b.WriteByte('>')
+	_ = xml.EscapeText(b, []byte(text)) // a buffer takes all
+	b.WriteString("</")
+	b.WriteString(name)
+	b.WriteByte('>')
+}
+
+// Object is an object in a listing.
+type Object struct {
+	Key          string
+	LastModified Time
+	ETag         string
+	Size         int64
+	StorageClass string
+	Owner        *Owner
+
+	ChecksumAlgorithm string `xml:",omitempty"`
+	ChecksumType      string `xml:",omitempty"`
+}
+
+// Prefix is what several keys have in common.
+type Prefix struct{ Prefix string }
+
+// Deleted answers DeleteObjects.
+type Deleted struct {
+	XMLName xml.Name     `xml:"http://s3.amazonaws.com/doc/2006-03-01/ DeleteResult"`
+	Deleted []DeletedKey `xml:"Deleted"`
+	Errors  []NotDeleted `xml:"Error"`
+}
+
+// DeletedKey is a key that was removed, or a version of it.
+type DeletedKey struct {
+	Key             string
+	VersionID       string `xml:"VersionId,omitempty"`
+	DeleteMarker    *bool
+	MarkerVersionID string `xml:"DeleteMarkerVersionId,omitempty"`
+}
+
+// NotDeleted is a key that was not removed.
+type NotDeleted struct {
+	Key       string
+	VersionID string `xml:"VersionId,omitempty"`
+	Code      string
+	Message   string
+}
+
+// Copied answers CopyObject.
+type Copied struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyObjectResult"`
+	CopyResult
+}
+
+// CopiedPart answers UploadPartCopy.
+type CopiedPart struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyPartResult"`
+	CopyResult
+}
+
+// CopyResult is what became of a copy.
+type CopyResult struct {
+	LastModified Time
+	ETag         string
+	Checksums
+}
+
+// Checksums are the elements with checksums; all but one are empty.
+type Checksums struct {
+	ChecksumCRC32     string `xml:",omitempty"`
+	ChecksumCRC32C    string `xml:",omitempty"`
+	ChecksumCRC64NVME string `xml:",omitempty"`
+	ChecksumSHA1      string `xml:",omitempty"`
+	ChecksumSHA256    string `xml:",omitempty"`
+	ChecksumSHA512    string `xml:",omitempty"`
+	ChecksumMD5       string `xml:",omitempty"`
+	ChecksumXXHASH64  string `xml:",omitempty"`
+	ChecksumXXHASH3   string `xml:",omitempty"`
+	ChecksumXXHASH128 string `xml:",omitempty"`
+	ChecksumType      string `xml:",omitempty"`
+}
+
+// At is the element of an algorithm, by its name in S3; nil for an unknown one.
+func (c *Checksums) At(algorithm string) *string {
+	switch algorithm {
+	case "CRC32":
+		return &c.ChecksumCRC32
+	case "CRC32C":
+		return &c.ChecksumCRC32C
+	case "CRC64NVME":
+		return &c.ChecksumCRC64NVME
+	case "SHA1":
+		return &c.ChecksumSHA1
+	case "SHA256":
+		return &c.ChecksumSHA256
+	case "SHA512":
+		return &c.ChecksumSHA512
+	case "MD5":
+		return &c.ChecksumMD5
+	case "XXHASH64":
+		return &c.ChecksumXXHASH64
+	case "XXHASH3":
+		return &c.ChecksumXXHASH3
+	case "XXHASH128":
+		return &c.ChecksumXXHASH128
+	}
+	return nil
+}

@@ -1,0 +1,246 @@
+package s3xml
+
+import (
+	"encoding/xml"
+	"io"
+	"time"
+
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Versioning answers GetBucketVersioning for buckets that never had it.
+type Versioning struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
+}
+
+// What a bucket does with versions; none: it never had any.
+const (
+	Enabled   = "Enabled"
+	Suspended = "Suspended"
+)
+
+// ReadVersioning reads the body of PutBucketVersioning.
+func ReadVersioning(r io.Reader) (status string, err error) {
+	mfa := ""
+	err = read(r, "VersioningConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
+		switch e.Name.Local {
+		case "Status":
+			return x.DecodeElement(&status, e)
+		case "MfaDelete", "MFADelete":
+			return x.DecodeElement(&mfa, e)
+		}
+		return x.Skip()
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case mfa == Enabled:
+		return "", s3err.NotImplemented("MFA delete")
+	case status != Enabled && status != Suspended:
+		return "", s3err.MalformedXML
+	}
+	return status, nil
+}
+
+// ReadLock checks the body of PutObjectLegalHold and PutObjectRetention.
+func ReadLock(r io.Reader) error {
+	var in struct {
+		XMLName               xml.Name
+		Status                string
+		Mode, RetainUntilDate string
+	}
+	text, err := io.ReadAll(io.LimitReader(r, maxBody))
+	if err != nil {
+		return err
+	}
+	err = xml.Unmarshal(text, &in)
+	_, dated := time.Parse(time.RFC3339, in.RetainUntilDate)
+	hold := in.XMLName.Local == "LegalHold" && (in.Status == "ON" || in.Status == "OFF")
+	retention := in.XMLName.Local == "Retention" && (in.Mode == "GOVERNANCE" || in.Mode == "COMPLIANCE") && dated == nil
+	if err != nil || !hold && !retention {
+		return s3err.MalformedXML
+	}
+	return nil
+}
+
+// ACL answers GetBucketAcl and GetObjectAcl.
+type ACL struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ AccessControlPolicy"`
+	Owner   Owner
+	Grants  []grant `xml:"AccessControlList>Grant"`
+}
+
+// grant is what one grantee may do.
+type grant struct {
+	Grantee    grantee
+	Permission string
+}
+
+// grantee is an access key, or a group.
+type grantee struct {
+	Space       string `xml:"xmlns:xsi,attr"`
+	Type        string `xml:"xsi:type,attr"`
+	ID          string `xml:",omitempty"`
+	DisplayName string `xml:",omitempty"`
+	URI         string `xml:",omitempty"`
+}
+
+// NewACL is the ACL of what belongs to o, who may do everything, and others what they are granted.
+func NewACL(o Owner, others iam.ACL) *ACL {
+	const space = "http://www.w3.org/2001/XMLSchema-instance"
+	a := &ACL{Owner: o, Grants: []grant{{grantee{space, "CanonicalUser", o.ID, o.DisplayName, ""}, iam.FullControl}}}
+	for _, g := range others {
+		to := grantee{Space: space, Type: "CanonicalUser", ID: g.Grantee, DisplayName: g.Grantee}
+		if g.Grantee == iam.AllUsers {
+			to = grantee{Space: space, Type: "Group", ID: "all-users", URI: g.Grantee}
+		}
+		a.Grants = append(a.Grants, grant{to, g.Permission})
+	}
+	return a
+}
+
+// maxGrants bounds an ACL.
+const maxGrants = 100
+
+// ReadACL reads the body of PutBucketAcl: what others than the owner are granted.
+func ReadACL(r io.Reader) (iam.ACL, error) {
+	var owner Owner
+	all := iam.ACL{}
+	err := read(r, "AccessControlPolicy", func(x *xml.Decoder, e *xml.StartElement) error {
+		switch e.Name.Local {
+		case "Owner":
+			return x.DecodeElement(&owner, e)
+		case "AccessControlList":
+			var list struct {
+				Grant []struct {
+					Grantee struct {
+						Type    string `xml:"http://www.w3.org/2001/XMLSchema-instance type,attr"`
+						ID, URI string
+					}
+					Permission string
+				}
+			}
+			err := x.DecodeElement(&list, e)
+			for _, g := range list.Grant {
+				to := g.Grantee.ID
+				if g.Grantee.Type == "Group" {
+					to = g.Grantee.URI
+				}
+				if to == "" || g.Grantee.Type != "Group" && g.Grantee.Type != "CanonicalUser" || !iam.Permitted(g.Permission) || len(all) == maxGrants {
+					return s3err.MalformedACL
+				}
+				if g.Grantee.Type == "Group" && to != iam.AllUsers {
+					return s3err.NotImplemented("a grant to " + to)
+				}
+				if to != owner.ID {
+					all = append(all, iam.Grant{Grantee: to, Permission: g.Permission})
+				}
+			}
+			return err
+		}
+		return x.Skip()
+	})
+	if err == nil && owner.ID == "" {
+		err = s3err.MalformedACL
+	}
+	return all, err
+}
+
+// Ownership answers GetBucketOwnershipControls.
+type Ownership struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ OwnershipControls"`
+	Rule    struct{ ObjectOwnership string }
+}
+
+// The ownerships. All objects belong to the cluster; they say whether a bucket may have an ACL.
+const (
+	Enforced  = "BucketOwnerEnforced"
+	Preferred = "BucketOwnerPreferred"
+	Writer    = "ObjectWriter"
+)
+
+// ReadOwnership reads the body of PutBucketOwnershipControls.
+func ReadOwnership(r io.Reader) (string, error) {
+	var all []string
+	err := read(r, "OwnershipControls", func(x *xml.Decoder, e *xml.StartElement) error {
+		var rule struct{ ObjectOwnership string }
+		err := x.DecodeElement(&rule, e)
+		all = append(all, rule.ObjectOwnership)
+		return err
+	})
+	if err == nil && (len(all) != 1 || all[0] != Enforced && all[0] != Preferred && all[0] != Writer) {
+		err = s3err.MalformedXML
+	}
+	if err != nil {
+		return "", err
+	}
+	return all[0], nil
+}
+
+// PolicyStatus answers GetBucketPolicyStatus.
+type PolicyStatus struct {
+	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ PolicyStatus"`
+	IsPublic bool
+}
+
+// Attributes answers GetObjectAttributes.
+type Attributes struct {
+	XMLName      xml.Name   `xml:"http://s3.amazonaws.com/doc/2006-03-01/ GetObjectAttributesResponse"`
+	ETag         string     `xml:",omitempty"`
+	Checksum     *Checksums `xml:",omitempty"`
+	ObjectParts  *PartCount `xml:",omitempty"`
+	StorageClass string     `xml:",omitempty"`
+	ObjectSize   *int64     `xml:",omitempty"`
+}
+
+// PartCount is how many parts an object was uploaded in.
+type PartCount struct{ TotalPartsCount int }
+
+// Versions answers ListObjectVersions.
+type Versions struct {
+	XMLName             xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListVersionsResult"`
+	Name                string
+	Prefix              string
+	KeyMarker           string
+	VersionIDMarker     string `xml:"VersionIdMarker"`
+	NextKeyMarker       string `xml:",omitempty"`
+	NextVersionIDMarker string `xml:"NextVersionIdMarker,omitempty"`
+	MaxKeys             int
+	Delimiter           string `xml:",omitempty"`
+	EncodingType        string `xml:",omitempty"`
+	IsTruncated         bool
+	Entries             []VersionEntry
+	CommonPrefixes      []Prefix
+}
+
+// VersionEntry holds either a version or a delete marker. They share one list because clients
+// rely on their order in the document: by key, then newest first.
+type VersionEntry struct {
+	Version *Version
+	Marker  *Marker
+}
+
+// MarshalXML implements [xml.Marshaler].
+func (v VersionEntry) MarshalXML(x *xml.Encoder, _ xml.StartElement) error {
+	if v.Marker != nil {
+		return x.EncodeElement(v.Marker, xml.StartElement{Name: xml.Name{Local: "DeleteMarker"}})
+	}
+	return x.EncodeElement(v.Version, xml.StartElement{Name: xml.Name{Local: "Version"}})
+}
+
+// Version is a version of an object.
+type Version struct {
+	Object
+	VersionID string `xml:"VersionId"`
+	IsLatest  bool
+}
+
+// Marker is a delete marker.
+type Marker struct {
+	Key          string
+	VersionID    string `xml:"VersionId"`
+	IsLatest     bool
+	LastModified Time
+	Owner        *Owner
+}

@@ -1,0 +1,50 @@
+package s3xml
+
+import (
+	"encoding/xml"
+	"io"
+	"maps"
+	"net/url"
+	"slices"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Tagging is a set of tags.
+type Tagging struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ Tagging"`
+	Tags    []Tag    `xml:"TagSet>Tag"`
+}
+
+// Tag is one of them.
+type Tag struct{ Key, Value string }
+
+// NewTagging answers GetObjectTagging.
+func NewTagging(tags url.Values) *Tagging {
+	t := new(Tagging)
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		t.Tags = append(t.Tags, Tag{key, tags.Get(key)})
+	}
+	return t
+}
+
+const maxTags = 1000 // that are read; fewer are allowed
+
+// ReadTagging reads the body of PutObjectTagging and PutBucketTagging.
+func ReadTagging(r io.Reader) (url.Values, error) {
+	tags := url.Values{}
+	err := read(r, "Tagging", func(x *xml.Decoder, e *xml.StartElement) error {
+		var set struct{ Tag []Tag }
+		if err := x.DecodeElement(&set, e); err != nil {
+			return err
+		}
+		if len(set.Tag) > maxTags {
+			return s3err.MalformedXML.With("over %d tags", maxTags)
+		}
+		for _, t := range set.Tag {
+			tags.Add(t.Key, t.Value)
+		}
+		return nil
+	})
+	return tags, err
+}

@@ -1,0 +1,84 @@
+package s3xml
+
+import "encoding/xml"
+
+// Begun answers CreateMultipartUpload.
+type Begun struct {
+	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ InitiateMultipartUploadResult"`
+	Bucket   string
+	Key      string
+	UploadID string `xml:"UploadId"`
+}
+
+// Completed answers CompleteMultipartUpload.
+type Completed struct {
+	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CompleteMultipartUploadResult"`
+	Location string
+	Bucket   string
+	Key      string
+	ETag     string
+	Checksums
+}
+
+// Parts answers ListParts.
+type Parts struct {
+	XMLName              xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListPartsResult"`
+	Bucket               string
+	Key                  string
+	UploadID             string `xml:"UploadId"`
+	Initiator            Owner
+	Owner                Owner
+	StorageClass         string
+	PartNumberMarker     int
+	NextPartNumberMarker int
+	MaxParts             int
+	IsTruncated          bool
+	ChecksumAlgorithm    string       `xml:",omitempty"`
+	ChecksumType         string       `xml:",omitempty"`
+	Parts                []StoredPart `xml:"Part"`
+}
+
+// StoredPart is one of them.
+type StoredPart struct {
+	PartNumber   int
+	LastModified Time
+	ETag         string
+	Size         int64
+	Checksums
+}
+
+// Uploads answers ListMultipartUploads.
+type Uploads struct {
+	XMLName            xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListMultipartUploadsResult"`
+	Bucket             string
+	KeyMarker          string
+	UploadIDMarker     string `xml:"UploadIdMarker"`
+	NextKeyMarker      string
+	NextUploadIDMarker string `xml:"NextUploadIdMarker"`
+	Prefix             string
+	Delimiter          string `xml:",omitempty"`
+	EncodingType       string `xml:",omitempty"`
+	MaxUploads         int
+	IsTruncated        bool
+	Uploads            []OpenUpload `xml:"Upload"`
+	CommonPrefixes     []Prefix
+}
+
+// OpenUpload is one of them.
+type OpenUpload struct {
+	Key          string
+	UploadID     string `xml:"UploadId"`
+	Initiator    Owner
+	Owner        Owner
+	StorageClass string
+	Initiated    Time
+}
+
+// Posted answers a form that wants status 201.
+type Posted struct {
+	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ PostResponse"`
+	Location string
+	Bucket   string
+	Key      string
+	ETag     string
+}

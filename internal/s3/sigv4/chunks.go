@@ -1,0 +1,195 @@
+package sigv4
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+const (
+	chunkBuffer = 16 << 10
+	maxLine     = 1 << 10 // of a chunk's head, or a trailer
+	maxTrailers = 8
+	minChunk    = 8 << 10 // but for the last one
+)
+
+// emptyHash is the SHA-256 of nothing.
+const emptyHash = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+// chunks decodes "SIZE[;chunk-signature=…]\r\nDATA\r\n", up to a chunk of size 0 and the
+// trailers behind it.
+type chunks struct {
+	r       *bufio.Reader
+	claim   *Claim    // nil: chunks are not signed
+	sum     hash.Hash // of the chunk's data
+	last    string    // signature, on which the next one depends
+	own     string    // signature of the chunk that is being read
+	left    int64     // bytes of the chunk
+	size    int64     // of the chunk
+	count   int       // of chunks
+	open    bool      // a chunk is being read
+	short   bool      // it must be the last one
+	trails  bool      // trailers follow
+	trailer http.Header
+	err     error
+}
+
+// Read implements io.Reader.
+func (d *chunks) Read(p []byte) (int, error) {
+	if d.err != nil || len(p) == 0 {
+		return 0, d.err
+	}
+	for d.left == 0 {
+		if d.err = d.next(); d.err != nil {
+			return 0, d.err
+		}
+	}
+	n, err := d.r.Read(p[:min(int64(len(p)), d.left)])
+	d.left -= int64(n)
+	if d.sum != nil {
+		d.sum.Write(p[:n])
+	}
+	if err != nil {
+		d.err = cut(err)
+	}
+	return n, d.err
+}
+
+// next ends a chunk and begins the next one. It returns io.EOF after the last one.
+func (d *chunks) next() error {
+	if d.open {
+		if line, err := d.line(); err != nil || line != "" {
+			return bad("a chunk does not end where its size says", err)
+		}
+		if err := d.verify(); err != nil {
+			return err
+		}
+	}
+	line, err := d.line()
+	if err != nil {
+		return bad("a chunk has no size", err)
+	}
+	size, extension, _ := strings.Cut(line, ";")
+	n, err := strconv.ParseUint(size, 16, 63)
+	if err != nil {
+		return bad("a chunk has no size", nil)
+	}
+	own, signed := strings.CutPrefix(extension, "chunk-signature=")
+	if d.claim != nil && (!signed || len(own) != 2*sha256.Size) {
+		return bad("a chunk has no signature", nil)
+	}
+	d.own, d.open = own, true
+	if d.left = int64(n); n > 0 {
+		if d.short {
+			return s3err.InvalidChunkSize.About("Chunk", d.count).About("BadChunkSize", d.size)
+		}
+		d.short, d.size = n < minChunk, int64(n)
+		d.count++
+		return nil
+	}
+	if err := d.verify(); err != nil {
+		return err
+	}
+	return d.end()
+}
+
+// verify compares the signature of the chunk that was read.
+func (d *chunks) verify() error {
+	if d.claim == nil {
+		return nil
+	}
+	text := algorithm + "-PAYLOAD\n" + d.claim.time + "\n" + d.claim.scopeText() + "\n" + d.last + "\n" + emptyHash + "\n" + hex.EncodeToString(d.sum.Sum(nil))
+	d.sum.Reset()
+	if !equal(d.own, sign(d.claim.key, text)) {
+		return s3err.SignatureDoesNotMatch.With("the signature of a chunk does not match")
+	}
+	d.last = d.own
+	return nil
+}
+
+// end reads the trailers, which end with an empty line. It returns io.EOF.
+func (d *chunks) end() error {
+	var signed strings.Builder
+	own := ""
+	for range maxTrailers {
+		line, err := d.line()
+		if err != nil && !(errors.Is(err, io.EOF) && line == "") { // some clients leave the empty line out
+			return bad("the body ends within its trailers", err)
+		}
+		if line == "" && err == nil && d.claim != nil && d.trails && own == "" {
+			continue // some clients, and AWS's documentation, have one before the signature
+		}
+		if line == "" {
+			return d.verifyTrailers(signed.String(), own)
+		}
+		name, value, ok := strings.Cut(line, ":")
+		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
+		switch {
+		case !ok || !d.trails:
+			return bad("a trailer is malformed", nil)
+		case name == "x-amz-trailer-signature":
+			own = value
+		default:
+			signed.WriteString(name + ":" + value + "\n")
+			d.trailer.Set(name, value)
+		}
+	}
+	return bad("there are too many trailers", nil)
+}
+
+func (d *chunks) verifyTrailers(signed, own string) error {
+	if d.claim == nil || !d.trails {
+		return io.EOF
+	}
+	if signed == "" {
+		return s3err.MalformedTrailer
+	}
+	sum := sha256.Sum256([]byte(signed))
+	text := algorithm + "-TRAILER\n" + d.claim.time + "\n" + d.claim.scopeText() + "\n" + d.last + "\n" + hex.EncodeToString(sum[:])
+	if !equal(own, sign(d.claim.key, text)) {
+		return s3err.SignatureDoesNotMatch.With("the signature of the trailers does not match")
+	}
+	return io.EOF
+}
+
+// line reads a line of limited length, without its end.
+func (d *chunks) line() (string, error) {
+	var b []byte
+	for len(b) <= maxLine {
+		c, err := d.r.ReadByte()
+		if err != nil {
+			return string(b), err
+		}
+		if c == '\n' {
+			return strings.TrimSuffix(string(b), "\r"), nil
+		}
+		b = append(b, c)
+	}
+	return "", errLong
+}
+
+var errLong = errors.New("a line is too long")
+
+// bad is the error of a body that is not in chunks as it should be.
+func bad(what string, err error) error {
+	if err != nil && !errors.Is(err, errLong) {
+		return cut(err)
+	}
+	return s3err.IncompleteBody.Because(errors.New(what))
+}
+
+// cut makes the early end of a body an error of its own.
+func cut(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return s3err.IncompleteBody.Because(io.ErrUnexpectedEOF)
+	}
+	return err
+}

@@ -1,0 +1,133 @@
+package sigv4
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+const (
+	algorithm = "AWS4-HMAC-SHA256"
+	terminal  = "aws4_request"
+	timestamp = "20060102T150405Z"
+
+	maxSkew    = 15 * time.Minute // between a request's clock and the server's
+	maxExpires = 7 * 24 * 60 * 60 // seconds, of a presigned URL
+	maxSigned  = 256              // names of signed headers
+)
+
+// Payloads whose hash is not in the request.
+const (
+	unsigned         = "UNSIGNED-PAYLOAD"
+	streaming        = "STREAMING-"
+	unsignedTrailer  = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
+	signedChunks     = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+	signedWithTrails = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
+)
+
+// Claim is what a request says of its sender. Nothing of it is true before Verify.
+type Claim struct {
+	AccessKey string
+	Presigned bool // by a URL
+
+	date      string // yyyymmdd
+	region    string // any
+	time      string // as in timestamp
+	headers   []string
+	signature string
+	payload   string // hash of the body in hex, or how it is signed
+
+	key []byte // that signs, once verified
+}
+
+// Parse returns the claim of a request; nil if it is not signed. It fails when the
+// claim is malformed, or not for this time.
+func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
+	var c *Claim
+	var err error
+	expires := time.Duration(0)
+	header := r.Header.Get("Authorization")
+	switch {
+	case header != "":
+		if c, err = parseHeader(header); err != nil {
+			return nil, err
+		}
+		c.time = r.Header.Get("X-Amz-Date")
+		if c.time == "" {
+			if at, err := http.ParseTime(r.Header.Get("Date")); err == nil {
+				c.time = at.UTC().Format(timestamp)
+			}
+		}
+		if c.payload = r.Header.Get("X-Amz-Content-Sha256"); c.payload == "" {
+			return nil, s3err.InvalidRequest.With("Missing required header for this request: x-amz-content-sha256")
+		}
+	case query.Has("X-Amz-Algorithm"):
+		if c, expires, err = parseQuery(query); err != nil {
+			return nil, err
+		}
+		if c.payload = r.Header.Get("X-Amz-Content-Sha256"); c.payload == "" {
+			c.payload = unsigned
+		}
+	case presignedV2(query):
+		return nil, s3err.UnsupportedSignature
+	default:
+		return nil, nil
+	}
+	if query.Has("X-Amz-Security-Token") || r.Header.Get("X-Amz-Security-Token") != "" {
+		return nil, s3err.InvalidToken // no keys are temporary
+	}
+	if err := c.checkPayload(); err != nil {
+		return nil, err
+	}
+	return c, c.checkTime(now, expires)
+}
+
+// Anonymous is the claim of an unsigned request.
+func Anonymous(r *http.Request) (*Claim, error) {
+	c := &Claim{payload: cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), unsigned)}
+	if c.Streams() && c.payload != unsignedTrailer {
+		return nil, s3err.InvalidRequest.With("Anonymous requests don't support this x-amz-content-sha256 value. Please use UNSIGNED-PAYLOAD or STREAMING-UNSIGNED-PAYLOAD-TRAILER.")
+	}
+	return c, nil
+}
+
+func (c *Claim) checkPayload() error {
+	switch {
+	case c.payload == unsigned, c.payload == unsignedTrailer, c.payload == signedChunks, c.payload == signedWithTrails:
+	case strings.HasPrefix(c.payload, streaming):
+		return s3err.NotImplemented("a payload of " + strconv.Quote(c.payload))
+	case !isHash(c.payload):
+		return s3err.Argument("x-amz-content-sha256", c.payload, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD, STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD-TRAILER or a valid sha256 value.")
+	}
+	return nil
+}
+
+func isHash(s string) bool {
+	return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == ""
+}
+
+// checkTime compares the time of a claim with the server's.
+func (c *Claim) checkTime(now time.Time, expires time.Duration) error {
+	at, err := time.Parse(timestamp, c.time)
+	switch {
+	case err != nil:
+		return s3err.AccessDenied.With("AWS authentication requires a valid Date or x-amz-date header.")
+	case !strings.HasPrefix(c.time, c.date) && c.Presigned:
+		return queryWrong("Invalid credential date \"%.20s\". This date is not the same as X-Amz-Date: \"%s\".", c.date, c.time[:8])
+	case !strings.HasPrefix(c.time, c.date):
+		return headerWrong("Invalid credential date. Date is not the same as X-Amz-Date.")
+	case c.Presigned && now.After(at.Add(expires)):
+		return s3err.AccessDenied.With("Request has expired.").About("ServerTime", now.UTC().Format(time.RFC3339)).
+			About("X-Amz-Expires", int64(expires/time.Second)).About("Expires", at.Add(expires).Format(time.RFC3339))
+	case c.Presigned && at.Sub(now) > maxSkew:
+		return s3err.AccessDenied.With("Request is not valid yet.")
+	case !c.Presigned && now.Sub(at).Abs() > maxSkew:
+		return s3err.SkewedTime.About("RequestTime", c.time).About("ServerTime", now.UTC().Format(time.RFC3339)).About("MaxAllowedSkewMilliseconds", maxSkew.Milliseconds())
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package sigv4
+
+import (
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+func headerWrong(format string, args ...any) error {
+	return s3err.AuthorizationWrong.With("The authorization header is malformed; %s", fmt.Sprintf(format, args...))
+}
+
+func queryWrong(format string, args ...any) error {
+	return s3err.AuthorizationQuery.With(format, args...)
+}
+
+// parseHeader reads "AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…".
+func parseHeader(text string) (*Claim, error) {
+	kind, rest, ok := strings.Cut(text, " ")
+	switch {
+	case !ok:
+		return nil, s3err.Argument("Authorization", text, "Authorization header is invalid -- one and only one ' ' (space) required.")
+	case kind == algorithm:
+	case kind == "AWS":
+		return nil, s3err.UnsupportedSignature
+	case kind == "AWS4-ECDSA-P256-SHA256":
+		return nil, s3err.NotImplemented("signature version 4A")
+	default:
+		return nil, s3err.Argument("Authorization", kind, "Unsupported Authorization Type")
+	}
+	parts := strings.SplitN(rest, ",", 4)
+	if len(parts) != 3 {
+		return nil, headerWrong("the authorization header requires three components: Credential, SignedHeaders, and Signature.")
+	}
+	given := map[string]string{}
+	for _, part := range parts {
+		name, value, ok := strings.Cut(strings.TrimSpace(part), "=")
+		if !ok {
+			return nil, headerWrong("the authorization component %q is malformed.", part)
+		}
+		given[name] = value
+	}
+	for _, name := range [...]string{"Credential", "SignedHeaders", "Signature"} {
+		if given[name] == "" {
+			return nil, headerWrong("missing %s.", name)
+		}
+	}
+	c := &Claim{signature: given["Signature"], headers: strings.SplitN(given["SignedHeaders"], ";", maxSigned+1)}
+	if wrong := c.scope(given["Credential"]); wrong != "" {
+		return nil, headerWrong("%s", wrong)
+	}
+	if len(c.headers) > maxSigned {
+		return nil, headerWrong("over %d signed headers.", maxSigned)
+	}
+	return c, nil
+}
+
+// parseQuery reads the parameters of a presigned URL, and for how long it is valid.
+func parseQuery(q url.Values) (*Claim, time.Duration, error) {
+	switch a := q.Get("X-Amz-Algorithm"); {
+	case a == algorithm:
+	case a == "AWS4-ECDSA-P256-SHA256":
+		return nil, 0, queryWrong("X-Amz-Algorithm only supports %q", algorithm)
+	default:
+		return nil, 0, queryWrong("X-Amz-Algorithm only supports %q", algorithm+" and AWS4-ECDSA-P256-SHA256")
+	}
+	for _, name := range [...]string{"X-Amz-Credential", "X-Amz-Signature", "X-Amz-Date", "X-Amz-SignedHeaders", "X-Amz-Expires"} {
+		if q.Get(name) == "" {
+			return nil, 0, queryWrong("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
+		}
+	}
+	c := &Claim{Presigned: true, time: q.Get("X-Amz-Date"), signature: q.Get("X-Amz-Signature"), headers: strings.SplitN(q.Get("X-Amz-SignedHeaders"), ";", maxSigned+1)}
+	if wrong := c.scope(q.Get("X-Amz-Credential")); wrong != "" {
+		return nil, 0, queryWrong("Error parsing the X-Amz-Credential parameter; %s", wrong)
+	}
+	seconds, err := strconv.ParseInt(q.Get("X-Amz-Expires"), 10, 32)
+	switch {
+	case err != nil:
+		return nil, 0, queryWrong("X-Amz-Expires should be a number")
+	case seconds < 0:
+		return nil, 0, queryWrong("X-Amz-Expires must be non-negative")
+	case seconds > maxExpires:
+		return nil, 0, queryWrong("X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than %d seconds", maxExpires)
+	case len(c.headers) > maxSigned:
+		return nil, 0, queryWrong("over %d signed headers", maxSigned)
+	}
+	return c, time.Duration(seconds) * time.Second, nil
+}
+
+// maxRegion bounds the name of a region, which is kept.
+const maxRegion = 64
+
+// scope reads KEY/DATE/REGION/s3/aws4_request, with any region, and says what is wrong with
+// it; "" for nothing.
+func (c *Claim) scope(text string) (wrong string) {
+	parts := strings.Split(text, "/")
+	n := len(parts)
+	if n != 5 || parts[0] == "" {
+		return `the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`
+	}
+	c.AccessKey, c.date, c.region = parts[0], parts[n-4], parts[n-3]
+	switch _, err := time.Parse("20060102", c.date); {
+	case parts[n-1] != terminal:
+		return fmt.Sprintf("incorrect terminal %.50q. This endpoint uses %q.", parts[n-1], terminal)
+	case parts[n-2] != "s3":
+		return fmt.Sprintf("incorrect service %.50q. This endpoint belongs to %q.", parts[n-2], "s3")
+	case len(c.region) > maxRegion:
+		return "the region is too long."
+	case err != nil:
+		return fmt.Sprintf("incorrect date format %.50q. This date in the credential must be in the format \"yyyyMMdd\".", c.date)
+	}
+	return ""
+}

@@ -1,0 +1,223 @@
+package sigv4
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Policy is what the signer of a form lets its sender do.
+type Policy struct {
+	Claim    *Claim
+	Min, Max int64 // bytes of the file; Max < 0: any
+
+	text   string
+	fields map[string]string
+}
+
+// signed are the fields of a signed form.
+var signed = [...]string{"policy", "x-amz-signature", "x-amz-credential", "x-amz-date", "x-amz-algorithm"}
+
+// ParsePolicy reads the signed policy in the fields of a form, whose names are in lower
+// case, and compares it with the others. It returns nil if the form is not signed.
+func ParsePolicy(fields map[string]string, bucket string, now time.Time) (*Policy, error) {
+	missing := ""
+	count := 0
+	for _, name := range signed {
+		if _, ok := fields[name]; ok {
+			count++
+		} else {
+			missing = name
+		}
+	}
+	if count == 0 {
+		return nil, nil
+	}
+	if missing != "" {
+		return nil, s3err.Argument(missing, "", "Bucket POST must contain a field named '%s'.  If it is specified, please check the order of the fields.", missing)
+	}
+	p := &Policy{Max: -1, text: fields["policy"], fields: fields}
+	if err := p.claim(); err != nil {
+		return nil, err
+	}
+	conditions, err := p.read(now)
+	if err != nil {
+		return nil, err
+	}
+	free := map[string]bool{"policy": true, "x-amz-signature": true, "file": true}
+	for _, c := range conditions {
+		name, err := p.check(c, bucket)
+		if err != nil {
+			return nil, err
+		}
+		free[name] = true
+	}
+	for name := range fields {
+		if !free[name] && !strings.HasPrefix(name, "x-ignore-") {
+			return nil, s3err.AccessDenied.With("Invalid according to Policy: Extra input fields: %.100s", name)
+		}
+	}
+	return p, nil
+}
+
+// claim reads who has signed the policy.
+func (p *Policy) claim() error {
+	algorithm, credential, date := p.fields["x-amz-algorithm"], p.fields["x-amz-credential"], p.fields["x-amz-date"]
+	p.Claim = &Claim{time: date, signature: p.fields["x-amz-signature"]}
+	if algorithm != "AWS4-HMAC-SHA256" {
+		return s3err.Argument("X-Amz-Algorithm", algorithm, "Only AWS4-HMAC-SHA256 is supported")
+	}
+	if wrong := p.Claim.scope(credential); wrong != "" {
+		return s3err.Argument("x-amz-credential", credential, "%s", wrong)
+	}
+	if _, err := time.Parse(timestamp, date); err != nil {
+		return s3err.Argument("X-Amz-Date", date, "X-Amz-Date must be formated via ISO8601 Long format")
+	}
+	return nil
+}
+
+func invalidPolicy(format string, args ...any) error {
+	return s3err.InvalidPolicy.With("Invalid Policy: "+format, args...)
+}
+
+// read returns the conditions of the policy, unless it has expired.
+func (p *Policy) read(now time.Time) ([]json.RawMessage, error) {
+	if p.text == "" {
+		return nil, invalidPolicy("Expecting '{' but found End-of-Input")
+	}
+	text, err := base64.StdEncoding.DecodeString(p.text)
+	if err != nil {
+		return nil, invalidPolicy("invalid Base64 encoding.")
+	}
+	var in map[string]json.RawMessage
+	var expiration string
+	if json.Unmarshal(text, &in) != nil || in["expiration"] != nil && json.Unmarshal(in["expiration"], &expiration) != nil {
+		return nil, invalidPolicy("Invalid JSON.")
+	}
+	for name := range in {
+		if name != "expiration" && name != "conditions" {
+			return nil, invalidPolicy("Unexpected: %.100q", name)
+		}
+	}
+	at, err := time.Parse(time.RFC3339, expiration)
+	var conditions []json.RawMessage
+	switch {
+	case in["expiration"] == nil:
+		return nil, invalidPolicy("Policy missing expiration.")
+	case err != nil:
+		return nil, invalidPolicy("Invalid 'expiration' value: '%.100s'", expiration)
+	case in["conditions"] == nil:
+		return nil, invalidPolicy("Policy missing conditions.")
+	case json.Unmarshal(in["conditions"], &conditions) != nil:
+		return nil, invalidPolicy("Invalid 'conditions' value: must be a List.")
+	case now.After(at):
+		return nil, s3err.AccessDenied.With("Invalid according to Policy: Policy expired.")
+	}
+	return conditions, nil
+}
+
+// Verify fails unless one of the secrets has signed the policy.
+func (p *Policy) Verify(secrets *Secrets) error {
+	for _, key := range secrets.keysFor(p.Claim) {
+		if equal(p.Claim.signature, sign(key, p.text)) {
+			return nil
+		}
+	}
+	return p.Claim.mismatch(p.text)
+}
+
+// check judges one condition, and returns the field that it is about: {"name": "value"},
+// ["eq" or "starts-with", "$name", "value"] or ["content-length-range", least, most].
+func (p *Policy) check(text json.RawMessage, bucket string) (name string, err error) {
+	var exact map[string]any
+	if json.Unmarshal(text, &exact) == nil && exact != nil {
+		if len(exact) != 1 {
+			return "", invalidPolicy("Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.")
+		}
+		for name, want := range exact {
+			want, ok := want.(string)
+			if !ok {
+				return "", invalidPolicy("Invalid Simple-Condition: value must be a string.")
+			}
+			return strings.ToLower(name), p.compare("eq", name, want, bucket, fmt.Sprintf("[\"eq\", \"$%s\", %q]", name, want))
+		}
+	}
+	var list []any
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if d.Decode(&list) != nil {
+		return "", invalidPolicy("Invalid condition test: must be a List or Object.")
+	}
+	if len(list) == 0 {
+		return "", invalidPolicy("Invalid Condition: missing operation identifier.")
+	}
+	kind, _ := list[0].(string)
+	switch {
+	case kind != "eq" && kind != "starts-with" && kind != "content-length-range":
+		return "", invalidPolicy("Invalid Condition: unknown operation '%.50v'.", list[0])
+	case len(list) != 3:
+		return "", invalidPolicy("Invalid %s: wrong number of arguments.", kind)
+	case kind == "content-length-range":
+		least, err1 := number(list[1])
+		most, err2 := number(list[2])
+		if err1 != nil || err2 != nil || least < 0 || most < least {
+			return "", invalidPolicy("Invalid JSON.")
+		}
+		p.Min, p.Max = least, most
+		return "", nil
+	}
+	field, ok1 := list[1].(string)
+	want, ok2 := list[2].(string)
+	if !ok1 || !ok2 {
+		return "", invalidPolicy("Invalid JSON.")
+	}
+	name, ok := strings.CutPrefix(field, "$")
+	if !ok {
+		return "", failed(string(text))
+	}
+	return strings.ToLower(name), p.compare(kind, name, want, bucket, string(text))
+}
+
+func number(v any) (int64, error) {
+	switch v := v.(type) {
+	case json.Number:
+		return v.Int64()
+	case string:
+		return strconv.ParseInt(v, 10, 64)
+	}
+	return 0, strconv.ErrSyntax
+}
+
+// compare judges a field. Each type of content that it names must have the prefix.
+func (p *Policy) compare(kind, name, want, bucket, condition string) error {
+	got := p.fields[strings.ToLower(name)]
+	if strings.EqualFold(name, "bucket") {
+		got = bucket
+	}
+	if kind == "eq" {
+		if got != want {
+			return failed(condition)
+		}
+		return nil
+	}
+	parts := []string{got}
+	if strings.EqualFold(name, "content-type") {
+		parts = strings.Split(got, ",")
+	}
+	for _, part := range parts {
+		if !strings.HasPrefix(strings.TrimSpace(part), want) {
+			return failed(condition)
+		}
+	}
+	return nil
+}
+
+func failed(condition string) error {
+	return s3err.AccessDenied.With("Invalid according to Policy: Policy Condition failed: %.200s", condition)
+}

@@ -1,0 +1,95 @@
+package sigv4
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Verify fails unless one of the secrets has signed the request. Several are valid while
+// keys are rotated.
+func (c *Claim) Verify(r *http.Request, secrets *Secrets) error {
+	if err := c.checkSigned(r); err != nil {
+		return err
+	}
+	err := c.verifyCanonical(r, secrets)
+	if err != nil && c.Presigned && c.payload != unsigned && r.Header.Get("X-Amz-Content-Sha256") == "" {
+		// The payload hash is in the signed query. Some signers also end the canonical request
+		// with that hash, and others with UNSIGNED-PAYLOAD. The body is verified in both cases.
+		other := *c
+		other.payload = unsigned
+		err = other.verifyCanonical(r, secrets)
+		c.key = other.key
+	}
+	return err
+}
+
+func (c *Claim) verifyCanonical(r *http.Request, secrets *Secrets) error {
+	text, err := c.canonical(r)
+	if err != nil {
+		return err
+	}
+	sum := sha256.Sum256([]byte(text))
+	text = algorithm + "\n" + c.time + "\n" + c.scopeText() + "\n" + hex.EncodeToString(sum[:])
+	for _, key := range secrets.keysFor(c) {
+		if equal(c.signature, sign(key, text)) {
+			c.key = key
+			return nil
+		}
+	}
+	return c.mismatch(text)
+}
+
+// mismatch says what was to be signed, so that the client can compare.
+func (c *Claim) mismatch(text string) error {
+	return s3err.SignatureDoesNotMatch.About("AWSAccessKeyId", c.AccessKey).About("StringToSign", text).
+		About("SignatureProvided", c.signature).About("StringToSignBytes", fmt.Sprintf("% x", text))
+}
+
+// checkSigned fails when a header is not signed that changes what the request does: it may
+// have been added on the way.
+func (c *Claim) checkSigned(r *http.Request) error {
+	if !slices.Contains(c.headers, "host") {
+		return s3err.AccessDenied.With("the header host is not signed")
+	}
+	var free []string
+	for name := range r.Header {
+		name = strings.ToLower(name)
+		if strings.HasPrefix(name, "x-amz-") && !slices.Contains(c.headers, name) {
+			free = append(free, name)
+		}
+	}
+	if free == nil {
+		return nil
+	}
+	slices.Sort(free)
+	return s3err.AccessDenied.With("There were headers present in the request which were not signed").About("HeadersNotSigned", strings.Join(free, ", "))
+}
+
+func (c *Claim) scopeText() string { return c.date + "/" + c.region + "/s3/" + terminal }
+
+func (c *Claim) signingKey(secret string) []byte {
+	key := []byte("AWS4" + secret)
+	for _, text := range [...]string{c.date, c.region, "s3", terminal} {
+		key = sign(key, text)
+	}
+	return key
+}
+
+func sign(key []byte, text string) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write([]byte(text))
+	return h.Sum(nil)
+}
+
+// equal compares a signature in hexadecimal in constant time.
+func equal(text string, want []byte) bool {
+	got, err := hex.DecodeString(text)
+	return err == nil && hmac.Equal(got, want)
+}

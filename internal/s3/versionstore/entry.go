@@ -1,0 +1,193 @@
+package versionstore
+
+import (
+	"context"
+	"encoding/hex"
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/s3/upload"
+)
+
+const records = reserved.Versions
+
+// What a record is: the last character of its name.
+const (
+	content    = "v"
+	null       = "n" // content that was written without versioning
+	marker     = "m"
+	nullMarker = "z"
+)
+
+// last is above each character that a key may have.
+const last = "\U0010ffff"
+
+// Entry is an earlier version, or a delete marker.
+type Entry struct {
+	client.Item           // of the record
+	Object      foci.Name // that it is a version of
+	Version     foci.Version
+	Null        bool
+	Marker      bool
+}
+
+// ID is the version as S3 calls it.
+func (e *Entry) ID() string {
+	if e.Null {
+		return objmeta.Null
+	}
+	return e.Version.String()
+}
+
+// Written is when the version came into being.
+func (e *Entry) Written() time.Time { return time.Unix(0, e.Version.Time) }
+
+// Record is where the content of the version is.
+func (e *Entry) Record() foci.Name { return foci.Name{Bucket: upload.Reserved, Key: e.Key} }
+
+// inverted is a version so that newer ones sort first.
+func inverted(v foci.Version) string {
+	b := v.Bytes()
+	for i := range b {
+		b[i] = ^b[i]
+	}
+	return hex.EncodeToString(b[:])
+}
+
+func recordOf(n foci.Name, v foci.Version, kind string) foci.Name {
+	return upload.Record(records, n, inverted(v)+kind)
+}
+
+// parse reads the name of a record.
+func parse(bucket string, item client.Item) (*Entry, error) {
+	key, id, ok := upload.Split(item.Key[len(records)+len(bucket)+1:])
+	var b [16]byte
+	if ok = ok && len(id) == 2*len(b)+1; ok {
+		_, err := hex.Decode(b[:], []byte(id[:2*len(b)]))
+		ok = err == nil
+	}
+	if !ok {
+		return nil, foci.Errorf(foci.Corrupt, "%q is no record of a version", foci.Clip(item.Key))
+	}
+	for i := range b {
+		b[i] = ^b[i]
+	}
+	kind := id[len(id)-1:]
+	return &Entry{
+		Item: item, Object: foci.Name{Bucket: bucket, Key: key}, Version: foci.VersionFromBytes(b),
+		Null: kind == null || kind == nullMarker, Marker: kind == marker || kind == nullMarker,
+	}, nil
+}
+
+// List yields the records of objects whose keys begin with prefix, by key and newest first. It
+// starts after key or, if id is not empty, after that version of key.
+func (s Store) List(ctx context.Context, bucket, prefix, key, id string) iter.Seq2[*Entry, error] {
+	from, err := s.position(ctx, foci.Name{Bucket: bucket, Key: key}, id)
+	if err != nil {
+		return func(yield func(*Entry, error) bool) { yield(nil, err) }
+	}
+	return upload.InKeyOrder(records, from,
+		func(after string) iter.Seq2[*Entry, error] {
+			return s.list(ctx, bucket, prefix, upload.From(records, bucket, prefix), after)
+		},
+		func(e *Entry) upload.Position { return upload.Position{Object: e.Object, Record: e.Key} })
+}
+
+// position returns where a listing resumes after a version. If the null version is current or
+// has been deleted, the listing resumes at the key's newest record, so that it misses nothing.
+func (s Store) position(ctx context.Context, n foci.Name, id string) (upload.Position, error) {
+	if n.Key == "" {
+		return upload.Position{}, nil
+	}
+	p := upload.Position{Object: n, Record: upload.Record(records, n, "").Key}
+	if id == "" {
+		p.Record += last
+		return p, nil
+	}
+	if v, err := foci.ParseVersion(id); err == nil {
+		p.Record += inverted(v) + last
+		return p, nil
+	}
+	if c, err := s.now(ctx, n); err != nil || c != nil && c.a.ID() == id {
+		return p, err
+	}
+	e, err := s.Find(ctx, n, id)
+	if e != nil {
+		p.Record = e.Key
+	}
+	return p, err
+}
+
+// Of yields the earlier versions of an object, the newest first.
+func (s Store) Of(ctx context.Context, n foci.Name) iter.Seq2[*Entry, error] {
+	return func(yield func(*Entry, error) bool) {
+		for e, err := range s.list(ctx, n.Bucket, n.Key, upload.Record(records, n, "").Key, "") {
+			if (err != nil || e.Object == n) && !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s Store) list(ctx context.Context, bucket, prefix, records, after string) iter.Seq2[*Entry, error] {
+	return func(yield func(*Entry, error) bool) {
+		for item, err := range s.Session.List(ctx, upload.Reserved, client.ListOptions{Prefix: records, After: after, Meta: true}) {
+			if item.Removed {
+				continue
+			}
+			var e *Entry
+			if err == nil {
+				e, err = parse(bucket, item)
+			}
+			if err == nil && e.Object.Key == "" { // it did not fit the name of the record
+				e.Object.Key = string(objmeta.OfItem(&item).Key)
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if strings.HasPrefix(e.Object.Key, prefix) && e.Object.Key != "" && !yield(e, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Find returns an earlier version of an object; nil if there is no such one.
+func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Entry, error) {
+	v, err := foci.ParseVersion(id)
+	if err == nil {
+		page, err := s.ListPage(ctx, upload.Reserved, client.ListOptions{Prefix: recordOf(n, v, "").Key, Limit: 1})
+		if err != nil || len(page.Items) == 0 {
+			return nil, err
+		}
+		e, err := parse(n.Bucket, page.Items[0])
+		if err != nil || e.Null {
+			return nil, err
+		}
+		e.Object = n
+		return e, nil
+	}
+	for e, err := range s.Of(ctx, n) {
+		if err != nil {
+			return nil, err
+		}
+		if e.ID() == id {
+			return e, nil
+		}
+	}
+	return nil, nil
+}
+
+// Newest returns the newest earlier version; nil if there is none.
+func (s Store) Newest(ctx context.Context, n foci.Name) (*Entry, error) {
+	for e, err := range s.Of(ctx, n) {
+		return e, err
+	}
+	return nil, nil
+}

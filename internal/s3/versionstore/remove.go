@@ -1,0 +1,161 @@
+package versionstore
+
+import (
+	"context"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/upload"
+)
+
+// Remove removes an object that is there: a tombstone for each key that a client guesses would
+// take up space. Where the bucket has versions it puts a delete marker above the current one,
+// and returns its id.
+func (s Store) Remove(ctx context.Context, n foci.Name, status string, when Condition) (id string, err error) {
+	if status == "" {
+		return "", s.remove(ctx, n, when)
+	}
+	keep := status == s3xml.Enabled
+	for range tries {
+		c, err := s.judged(ctx, n, when)
+		if err != nil {
+			return "", err
+		}
+		if kept, err := s.keep(ctx, c, status); err != nil {
+			return "", err
+		} else if !kept {
+			continue
+		}
+		v, err := s.next(ctx, n, c)
+		if err != nil {
+			return "", err
+		}
+		record, id := recordOf(n, v, marker), v.String()
+		if !keep {
+			record, id = recordOf(n, v, nullMarker), objmeta.Null
+		}
+		if err := s.mark(ctx, record, n.Key); err != nil {
+			return "", err
+		}
+		if c != nil {
+			_, err = s.RemoveIf(ctx, n, c.condition())
+		}
+		if foci.KindOf(err) == foci.PreconditionFailed {
+			if _, err := s.Session.Remove(ctx, record); err != nil {
+				return "", err
+			}
+			continue
+		}
+		if err == nil && !keep {
+			err = s.dropNull(ctx, n, record.Key)
+		}
+		return id, err
+	}
+	return "", errContended
+}
+
+// remove removes an object of a bucket without versions.
+func (s Store) remove(ctx context.Context, n foci.Name, when Condition) error {
+	for range tries {
+		c, err := s.judged(ctx, n, when)
+		if err != nil || c == nil {
+			return err
+		}
+		if when == nil {
+			_, err = s.Session.Remove(ctx, n)
+			return err
+		}
+		if _, err = s.RemoveIf(ctx, n, c.condition()); foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+	return errContended
+}
+
+// mark writes a delete marker.
+func (s Store) mark(ctx context.Context, record foci.Name, key string) error {
+	a := new(objmeta.Attributes)
+	if upload.Clipped(record) {
+		a.Key = []byte(key)
+	}
+	meta, err := a.EncodeCopy()
+	if err == nil {
+		_, err = s.Session.Put(ctx, record, strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta(meta)})
+	}
+	return err
+}
+
+// dropNull removes the null versions of an object but for one record: there is at most one.
+func (s Store) dropNull(ctx context.Context, n foci.Name, but string) error {
+	for e, err := range s.Of(ctx, n) {
+		if err != nil {
+			return err
+		}
+		if e.Null && e.Key != but {
+			if _, err := s.Session.Remove(ctx, e.Record()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Drop removes one version for good. If it was the newest one, the one before it becomes current.
+// It reports whether it was a delete marker. A write at the same time may keep the version.
+func (s Store) Drop(ctx context.Context, n foci.Name, id string) (wasMarker bool, err error) {
+	found := false
+	for range tries {
+		e, err := s.Find(ctx, n, id)
+		if err != nil {
+			return false, err
+		}
+		if e != nil {
+			found, wasMarker = true, e.Marker
+			if err := s.Expire(ctx, e); err != nil {
+				return false, err
+			}
+		}
+		c, err := s.now(ctx, n)
+		if err != nil || c != nil && c.a.ID() != id || c == nil && !found {
+			return wasMarker, err
+		}
+		if err = s.promote(ctx, n, c); foci.KindOf(err) != foci.PreconditionFailed {
+			return wasMarker, err
+		}
+	}
+	return wasMarker, errContended
+}
+
+// promote makes the newest earlier version current in the place of c, or removes c if that
+// is a delete marker or there is none. The record stays: a write at the same time may count on
+// it.
+func (s Store) promote(ctx context.Context, n foci.Name, c *current) error {
+	e, err := s.Newest(ctx, n)
+	if err != nil {
+		return err
+	}
+	if e == nil || e.Marker {
+		if c != nil {
+			_, err = s.RemoveIf(ctx, n, c.condition())
+		}
+		return err
+	}
+	o, err := s.Open(ctx, e.Record(), client.OpenOptions{})
+	if err != nil {
+		if foci.KindOf(err) == foci.NotFound {
+			return foci.Errorf(foci.PreconditionFailed, "the version before was removed meanwhile")
+		}
+		return err
+	}
+	defer o.Close()
+	return s.copy(ctx, o, n, "", c.condition())
+}
+
+// Any reports whether a bucket has earlier versions or delete markers.
+func (s Store) Any(ctx context.Context, bucket string) (bool, error) {
+	page, err := s.ListPage(ctx, upload.Reserved, client.ListOptions{Prefix: records + bucket + "/", Limit: 1})
+	return len(page.Items) > 0, err
+}

@@ -1,0 +1,42 @@
+package damage
+
+import "github.com/foci-store/foci/internal/protocol/codec"
+
+// recordSize is the length of an encoded record.
+const recordSize = 8 + 4 + 4 + 64 + 16 + 8
+
+// Append encodes the list.
+func (l *List) Append(b []byte) []byte {
+	listed, over := l.All()
+	b = codec.AppendU32(codec.AppendU64(b, over), uint32(len(listed)))
+	for i := range listed {
+		r := &listed[i]
+		b = codec.AppendU32(codec.AppendU32(codec.AppendU64(b, r.Segment), r.Offset), r.End)
+		b = codec.AppendVersion(append(b, r.ID[:]...), r.Version)
+		b = codec.AppendU64(b, uint64(r.Seen))
+	}
+	return b
+}
+
+// Decode replaces the list by an encoded one. A list over the limit, or out of order,
+// is malformed and changes nothing.
+func (l *List) Decode(r *codec.Reader) {
+	over := r.U64()
+	records := make([]Record, r.Count(MaxListed, recordSize))
+	for i := range records {
+		d := &records[i]
+		d.Segment, d.Offset, d.End = r.U64(), r.U32(), r.U32()
+		r.Fixed(d.ID[:])
+		d.Version = r.Version()
+		d.Seen = r.I64()
+		if i > 0 && records[i-1].at(d.Segment, d.Offset) >= 0 {
+			r.Fail()
+		}
+	}
+	if r.Bad() {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.records, l.over = records, over
+}

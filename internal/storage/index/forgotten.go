@@ -1,0 +1,78 @@
+package index
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// MaxForgotten bounds the arcs of [Forgotten]. Beyond it the ids between them count, too.
+const MaxForgotten = 1 << 12
+
+// Forgotten says which records of the log need no row, because the backend has forgotten
+// their objects: those of some ids, up to a position. It is lost with the index: then the
+// log says all again.
+type Forgotten struct {
+	Until segment.Pos
+	Arcs  []ring.Arc // ascending, not adjacent; never changed
+}
+
+// Has reports whether a record of that prefix and place needs no row.
+func (f *Forgotten) Has(prefix uint64, at segment.Loc) bool {
+	if f.Until.Less(at.End()) {
+		return false
+	}
+	i, _ := slices.BinarySearchFunc(f.Arcs, prefix, func(a ring.Arc, p uint64) int { return cmp.Compare(a.Last, p) })
+	return i < len(f.Arcs) && f.Arcs[i].First <= prefix
+}
+
+// With returns f with more arcs.
+func (f *Forgotten) With(arcs []ring.Arc) Forgotten {
+	all := slices.Concat(f.Arcs, arcs)
+	slices.SortFunc(all, func(a, b ring.Arc) int { return cmp.Compare(a.First, b.First) })
+	joined := all[:0]
+	for _, a := range all {
+		if n := len(joined); n > 0 && a.First <= max(joined[n-1].Last+1, joined[n-1].Last) {
+			joined[n-1].Last = max(joined[n-1].Last, a.Last)
+		} else {
+			joined = append(joined, a)
+		}
+	}
+	if n := len(joined); n > MaxForgotten {
+		joined = []ring.Arc{{First: joined[0].First, Last: joined[n-1].Last}}
+	}
+	return Forgotten{f.Until, joined}
+}
+
+// Forgotten returns what the index says of forgotten objects.
+func (x *Index) Forgotten() (f Forgotten, err error) {
+	row, err := x.get(nil, metaForgotten)
+	if err != nil || row == nil {
+		return f, err
+	}
+	r := codec.NewReader(row)
+	f.Until = segment.Pos{Segment: r.U64(), Offset: r.U32()}
+	f.Arcs = make([]ring.Arc, r.Count(MaxForgotten, 16))
+	for i := range f.Arcs {
+		f.Arcs[i] = ring.Arc{First: r.U64(), Last: r.U64()}
+	}
+	if r.Bad() {
+		return Forgotten{}, badRow("forgotten")
+	}
+	return f, nil
+}
+
+// SetForgotten replaces what the index says of forgotten objects.
+func (r *Rows) SetForgotten(f *Forgotten) error {
+	le := binary.LittleEndian
+	b := le.AppendUint32(le.AppendUint64(nil, f.Until.Segment), f.Until.Offset)
+	b = le.AppendUint32(b, uint32(len(f.Arcs)))
+	for _, a := range f.Arcs {
+		b = le.AppendUint64(le.AppendUint64(b, a.First), a.Last)
+	}
+	return r.setMeta(metaForgotten, b)
+}

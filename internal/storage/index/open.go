@@ -1,0 +1,283 @@
+package index
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Index is an open index. No field and no method of it names a type that contains a
+// [pebble.DB]: each package that uses an index would compile Pebble's generic code again.
+type Index struct {
+	db       any    // a *database, see [pebbleOf]
+	fs       vfs.FS // that of Pebble
+	dir      string
+	limit    int64 // of the active table, in bytes: it is spilled then
+	readOnly bool
+	closing  chan struct{} // closed: the index is being closed
+	behind   atomic.Bool   // Pebble's compactions are, and must not rest
+	ids      *idFilter
+
+	mu      sync.RWMutex  // guards the fields below, and the tables
+	active  *table        // takes rows
+	frozen  *table        // is being spilled; nil: none is
+	spare   *table        // memory for the next one; nil: there is none
+	idle    *time.Timer   // forgets spare; nil: nothing was spilled yet
+	spilled chan struct{} // closed when the latest spill has ended
+
+	collected chan struct{} // closed when collectIDs has ended; nil: it has not begun
+
+	files   *vfs.Waiting           // nil: the index changes in memory only
+	fork    *vfs.Fork              // its files in that case
+	trouble atomic.Pointer[string] // why the index cannot write now; nil: it can
+	gone    chan struct{}          // closed: the index is not written to any more, and must not be closed
+	once    sync.Once              // closes gone
+	log     *slog.Logger
+}
+
+// database is the index's Pebble.
+type database struct {
+	*pebble.DB
+	spilled sstable.WriterOptions // of the tables that are spilled
+}
+
+func pebbleOf(x *Index) *database { return x.db.(*database) }
+
+// Options say where an index is and what it may take.
+type Options struct {
+	FS            vfs.FS
+	Dir           string         // of the backend; the index is a directory in it
+	Backend       foci.BackendID // the index of another backend is not used
+	CacheBytes    int64          // block cache
+	MemTableBytes int64          // rows in memory that are spilled at once; up to twice that, and a commit, are held
+	ReadOnly      bool           // commits fail
+	Logger        *slog.Logger
+}
+
+// The names in the backend's directory.
+const (
+	dirName    = "index"
+	damageNote = "index.damaged" // its presence: rebuild the index
+)
+
+func (o *Options) path() string { return o.FS.PathJoin(o.Dir, dirName) }
+func (o *Options) note() string { return o.FS.PathJoin(o.Dir, damageNote) }
+
+// Remove removes the index of a backend, so that the next one starts empty.
+func Remove(fs vfs.FS, dir string) error { return fs.RemoveAll(fs.PathJoin(dir, dirName)) }
+
+// format of Pebble is pinned: an older program must be able to read the index, or
+// to see that it cannot.
+const format = pebble.FormatColumnarBlocks
+
+// rowFormat is the format of the rows. An index with rows of another one is rebuilt.
+const rowFormat = 4
+
+// Open opens the index of a backend, or creates an empty one where there is none
+// that can be used. It waits while the disk is full.
+func Open(o *Options, files *vfs.Waiting) (*Index, error) {
+	err := discardDamaged(o, files)
+	if err == nil {
+		var x *Index
+		if x, err = try(o, files); err == nil {
+			return x, nil
+		}
+	}
+	// The disk's own errors are no reason to throw an index away; a missing file is.
+	var disk syscall.Errno
+	if errors.As(err, &disk) && disk != syscall.ENOENT {
+		return nil, &foci.Error{
+			Kind: foci.ReadOnly, Op: "open index", Where: o.path(), Err: err, Msg: "cannot be opened",
+			Fix: "free space or repair the disk; the directory may be removed, it is rebuilt from the log",
+		}
+	}
+	return Rebuild(o, files, err)
+}
+
+// Rebuild replaces the index by an empty one, to be filled from the log.
+func Rebuild(o *Options, files *vfs.Waiting, reason error) (*Index, error) {
+	o.Logger.Warn("index cannot be used, rebuilding it from the log", "dir", o.path(), "reason", reason)
+	if err := files.RemoveAll(o.path()); err != nil {
+		return nil, err
+	}
+	return try(o, files)
+}
+
+func try(o *Options, files *vfs.Waiting) (*Index, error) {
+	dir := o.path()
+	if err := vfs.MkdirAll(files, dir); err != nil {
+		return nil, err
+	}
+	x := newIndex(o)
+	x.files = files.Child()
+	lost := make(chan error, 1)
+	x.files.OnLost(func(err error) { // Pebble syncs in the background before it is open
+		select {
+		case lost <- err:
+		default:
+		}
+		x.failed("fsync: " + err.Error())
+	})
+	if err := openPebble(x, o, pebbleOptions(o, x, x.files), dir); err != nil {
+		select {
+		case cause := <-lost: // an error of the disk, not of the index
+			return nil, errors.Join(err, cause)
+		default:
+			return nil, err
+		}
+	}
+	err := x.belongsTo(o.Backend)
+	if err == nil {
+		err = x.beginIDs()
+	}
+	if err != nil {
+		_ = pebbleOf(x).Close()
+		return nil, err
+	}
+	return x, nil
+}
+
+func newIndex(o *Options) *Index {
+	return &Index{
+		limit: o.MemTableBytes, readOnly: o.ReadOnly, active: newTable(), ids: newIDFilter(maxFilter),
+		closing: make(chan struct{}), gone: make(chan struct{}), log: o.Logger.With("index", o.path()),
+	}
+}
+
+// belongsTo makes a new index the backend's, and refuses another backend's, or one
+// with rows of another format.
+func (x *Index) belongsTo(backend foci.BackendID) error {
+	want := append(backend[:], rowFormat)
+	whose, err := x.get([]byte{}, metaBackend)
+	switch {
+	case err != nil:
+		return err
+	case whose == nil:
+		rows := x.NewRows()
+		if err := rows.setMeta(metaBackend, want); err != nil {
+			return err
+		}
+		return errors.Join(rows.Commit(), rows.Close())
+	case !bytes.HasPrefix(whose, backend[:]):
+		return errors.New("it is of another backend")
+	case !bytes.Equal(whose, want):
+		return errors.New("its rows are of another format")
+	}
+	return nil
+}
+
+func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
+	opts := &pebble.Options{
+		FS: &calm{unlocked{fs}, x.rest}, FormatMajorVersion: format, DisableWAL: true, ReadOnly: o.ReadOnly,
+		MaxOpenFiles: 256,
+		MemTableSize: 256 << 10, // nothing is written to it: rows come as whole tables
+		// Ids are random, so a compaction rewrites all of the level below: it should
+		// bring many tables, and the level should not be large.
+		L0CompactionThreshold: 12, LBaseMaxBytes: 64 << 20,
+		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
+		Logger:                     x,
+		EventListener: &pebble.EventListener{
+			BackgroundError: func(err error) { x.troubled(err) },
+			DataCorruption:  func(i pebble.DataCorruptionInfo) { x.damaged(o, i.Details) },
+			CompactionEnd: func(i pebble.CompactionInfo) {
+				if i.Err == nil {
+					x.recovered()
+				}
+			},
+		},
+	}
+	for i := range opts.Levels {
+		opts.Levels[i].FilterPolicy = soughtKeys{bloom.FilterPolicy(10)}
+		opts.Levels[i].IndexBlockSize = 256 << 10 // one level: one search less
+	}
+	return opts
+}
+
+// soughtKeys is a policy whose filters have only the keys of rows that are looked up
+// one by one. Names are scanned.
+type soughtKeys struct{ pebble.FilterPolicy }
+
+// Name implements [pebble.FilterPolicy].
+func (soughtKeys) Name() string { return "foci.sought" }
+
+// MayContain implements [pebble.FilterPolicy].
+func (p soughtKeys) MayContain(kind pebble.FilterType, filter, key []byte) bool {
+	return key[0] == rowName || p.FilterPolicy.MayContain(kind, filter, key)
+}
+
+// NewWriter implements [pebble.FilterPolicy].
+func (p soughtKeys) NewWriter(kind pebble.FilterType) pebble.FilterWriter {
+	return soughtKeysWriter{p.FilterPolicy.NewWriter(kind)}
+}
+
+type soughtKeysWriter struct{ pebble.FilterWriter }
+
+// AddKey implements [pebble.FilterWriter].
+func (w soughtKeysWriter) AddKey(key []byte) {
+	if key[0] != rowName {
+		w.FilterWriter.AddKey(key)
+	}
+}
+
+// unlocked is a file system without locks: the backend's own lock is enough,
+// and an index that has failed could not give its lock back.
+type unlocked struct{ vfs.FS }
+
+// Lock implements [vfs.FS].
+func (unlocked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+// openPebble opens Pebble on a goroutine of its own, which never ends when Pebble
+// calls Fatalf, or when it waits for space and is given up.
+func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
+	x.fs, x.dir = opts.FS, dir
+	if err := x.removeSpill(); err != nil {
+		return err
+	}
+	opts.Cache = pebble.NewCache(o.CacheBytes)
+	turns := new(scheduler)
+	if !mutant.On(mutant.OpenCompacts) {
+		opts.Experimental.CompactionScheduler = turns
+	}
+	opts.EnsureDefaults()
+	type outcome struct {
+		db  *pebble.DB
+		err error
+	}
+	opened := make(chan outcome, 1)
+	go func() {
+		defer opts.Cache.Unref()
+		var r outcome
+		defer func() {
+			if p := recover(); p != nil { // damage that Pebble takes for a bug of its own
+				r = outcome{err: fmt.Errorf("index: %v", p)}
+			}
+			opened <- r
+		}()
+		if r.db, r.err = pebble.Open(dir, opts); r.err == nil && !mutant.On(mutant.OpenCompacts) {
+			turns.Done()
+		}
+	}()
+	select {
+	case r := <-opened:
+		if r.err == nil {
+			x.db = &database{r.db, opts.MakeWriterOptions(0, format.MaxTableFormat())}
+		}
+		return r.err
+	case <-x.gone:
+		return errors.New(*x.trouble.Load())
+	}
+}

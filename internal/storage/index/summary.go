@@ -1,0 +1,236 @@
+package index
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// Summary is the row of an object: its vote without the watermark and, when its
+// content is one record, that record's place.
+type Summary struct {
+	Vote   record.Vote
+	Total  uint64 // transactions held, history included; above 1 each has a version row
+	Sole   bool   // the content is one record, or the object's only record is a void
+	Set    uint32 // the set of groups on which its bucket was at the last change; 0: the default ones
+	Placed        // that record
+}
+
+// Placed is a transaction and the place of its record.
+type Placed struct {
+	Entry record.Entry
+	Loc   segment.Loc
+}
+
+// The first byte of a state, which object rows and name rows have in common, says
+// what follows.
+const (
+	stateSole    = 1 << iota // the content is one record, whose entry and place follow
+	stateDerived             // the vote follows from that entry
+	stateNewest              // the newest version is that of the base
+	stateEntry               // the entry's version is that of the base
+	stateKnown   = stateSole | stateDerived | stateNewest | stateEntry
+)
+
+// derived is the vote on an object whose only record is e.
+func derived(e *record.Entry) (record.Vote, error) {
+	return object.Apply(record.Vote{}, e, func(func(record.Entry) bool) {})
+}
+
+// appendState encodes the vote and, if the content is one record, its entry and place. It is
+// a name row, and a part of an object row.
+func (s *Summary) appendState(b []byte) []byte {
+	flags := byte(0)
+	if s.Sole {
+		flags = stateSole
+		if v, err := derived(&s.Entry); err == nil && v == s.Vote {
+			return appendVersion(appendPlaced(append(b, flags|stateDerived), &s.Placed), s.Entry.Version)
+		}
+	}
+	if s.Vote.Newest == s.Vote.Base {
+		flags |= stateNewest
+	}
+	own := s.Sole && s.Entry.Version != s.Vote.Base
+	if s.Sole && !own {
+		flags |= stateEntry
+	}
+	b = appendVersion(append(b, flags), s.Vote.Base)
+	b = binary.AppendUvarint(append(b, byte(s.Vote.BaseOp)), uint64(s.Vote.Count))
+	b = binary.AppendUvarint(append(b, s.Vote.Sum[:]...), s.Vote.Size)
+	if flags&stateNewest == 0 {
+		b = appendVersion(b, s.Vote.Newest)
+	}
+	if s.Sole {
+		b = appendPlaced(b, &s.Placed)
+	}
+	if own {
+		b = appendVersion(b, s.Entry.Version)
+	}
+	return b
+}
+
+// readState reads what appendState wrote.
+func (s *Summary) readState(r *codec.Reader) {
+	flags := r.U8()
+	if flags&^byte(stateKnown) != 0 {
+		r.Fail()
+	}
+	s.Sole = flags&stateSole != 0
+	if flags&stateDerived != 0 {
+		s.Placed = readPlaced(r)
+		s.Entry.Version = readVersion(r)
+		if v, err := derived(&s.Entry); err == nil && s.Sole {
+			s.Vote = v
+		} else {
+			r.Fail()
+		}
+		return
+	}
+	s.Vote.Base = readVersion(r)
+	s.Vote.BaseOp = record.Op(r.U8())
+	count := r.Uvarint()
+	if s.Vote.Count = uint32(count); uint64(s.Vote.Count) != count {
+		r.Fail()
+	}
+	r.Fixed(s.Vote.Sum[:])
+	s.Vote.Size = r.Uvarint()
+	s.Vote.Newest = s.Vote.Base
+	if flags&stateNewest == 0 {
+		s.Vote.Newest = readVersion(r)
+	}
+	if !s.Sole {
+		return
+	}
+	s.Placed = readPlaced(r)
+	if s.Entry.Version = s.Vote.Base; flags&stateEntry == 0 {
+		s.Entry.Version = readVersion(r)
+	}
+}
+
+// append encodes an object row, behind the rest of its id.
+func (s *Summary) append(b []byte) []byte {
+	return s.appendSet(s.appendState(binary.AppendUvarint(b, s.Total)))
+}
+
+// appendSet encodes what follows in an object row.
+func (s *Summary) appendSet(b []byte) []byte {
+	if s.Set != 0 {
+		b = binary.LittleEndian.AppendUint32(b, s.Set)
+	}
+	return b
+}
+
+// parseObject decodes the object row that was found for an id. ok is false if it is of
+// another id that begins like this one, as a client may ask for.
+func parseObject(id *foci.ID, row []byte) (s Summary, ok bool, err error) {
+	rest, named, b, ok := takeRest(row)
+	var key [1 + keyLen]byte
+	whose, fits := rowID(objectKey(key[:0], id), rest, named)
+	if !ok || !fits {
+		return s, false, badRow("object")
+	}
+	if whose != *id {
+		return s, false, nil
+	}
+	s, err = parseSummary(b)
+	return s, err == nil, err
+}
+
+func parseSummary(b []byte) (s Summary, err error) {
+	r := codec.NewReader(b)
+	s.Total = r.Uvarint()
+	s.readState(r)
+	if r.More() {
+		s.Set = r.U32()
+	}
+	if r.Bad() {
+		err = badRow("object")
+	}
+	return s, err
+}
+
+// appendVersion encodes a version. It ends with the high bytes of the time, which neighbouring
+// rows have in common: see appendPlaced.
+func appendVersion(b []byte, v foci.Version) []byte {
+	b = binary.LittleEndian.AppendUint64(b, v.Nonce)
+	return binary.LittleEndian.AppendUint64(b, uint64(v.Time))
+}
+
+func readVersion(r *codec.Reader) foci.Version {
+	v := foci.Version{Nonce: r.U64(), Time: r.I64()}
+	if v.Time < 0 || v.Time >= foci.MaxTime {
+		r.Fail()
+		return foci.Version{}
+	}
+	return v
+}
+
+// The byte of an entry with its operation has these flags, too.
+const (
+	entryManifest = 1 << 7
+	entryLength   = 1 << 6 // the payload's length is not the size, and follows
+)
+
+// appendPlaced encodes an entry without its version, and its place. It is a version row.
+//
+// The fields that neighbouring rows tend to share come first, and the random ones last: Snappy
+// shortens only runs of four repeated bytes or more.
+func appendPlaced(b []byte, p *Placed) []byte {
+	e, l := &p.Entry, &p.Loc
+	op := byte(e.Op)
+	if e.Manifest {
+		op |= entryManifest
+	}
+	if uint64(e.Length) != e.Size {
+		op |= entryLength
+	}
+	b = binary.AppendUvarint(append(b, op), e.Size)
+	if op&entryLength != 0 {
+		b = binary.AppendUvarint(b, uint64(e.Length))
+	}
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.Head)), l.Segment)
+	return append(binary.AppendUvarint(b, uint64(l.Offset)), e.Hash[:]...)
+}
+
+// readPlaced reads what appendPlaced wrote.
+func readPlaced(r *codec.Reader) (p Placed) {
+	e, op := &p.Entry, r.U8()
+	e.Op, e.Manifest = record.Op(op&^(entryManifest|entryLength)), op&entryManifest != 0
+	e.Size = r.Uvarint()
+	length := e.Size
+	if op&entryLength != 0 {
+		length = r.Uvarint()
+	}
+	head, number, offset := r.Uvarint(), r.Uvarint(), r.Uvarint()
+	if max(length, head, offset) > math.MaxUint32 || !e.Op.Valid() {
+		r.Fail()
+	}
+	e.Length = uint32(length)
+	p.Loc = segment.Loc{Segment: number, Offset: uint32(offset), Head: uint32(head), Length: e.Length}
+	r.Fixed(e.Hash[:])
+	return p
+}
+
+func parsePlaced(v foci.Version, b []byte) (p Placed, err error) {
+	r := codec.NewReader(b)
+	p = readPlaced(r)
+	if p.Entry.Version = v; r.Bad() {
+		err = badRow("version")
+	}
+	return p, err
+}
+
+// keyVersion is the version in the key of a version row.
+func keyVersion(key []byte) (v foci.Version, err error) {
+	if len(key) != 1+keyLen+16 {
+		return v, badRow("version")
+	}
+	v.Time = int64(binary.BigEndian.Uint64(key[1+keyLen:]))
+	v.Nonce = binary.BigEndian.Uint64(key[1+keyLen+8:])
+	return v, nil
+}

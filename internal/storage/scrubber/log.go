@@ -1,0 +1,225 @@
+package scrubber
+
+import (
+	"errors"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/scrub"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// A step ends with the record that reaches one of these.
+const (
+	stepBytes   = 1 << 20
+	stepRecords = 1024
+)
+
+// lookCost is about how many bytes the disk reads for one look at index or log.
+const lookCost = 4 << 10
+
+// errEnough ends a walk.
+var errEnough = errors.New("enough")
+
+// part is what a step reads of one segment.
+type part struct {
+	s        *Scrubber
+	file     *segment.Reading
+	number   uint64
+	from, at uint32
+	found    []damage.Record
+	out      scrub.Outcome
+}
+
+// readLog verifies the records from the scrub's place on.
+func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) {
+	e, length, ok := s.segmentFrom(st)
+	if !ok {
+		return st.End, scrub.Outcome{Last: true}
+	}
+	p := &part{s: s, number: e, from: segment.HeaderSize}
+	if e == st.At.Segment {
+		p.from = max(st.At.Offset, segment.HeaderSize)
+	}
+	if p.at = p.from; p.at < length {
+		p.read(length)
+	}
+	if p.at < length {
+		return scrub.Place{Segment: e, Offset: p.at}, p.out
+	}
+	return scrub.Place{Segment: e + 1}, p.out
+}
+
+// segmentFrom is the next segment to be read, and where its records end.
+func (s *Scrubber) segmentFrom(st *scrub.State) (number uint64, length uint32, ok bool) {
+	visible := s.cfg.Visible()
+	for _, e := range s.cfg.Segments() {
+		if e.Number < st.At.Segment || e.State != segment.Live || e.Number > min(st.End.Segment, visible.Segment) {
+			continue
+		}
+		length = e.Sealed
+		if e.Number == visible.Segment && (length == 0 || visible.Offset < length) {
+			length = visible.Offset
+		}
+		if e.Number == st.End.Segment {
+			length = min(length, st.End.Offset)
+		}
+		return e.Number, length, true
+	}
+	return 0, 0, false
+}
+
+// live reports whether a segment is a part of the log.
+func (s *Scrubber) live(number uint64) bool {
+	for _, e := range s.cfg.Segments() {
+		if e.Number == number {
+			return e.State == segment.Live
+		}
+	}
+	return false
+}
+
+// acquire opens a segment for reading. Its caller calls Done.
+func (s *Scrubber) acquire(number uint64) (*segment.Reading, error) {
+	s.uses++
+	return s.cfg.Files.Acquire(number)
+}
+
+// read verifies records up to a position, or until it is enough. Afterwards at is where
+// the next step begins.
+func (p *part) read(length uint32) {
+	var err error
+	if p.file, err = p.s.acquire(p.number); err == nil {
+		cached := p.file.Cached(p.from)
+		err = p.file.Walk(p.from, length, p.record, p.gap)
+		if !cached {
+			p.file.DropCache(p.from, p.at)
+		}
+		p.file.Done()
+	}
+	switch {
+	case err == nil:
+		p.at = length
+	case errors.Is(err, errEnough):
+	case !p.s.live(p.number): // it has been removed meanwhile
+		p.at, p.found = length, nil
+		p.s.cfg.Damage.Forget(p.number)
+		return
+	default: // what follows cannot be read
+		p.s.cfg.Log.Error("segment cannot be scrubbed", "segment", p.number, "from", p.at, "err", err)
+		at := p.at
+		if at == segment.HeaderSize {
+			at = 0
+		}
+		p.bad(damage.Record{Offset: at, End: length})
+		p.at = length
+	}
+	p.out.Bytes = int64(p.at - p.from)
+	p.list()
+}
+
+// list lists what was found in place of what was listed there before.
+func (p *part) list() {
+	from := p.from
+	if from == segment.HeaderSize {
+		from = 0
+	}
+	for _, r := range p.s.cfg.Damage.Replace(p.number, from, p.at, p.found) {
+		p.s.cfg.Log.Error("bad record: it answers Corrupt until it is repaired from another group", "segment", r.Segment, "offset", r.Offset, "id", r.ID.Short(), "version", r.Version)
+	}
+}
+
+func (p *part) bad(r damage.Record) {
+	r.Segment, r.Seen = p.number, int64(p.s.now())
+	p.found = append(p.found, r)
+	p.out.Bad++
+}
+
+// gap takes note of bytes that are no record.
+func (p *part) gap(from, to uint32) error {
+	p.bad(damage.Record{Offset: from, End: to})
+	return p.passed(to)
+}
+
+// record verifies a record whose head is valid.
+func (p *part) record(h *segment.Head, loc segment.Loc) error {
+	end := loc.End().Offset
+	p.out.Records++
+	if !mutant.On(mutant.ScrubsHeadsOnly) {
+		var err error
+		if p.s.buf, err = p.file.VerifyPayload(h, p.s.buf); err != nil && p.s.serves(h, loc) {
+			p.bad(damage.Record{Offset: loc.Offset, End: end, ID: h.ID, Version: h.Version})
+		}
+	}
+	if h.Kind == segment.Object && !mutant.On(mutant.ScrubsBlindly) {
+		p.out.Cost += lookCost
+		if err := p.s.lookUp(h, loc); err != nil {
+			return err
+		}
+	}
+	return p.passed(end)
+}
+
+func (p *part) passed(at uint32) error {
+	if p.at = at; p.at-p.from >= stepBytes || p.out.Records >= stepRecords {
+		return errEnough
+	}
+	return nil
+}
+
+// lookUp compares the index with a record of the log. The row of its transaction may
+// point to another copy of it: an earlier one, if it was sent twice, or a later one,
+// if it was moved.
+func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
+	placed, found, err := s.row(&h.ID, h.Version)
+	switch {
+	case errors.Is(err, index.ErrDamaged):
+		s.damaged(err)
+	case err != nil:
+		return err
+	case found && (placed.Loc == loc || s.pointsRight(&h.ID, &placed)):
+	case !s.live(loc.Segment): // its rows are being deleted
+	case found:
+		s.dangling(&row{h.ID, placed})
+	case !s.dropped(&h.ID, &h.Entry, loc):
+		s.damaged(foci.Errorf(foci.Corrupt, "no row for version %v of %s at %d of segment %d", h.Version, h.ID.Short(), loc.Offset, loc.Segment))
+	}
+	return nil
+}
+
+// serves reports whether a record is read for its transaction. A copy of it, or the record
+// of another group, may have taken its place.
+func (s *Scrubber) serves(h *segment.Head, loc segment.Loc) bool {
+	if h.Kind != segment.Object || mutant.On(mutant.ReplacedIsBad) {
+		return true
+	}
+	placed, found, err := s.row(&h.ID, h.Version)
+	return err != nil || found && placed.Loc == loc
+}
+
+// dropped reports whether a record that is left in the log needs no row.
+func (s *Scrubber) dropped(id *foci.ID, e *record.Entry, at segment.Loc) bool {
+	dropped, err := s.cfg.Dropped(id, e, at)
+	if errors.Is(err, index.ErrDamaged) {
+		s.damaged(err)
+	}
+	return dropped || err != nil
+}
+
+// row is the row of a transaction.
+func (s *Scrubber) row(id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
+	x := s.cfg.Index()
+	sum, found, err := x.Object(id)
+	switch {
+	case err != nil || !found:
+		return p, false, err
+	case sum.Sole && sum.Entry.Version == v:
+		return sum.Placed, true, nil
+	case sum.Total == 1:
+		return p, false, nil
+	}
+	return x.Version(id, v)
+}

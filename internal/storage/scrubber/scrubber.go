@@ -1,0 +1,285 @@
+package scrubber
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/scrub"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// FileName is the file of a scrub's position in a backend's directory.
+const FileName = "scrub"
+
+// DefaultDelay is how long after the start of a backend its scrub goes on.
+const DefaultDelay = time.Minute
+
+// Config is what a scrub needs of its backend.
+type Config struct {
+	scrub.Config
+	Delay   time.Duration // from Start to the first step, unless a pass is asked for
+	FS      vfs.FS
+	Dir     string // of the backend
+	Backend foci.BackendID
+	Log     *slog.Logger
+	Now     func() int64 // the clock, in nanoseconds since 1970
+	Damage  *damage.List // what is found is listed there
+
+	// Use begins a use of files and index, which Done ends; it fails when the backend is
+	// closed. Index is the index, during a use.
+	Use   func() error
+	Done  func()
+	Index func() *index.Index
+	Files *segment.Files
+
+	Segments func() []segment.Entry // of the log, by number; the last one grows
+	Visible  func() segment.Pos     // up to here the log is in the index
+	Work     func() uint64          // counts regular work, and uses of Files
+	Damaged  func(error)            // notes that the index is damaged
+
+	// Dropped reports whether a transaction of an object, of which the log has a record at
+	// that place, may have been dropped by compaction, forgotten or destroyed.
+	Dropped func(*foci.ID, *record.Entry, segment.Loc) (bool, error)
+}
+
+// Scrubber scrubs one backend.
+type Scrubber struct {
+	cfg   Config
+	wall  time.Duration // the clock at the start
+	begun time.Time     // by the monotonic clock
+	asked chan struct{} // capacity 1
+	stop  chan struct{}
+	once  sync.Once
+	ended sync.WaitGroup
+
+	// Of the goroutine alone:
+	buf  []byte
+	uses uint64 // of Files, by this scrub
+	work uint64 // when it was last looked
+
+	mu    sync.Mutex // guards the fields below
+	m     *scrub.Machine
+	wrong string // what is wrong with the index; empty: nothing was found
+}
+
+// New makes the scrub of a backend and loads its position. Nothing runs before Start.
+func New(cfg Config) *Scrubber {
+	s := &Scrubber{cfg: cfg, asked: make(chan struct{}, 1), stop: make(chan struct{})}
+	s.wall, s.begun = time.Duration(cfg.Now()), time.Now()
+	s.m = scrub.New(cfg.Config, s.load(), s.wall+cfg.Delay)
+	return s
+}
+
+// Start starts it.
+func (s *Scrubber) Start() { s.ended.Go(s.run) }
+
+// Stop ends it, after the step under way, and saves its position. It may be called
+// when it was not started.
+func (s *Scrubber) Stop() {
+	first := false
+	s.once.Do(func() { first = true; close(s.stop) })
+	s.ended.Wait()
+	if first && s.changed() {
+		s.save()
+	}
+}
+
+func (s *Scrubber) changed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.m.Changed()
+}
+
+// Ask asks for a pass now.
+func (s *Scrubber) Ask() {
+	s.mu.Lock()
+	s.m.Ask()
+	s.mu.Unlock()
+	select {
+	case s.asked <- struct{}{}:
+	default:
+	}
+}
+
+// SetRate changes Rate of the configuration, also of a pass that is under way.
+func (s *Scrubber) SetRate(rate int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.m.SetRate(rate)
+}
+
+// Status describes a scrub.
+type Status struct {
+	scrub.State
+	Limit int64         // bytes a second
+	Late  bool          // the limit is too low for the period
+	Next  time.Duration // since 1970: when a pass begins by itself; 0: a pass is under way, or never
+	Wrong string        // what is wrong with the index; empty: nothing was found since the start
+
+	Wanted bool // a pass was asked for, and has not ended
+}
+
+// Status describes the scrub as it is.
+func (s *Scrubber) Status() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Status{State: s.m.State(), Limit: s.m.Limit(), Late: s.m.Late(s.now()), Next: s.m.NextPass(), Wrong: s.wrong, Wanted: s.m.Asked()}
+}
+
+// now is the time since 1970. It does not jump with the clock.
+func (s *Scrubber) now() time.Duration { return s.wall + time.Since(s.begun) }
+
+func (s *Scrubber) run() {
+	for {
+		busy := s.busy()
+		s.mu.Lock()
+		now := s.now()
+		step, state, unsaved := s.m.Next(now, busy), s.m.State(), s.m.Unsaved(now)
+		s.mu.Unlock()
+		if unsaved {
+			s.save()
+		}
+		if !s.do(step, &state) {
+			return
+		}
+	}
+}
+
+// busy reports whether there was regular work since it was last called.
+func (s *Scrubber) busy() bool {
+	work := s.cfg.Work() - s.uses
+	busy := work != s.work
+	s.work = work
+	return busy
+}
+
+// do does a step, and reports false when the scrub is to end.
+func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
+	if step.Do == scrub.Wait {
+		return s.pause(step.Until)
+	}
+	if err := s.cfg.Use(); err != nil {
+		return false
+	}
+	defer s.cfg.Done()
+	began := time.Now()
+	var told func(now time.Duration)
+	switch step.Do {
+	case scrub.Begin:
+		told = s.begin()
+	case scrub.ReadLog:
+		to, o := s.readLog(state)
+		o.Took = time.Since(began)
+		told = func(now time.Duration) { s.m.Read(now, to, o) }
+	default:
+		to, o := s.checkRows(state.Rows)
+		o.Took = time.Since(began)
+		if o.Last {
+			s.forgetRemoved()
+		}
+		told = func(now time.Duration) {
+			if s.m.Checked(now, to, o); o.Last {
+				s.report()
+			}
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	told(s.now())
+	return true
+}
+
+// begin measures the disk and the log.
+func (s *Scrubber) begin() func(time.Duration) {
+	rate := int64(0)
+	if s.cfg.Rate == 0 {
+		rate = s.measure()
+	}
+	end := s.cfg.Visible()
+	total := int64(0)
+	for _, e := range s.cfg.Segments() {
+		switch {
+		case e.State != segment.Live || e.Number > end.Segment:
+		case e.Number == end.Segment:
+			total += int64(end.Offset)
+		default:
+			total += int64(e.Sealed)
+		}
+	}
+	s.forgetRemoved()
+	s.cfg.Damage.Recount()
+	return func(now time.Duration) {
+		if rate > 0 {
+			s.m.Measured(rate)
+		}
+		s.m.Begun(now, scrub.Place(end), total)
+		s.cfg.Log.Debug("scrub begins", "pass", s.m.State().Pass, "bytes", total, "limit", s.m.Limit())
+		if s.m.Late(now) {
+			s.cfg.Log.Warn("the log cannot be scrubbed in its period: the limit of the rate is too low", "bytes", total, "limit", s.m.Limit(), "every", s.cfg.Every)
+		}
+	}
+}
+
+// forgetRemoved drops the bad records of segments that are not there any more.
+func (s *Scrubber) forgetRemoved() {
+	live := map[uint64]bool{}
+	for _, e := range s.cfg.Segments() {
+		live[e.Number] = e.State == segment.Live
+	}
+	listed, _ := s.cfg.Damage.All()
+	for i := range listed {
+		if n := listed[i].Segment; !live[n] {
+			s.cfg.Damage.Forget(n)
+		}
+	}
+}
+
+// report logs the outcome of a pass; mu is held.
+func (s *Scrubber) report() {
+	st := s.m.State()
+	level := slog.LevelInfo
+	if st.Bad > 0 || s.wrong != "" {
+		level = slog.LevelError
+	}
+	s.cfg.Log.Log(context.Background(), level, "scrub done", "pass", st.Pass,
+		"records", st.Records, "bytes", st.Total, "bad", st.Bad, "took", (st.Ended - st.Began).Round(time.Second))
+}
+
+// pause waits until a time, 0: for ever, or for a question. It reports false when the
+// scrub is to end.
+func (s *Scrubber) pause(until time.Duration) bool {
+	var due <-chan time.Time
+	if until > 0 {
+		t := time.NewTimer(until - s.now())
+		defer t.Stop()
+		due = t.C
+	}
+	select {
+	case <-due:
+		return true
+	case <-s.asked:
+		return true
+	case <-s.stop:
+		return false
+	}
+}
+
+// damaged notes that the index is wrong.
+func (s *Scrubber) damaged(err error) {
+	s.mu.Lock()
+	first := s.wrong == ""
+	if first {
+		s.wrong = err.Error()
+	}
+	s.mu.Unlock()
+	if first {
+		s.cfg.Damaged(err)
+	}
+}

@@ -1,0 +1,388 @@
+package segment
+
+import (
+	"cmp"
+	"errors"
+	iofs "io/fs"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Chain is the segments of a backend as they lie on the disk, in order.
+type Chain struct {
+	fs      vfs.FS
+	dir     string
+	backend foci.BackendID
+	links   []link
+	list    list // the manifest, as it should be
+	written bool // both copies of the manifest on the disk are that list
+	noted   Pos  // the length note; zero: there is none
+	noteErr error
+}
+
+type link struct {
+	header   Header
+	size     uint32 // of the file
+	sealed   uint32 // where its records end; for the newest: its size
+	removing bool
+}
+
+// Load lists the segments of a directory and checks that the chain is whole: every
+// segment of the manifest is there, none belongs to another backend or is shorter than
+// its sealed length. Otherwise it fails with Corrupt. A segment that follows the newest
+// of the manifest was created just before a crash, and counts. Load removes unfinished
+// segments.
+func Load(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
+	c, err := read(fs, dir, backend)
+	if err != nil {
+		return nil, err
+	}
+	if c.list, c.written, err = readManifest(fs, dir, backend); err != nil {
+		return nil, err
+	}
+	if err := c.checkListed(); err != nil {
+		return nil, err
+	}
+	return c, c.check()
+}
+
+// LoadUnlisted is Load for a log of format 1, which has no manifest: every segment from
+// 1 on must be there. A manifest that an interrupted migration left does not count.
+func LoadUnlisted(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
+	c, err := read(fs, dir, backend)
+	if err != nil {
+		return nil, err
+	}
+	if left, _, err := readManifest(fs, dir, backend); err == nil {
+		c.list.sequence = left.sequence
+	}
+	for i := range c.links {
+		if number := uint64(i) + 1; c.links[i].header.Number != number {
+			return nil, corrupt("segment %d is missing", number)
+		}
+		c.list.entries = append(c.list.entries, Entry{Number: uint64(i) + 1, State: Live})
+	}
+	if len(c.links) == 0 {
+		return nil, corrupt("segment 1 is missing")
+	}
+	return c, c.check()
+}
+
+// read loads the headers of all segments.
+func read(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
+	names, err := fs.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	c := &Chain{fs: fs, dir: dir, backend: backend}
+	for _, name := range names {
+		if strings.HasSuffix(name, tmpSuffix) {
+			if err := fs.Remove(fs.PathJoin(dir, name)); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		number := parseName(name)
+		if number == 0 {
+			continue
+		}
+		l, err := c.load(number)
+		if errors.Is(err, iofs.ErrNotExist) {
+			continue // removed since the listing: the manifest says whether it may be missing
+		}
+		if err != nil {
+			return nil, err
+		}
+		if l.header.Backend != backend {
+			return nil, corrupt("segment %d belongs to backend %v, this is %v", number, l.header.Backend, backend)
+		}
+		c.links = append(c.links, l)
+	}
+	slices.SortFunc(c.links, func(a, b link) int { return cmp.Compare(a.header.Number, b.header.Number) })
+	c.noted, c.noteErr = readEnd(fs, dir, backend)
+	return c, nil
+}
+
+func (c *Chain) load(number uint64) (link, error) {
+	f, err := OpenFile(c.fs, c.dir, number)
+	if err != nil {
+		return link{}, err
+	}
+	info, err := f.f.Stat()
+	err = errors.Join(err, f.Close())
+	if err != nil {
+		return link{}, err
+	}
+	size := uint32(min(info.Size(), MaxSize*2))
+	return link{header: f.header, size: size, sealed: size}, nil
+}
+
+// checkListed compares the files with the manifest, and drops those that it says were
+// removed.
+func (c *Chain) checkListed() error {
+	newest := c.list.newest().Number
+	if l := c.at(newest + 1); l != nil {
+		c.list.newest().Sealed = l.header.PrevLen
+		c.list.entries = append(c.list.entries, Entry{Number: newest + 1, State: Live})
+		c.written = false
+	}
+	links := make([]link, 0, len(c.list.entries))
+	for _, e := range c.list.entries {
+		l := c.at(e.Number)
+		switch {
+		case l != nil:
+			l.removing = e.State == Removing && !mutant.On(mutant.RemovingReplayed)
+			links = append(links, *l)
+		case e.State != Removing && !mutant.On(mutant.GapAccepted):
+			return corrupt("segment %d is missing", e.Number)
+		}
+	}
+	if n := len(c.links); n > 0 && c.links[n-1].header.Number > c.list.newest().Number {
+		return corrupt("segment %d is missing, segment %d is there", c.list.newest().Number+1, c.links[n-1].header.Number)
+	}
+	c.links = links
+	return nil
+}
+
+// at is a segment that is on the disk, nil if it is not.
+func (c *Chain) at(number uint64) *link {
+	i, ok := slices.BinarySearchFunc(c.links, number, func(l link, n uint64) int { return cmp.Compare(l.header.Number, n) })
+	if !ok {
+		return nil
+	}
+	return &c.links[i]
+}
+
+// check compares what headers, manifest and length note say about lengths, and
+// completes the manifest. A sealed length stands in the manifest and in the header of
+// the next segment, unless that has been removed.
+func (c *Chain) check() error {
+	if c.noted.Segment > c.Newest() {
+		return corrupt("segment %d is missing: it had been synced up to byte %d", c.noted.Segment, c.noted.Offset)
+	}
+	for i := range c.list.entries {
+		e := &c.list.entries[i]
+		l := c.at(e.Number)
+		if l == nil {
+			continue
+		}
+		h := &l.header
+		switch {
+		case h.Prev != h.Number-1:
+			return corrupt("segment %d says that it follows segment %d", h.Number, h.Prev)
+		case h.Synced < HeaderSize || h.Synced > l.size:
+			return corrupt("segment %d is shorter than the %d bytes it began with", h.Number, h.Synced)
+		case i == len(c.list.entries)-1:
+			continue
+		}
+		if next := c.at(e.Number + 1); next != nil {
+			if e.Sealed != 0 && e.Sealed != next.header.PrevLen {
+				return corrupt("segment %d was sealed with %d bytes, segment %d says %d", e.Number, e.Sealed, next.header.Number, next.header.PrevLen)
+			}
+			e.Sealed = next.header.PrevLen
+		}
+		if l.sealed = e.Sealed; l.sealed > l.size || l.sealed < h.Synced {
+			return corrupt("segment %d has %d bytes, it was sealed with %d", e.Number, l.size, l.sealed)
+		}
+	}
+	return nil
+}
+
+// Manifest returns the manifest for changes, after it has written it where it is not
+// as it should be.
+func (c *Chain) Manifest() (*Manifest, error) {
+	m := &Manifest{fs: c.fs, dir: c.dir, backend: c.backend, sequence: c.list.sequence}
+	m.entries.Store(&c.list.entries)
+	m.horizons.Store(&c.list.horizons)
+	if c.written {
+		return m, nil
+	}
+	if err := m.write(c.list.entries, c.list.horizons); err != nil {
+		return nil, err
+	}
+	c.written = true
+	return m, nil
+}
+
+// Sound reports whether both copies of the manifest were as they should be.
+func (c *Chain) Sound() bool { return c.written }
+
+// Removing reports whether a segment is being removed: nothing that points into it
+// counts.
+func (c *Chain) Removing(number uint64) bool {
+	i, ok := find(c.list.entries, number)
+	return ok && c.list.entries[i].State == Removing
+}
+
+// Noted returns the length note, and why there is none that counts: then records
+// missing at the end of the log are not noticed.
+func (c *Chain) Noted() (Pos, error) { return c.noted, c.noteErr }
+
+// HasFormat reports whether a segment of the log has that format.
+func (c *Chain) HasFormat(format uint32) bool {
+	return slices.ContainsFunc(c.links, func(l link) bool { return l.header.Format == format })
+}
+
+// Len is the number of segments, those that are being removed included.
+func (c *Chain) Len() int { return len(c.list.entries) }
+
+// Newest is the number of the last segment.
+func (c *Chain) Newest() uint64 { return c.list.newest().Number }
+
+// Tail is the records at the end of the chain that are not known to be synced: at
+// most two batches. They may have been acknowledged, so they are kept. They must be
+// written again, into a new segment, before they are visible: an fsync of bytes on
+// which an earlier fsync failed proves nothing.
+type Tail struct {
+	Proven uint32 // sealed length of the newest segment
+	Whole  []Loc  // whole records after it
+}
+
+// Replay calls fn for every record from a position on that is known to have been
+// synced, in order; fn may keep nothing of h. It returns the tail.
+//
+// Where a record that had been synced is damaged, Replay calls bad with the range that
+// holds no valid record, and goes on behind it. It fails with Corrupt when from, up to
+// which everything had been synced, is beyond the end. When the segment of from has been
+// removed, whatever the caller has up to from is older than the removal, and the error
+// is [ErrRemoved].
+func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, bad func(segment uint64, from, to uint32) error) (Tail, error) {
+	if from.Segment == 0 {
+		from = c.begin()
+	}
+	newest := c.Newest()
+	l := c.at(from.Segment)
+	switch {
+	case l == nil && from.Segment < newest:
+		return Tail{}, foci.Errorf(foci.Corrupt, "%w: segment %d", ErrRemoved, from.Segment)
+	case l == nil || from.Offset > l.sealed || from.Offset < HeaderSize:
+		return Tail{}, corrupt("the log ends before byte %d of segment %d, which had been synced", from.Offset, from.Segment)
+	}
+	for i := range c.links {
+		l := &c.links[i]
+		number := l.header.Number
+		if number < from.Segment || number == newest || l.removing {
+			continue
+		}
+		if err := c.replaySealed(l, max(HeaderSize, from.within(number)), fn, bad); err != nil {
+			return Tail{}, err
+		}
+	}
+	return c.replayNewest(newest, max(HeaderSize, from.within(newest)), fn, bad)
+}
+
+// begin is where the first segment that is replayed begins. Those before it are being
+// removed, and may have no file any more.
+func (c *Chain) begin() Pos {
+	i := slices.IndexFunc(c.links, func(l link) bool { return !l.removing })
+	return Pos{Segment: c.links[i].header.Number, Offset: HeaderSize}
+}
+
+// within is the position's offset if it lies in the segment, 0 otherwise.
+func (p Pos) within(segment uint64) uint32 {
+	if p.Segment != segment {
+		return 0
+	}
+	return p.Offset
+}
+
+func (c *Chain) replaySealed(l *link, from uint32, fn func(*Head, Loc) error, bad func(uint64, uint32, uint32) error) error {
+	number := l.header.Number
+	w, err := c.walk(number, from)
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	return w.all(fn, func(from, to uint32) error { return bad(number, from, to) })
+}
+
+// replayNewest reads the whole segment before it calls fn: only the last records
+// state how far the segment was synced.
+func (c *Chain) replayNewest(number uint64, from uint32, fn func(*Head, Loc) error, bad func(uint64, uint32, uint32) error) (t Tail, err error) {
+	w, err := c.walk(number, from)
+	if err != nil {
+		return t, err
+	}
+	defer w.close()
+	t.Proven = max(from, w.file.header.Synced)
+	if !mutant.On(mutant.NoteUnread) {
+		t.Proven = max(t.Proven, c.noted.within(number))
+	}
+	for w.next() {
+		t.Proven = max(t.Proven, w.head.Synced)
+	}
+	claim, err := w.laterClaim()
+	if err != nil {
+		return t, err
+	}
+	t.Proven = max(t.Proven, claim)
+	if t.Whole, err = w.wholeFrom(t.Proven); err != nil {
+		return t, err
+	}
+	w.rewind(from, t.Proven)
+	return t, w.all(fn, func(from, to uint32) error { return bad(number, from, to) })
+}
+
+// ReadTail calls fn with each whole record of the tail, payload included.
+func (c *Chain) ReadTail(t Tail, fn func(r *Record) error) error {
+	if len(t.Whole) == 0 {
+		return nil
+	}
+	f, err := OpenFile(c.fs, c.dir, c.Newest())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	for _, loc := range t.Whole {
+		h, err := f.Read(loc)
+		if err != nil {
+			return atStart(err)
+		}
+		if err := fn(&h.Record); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isOfFounding reports whether a file is made with a new backend, besides its segment.
+func isOfFounding(name string) bool {
+	name = strings.TrimSuffix(name, ".tmp")
+	return name == endFile || slices.Contains(manifestFiles[:], name)
+}
+
+// RemoveUnused removes the files of an interrupted creation of a backend. It fails
+// with Corrupt when there are records, and then has removed nothing.
+func RemoveUnused(fs vfs.FS, dir string) error {
+	names, err := fs.List(dir)
+	if err != nil {
+		return err
+	}
+	var unused []string
+	for _, name := range names {
+		path := fs.PathJoin(dir, name)
+		switch number := parseName(name); {
+		case number != 0:
+			info, err := fs.Stat(path)
+			if err != nil {
+				return err
+			}
+			if info.Size() > HeaderSize || number != 1 {
+				return corrupt("%s holds records", name)
+			}
+		case !strings.HasSuffix(name, tmpSuffix) && !isOfFounding(name):
+			continue
+		}
+		unused = append(unused, path)
+	}
+	for _, path := range unused {
+		if err := fs.Remove(path); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,163 @@
+package segment
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// End is the length note: how far the log had been synced, kept outside the log. It is
+// overwritten in place after each fdatasync of the log, before the records are
+// acknowledged, so after the process was killed it is exact. It is synced every tenth of
+// a second while there are records, beside them, and before they are acknowledged. So after
+// a power loss it is at most that much behind, and never ahead of the log. It belongs to one
+// goroutine.
+type End struct {
+	file    vfs.File
+	backend foci.BackendID
+
+	unsynced bool          // what was written last
+	syncing  chan error    // the outcome of the sync under way; nil: none
+	began    time.Duration // the last sync
+	err      error         // of a sync that failed: for good
+}
+
+// EndBehind is how old the note may be that a power loss leaves. To sync it with every
+// batch costs a sixth of the puts of a store that takes small ones.
+const EndBehind = 100 * time.Millisecond
+
+const (
+	endFile   = "end"
+	endMagic  = "FOCI END"
+	endFormat = 1
+	endSize   = 48
+)
+
+func appendEnd(b []byte, backend foci.BackendID, p Pos) []byte {
+	le, start := binary.LittleEndian, len(b)
+	b = append(b, endMagic...)
+	b = le.AppendUint32(b, endFormat)
+	b = le.AppendUint32(b, p.Offset)
+	b = append(b, backend[:]...)
+	b = le.AppendUint64(b, p.Segment)
+	b = le.AppendUint32(b, 0)
+	return le.AppendUint32(b, checksum(b[start:]))
+}
+
+// parseEnd decodes a length note. It accepts exactly what appendEnd writes.
+func parseEnd(b []byte, backend foci.BackendID) (p Pos, err error) {
+	le := binary.LittleEndian
+	switch {
+	case len(b) != endSize || string(b[:8]) != endMagic:
+		return p, corrupt("not a length note: no magic number at its beginning, or not %d bytes", endSize)
+	case checksum(b[:endSize-4]) != le.Uint32(b[endSize-4:]):
+		return p, corrupt("checksum of the length note does not match")
+	case le.Uint32(b[8:]) != endFormat || le.Uint32(b[40:]) != 0:
+		return p, corrupt("length note has format %d, this program knows %d", le.Uint32(b[8:]), endFormat)
+	case foci.BackendID(b[16:32]) != backend:
+		return p, corrupt("length note belongs to backend %v, this is %v", foci.BackendID(b[16:32]), backend)
+	}
+	p = Pos{Segment: le.Uint64(b[32:]), Offset: le.Uint32(b[12:])}
+	if p.Segment == 0 || p.Offset < HeaderSize {
+		return Pos{}, corrupt("length note of %d bytes in segment %d", p.Offset, p.Segment)
+	}
+	return p, nil
+}
+
+// readEnd returns the length note of a directory. A note that is missing or damaged is
+// Corrupt.
+func readEnd(fsys vfs.FS, dir string, backend foci.BackendID) (Pos, error) {
+	b, err := vfs.ReadFile(fsys, fsys.PathJoin(dir, endFile), endSize)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return Pos{}, foci.Errorf(foci.Corrupt, "the length note is missing: %w", err)
+	case err != nil:
+		return Pos{}, foci.Errorf(foci.Corrupt, "read the length note: %w", err)
+	}
+	return parseEnd(b, backend)
+}
+
+// OpenEnd opens the length note, and makes it say p, durably. Where there is no sound
+// note it makes one.
+func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, error) {
+	path := fsys.PathJoin(dir, endFile)
+	have, err := readEnd(fsys, dir, backend)
+	if err != nil {
+		if err := vfs.WriteFile(fsys, path, appendEnd(nil, backend, p)); err != nil {
+			return nil, foci.Errorf(foci.ReadOnly, "make the length note: %w", err)
+		}
+		have = p
+	}
+	f, err := fsys.OpenReadWrite(path, "")
+	if err != nil {
+		return nil, foci.Errorf(foci.ReadOnly, "open the length note: %w", err)
+	}
+	e := &End{file: f, backend: backend, unsynced: true} // perhaps: it may have been written just before the process was killed
+	if have != p {
+		if err = e.Write(p); err == nil {
+			err = e.finish()
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return e, nil
+}
+
+// Write notes that the log has been synced up to p. It waits for the sync under way, and
+// begins none: p becomes durable with the next Sync. After a sync has failed it returns
+// that SyncError for good.
+func (e *End) Write(p Pos) error {
+	if err := e.Wait(); err != nil {
+		return err
+	}
+	if _, err := e.file.WriteAt(appendEnd(make([]byte, 0, endSize), e.backend, p), 0); err != nil {
+		return foci.Errorf(foci.ReadOnly, "write the length note: %w", err)
+	}
+	e.unsynced = true
+	return nil
+}
+
+// Sync begins to make the position written last durable, unless that was done less than
+// [EndBehind] ago. The caller prepares its next records meanwhile.
+func (e *End) Sync() {
+	if now := latency.Now(); e.began == 0 || now-e.began >= EndBehind {
+		e.sync(now)
+	}
+}
+
+func (e *End) sync(now time.Duration) {
+	if !e.unsynced || e.syncing != nil || mutant.On(mutant.NoteUnsynced) {
+		return
+	}
+	done := make(chan error, 1)
+	e.syncing, e.unsynced, e.began = done, false, now
+	go func() { done <- e.file.SyncData() }()
+}
+
+// Wait waits for the sync under way.
+func (e *End) Wait() error {
+	if e.syncing != nil {
+		if err := <-e.syncing; err != nil && e.err == nil {
+			e.err = &SyncError{err}
+		}
+		e.syncing = nil
+	}
+	return e.err
+}
+
+// finish makes the position written last durable.
+func (e *End) finish() error {
+	err := e.Wait()
+	e.sync(latency.Now())
+	return errors.Join(err, e.Wait())
+}
+
+// Close makes the position written last durable and closes the file.
+func (e *End) Close() error { return errors.Join(e.finish(), e.file.Close()) }

@@ -1,0 +1,149 @@
+package segment
+
+import (
+	"encoding/binary"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// Head is a record's decoded head.
+type Head struct {
+	Record        // without its payload
+	Synced uint32 // the segment was synced up to here when it was written
+	Offset uint32
+	Len    uint32 // bytes of head
+	crcs   []byte // of the payload's blocks; aliases what was parsed; none: the hash is its checksum
+}
+
+// Loc is where the record is, in the segment of that number.
+func (h *Head) Loc(segment uint64) Loc {
+	return Loc{Segment: segment, Offset: h.Offset, Head: h.Len, Length: h.Length}
+}
+
+func (h *Head) end() uint32 { return h.Loc(0).end() }
+
+// intact reports whether b, whole blocks of the payload from the first-th on, matches
+// its checksums.
+func (h *Head) intact(b []byte, first uint32) bool {
+	if len(h.crcs) == 0 {
+		return len(b) == 0 || record.ContentHash(h.Op, h.Manifest, h.Meta, b) == h.Hash
+	}
+	for i := first; len(b) > 0; i++ {
+		n := min(Block, len(b))
+		if checksum(b[:n]) != binary.LittleEndian.Uint32(h.crcs[4*i:]) {
+			return false
+		}
+		b = b[n:]
+	}
+	return true
+}
+
+// Sum is the CRC32C of n bytes of the payload from off on, if the head has it: of one whole block.
+func (h *Head) Sum(off, n uint32) (sum uint32, known bool) {
+	if len(h.crcs) == 0 || off%Block != 0 || n != min(Block, h.Length-off) {
+		return 0, false
+	}
+	return binary.LittleEndian.Uint32(h.crcs[4*(off/Block):]), true
+}
+
+// magic is what every record of the segment begins with.
+func (g *Header) magic() []byte {
+	if g.Format < 3 {
+		return binary.LittleEndian.AppendUint32(nil, oldMagic)
+	}
+	return binary.LittleEndian.AppendUint32(nil, g.Salt)
+}
+
+// parseHead decodes the head at the beginning of b, which stands at offset in the
+// segment of that header. ok is false for anything but a whole valid head; there is no
+// reason, because after damage parseHead is called at every byte that may begin one. Meta
+// and Extension alias b; Name, and an id that follows from it, are filled in only when
+// names is set.
+func (g *Header) parseHead(b []byte, offset uint32, names bool) (h Head, ok bool) {
+	if g.Format < 3 {
+		return g.parseOldHead(b, offset, names)
+	}
+	le := binary.LittleEndian
+	if len(b) < fixedSize || le.Uint32(b) != g.Salt {
+		return h, false
+	}
+	h.Synced, h.Offset, h.Kind, h.Op = le.Uint32(b[8:]), offset, Kind(b[12]&15), record.Op(b[12]>>4)
+	s, ok := h.parseNumbers(b)
+	if !ok || !h.plausible() {
+		return h, false
+	}
+	h.Length, h.Len = s.payload, s.head()
+	if uint32(len(b)) < h.Len {
+		return h, false
+	}
+	b = b[:h.Len]
+	if headChecksum(b, offset) != le.Uint32(b[crcAt:]) {
+		return h, false
+	}
+	h.parts(b, &s, names)
+	return h, true
+}
+
+// plausible reports whether a record of this kind could have been written at its offset.
+func (h *Head) plausible() bool {
+	return h.Kind != 0 && h.Kind < numKinds && h.Synced <= h.Offset && (h.Kind != Object || h.Op.Valid())
+}
+
+// parseNumbers decodes what stands before the names; ok is false for what no head has.
+func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
+	flags := b[13]
+	h.Manifest, h.Copy, h.Ballot, h.Absolute = flags&flagManifest != 0, flags&flagCopy != 0, flags&flagBallot != 0, flags&flagAbsolute != 0
+	s.id, s.bucket = flags&flagID != 0, int(b[14])
+	rest := b[15:]
+	number := func() uint64 {
+		v, n := binary.Uvarint(rest)
+		if n <= 0 {
+			ok, rest = false, nil
+			return 0
+		}
+		rest = rest[n:]
+		return v
+	}
+	ok = true
+	key, payload := number(), number()
+	h.Epoch = foci.Epoch(number())
+	h.Entry.Size = payload
+	if flags&flagSize != 0 {
+		h.Entry.Size = number()
+	}
+	meta, ext := uint64(0), uint64(0)
+	if flags&flagMore != 0 {
+		meta, ext = number(), number()
+	}
+	if !ok || max(key, payload, meta, ext) > foci.MaxPayload || len(rest) < 16+len(h.Hash) {
+		return s, false
+	}
+	s.key, s.payload, s.meta, s.ext, s.crcs = int(key), uint32(payload), int(meta), int(ext), crcs(uint32(payload))
+	h.Version = foci.Version{Time: int64(binary.LittleEndian.Uint64(rest)), Nonce: binary.LittleEndian.Uint64(rest[8:])}
+	copy(h.Hash[:], rest[16:])
+	s.fixed = len(b) - len(rest) + 16 + len(h.Hash)
+	return s, s.valid()
+}
+
+// parts decodes what has no fixed length.
+func (h *Head) parts(b []byte, s *shape, names bool) {
+	rest := b[s.names():]
+	take := func(n int) []byte {
+		part := rest[:n:n]
+		rest = rest[n:]
+		return part
+	}
+	bucket, key := take(s.bucket), take(s.key)
+	h.Meta, h.Extension = take(s.meta), take(s.ext)
+	h.crcs = rest[:4*s.crcs]
+	if names {
+		h.Name = foci.Name{Bucket: string(bucket), Key: string(key)}
+	}
+	switch {
+	case s.id:
+		copy(h.ID[:], b[s.fixed:])
+	case h.Kind == Object && names:
+		h.ID = foci.ObjectID(h.Name)
+	}
+}

@@ -1,0 +1,197 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Manifest is the durable list of a log's segments. It is kept twice, so that damage
+// to one file loses nothing; the sound copy with the higher sequence number counts.
+//
+// A method that fails has changed nothing that its caller may rely on: the change
+// may be on the disk or not. It may be called again.
+type Manifest struct {
+	fs      vfs.FS
+	dir     string
+	backend foci.BackendID
+
+	changing sync.Mutex // held during a change, which takes several fsyncs
+	sequence uint64     // of the last attempt to write; guarded by changing
+
+	entries  atomic.Pointer[[]Entry] // as of the last change that was written; never modified
+	horizons atomic.Pointer[[]Horizon]
+}
+
+// manifestFiles are the names of the two copies.
+var manifestFiles = [2]string{"manifest.0", "manifest.1"}
+
+// readManifest returns the manifest that counts, and whether both copies are the same.
+// Without a copy it fails with an error that is [fs.ErrNotExist], without a sound one
+// with Corrupt, unless the disk did not give one: that one may be sound.
+func readManifest(fsys vfs.FS, dir string, backend foci.BackendID) (best list, same bool, err error) {
+	var errs [len(manifestFiles)]error
+	sound := 0
+	for i, name := range manifestFiles {
+		var b []byte
+		var l list
+		if b, errs[i] = vfs.ReadFile(fsys, fsys.PathJoin(dir, name), maxManifest); errs[i] == nil {
+			l, errs[i] = parseManifest(b, backend)
+		}
+		switch {
+		case errs[i] != nil:
+			continue
+		case l.sequence > best.sequence || sound == 0:
+			best, sound = l, 1
+		case l.sequence == best.sequence:
+			sound++
+		}
+	}
+	switch err := errors.Join(errs[:]...); {
+	case sound > 0:
+		return best, sound == len(manifestFiles), nil
+	case errors.Is(errs[0], fs.ErrNotExist) && errors.Is(errs[1], fs.ErrNotExist):
+		return best, false, foci.Errorf(foci.Corrupt, "the manifest of segments is missing: %w", err)
+	case slices.ContainsFunc(errs[:], isOfDisk):
+		return best, false, foci.Errorf(foci.ReadOnly, "read the manifest of segments: %w", err)
+	default:
+		return best, false, foci.Errorf(foci.Corrupt, "no copy of the manifest of segments is sound: %w", err)
+	}
+}
+
+// isOfDisk reports whether a file could not be read although it is there.
+func isOfDisk(err error) bool {
+	var disk syscall.Errno
+	return errors.As(err, &disk) && disk != syscall.ENOENT
+}
+
+// Add lists a segment that has just been created, which seals the one before. No record
+// of the segment may be acknowledged before Add has returned nil.
+func (m *Manifest) Add(number uint64, sealed uint32) error {
+	return m.change(func(l []Entry) ([]Entry, error) {
+		newest := &l[len(l)-1]
+		if number != newest.Number+1 || sealed < HeaderSize {
+			return nil, foci.Errorf(foci.Internal, "segment %d, sealing %d bytes, cannot follow segment %d", number, sealed, newest.Number)
+		}
+		if len(l) >= MaxSegments {
+			return nil, foci.Errorf(foci.ReadOnly, "the log has %d segments, more are not allowed", len(l))
+		}
+		newest.Sealed = sealed
+		return append(l, Entry{Number: number, State: Live}), nil
+	})
+}
+
+// MarkRemoving says that nothing of a segment counts any more: from the next start on it
+// is not replayed. The newest segment cannot be removed, so that the number before a
+// segment's own is always that of the segment that it seals. dropped says what history
+// goes with it, if any does.
+func (m *Manifest) MarkRemoving(number uint64, dropped ...Horizon) error {
+	return m.changes(dropped, func(l []Entry) ([]Entry, error) {
+		i, ok := find(l, number)
+		if !ok || i == len(l)-1 {
+			return nil, foci.Errorf(foci.Internal, "segment %d of %d to %d cannot be removed", number, l[0].Number, l[len(l)-1].Number)
+		}
+		l[i].State = Removing
+		return l, nil
+	})
+}
+
+// MarkRemoved takes a segment off the list. Its file must be gone, durably.
+func (m *Manifest) MarkRemoved(number uint64) error {
+	return m.change(func(l []Entry) ([]Entry, error) {
+		i, ok := find(l, number)
+		if !ok || l[i].State != Removing {
+			return nil, foci.Errorf(foci.Internal, "segment %d is not being removed", number)
+		}
+		return slices.Delete(l, i, i+1), nil
+	})
+}
+
+func find(l []Entry, number uint64) (int, bool) {
+	return slices.BinarySearchFunc(l, number, func(e Entry, n uint64) int {
+		switch {
+		case e.Number < n:
+			return -1
+		case e.Number > n:
+			return 1
+		}
+		return 0
+	})
+}
+
+func (m *Manifest) change(edit func([]Entry) ([]Entry, error)) error { return m.changes(nil, edit) }
+
+// changes writes the list that edit makes of a copy of the present one, with more
+// horizons.
+func (m *Manifest) changes(dropped []Horizon, edit func([]Entry) ([]Entry, error)) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	edited, err := edit(slices.Clone(*m.entries.Load()))
+	if err != nil {
+		return err
+	}
+	horizons := m.Horizons()
+	for _, h := range dropped {
+		horizons = joined(horizons, h)
+	}
+	if err := m.write(edited, horizons); err != nil {
+		return err
+	}
+	m.horizons.Store(&horizons)
+	m.entries.Store(&edited)
+	return nil
+}
+
+// write makes a list durable. A sequence number is used once, also when writing fails:
+// two copies with one number are the same.
+func (m *Manifest) write(entries []Entry, horizons []Horizon) error {
+	m.sequence++
+	l := list{sequence: m.sequence, entries: entries, horizons: horizons}
+	b := l.append(nil, m.backend)
+	for i, name := range manifestFiles {
+		if i > 0 && mutant.On(mutant.ManifestOnce) {
+			break
+		}
+		if err := vfs.WriteFile(m.fs, m.fs.PathJoin(m.dir, name), b); err != nil {
+			return foci.Errorf(foci.ReadOnly, "write the manifest of segments: %w", err)
+		}
+	}
+	return nil
+}
+
+// Len is the number of segments.
+func (m *Manifest) Len() int { return len(*m.entries.Load()) }
+
+// Entries are all segments, oldest first. The caller must not change them.
+func (m *Manifest) Entries() []Entry { return *m.entries.Load() }
+
+// Segment is a segment of the manifest and its file.
+type Segment struct {
+	Entry
+	Size int64 // of the file; 0: there is none, which may be when it is being removed
+}
+
+// Segments returns all segments, oldest first.
+func (m *Manifest) Segments() ([]Segment, error) {
+	entries := *m.entries.Load()
+	out := make([]Segment, len(entries))
+	for i, e := range entries {
+		out[i].Entry = e
+		info, err := m.fs.Stat(m.fs.PathJoin(m.dir, fileName(e.Number)))
+		switch {
+		case err == nil:
+			out[i].Size = info.Size()
+		case e.State == Removing && errors.Is(err, fs.ErrNotExist):
+		default:
+			return nil, foci.Errorf(foci.Corrupt, "segment %d: %w", e.Number, err)
+		}
+	}
+	return out, nil
+}

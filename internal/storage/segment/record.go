@@ -1,0 +1,192 @@
+package segment
+
+import (
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+const (
+	idSize = 64 // of a foci.ID
+	crcAt  = 4  // where a head keeps its own checksum, behind the salt
+
+	// fixedSize is what every head has: salt, checksum, synced, kind and operation, flags,
+	// length of the bucket, version and hash.
+	fixedSize = 4 + 4 + 4 + 1 + 1 + 1 + 16 + 16
+
+	// MaxExtension is the longest extension of a record.
+	MaxExtension = 1 << 10
+
+	// MaxHead is the longest head there can be, in any format.
+	MaxHead = (oldFixedSize + idSize + foci.MaxBucketLen + foci.MaxKeyLen + foci.MaxMetaLen + MaxExtension + 4*(foci.MaxPayload/Block) + 7) &^ 7
+)
+
+var _ = [idSize]byte(foci.ID{})
+
+// The flags of a head.
+const (
+	flagManifest = 1 << iota
+	flagCopy
+	flagBallot
+	flagID // the id is stored; otherwise it follows from the name
+	flagAbsolute
+	flagSize // the size is not the length of the payload, and follows
+	flagMore // lengths of metadata and extension follow; otherwise there is neither
+)
+
+// shape is the lengths of the parts of a head.
+type shape struct {
+	fixed                  int // before what is not a number
+	id                     bool
+	bucket, key, meta, ext int
+	payload                uint32
+	crcs                   uint32 // of the payload
+}
+
+// head is the length of the head.
+func (s *shape) head() uint32 {
+	return uint32(s.names()+s.bucket+s.key+s.meta+s.ext) + 4*s.crcs
+}
+
+// names is where the bucket begins; before it stands the id, if it is stored.
+func (s *shape) names() int {
+	if s.id {
+		return s.fixed + idSize
+	}
+	return s.fixed
+}
+
+// valid reports whether a head may have such lengths.
+func (s *shape) valid() bool {
+	return s.bucket <= foci.MaxBucketLen && s.key <= foci.MaxKeyLen && s.meta <= foci.MaxMetaLen &&
+		s.ext <= MaxExtension && s.payload <= foci.MaxPayload
+}
+
+// crcs is how many checksums a payload has in its head. One block has none: the content
+// hash covers it.
+func crcs(length uint32) uint32 {
+	if length <= Block {
+		return 0
+	}
+	return blocks(length)
+}
+
+func (r *Record) shape() shape {
+	s := shape{
+		fixed: fixedSize, id: r.storesID(), payload: uint32(len(r.Payload)), crcs: crcs(uint32(len(r.Payload))),
+		bucket: len(r.Name.Bucket), key: len(r.Name.Key), meta: len(r.Meta), ext: len(r.Extension),
+	}
+	s.fixed += varintLen(uint64(s.key)) + varintLen(uint64(s.payload)) + varintLen(uint64(r.Epoch))
+	if r.storesSize() {
+		s.fixed += varintLen(r.Entry.Size)
+	}
+	if r.storesMore() {
+		s.fixed += varintLen(uint64(s.meta)) + varintLen(uint64(s.ext))
+	}
+	return s
+}
+
+// varintLen is the length of a number of variable size.
+func varintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
+
+// storesID reports whether the head has the id. That of an object follows from its
+// name, and what is not about an object may have none.
+func (r *Record) storesID() bool {
+	if r.Kind == Object {
+		return r.Op == record.OpChunk
+	}
+	return r.ID != foci.ID{}
+}
+
+func (r *Record) storesSize() bool { return r.Entry.Size != uint64(len(r.Payload)) }
+
+func (r *Record) storesMore() bool { return len(r.Meta)+len(r.Extension) > 0 }
+
+// Space is what the record takes in a segment, in bytes.
+func (r *Record) Space() int64 {
+	s := r.shape()
+	return int64(s.head() + pad8(s.payload))
+}
+
+// appendHead encodes the head of r, which will stand at offset in a segment
+// that is synced up to synced.
+func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
+	start := len(b)
+	le := binary.LittleEndian
+	b = le.AppendUint32(b, salt)
+	b = le.AppendUint32(b, 0) // the checksum, below
+	b = le.AppendUint32(b, synced)
+	flags := r.flags()
+	b = append(b, uint8(r.Kind)|uint8(r.Op)<<4, flags, uint8(len(r.Name.Bucket)))
+	b = binary.AppendUvarint(b, uint64(len(r.Name.Key)))
+	b = binary.AppendUvarint(b, uint64(len(r.Payload)))
+	b = binary.AppendUvarint(b, uint64(r.Epoch))
+	if flags&flagSize != 0 {
+		b = binary.AppendUvarint(b, r.Entry.Size)
+	}
+	if flags&flagMore != 0 {
+		b = binary.AppendUvarint(b, uint64(len(r.Meta)))
+		b = binary.AppendUvarint(b, uint64(len(r.Extension)))
+	}
+	b = le.AppendUint64(b, uint64(r.Version.Time))
+	b = le.AppendUint64(b, r.Version.Nonce)
+	b = append(b, r.Hash[:]...)
+	if flags&flagID != 0 {
+		b = append(b, r.ID[:]...)
+	}
+	b = append(b, r.Name.Bucket...)
+	b = append(b, r.Name.Key...)
+	b = append(b, r.Meta...)
+	b = append(b, r.Extension...)
+	for i := range int(crcs(uint32(len(r.Payload)))) {
+		b = le.AppendUint32(b, r.blockSum(i))
+	}
+	le.PutUint32(b[start+crcAt:], headChecksum(b[start:], offset))
+	return b
+}
+
+// blockSum returns the checksum of the i-th block of the payload.
+func (r *Record) blockSum(i int) uint32 {
+	block := r.Payload[i*Block : min((i+1)*Block, len(r.Payload))]
+	if i >= len(r.Sums) || r.Sums[i] == 0 {
+		return checksum(block)
+	}
+	if invariant.On {
+		invariant.Check(r.Sums[i] == checksum(block), "a known checksum is that of its block")
+	}
+	return r.Sums[i]
+}
+
+// headChecksum is the checksum of a head that stands at offset. The salt in front of it
+// is compared as it is.
+func headChecksum(head []byte, offset uint32) uint32 {
+	crc := ^uint32(0)
+	for range 4 { // as checksum, without memory for the four bytes
+		crc = castagnoli[uint8(crc^offset)] ^ crc>>8
+		offset >>= 8
+	}
+	return crcUpdate(^crc, head[crcAt+4:])
+}
+
+func (r *Record) flags() (f uint8) {
+	for _, is := range [...]struct {
+		set  bool
+		flag uint8
+	}{
+		{r.Manifest, flagManifest},
+		{r.Copy, flagCopy},
+		{r.Ballot, flagBallot},
+		{r.storesID(), flagID},
+		{r.Absolute, flagAbsolute},
+		{r.storesSize(), flagSize},
+		{r.storesMore(), flagMore},
+	} {
+		if is.set {
+			f |= is.flag
+		}
+	}
+	return f
+}

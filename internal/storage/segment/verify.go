@@ -1,0 +1,48 @@
+package segment
+
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// VerifyPayload reads the payload of a record, a block at a time, and compares it with
+// its checksums. It returns buf, which may have grown. Damage is Corrupt.
+func (s *File) VerifyPayload(h *Head, buf []byte) ([]byte, error) {
+	for off := uint32(0); off < h.Length; off += Block {
+		var err error
+		if buf, err = s.AppendRange(buf[:0], h, off, min(Block, h.Length-off)); err != nil {
+			return buf, err
+		}
+	}
+	return buf, nil
+}
+
+// Cached reports whether the byte at a position is in the page cache, or this is
+// unknown: a caller that reads much drops what was not there before.
+func (s *File) Cached(at uint32) bool { return vfs.Cached(s.f, int64(at)) }
+
+// ReadAhead has the disk begin to read n bytes of the record's payload from off on. It is
+// a hint: a long payload is read a block at a time, which would wait for the disk each time.
+func (s *File) ReadAhead(h *Head, off, n uint32) {
+	_ = s.f.Prefetch(int64(h.Offset+h.Len+off), int64(n))
+}
+
+// DropCache drops a range from the page cache.
+func (s *File) DropCache(from, to uint32) { vfs.DropCache(s.f, int64(from), int64(to)-int64(from)) }
+
+// Time measures how long the disk takes to read the bytes from a position on. It reads
+// fewer at the end of the file.
+func (s *File) Time(at uint32, buf []byte) (n int, took time.Duration, err error) {
+	s.DropCache(at, at+uint32(len(buf)))
+	began := time.Now()
+	n, err = readAt(s.f, buf, int64(at))
+	return n, time.Since(began), err
+}
+
+// Uses counts how often a segment was acquired or pinned.
+func (c *Files) Uses() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tick
+}

@@ -1,0 +1,184 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/paxos/promise"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// admit accepts or refuses one item, in log order; an accepted one joins the batch.
+func (c *committer) admit(batch *commitBatch, it *item) {
+	switch {
+	case it.erase:
+		c.erase(batch, it)
+		return
+	case it.prepare != nil:
+		c.promise(batch, it)
+		return
+	case it.from != segment.Loc{}:
+		c.relocate(batch, it)
+		return
+	case it.store == nil && it.rec.Copy:
+		c.carried(batch, it)
+		return
+	case it.store == nil:
+		c.admitControl(batch, it)
+		return
+	}
+	r := &it.store.Record
+	if err := c.outdated(it.store); err != nil {
+		c.refuse(it, err)
+		return
+	}
+	o := c.open(it, &r.ID)
+	if o == nil {
+		return
+	}
+	defer c.plan.close(&r.ID, o)
+	at, found, err := c.plan.find(o, &r.ID, r.Version)
+	if err == nil && found {
+		err = object.SameContent(&at.Entry, &r.Entry)
+		if err == nil && !it.store.Held {
+			err = c.b.disowned(r.ID, r.Op, r.Version)
+		}
+	}
+	if err != nil {
+		c.refuse(it, err)
+		return
+	}
+	if found {
+		c.repeat(it, at.batch)
+		return
+	}
+	if err := c.judge(it.store, &o.sum.Vote); err != nil {
+		c.refuse(it, err)
+		return
+	}
+	after, err := c.plan.next(o, &r.ID, &r.Entry)
+	if err != nil {
+		c.refuse(it, err)
+		return
+	}
+	loc := c.log.Append(it.record())
+	if err := c.plan.add(batch.rows, o, r, after, placed{Placed: index.Placed{Entry: r.Entry, Loc: loc}, batch: batch}, &batch.totals); err != nil {
+		// Rows are put together in memory: only a bug comes here, and the
+		// record is in the batch already.
+		panic(err)
+	}
+	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
+}
+
+// judge returns why a record is refused that the log does not have. vote is of its object.
+func (c *committer) judge(s *wire.Store, vote *record.Vote) error {
+	c.b.evidence(s)
+	err := object.Admit(s, vote.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
+	if err == nil { // a replay does not ask: compaction has moved bases behind appends
+		err = object.Fits(vote, &s.Record.Entry)
+	}
+	if err == nil {
+		err = promise.Fenced(s, vote)
+	}
+	if err == nil {
+		err = c.b.promised(s)
+	}
+	return err
+}
+
+// open is the object of an item, or nil if the index cannot be read and the item was
+// refused. [plan.close] follows it.
+func (c *committer) open(it *item, id *foci.ID) *onWay {
+	if it.seen.batch < c.gone {
+		it.seen.known = false // what it says may be outdated
+	}
+	o, err := c.plan.open(id, &it.seen)
+	if err != nil {
+		c.refuse(it, err)
+		return nil
+	}
+	return o
+}
+
+// relocate adds the copy of a record to the batch, or drops a record, if the object's
+// log still has it at the old place. Otherwise there is nothing to be done.
+func (c *committer) relocate(batch *commitBatch, it *item) {
+	r := &it.rec.Record
+	o := c.open(it, &r.ID)
+	if o == nil {
+		return
+	}
+	defer c.plan.close(&r.ID, o)
+	at, found := placed{Placed: index.Placed{Entry: r.Entry, Loc: it.from}}, true
+	var err error
+	// If nothing of the object is on its way, the index is as compaction has seen it.
+	if !it.seen.known || len(o.entries) > 0 {
+		at, found, err = c.plan.find(o, &r.ID, r.Version)
+	}
+	if err != nil {
+		c.refuse(it, err)
+		return
+	}
+	if !found || at.Loc != it.from && !mutant.On(mutant.StaleCopy) {
+		c.repeat(it, at.batch) // readers must find the other place before the segment goes
+		return
+	}
+	if it.drop {
+		at.batch = batch
+		err = c.plan.remove(batch.rows, o, r, at, &batch.totals)
+	} else {
+		loc := c.log.Append(it.rec)
+		err = c.plan.move(batch.rows, o, r, at.Loc, placed{Placed: index.Placed{Entry: r.Entry, Loc: loc}, batch: batch})
+	}
+	if err != nil {
+		panic(err) // as in admit
+	}
+	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
+}
+
+// repeat answers for a record that is stored already, or will be with its batch.
+func (c *committer) repeat(it *item, batch *commitBatch) {
+	if batch != nil {
+		waits, err := batch.share(it)
+		if waits {
+			return
+		}
+		if err != nil { // durable, but not visible
+			c.refuse(it, err)
+			return
+		}
+	}
+	c.b.queue.finish(*it)
+	it.done(true, nil)
+}
+
+func (c *committer) refuse(it *item, err error) {
+	c.b.queue.finish(*it)
+	it.done(false, err)
+}
+
+// admitControl adds an epoch or a watermark, unless it changes nothing, or a hint.
+func (c *committer) admitControl(batch *commitBatch, it *item) {
+	switch it.rec.Kind {
+	case segment.Epoch:
+		if c.adopt(batch, it) {
+			return
+		}
+	case segment.Watermark:
+		raised := c.watermarks.Raise(watermarkOf(it.rec))
+		if len(raised) > index.MaxWatermarks {
+			c.refuse(it, foci.Errorf(foci.TooLarge, "the watermarks of a backend may have at most %d ranges", index.MaxWatermarks))
+			return
+		}
+		c.watermarks = raised
+	case segment.Hint, segment.Unhint:
+		if err := hintRow(batch.rows, it.rec); err != nil {
+			panic(err) // as in admit
+		}
+	}
+	c.log.Append(it.rec)
+	batch.items = append(batch.items, *it)
+}

@@ -1,0 +1,249 @@
+package store
+
+import (
+	"errors"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// sweep is the compaction of one segment.
+type sweep struct {
+	k      *compactor
+	number uint64
+	sealed uint32
+	file   *segment.Reading
+	judge  judge
+	fates  []fate // of its records, in their order, as far as they are known: a byte each
+	record int    // the one that walk has in hand
+
+	keep    uint64 // bytes of the records that must be copied or carried
+	waits   uint64 // of these, history that stays because an older record is left
+	drops   bool   // it has records that are dropped
+	control bool   // it has records that are not about an object
+
+	// Of these, it has:
+	epoch, watermark bool
+	hints            map[Hint]bool
+	settled          bool // a hint that is not kept any more, which no older segment has
+
+	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
+	// extend the backend's retention during the sweep.
+	retention compaction.Retention
+}
+
+// compact compacts a segment, unless most of its garbage is history that must be kept.
+// Until the manifest says that the segment is being removed nothing has changed but the
+// places of records, and any error leaves the segment as it is.
+func (k *compactor) compact(s compaction.Segment) error {
+	file, err := k.b.files.Acquire(s.Number)
+	if err != nil {
+		return err
+	}
+	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file, judge: judge{b: k.b, segment: s.Number, now: k.b.opts.Now()}}
+	w.retention = k.b.retention()
+	err = w.copyAll(s)
+	file.Done()
+	if errors.Is(err, errNotWorth) {
+		return nil
+	}
+	if err == nil && w.settled { // the segment will not be replayed: the index must know
+		err = k.b.flushIndex()
+	}
+	if err == nil && !mutant.On(mutant.DropBeforeMark) {
+		err = w.markRemoving()
+	}
+	if err != nil {
+		k.copied.leave(s.Number)
+		return err
+	}
+	return w.finish()
+}
+
+// finish removes a segment that has been copied. The manifest says that it is being
+// removed; so the next start does this, if an error ends it here.
+func (w *sweep) finish() error {
+	if w.drops {
+		file, err := w.k.b.files.Acquire(w.number)
+		switch {
+		case errors.Is(err, segment.ErrRemoved): // and only the manifest does not say so yet
+		case err != nil:
+			return err
+		default:
+			w.file = file
+			err = w.drop()
+			file.Done()
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return w.k.remove(w.number, uint64(w.sealed))
+}
+
+// resume ends the removals that an error has interrupted.
+func (k *compactor) resume() error {
+	for _, e := range k.manifest.Entries() {
+		if e.State != segment.Removing || k.chooser.Left()[e.Number] != "" {
+			continue
+		}
+		w := &sweep{k: k, number: e.Number, sealed: e.Sealed, drops: true}
+		if err := k.attempt(e.Number, w.finish); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyAll copies what the segment has that counts, control records first.
+func (w *sweep) copyAll(s compaction.Segment) error {
+	if err := w.lookAt(s); err != nil {
+		return err
+	}
+	if w.keep > 0 {
+		if err := w.k.copied.note(w.number); err != nil {
+			return err
+		}
+	}
+	err := w.carryControl()
+	if err == nil {
+		err = w.walk(w.copy, except(mutant.On(mutant.StaleCopy), dead, dropped)...)
+	}
+	return errors.Join(err, w.k.flight.wait())
+}
+
+// copy has a record that counts written again at the end of the log. All of it is read
+// and verified before.
+func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
+	if h.Kind != segment.Object {
+		return nil
+	}
+	if err := w.look(); err != nil {
+		return err
+	}
+	p, seen, found, err := w.k.b.placeOf(&h.ID, h.Version)
+	if err != nil || (!found || p.Loc != loc) && !mutant.On(mutant.StaleCopy) {
+		return err
+	}
+	whole, err := w.file.Read(loc)
+	if err != nil {
+		return err
+	}
+	rec := whole.Record
+	rec.Copy = true
+	return w.send(item{rec: &rec, from: loc, seen: seen})
+}
+
+// send queues an item of compaction. It waits for the pace, and for room in memory.
+func (w *sweep) send(it item) error {
+	k := w.k
+	bytes := it.space()
+	busy := k.busy()
+	most, records := int64(maxFlight), maxFlightRecords
+	if busy && !k.pace.urgent {
+		most, records = busyFlight, busyRecords
+		if k.pace.pressed { // as many as there are others
+			most, records = 4*busyFlight, max(busyRecords, k.b.queue.len()-k.flight.len())
+		}
+		k.note(func(c *CompactionStats) { c.Paused = "others are served" })
+	} else {
+		k.note(func(c *CompactionStats) { c.Paused = "" })
+	}
+	if !k.pace.wait(bytes, busy, k.b.closing) {
+		return errClosed()
+	}
+	if err := k.flight.enter(bytes, most, records); err != nil {
+		return err
+	}
+	k.pace.resume()
+	it.reserved = true
+	then := it.done
+	it.done = func(dup bool, err error) {
+		if then != nil {
+			then(dup, err)
+		}
+		if err == nil && !dup {
+			k.note(func(c *CompactionStats) { c.Copied += uint64(bytes) })
+		}
+		k.flight.leave(bytes, err)
+	}
+	for {
+		err := k.b.queue.put(it)
+		if foci.KindOf(err) != foci.Busy {
+			if err != nil {
+				k.flight.leave(bytes, err)
+			}
+			return err
+		}
+		if !k.sleep(fullQueue) {
+			k.flight.leave(bytes, errClosed())
+			return errClosed()
+		}
+	}
+}
+
+// busy reports whether others are served, or were just now: records of theirs wait, or
+// content is read. Compaction takes the time of a processor from both.
+func (k *compactor) busy() bool {
+	now, reads := time.Now(), k.b.files.Uses()
+	if reads != k.reads || k.b.queue.len() > k.flight.len() {
+		k.reads, k.idle = reads, now.Add(serving)
+	}
+	return now.Before(k.idle)
+}
+
+// serving is how long after its last record or read a backend counts as serving.
+const serving = 10 * time.Millisecond
+
+// fullQueue is how long compaction waits when the queue has no room for it.
+const fullQueue = 5 * time.Millisecond
+
+func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.b.closing) }
+
+// remove removes a segment of which nothing counts any more.
+func (k *compactor) remove(number, bytes uint64) error {
+	if !mutant.On(mutant.UnlinkBeforeFlush) {
+		if err := k.b.flushIndex(); err != nil {
+			return err
+		}
+	}
+	if mutant.On(mutant.DropBeforeMark) {
+		if err := k.manifest.MarkRemoving(number); err != nil {
+			return err
+		}
+	}
+	if err := k.b.files.Remove(number, k.b.closing); err != nil {
+		return err
+	}
+	if err := k.manifest.MarkRemoved(number); err != nil {
+		return err
+	}
+	k.b.segments.Store(uint64(k.manifest.Len()))
+	k.chooser.Removed(number)
+	k.note(func(c *CompactionStats) { c.Removed, c.Freed = c.Removed+1, c.Freed+bytes })
+	return nil
+}
+
+// flushIndex writes the index out: rows that were deleted do not come back, and none on
+// the disk points at a segment that is removed. It does not wait for an index that fails, or has no space, meanwhile.
+func (b *Backend) flushIndex() error {
+	x := b.index
+	ended := make(chan error, 1)
+	go func() { ended <- x.Flush() }()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-x.Gone():
+			return b.noSpace(index.ErrGone.Error())
+		case <-x.Full():
+			return b.noSpace(indexWaits)
+		case <-b.closing:
+			return errClosed()
+		}
+	}
+}

@@ -1,0 +1,308 @@
+package store
+
+import (
+	"errors"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// compactor gives the space of what does not count any more back to the disk, segment
+// by segment. Its goroutine begins when the backend takes records.
+type compactor struct {
+	b        *Backend
+	manifest *segment.Manifest
+	chooser  compaction.Chooser
+	backlog  compaction.Backlog
+	copied   originals
+	flight   flight
+	pace     pace
+	began    time.Time
+	reads    uint64    // of others until now
+	idle     time.Time // when the backend will be, if nothing more is asked of it
+	told     string    // why it is interrupted; empty: it is not
+
+	ask   chan chan<- error // a caller wants all garbage compacted, and hears how it ended
+	look  chan struct{}     // the disk has become full, or a segment was sealed
+	soon  chan struct{}     // like ask, but the caller does not wait for the end
+	ended chan struct{}
+
+	mu    sync.Mutex // guards stats
+	stats CompactionStats
+}
+
+// CompactionStats is what the compaction of a backend has done since its start, and
+// what it does now.
+type CompactionStats struct {
+	Log     uint64 // bytes of all segments
+	Live    uint64 // bytes of these that are content of objects
+	Asked   bool   // a caller has asked for it, and it has not ended
+	Ended   int64  // when the last one that was asked for did, in nanoseconds since 1970; 0: none
+	Running uint64 // the segment that is compacted; 0: none
+	Paused  string // why that does not go on at full speed; empty: it does
+	Copied  uint64 // bytes
+	Dropped uint64 // records of history
+	Freed   uint64 // bytes of segments that were removed
+	Removed uint64 // segments
+	Left    int    // segments that cannot be compacted, because something of them cannot be read
+	Why     string // about one of these
+}
+
+// What of the settings is not worth one.
+const (
+	compactEvery   = 5 * time.Second
+	recheckHistory = time.Minute // or once there is more garbage
+	indexSlack     = 8 * mib     // left for the index on a full disk
+)
+
+func (b *Backend) startCompaction(m *segment.Manifest) {
+	k := &compactor{
+		b: b, manifest: m, began: time.Now(), pace: pace{rate: &b.compactRate},
+		chooser: compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
+		ask:     make(chan chan<- error), look: make(chan struct{}, 1), soon: make(chan struct{}, 1), ended: make(chan struct{}),
+	}
+	k.copied.b, k.copied.manifest = b, m
+	k.copied.read()
+	k.flight.changed.L = &k.flight.mu
+	b.compaction.Store(k)
+	k.look <- struct{}{} // a node that is often restarted must not fall behind
+	go k.work()
+}
+
+// Compact compacts every segment with enough garbage, those included that were left
+// before, and returns when none is left.
+//
+// Kinds of errors: ReadOnly, NotReady, Closed.
+func (b *Backend) Compact() error {
+	if err := b.enterUse(); err != nil {
+		return err
+	}
+	k := b.compaction.Load()
+	b.leaveUse()
+	if k == nil {
+		return b.refusal()
+	}
+	ended := make(chan error, 1)
+	select {
+	case k.ask <- ended:
+	case <-k.ended:
+		return errClosed()
+	}
+	return <-ended
+}
+
+// CompactSoon has every segment with enough garbage compacted, as Compact does, but does
+// not wait for that.
+//
+// Kinds of errors: ReadOnly, NotReady, Closed.
+func (b *Backend) CompactSoon() error {
+	if err := b.refusal(); err != nil {
+		return err
+	}
+	k := b.compaction.Load()
+	if k == nil {
+		return foci.Errorf(foci.NotReady, "backend %s is starting", b.id.Short())
+	}
+	k.note(func(c *CompactionStats) {
+		c.Asked = true
+		select {
+		case k.soon <- struct{}{}:
+		default:
+		}
+	})
+	return nil
+}
+
+// wakeCompaction says that the disk is full, or that a segment was sealed.
+func (b *Backend) wakeCompaction() {
+	if k := b.compaction.Load(); k != nil {
+		select {
+		case k.look <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (k *compactor) work() {
+	defer close(k.ended)
+	every := time.NewTicker(compactEvery)
+	defer every.Stop()
+	for {
+		var asked chan<- error
+		wanted := false
+		select {
+		case <-k.b.closing:
+			return
+		case asked = <-k.ask:
+			k.chooser.Again()
+		case <-k.soon:
+			wanted = true
+			k.chooser.Again()
+		case <-k.look:
+		case <-every.C:
+		}
+		var err error
+		if asked != nil || wanted || !k.b.opts.NoCompaction {
+			err = k.all()
+		}
+		if wanted {
+			k.note(func(c *CompactionStats) {
+				c.Asked = len(k.soon) > 0 // again, meanwhile
+				if err == nil {
+					c.Ended = k.b.opts.Now()
+				}
+			})
+		}
+		if asked != nil {
+			asked <- err
+		}
+	}
+}
+
+// all compacts segments until none is worth it.
+func (k *compactor) all() error {
+	if err := k.stopped(); err != nil {
+		return err
+	}
+	if err := k.resume(); err != nil {
+		return err
+	}
+	for {
+		s, ok, err := k.choose()
+		if err != nil || !ok {
+			return err
+		}
+		if err := k.attempt(s.Number, func() error { return k.compact(s) }); err != nil {
+			return err
+		}
+	}
+}
+
+// attempt works on a segment. One that cannot be read is left, and the others go on;
+// other errors are returned.
+func (k *compactor) attempt(number uint64, work func() error) error {
+	k.note(func(c *CompactionStats) { c.Running = number })
+	k.pace.resume()
+	err := work()
+	k.note(func(c *CompactionStats) { c.Running, c.Paused = 0, "" })
+	switch kind := foci.KindOf(err); {
+	case err == nil:
+		k.told = ""
+		return nil
+	case kind == foci.Closed:
+		return err
+	case kind == foci.ReadOnly || kind == foci.Busy || kind == foci.NotReady:
+		if why := err.Error(); why != k.told { // else a full disk fills the log, and the list of events
+			k.told = why
+			k.b.log.Warn("compaction is interrupted", "segment", number, "err", err)
+		}
+		return err
+	}
+	k.b.log.Error("a segment cannot be compacted, it is left as it is", "segment", number, "err", err)
+	k.chooser.Leave(number, err.Error())
+	k.note(func(c *CompactionStats) { c.Why = err.Error() })
+	return nil
+}
+
+func (k *compactor) note(change func(*CompactionStats)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	change(&k.stats)
+}
+
+// choose returns the segment that is compacted next.
+func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
+	if err := k.stopped(); err != nil {
+		return compaction.Segment{}, false, err
+	}
+	all, _, live := k.segments()
+	k.note(func(c *CompactionStats) { c.Left = len(k.chooser.Left()) })
+	space := k.b.space()
+	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
+	k.pace.urgent = space.Tight
+	k.pace.pressed = k.backlog.Presses(pending, live, uint64(k.b.opts.SegmentBytes))
+	return s, ok, nil
+}
+
+// segments returns the segments that can be compacted: all of their records are in the
+// index.
+func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64) {
+	entries := k.manifest.Entries()
+	live := k.b.live.clone()
+	visible := k.b.visibleSegment.Load()
+	for i := range entries {
+		e := &entries[i]
+		total += uint64(e.Sealed)
+		alive += live[e.Number].Bytes
+		if e.Sealed > 0 && e.State == segment.Live && e.Number < visible {
+			sealed = append(sealed, compaction.Segment{Number: e.Number, Bytes: uint64(e.Sealed) - segment.HeaderSize, Live: live[e.Number].Bytes})
+		}
+	}
+	return sealed, total + k.b.visibleBytes.Load(), alive
+}
+
+// space is what a compaction may take of the disk: all but a little, the reserved
+// space included, since it gives back more.
+func (b *Backend) space() compaction.Space {
+	free, ok := vfs.Free(b.opts.FS, b.opts.Dir)
+	if !ok {
+		return compaction.Space{Free: math.MaxInt64}
+	}
+	return compaction.Space{
+		Free:  free - min(free, indexSlack),
+		Tight: free < uint64(max(b.opts.ReserveBytes, 0)+2*b.opts.SegmentBytes),
+	}
+}
+
+// stopped returns why nothing can be compacted now.
+func (k *compactor) stopped() error {
+	select {
+	case <-k.b.closing:
+		return errClosed()
+	default:
+	}
+	if e := k.b.stopped.Load(); e != nil {
+		return e
+	}
+	if why := k.b.index.Trouble(); why != "" {
+		return k.b.noSpace(why)
+	}
+	if k.b.index.IsFull() {
+		return k.b.noSpace(indexWaits)
+	}
+	return nil
+}
+
+// awaitCompaction waits for the compactor to end; closing is closed.
+func (b *Backend) awaitCompaction() {
+	if k := b.compaction.Load(); k != nil {
+		<-k.ended
+	}
+}
+
+// CompactionStats is a snapshot.
+func (b *Backend) CompactionStats() (s CompactionStats) {
+	k := b.compaction.Load()
+	if k == nil {
+		return s
+	}
+	k.mu.Lock()
+	s = k.stats
+	k.mu.Unlock()
+	_, s.Log, s.Live = k.segments()
+	return s
+}
+
+// addCompaction adds what the stats say of compaction.
+func (b *Backend) addCompaction(s *Stats) {
+	c := b.CompactionStats()
+	s.LogBytes, s.LiveBytes, s.Compacts, s.Paused = c.Log, c.Live, c.Running, c.Paused
+	s.Copied, s.Freed, s.Dropped, s.Left = c.Copied, c.Freed, c.Dropped, c.Left
+}
+
+var errNotWorth = errors.New("little of the segment can be dropped yet")

@@ -1,0 +1,230 @@
+package store
+
+import (
+	"io"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// Content is the payload of an answer to a fetch. ReadAt reads it from the segments a
+// block at a time and verifies each block before it returns a byte of it. So little of
+// it is in memory, and damage ends the reading with Corrupt.
+//
+// It holds no file open between two reads; when the backend is closed meanwhile, ReadAt
+// fails with Closed. One goroutine at a time may use it; it is read in order.
+type Content struct {
+	b     *Backend
+	id    foci.ID
+	parts []payloadPart
+	size  int64
+
+	at    int64          // of the next byte that is read
+	part  int            // the part that it is in
+	done  uint32         // bytes of that part before it
+	head  *segment.Head  // of that part, once it has been read
+	block []byte         // verified bytes that come next
+	sum   uint32         // of the block, as it was read
+	known bool           // sum is that of what ReadAt has returned last
+	spare *buffer.Buffer // memory of block
+}
+
+// aheadFrom is the least number of bytes for which the disk is asked to read ahead.
+const aheadFrom = 4 * segment.Block
+
+// payloadPart is a range of one record's payload.
+type payloadPart struct {
+	version foci.Version
+	loc     segment.Loc // where the record was; compaction may have moved it since
+	off, n  uint32
+}
+
+// Size is how many bytes there are.
+func (c *Content) Size() int64 { return c.size }
+
+// Held is about how much memory it takes besides one block.
+func (c *Content) Held() int64 { return int64(len(c.parts))*56 + segment.MaxHead }
+
+// add appends a range; h is the record's head if it has been read.
+func (c *Content) add(p *index.Placed, h *segment.Head, off, n uint32) {
+	if n == 0 {
+		return
+	}
+	if len(c.parts) == 0 {
+		c.head = h
+	}
+	c.parts = append(c.parts, payloadPart{p.Entry.Version, p.Loc, off, n})
+	c.size += int64(n)
+}
+
+// ReadAt reads the bytes after those read last; off must be their position.
+//
+// Kinds of errors: Corrupt, Closed, NotReady, Invalid, Gone (the version was reclaimed
+// meanwhile, see [Options.HistoryAge]).
+func (c *Content) ReadAt(p []byte, off int64) (int, error) {
+	if off != c.at {
+		return 0, foci.Errorf(foci.Invalid, "content is read in order: byte %d is next, not %d", c.at, off)
+	}
+	n := 0
+	c.known = false
+	for n < len(p) {
+		if len(c.block) == 0 {
+			if err := c.next(p[n:]); err != nil {
+				return n, err
+			}
+			c.known = c.known && n == 0 && len(c.block) == len(p)
+		}
+		k := copy(p[n:], c.block) // it copies nothing if the block was read into p
+		n, c.block = n+k, c.block[k:]
+		c.at += int64(k)
+	}
+	return n, nil
+}
+
+// Sum is the CRC32C of the bytes that ReadAt has returned last, if they were one whole block,
+// which was verified by it.
+func (c *Content) Sum() (sum uint32, known bool) { return c.sum, c.known }
+
+// Close gives up the rest.
+func (c *Content) Close() error {
+	c.spare.Free()
+	c.parts, c.head, c.block, c.spare = nil, nil, nil, nil
+	return nil
+}
+
+// all appends the rest to dst.
+func (c *Content) all(dst []byte) ([]byte, error) {
+	at := len(dst)
+	if n := at + int(c.size-c.at); n > cap(dst) {
+		dst = append(make([]byte, 0, n), dst...)
+	}
+	dst = dst[:at+int(c.size-c.at)]
+	_, err := c.ReadAt(dst[at:], c.at)
+	return dst, err
+}
+
+// next reads and verifies the next block, into p if it is long enough; io.EOF after the last one.
+func (c *Content) next(p []byte) error {
+	if c.part >= len(c.parts) {
+		return io.EOF
+	}
+	if err := c.b.enterUse(); err != nil {
+		return err
+	}
+	defer c.b.leaveUse()
+	return c.load(p)
+}
+
+// load is next for a block that exists, of a backend that is in use.
+func (c *Content) load(p []byte) error {
+	first := true
+	return again(func() error {
+		if !first {
+			if err := c.follow(&c.parts[c.part]); err != nil {
+				return err
+			}
+		}
+		first = false
+		return c.loadPart(p)
+	})
+}
+
+// follow finds the place to which compaction has moved a record.
+func (c *Content) follow(part *payloadPart) error {
+	p, _, found, err := c.b.placeOf(&c.id, part.version)
+	if err == nil && !found {
+		err = foci.Errorf(foci.Gone, "version %v was reclaimed while it was read: a newer one has replaced it", part.version)
+	}
+	part.loc, c.head = p.Loc, nil
+	return err
+}
+
+func (c *Content) loadPart(p []byte) error {
+	part := &c.parts[c.part]
+	r, err := c.b.files.Acquire(part.loc.Segment)
+	if err != nil {
+		return err
+	}
+	defer r.Done()
+	if c.head == nil {
+		if c.head, err = r.ReadHead(part.loc); err == nil {
+			err = sameObject(c.head, &c.id)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if c.done == 0 && part.n > aheadFrom {
+		r.ReadAhead(c.head, part.off, part.n)
+	}
+	from := part.off + c.done
+	n := min(part.n-c.done, segment.Block-from%segment.Block)
+	if most := int(min(segment.Block, c.head.Length)); len(p) < most {
+		if c.spare == nil || cap(c.spare.B) < most {
+			c.spare.Free()
+			c.spare = buffer.New(most)
+		}
+		p = c.spare.B
+	}
+	if c.block, err = r.AppendRange(p[:0], c.head, from, n); err != nil {
+		c.block = nil
+		return err
+	}
+	c.sum, c.known = c.head.Sum(from, n)
+	if c.done += n; c.done == part.n {
+		c.part, c.done, c.head = c.part+1, 0, nil
+	}
+	return nil
+}
+
+// Open is [Backend.Fetch] without the payload, which is read from the returned
+// content. Its first block has been read and verified.
+//
+// Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
+// reclaimed meanwhile), Closed.
+func (b *Backend) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err error) {
+	c = &Content{b: b, id: f.ID}
+	if err := b.enterUse(); err != nil {
+		return rep, c, err
+	}
+	defer b.leaveUse()
+	err = again(func() error {
+		*c = Content{b: b, id: f.ID}
+		rep, err = b.openContent(f, c)
+		return err
+	})
+	return rep, c, err
+}
+
+func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, err error) {
+	places, more, err := b.entries(f)
+	if err != nil || len(places) == 0 {
+		return rep, err
+	}
+	rep.More = more
+	rep.Entries = make([]wire.FetchedEntry, len(places))
+	for i := range places {
+		rep.Entries[i].Entry = places[i].Entry
+	}
+	a := answering{b: b, f: f, rep: &rep, content: c}
+	goOn := true
+	for i := 0; i < len(places) && goOn && err == nil; i++ {
+		goOn, err = a.add(i, &places[i])
+	}
+	if err == nil {
+		err = a.voids(places)
+	}
+	if err == nil {
+		rep.Since, err = b.since(f)
+	}
+	if err == nil && c.size > 0 {
+		err = c.load(nil)
+	}
+	if err != nil {
+		return wire.FetchReply{}, err
+	}
+	return rep, nil
+}

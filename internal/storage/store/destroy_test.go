@@ -1,0 +1,91 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
+)
+
+// TestDestroyLeavesOtherRepairsAlone: a repair of an old record names the watermark that it has
+// seen. Most tombstones that are destroyed elsewhere do not change that, and the ranges of the
+// watermarks stay few.
+func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
+	b := open(t, testOptions(vfs.NewCrashable()))
+	defer closeIt(t, b)
+	other := storetest.Record(record.OpPut, "other", 1, nil, nil).ID
+	const n = 100
+	changes, was := 0, b.Watermark(other)
+	for i := range n {
+		r := storetest.Record(record.OpRemove, fmt.Sprint(i), int64(n+i), nil, nil)
+		stores(t, b, storetest.NewModel(), r)
+		gone, err := b.Destroy([]foci.ID{r.ID}, []foci.Version{r.Version})
+		if err != nil || !gone[0] || b.Watermark(r.ID).Version.Less(r.Version) {
+			t.Fatal(gone, err, b.Watermark(r.ID))
+		}
+		if now := b.Watermark(other); now != was {
+			changes, was = changes+1, now
+		}
+		if ranges := len(b.watermarks.Load().Ranges()); ranges > maxRaised+2 {
+			t.Fatalf("%d ranges with watermarks", ranges)
+		}
+	}
+	if changes > n/5 {
+		t.Errorf("the watermark of another object has changed %d times", changes)
+	}
+}
+
+// TestDestroyForgetsNothingElse: a backend has forgotten a part of the ring and owns it again.
+// A tombstone is destroyed. The scrub still notices when the index loses what was stored since.
+func TestDestroyForgetsNothingElse(t *testing.T) {
+	b := open(t, testOptions(vfs.NewCrashable()))
+	defer closeIt(t, b)
+	m := storetest.NewModel()
+	stores(t, b, m, storetest.Record(record.OpPut, "old", 1, nil, nil))
+	if _, err := b.Forget(context.Background(), []ring.Arc{{First: 0, Last: math.MaxUint64}}, 1, func(int) {}); err != nil {
+		t.Fatal(err)
+	}
+	lives, removed := storetest.Record(record.OpPut, "lives", 2, nil, nil), storetest.Record(record.OpRemove, "removed", 3, nil, nil)
+	stores(t, b, m, lives, removed)
+	if gone, err := b.Destroy([]foci.ID{removed.ID}, []foci.Version{removed.Version}); err != nil || !gone[0] {
+		t.Fatal(gone, err)
+	}
+	for _, c := range []struct {
+		r    record.Record
+		want bool
+	}{{lives, false}, {removed, true}} {
+		p, _, _, err := b.placeOf(&lives.ID, lives.Version)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if may, err := b.mayLack(&c.r.ID, &c.r.Entry, p.Loc); err != nil || may != c.want {
+			t.Errorf("%v: the index may lack it: %t, want %t, %v", c.r.Name, may, c.want, err)
+		}
+	}
+}
+
+// TestDestroyBesideRottenTombstone: the first of some tombstones cannot be read. The second one
+// is destroyed.
+func TestDestroyBesideRottenTombstone(t *testing.T) {
+	disk := vfs.NewCrashable()
+	b := open(t, testOptions(disk))
+	defer closeIt(t, b)
+	rotten, sound := storetest.Record(record.OpRemove, "rotten", 1, nil, nil), storetest.Record(record.OpRemove, "sound", 2, nil, nil)
+	stores(t, b, storetest.NewModel(), rotten, sound)
+	p, _, _, err := b.placeOf(&rotten.ID, rotten.Version)
+	if err != nil {
+		t.Fatal(err)
+	}
+	flip(t, disk, fmt.Sprintf("/backend/segments/%016x.seg", p.Loc.Segment), int(p.Loc.Offset)+40)
+	gone, err := b.Destroy([]foci.ID{rotten.ID, sound.ID}, []foci.Version{rotten.Version, sound.Version})
+	if err != nil || !slices.Equal(gone, []bool{false, true}) {
+		t.Errorf("gone: %v, %v", gone, err)
+	}
+}

@@ -1,0 +1,100 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// erase forgets an object, if it is still as Forget has seen it. Else it has a new record,
+// and stays.
+func (c *committer) erase(batch *commitBatch, it *item) {
+	r, saw := &it.rec.Record, it.seen.sum
+	o := c.open(it, &r.ID)
+	if o == nil {
+		return
+	}
+	defer c.plan.close(&r.ID, o)
+	if o.sum.Vote != saw.Vote || o.sum.Total > saw.Total { // fewer: compaction has dropped history
+		c.repeat(it, nil)
+		return
+	}
+	if err := c.plan.all(o, &r.ID); err != nil {
+		c.refuse(it, err)
+		return
+	}
+	destroyed := onlyTombstone(&o.sum) && !c.watermarks.Of(r.ID.Prefix()).Version.Less(o.sum.Vote.Base)
+	batch.forgets = batch.forgets || !destroyed
+	if err := c.plan.erase(batch, o, r); err != nil {
+		panic(err) // as in admit
+	}
+	if !batch.erases { // sums that were saved at the same position would be taken for those after it
+		c.log.Append(&segment.Record{Kind: segment.Mark})
+	}
+	batch.items, batch.ids, batch.erases = append(batch.items, *it), append(batch.ids, r.ID), true
+}
+
+// all notes every transaction of an object as superseded.
+func (p *plan) all(o *onWay, id *foci.ID) (err error) {
+	p.stale = p.stale[:0]
+	for at := range p.since(o, id, foci.Version{}, &err) {
+		p.stale = append(p.stale, at)
+	}
+	return err
+}
+
+// erase deletes all rows of an object; all has found its transactions.
+func (p *plan) erase(batch *commitBatch, o *onWay, r *record.Record) error {
+	rows, before := batch.rows, &o.sum
+	for i := range p.stale {
+		at := &p.stale[i]
+		batch.totals.Records--
+		batch.totals.Bytes -= uint64(at.Entry.Length)
+		if !at.Entry.Version.Less(before.Vote.Base) {
+			p.live.ends(at.Loc)
+		}
+		if before.Total == 1 { // it has no row of its own
+			continue
+		}
+		if err := rows.DeleteVersion(&r.ID, at.Entry.Version); err != nil {
+			return err
+		}
+	}
+	batch.totals.Objects--
+	if r.Op != record.OpChunk {
+		if err := rows.DeleteName(r.Name); err != nil {
+			return err
+		}
+	}
+	batch.changes = p.change(batch.changes, &r.ID, before, &index.Summary{Set: before.Set})
+	o.sum, o.first = index.Summary{}, placed{}
+	o.entries = append(o.entries, placed{batch: batch, clear: true})
+	return rows.DeleteObject(&r.ID)
+}
+
+// noteErased has the index say, with the rows of a batch, that the records of what was
+// forgotten need none: a scrub would take that for damage.
+func (c *committer) noteErased(batch *commitBatch) error {
+	end := c.log.End()
+	return batch.rows.SetForgotten(c.b.changeForgotten(func(f *index.Forgotten) index.Forgotten {
+		return index.Forgotten{Until: end, Arcs: f.Arcs}
+	}))
+}
+
+func (b *Backend) changeForgotten(change func(*index.Forgotten) index.Forgotten) *index.Forgotten {
+	for {
+		before := b.forgotten.Load()
+		after := change(before)
+		if b.forgotten.CompareAndSwap(before, &after) {
+			return &after
+		}
+	}
+}
+
+// eraseItem forgets an object, of which h is any record.
+func eraseItem(h *record.Record, seen sighting, done func(dup bool, err error)) item {
+	rec := &segment.Record{Kind: segment.Object}
+	rec.ID, rec.Name, rec.Op = h.ID, h.Name, h.Op
+	return item{rec: rec, erase: true, seen: seen, reserved: true, done: done}
+}

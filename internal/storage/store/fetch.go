@@ -1,0 +1,161 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// maxFetchedMeta bounds the metadata in one answer, which is not counted by
+// the request.
+const maxFetchedMeta = 1 * mib
+
+var errMisplaced = errors.New("it points at a record of another object")
+
+// Fetch reads an object's log and content as [wire.Fetch] says. It appends the content
+// to dst[:0]. An object without transactions in the range has no entries; that is no
+// error. The caller sets rep.Epoch.
+//
+// Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
+// reclaimed meanwhile), Closed.
+func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []byte, err error) {
+	rep, c, err := b.Open(f)
+	if err != nil {
+		return wire.FetchReply{}, dst[:0], err
+	}
+	defer c.Close()
+	body, err = c.all(dst[:0])
+	if err != nil {
+		return wire.FetchReply{}, dst[:0], err
+	}
+	return rep, body, nil
+}
+
+// entries is the part of the object's log that was asked for, and whether the
+// log goes on after it.
+func (b *Backend) entries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
+	batch := b.visibleBatch.Load()
+	s, ok, err := b.index.Object(&f.ID)
+	if err != nil || !ok || s.Vote.Newest.Less(f.From) {
+		return nil, false, err
+	}
+	bounded := !f.To.IsZero()
+	goesOn := func(from foci.Version) bool { return from.Less(s.Vote.Newest) && !(bounded && from == f.To) }
+	limit := int(f.Limit)
+	if limit == 0 || limit > wire.MaxFetchEntries {
+		limit = wire.MaxFetchEntries
+	}
+	if s.Total == 1 || s.Sole && s.Entry.Version == f.From && (f.From == s.Vote.Newest || f.From == f.To) {
+		e := &s.Entry
+		if e.Version.Less(f.From) || bounded && f.To.Less(e.Version) {
+			return nil, false, nil
+		}
+		return []index.Placed{s.Placed}, goesOn(e.Version), nil
+	}
+	places, more, err = b.scanned(f, limit)
+	for i := 0; i < maxMoves && err == nil && len(places) == 0 && batch != b.visibleBatch.Load(); i++ {
+		// Its history may have been dropped meanwhile: then its row alone says what is left.
+		batch = b.visibleBatch.Load()
+		if s, _, err = b.index.Object(&f.ID); err == nil && s.Total == 1 {
+			return b.entries(f)
+		}
+		if err == nil {
+			places, more, err = b.scanned(f, limit)
+		}
+	}
+	return places, more, err
+}
+
+// scanned reads the version rows that were asked for.
+func (b *Backend) scanned(f *wire.Fetch, limit int) (places []index.Placed, more bool, err error) {
+	bounded := !f.To.IsZero()
+	err = b.index.Versions(&f.ID, f.From, func(p index.Placed) bool {
+		if bounded && f.To.Less(p.Entry.Version) {
+			return false
+		}
+		if more = len(places) == limit; more {
+			return false
+		}
+		places = append(places, p)
+		return true
+	})
+	return places, more, err
+}
+
+// answering fills an answer to Fetch.
+type answering struct {
+	b       *Backend
+	f       *wire.Fetch
+	rep     *wire.FetchReply
+	content *Content
+	meta    int // bytes of metadata so far
+}
+
+// add adds the payload of the i-th entry, if it fits; goOn says whether the
+// next may follow it. The first entry is read even when no payload is wanted,
+// for the object's name.
+func (c *answering) add(i int, p *index.Placed) (goOn bool, err error) {
+	off, left := uint32(0), c.f.MaxBytes-uint32(c.content.size)
+	if i == 0 {
+		off = min(c.f.Offset, p.Entry.Length)
+	}
+	n := p.Entry.Length - off
+	if n > left {
+		if i > 0 {
+			return false, nil
+		}
+		n = left
+	}
+	h, err := c.head(p)
+	if err != nil {
+		return false, err
+	}
+	if i == 0 {
+		c.rep.Name = h.Name
+	}
+	whole := n == p.Entry.Length && c.f.MaxBytes > 0
+	if c.meta += len(h.Meta); whole && c.meta > maxFetchedMeta {
+		return false, nil
+	}
+	c.content.add(p, h, off, n)
+	c.rep.Entries[i].Bytes = n
+	if whole || i == 0 {
+		c.rep.Entries[i].Meta = bytes.Clone(h.Meta)
+	}
+	return off+n == p.Entry.Length && c.f.MaxBytes > 0, nil
+}
+
+// voids adds to each entry that takes a version away which one that is, and to each ballot what it
+// stands for, if the metadata is not there yet.
+func (c *answering) voids(places []index.Placed) error {
+	for i := range places {
+		e := &c.rep.Entries[i]
+		if !e.Op.Voids() && !e.Op.IsBallot() || e.Meta != nil {
+			continue
+		}
+		h, err := c.head(&places[i])
+		if err != nil {
+			return err
+		}
+		e.Meta = bytes.Clone(record.Standing(e.Op, h.Meta))
+	}
+	return nil
+}
+
+func (c *answering) head(p *index.Placed) (*segment.Head, error) {
+	r, err := c.b.files.Acquire(p.Loc.Segment)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Done()
+	h, err := r.ReadHead(p.Loc)
+	if err == nil {
+		err = sameObject(h, &c.f.ID)
+	}
+	return h, err
+}

@@ -1,0 +1,107 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// fate is what becomes of a record when its segment is compacted.
+type fate uint8
+
+const (
+	unknown fate = iota // nothing has looked yet
+	dead                // no row points at it
+	copied              // it is content, or history that is kept
+	waits               // it is copied only because an older record is left
+	dropped             // it is history beyond retention
+)
+
+// judge decides on the records of one segment, in the order of their ids.
+type judge struct {
+	b       *Backend
+	segment uint64
+	now     int64
+	ids     *inOrder
+
+	id      foci.ID // of the object with history that was looked at last
+	reach   compaction.Reach
+	history []index.Placed // of that object, as far as it fits
+}
+
+// maxHistory bounds the transactions of an object that are kept for a second look.
+const maxHistory = 1 << 8
+
+// fate decides on a record of an object at a place.
+func (j *judge) fate(r *record.Record, loc segment.Loc) (fate, error) {
+	seen, err := j.ids.look(&r.ID)
+	if err != nil {
+		return unknown, err
+	}
+	s := &seen.sum
+	history := s.Total > 1 && r.Version.Less(s.Vote.Base)
+	if history && r.ID != j.id {
+		if err := j.lookAt(&r.ID, r.Name.Bucket, s.Vote.Base); err != nil {
+			return unknown, err
+		}
+	}
+	p, found := j.recall(r)
+	if !found {
+		p, found, err = j.ids.placeIn(s, &r.ID, r.Version)
+	}
+	switch {
+	case err != nil:
+		return unknown, err
+	case !found || p.Loc != loc:
+		return dead, nil
+	case !history:
+		return copied, nil
+	case j.reach.Drops(&p.Entry):
+		return dropped, nil
+	case j.reach.Waits(&p.Entry):
+		return waits, nil
+	}
+	return copied, nil
+}
+
+// recall finds a record in the history that was read last.
+func (j *judge) recall(r *record.Record) (p index.Placed, found bool) {
+	if r.ID == j.id {
+		for i := range j.history {
+			if j.history[i].Entry.Version == r.Version {
+				return j.history[i], true
+			}
+		}
+	}
+	return p, false
+}
+
+// lookAt looks at all of an object's history. It reads that once, unless it is long.
+func (j *judge) lookAt(id *foci.ID, bucket string, base foci.Version) error {
+	cut := j.b.retentionOf(bucket).Cut(j.now)
+	j.id, j.history = *id, j.history[:0]
+	all := true
+	err := j.ids.rows.Versions(id, foci.Version{}, func(p index.Placed) bool {
+		cut.Add(&p.Entry)
+		if all = len(j.history) < maxHistory; all {
+			j.history = append(j.history, p)
+		}
+		return p.Entry.Version.Less(base)
+	})
+	j.reach = cut.Reach()
+	add := func(p index.Placed) bool {
+		j.reach.Add(&p.Entry, p.Loc.Segment == j.segment)
+		return p.Entry.Version.Less(cut.Version())
+	}
+	if err == nil && !all {
+		err = j.ids.rows.Versions(id, foci.Version{}, add)
+	}
+	for i := 0; all && i < len(j.history) && add(j.history[i]); i++ {
+	}
+	if err != nil {
+		j.id = foci.ID{}
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package store
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+const (
+	leftFile     = "left.json"
+	maxLeftBytes = 16 << 20
+	maxLeft      = 64      // times that a backend has left a part of the ring; older ones are not remembered
+	maxLeftArcs  = 1 << 18 // of all times, of at most 45 bytes each; one time has fewer, as a ring has so many points
+)
+
+// left says which records in the log do not count because the backend has forgotten their
+// objects. The index says that, too, but can be lost. An object could have been removed
+// everywhere since, and the log would be the only one that knows it: then a new index would
+// bring it back if the backend owned it again.
+type left struct {
+	Times []leaving `json:"times"`
+	Sum   *uint32   `json:"sum"` // the CRC-32C of the times, as they are encoded; the first files have none
+}
+
+func (l *left) sum() uint32 {
+	text, _ := json.Marshal(l.Times) // numbers can always be encoded
+	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
+}
+
+// leaving is what a backend has forgotten at a time.
+type leaving struct {
+	Before foci.Epoch  `json:"before"` // records of an earlier epoch do not count
+	Arcs   [][2]uint64 `json:"arcs"`   // first and last prefix, ascending
+}
+
+// has reports whether a record of that prefix and epoch does not count.
+func (l *left) has(prefix uint64, e foci.Epoch) bool {
+	return l != nil && slices.ContainsFunc(l.Times, func(t leaving) bool {
+		if e >= t.Before {
+			return false
+		}
+		i, _ := slices.BinarySearchFunc(t.Arcs, prefix, func(a [2]uint64, p uint64) int { return cmp.Compare(a[1], p) })
+		return i < len(t.Arcs) && t.Arcs[i][0] <= prefix
+	})
+}
+
+// arcs are the arcs of all times.
+func (l *left) arcs() (all []ring.Arc) {
+	for i := range l.Times {
+		all = append(all, l.Times[i].arcs()...)
+	}
+	return all
+}
+
+// with returns l with one more time. Of the times before, only those arcs are kept that this
+// one does not have.
+func (l *left) with(arcs []ring.Arc, before foci.Epoch) *left {
+	times, n := []leaving{leavingOf(arcs, before)}, len(arcs)
+	if l == nil {
+		return &left{Times: times}
+	}
+	for _, t := range slices.Backward(l.Times) {
+		if t.Before <= before {
+			t = leavingOf(ring.Outside(slices.Concat(ring.Outside(t.arcs()), arcs)), t.Before)
+		}
+		if n += len(t.Arcs); len(times) == maxLeft || n > maxLeftArcs {
+			break
+		}
+		if len(t.Arcs) > 0 {
+			times = append(times, t)
+		}
+	}
+	slices.Reverse(times)
+	return &left{Times: times}
+}
+
+func leavingOf(arcs []ring.Arc, before foci.Epoch) leaving {
+	t := leaving{Before: before}
+	for _, a := range arcs {
+		t.Arcs = append(t.Arcs, [2]uint64{a.First, a.Last})
+	}
+	return t
+}
+
+func (t *leaving) arcs() (all []ring.Arc) {
+	for _, a := range t.Arcs {
+		all = append(all, ring.Arc{First: a[0], Last: a[1]})
+	}
+	return all
+}
+
+// readLeft reads the file, which is missing in most directories.
+func (b *Backend) readLeft() (*left, error) {
+	name := b.opts.FS.PathJoin(b.opts.Dir, leftFile)
+	text, err := vfs.ReadFile(b.opts.FS, name, maxLeftBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	l := new(left)
+	if err == nil {
+		err = json.Unmarshal(text, l)
+	}
+	if err == nil && l.Sum != nil && *l.Sum != l.sum() {
+		err = errors.New("the checksum does not match")
+	}
+	if err != nil {
+		return nil, &foci.Error{
+			Kind: foci.ReadOnly, Op: "open backend", Where: name, Msg: "the file cannot be read", Err: err,
+			Fix: "remove it, unless the index is lost, too: then objects may come back that were removed on other backends",
+		}
+	}
+	return l, nil
+}
+
+// noteLeft writes the file with one more time, unless it has that already. Whether anything
+// was forgotten does not matter: a run before this one may have ended without a note.
+func (b *Backend) noteLeft(arcs []ring.Arc, before foci.Epoch) error {
+	b.naming.Lock()
+	defer b.naming.Unlock()
+	was, now := b.left.Load(), leavingOf(arcs, before)
+	noted := was != nil && slices.ContainsFunc(was.Times, func(t leaving) bool { return t.Before >= before && slices.Equal(t.Arcs, now.Arcs) })
+	if len(arcs) == 0 || noted {
+		return nil
+	}
+	l := was.with(arcs, before)
+	sum := l.sum()
+	l.Sum = &sum
+	text, err := json.Marshal(l)
+	if err == nil {
+		err = vfs.WriteFile(b.opts.FS, b.opts.FS.PathJoin(b.opts.Dir, leftFile), text)
+	}
+	if err != nil {
+		return foci.Errorf(foci.ReadOnly, "%s: %w", leftFile, err)
+	}
+	b.left.Store(l)
+	return nil
+}

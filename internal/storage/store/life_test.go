@@ -1,0 +1,118 @@
+package store
+
+import (
+	"syscall"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
+)
+
+// began is where the backend's log ended when it was opened.
+func began(b *Backend) (p wire.LogPos) {
+	p.Segment, p.Offset = b.Began()
+	return p
+}
+
+// ended is what the backend's log has reached.
+func ended(b *Backend) (p wire.LogPos) {
+	p.Segment, p.Offset = b.End()
+	return p
+}
+
+// TestBirth: a directory keeps its birth, and is new until it is settled. A lost one
+// gets another birth.
+func TestBirth(t *testing.T) {
+	disk := vfs.NewCrashable()
+	reopen := func(b *Backend) *Backend {
+		if b != nil {
+			closeIt(t, b)
+		}
+		return open(t, testOptions(disk))
+	}
+	b := reopen(nil)
+	first := b.Birth()
+	if first.IsZero() || !b.New() {
+		t.Fatalf("a directory that was just made has birth %v, is new: %v", first, b.New())
+	}
+	if b = reopen(b); b.Birth() != first || !b.New() {
+		t.Errorf("opened again it has birth %v, is new: %v", b.Birth(), b.New())
+	}
+	if err := b.Settle(); err != nil {
+		t.Fatal(err)
+	}
+	if b = reopen(b); b.Birth() != first || b.New() {
+		t.Errorf("settled it has birth %v, is new: %v", b.Birth(), b.New())
+	}
+	if err := b.Rebirth(); err != nil {
+		t.Fatal(err)
+	}
+	second := b.Birth()
+	if b = reopen(b); b.Birth() != second || second == first || !b.New() {
+		t.Errorf("after a rebirth it has birth %v, before %v, is new: %v", b.Birth(), first, b.New())
+	}
+	closeIt(t, b)
+	if b = open(t, testOptions(vfs.NewCrashable())); b.Birth() == first || b.Birth() == second {
+		t.Error("two directories have one birth")
+	}
+	closeIt(t, b)
+}
+
+// TestNoBirth: a directory of an earlier version has no birth, and is not new.
+func TestNoBirth(t *testing.T) {
+	disk := format1(t, "closed")
+	for range 2 { // the first start migrates it
+		b := open(t, testOptions(disk))
+		if !b.Birth().IsZero() || b.New() {
+			t.Errorf("birth %v, new: %v", b.Birth(), b.New())
+		}
+		closeIt(t, b)
+	}
+}
+
+// TestOlderCopyBeginsEarlier: the log of an older copy of a directory ends before what the
+// log had reached, although the copy was open since. [TestCrashPoints] holds that no
+// crash looks like that.
+func TestOlderCopyBeginsEarlier(t *testing.T) {
+	disk := vfs.NewCrashable()
+	b, m := open(t, testOptions(disk)), storetest.NewModel()
+	stores(t, b, m, newRecord(0, 1000))
+	closeIt(t, b)
+	older := disk.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})
+	b = open(t, testOptions(disk))
+	before := ended(b)
+	stores(t, b, m, newRecord(1, 1000))
+	reached := ended(b)
+	if !before.Before(reached) || began(b) != before {
+		t.Errorf("it began at %+v and ended at %+v, with one more record at %+v", began(b), before, reached)
+	}
+	closeIt(t, b)
+	b = open(t, testOptions(older))
+	if !began(b).Before(reached) {
+		t.Errorf("the older copy began at %+v, the log had reached %+v", began(b), reached)
+	}
+	closeIt(t, b)
+}
+
+// TestIdentityOnAFullDisk: a backend that cannot write its identity keeps the one it has.
+func TestIdentityOnAFullDisk(t *testing.T) {
+	disk := vfs.NewCrashable()
+	b := open(t, testOptions(disk))
+	closeIt(t, b)
+	fails := vfs.WithErrors(disk, func(op vfs.Op) error {
+		if op.Path == "/backend/"+IdentityFile+".tmp" {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	b = open(t, testOptions(fails))
+	before := b.Birth()
+	wantKind(t, b.Settle(), foci.ReadOnly)
+	wantKind(t, b.Rebirth(), foci.ReadOnly)
+	if b.Birth() != before || !b.New() {
+		t.Errorf("it has birth %v, had %v, is new: %v", b.Birth(), before, b.New())
+	}
+	closeIt(t, b)
+}

@@ -1,0 +1,189 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/sums"
+)
+
+// maxScanned bounds the rows that one page reads: a common prefix may have millions of
+// removed keys before its first witness, or no witness at all.
+const maxScanned = 16 * wire.MaxListed
+
+// List returns a page of a bucket's keys, removed ones included; of a common prefix
+// only the first key that is evidence of it. The caller sets rep.Epoch.
+//
+// Kinds of errors: Invalid (bucket), NotReady, Corrupt, Closed.
+func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
+	if err := foci.ValidateBucket(l.Bucket); err != nil {
+		return rep, err
+	}
+	if err := b.enterUse(); err != nil {
+		return rep, err
+	}
+	defer b.leaveUse()
+	limit := int(l.Limit)
+	if limit == 0 || limit > wire.MaxListed {
+		limit = wire.MaxListed
+	}
+	p := page{ListReply: &rep, limit: limit, removed: l.Removed}
+	r := index.Range{Bucket: l.Bucket, Prefix: l.Prefix, After: l.After, Delimiter: l.Delimiter}
+	err = b.index.Keys(r, p.add)
+	b.addWatermarks(l.Bucket, rep.Keys)
+	if l.Describe != 0 {
+		b.describe(l.Bucket, &p, l.Describe)
+	}
+	return rep, err
+}
+
+// describe adds metadata to a share of the keys. Those that it cannot read, or whose objects have changed since they were
+// listed, stay without: the asker reads them from a quorum.
+func (b *Backend) describe(bucket string, p *page, share wire.Share) {
+	size := 0
+	for i := range p.Keys {
+		k := &p.Keys[i]
+		if !k.Vote.Exists() || k.Vote.Base.IsZero() || k.Skips {
+			continue
+		}
+		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: k.Key})
+		if !share.Has(&id) {
+			continue
+		}
+		rec := b.base(&id, k.Vote.Base, p.places[i])
+		if rec == nil {
+			continue
+		}
+		meta := record.ContentMeta(rec.Op, rec.Meta)
+		if size += len(meta); size > wire.MaxListedMeta {
+			return
+		}
+		k.Described, k.Meta = true, meta
+	}
+}
+
+// base returns the record with an object's base version, without its payload; nil if it cannot be read. at is where the
+// listing saw it. The record may have moved since, and the place may be unknown; then the index is asked again, which
+// takes three times as long.
+func (b *Backend) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record.Record) {
+	if at != (segment.Loc{}) {
+		if h, err := b.head(id, at); err == nil && h.Version == v {
+			return &h.Record.Record
+		}
+	}
+	err := again(func() (err error) {
+		_, rec, err = b.stat(*id)
+		return err
+	})
+	if err != nil || rec == nil || rec.Version != v {
+		return nil
+	}
+	return rec
+}
+
+// Buckets calls yield for the buckets above one of which the backend has a key, removed ones
+// included, in order, until it returns false.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Buckets(above string, yield func(bucket string) bool) error {
+	if err := b.enterUse(); err != nil {
+		return err
+	}
+	defer b.leaveUse()
+	return b.index.Buckets(above, yield)
+}
+
+// page collects the answer to List.
+type page struct {
+	*wire.ListReply
+	limit   int
+	removed bool          // a removed key is evidence of its common prefix
+	rows    int           // that were read
+	passed  string        // a key of a common prefix that is no evidence of it, if it was the last row
+	places  []segment.Loc // as [index.Listing.Loc], of each key
+}
+
+func (p *page) add(k *index.Listing) index.Step {
+	if len(p.Keys) == p.limit || p.rows == maxScanned && !mutant.On(mutant.ScanUnbounded) {
+		p.More, p.Until = true, p.passed
+		return index.Stop
+	}
+	p.rows++
+	evidence := p.removed || k.Vote.Exists()
+	if k.Prefix != "" && !evidence {
+		p.passed = k.Key
+		return index.Next
+	}
+	p.passed = ""
+	p.Keys = append(p.Keys, wire.Listed{Key: k.Key, Vote: k.Vote, Tag: tagOf(&k.Tag), Skips: k.Prefix != ""})
+	p.places = append(p.places, k.Loc)
+	return index.Skip
+}
+
+// tagOf is the tag as it travels.
+func tagOf(t *index.Tag) wire.Tag {
+	switch {
+	case !t.Has:
+		return wire.Tag{}
+	case t.Kind == index.Chunked:
+		return wire.Tag{Content: wire.Chunked, Hash: t.Hash}
+	default:
+		return wire.Tag{Content: wire.Whole, Hash: t.Hash}
+	}
+}
+
+// addWatermarks adds the watermarks to votes that were read before: as in Query.
+func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
+	all := *b.watermarks.Load()
+	if len(all) == 0 {
+		return // it saves the ids
+	}
+	for i := range keys {
+		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: keys[i].Key})
+		keys[i].Vote.Watermark = all.Of(id.Prefix())
+	}
+}
+
+// votes is Scan without watermarks.
+func (b *Backend) votes(from, to foci.ID, yield func(foci.ID, uint32, *record.Vote) bool) error {
+	if err := b.enterUse(); err != nil {
+		return err
+	}
+	defer b.leaveUse()
+	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool { return yield(id, s.Set, &s.Vote) })
+}
+
+// Sums are the digest sums of the backend's objects and chunks whose buckets are on one set of
+// groups; 0: the default ones.
+func (b *Backend) Sums(set uint32) *sums.Keeper { return b.sums.Of(set) }
+
+// Histories calls fn for every object and chunk with from ≤ id ≤ to, in order, until it returns
+// false. earlier says that it belongs to a set, and has records below its current content.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, earlier bool) bool) error {
+	if err := b.enterUse(); err != nil {
+		return err
+	}
+	defer b.leaveUse()
+	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool { return fn(id, s.Set == set && s.Total > uint64(s.Vote.Count)) })
+}
+
+// Scan calls fn for every object and chunk with from ≤ id ≤ to, in order,
+// until it returns false. It reads a snapshot of the backend.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Scan(from, to foci.ID, fn func(id foci.ID, v record.Vote) bool) error {
+	if err := b.enterUse(); err != nil {
+		return err
+	}
+	defer b.leaveUse()
+	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+		v := s.Vote
+		v.Watermark = b.Watermark(id)
+		return fn(id, v)
+	})
+}

@@ -1,0 +1,144 @@
+package store
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// living counts the living records of each segment while the plan changes them: those
+// from their object's base up, and chunks. One goroutine has it for itself.
+type living struct {
+	by      map[uint64]index.Live
+	changed []uint64 // segments, some of them several times
+}
+
+// begins counts a record.
+func (l *living) begins(at segment.Loc) {
+	n := l.by[at.Segment]
+	n.Records++
+	n.Bytes += at.Space()
+	l.set(at.Segment, n)
+}
+
+// ends counts a record no more: it was superseded, or copied.
+func (l *living) ends(at segment.Loc) {
+	n := l.by[at.Segment]
+	invariant.Check(n.Records > 0 && n.Bytes >= at.Space(), "a segment loses no more than lives in it")
+	n.Records--
+	n.Bytes -= at.Space()
+	l.set(at.Segment, n)
+}
+
+func (l *living) set(segment uint64, n index.Live) {
+	if n == (index.Live{}) {
+		delete(l.by, segment)
+	} else {
+		l.by[segment] = n
+	}
+	if len(l.changed) == 0 || l.changed[len(l.changed)-1] != segment {
+		l.changed = append(l.changed, segment)
+	}
+}
+
+// write appends the segments that have changed since the last call to dst, and writes
+// their rows.
+func (l *living) write(rows *index.Rows, dst []segmentLive) ([]segmentLive, error) {
+	slices.Sort(l.changed)
+	l.changed = slices.Compact(l.changed)
+	for _, n := range l.changed {
+		dst = append(dst, segmentLive{n, l.by[n]})
+		if err := rows.SetLive(n, l.by[n]); err != nil {
+			return dst, err
+		}
+	}
+	l.changed = l.changed[:0]
+	return dst, nil
+}
+
+// segmentLive is what lives in one segment.
+type segmentLive struct {
+	segment uint64
+	index.Live
+}
+
+// sharedLive is what lives in each segment as the index says it.
+type sharedLive struct {
+	mu sync.Mutex // guards by
+	by map[uint64]index.Live
+}
+
+func (s *sharedLive) store(by map[uint64]index.Live) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.by = by
+}
+
+// change makes the changes of a batch visible.
+func (s *sharedLive) change(all []segmentLive) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range all {
+		if all[i].Live == (index.Live{}) {
+			delete(s.by, all[i].segment)
+		} else {
+			s.by[all[i].segment] = all[i].Live
+		}
+	}
+}
+
+func (s *sharedLive) clone() map[uint64]index.Live {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.by)
+}
+
+// move makes at the place of a transaction that was at from.
+func (p *plan) move(rows *index.Rows, o *onWay, r *record.Record, from segment.Loc, at placed) error {
+	if !r.Version.Less(o.sum.Vote.Base) {
+		p.live.ends(from)
+		p.live.begins(at.Loc)
+	}
+	o.entries = append(o.entries, at)
+	if o.first.Entry.Version == r.Version {
+		o.first.Placed = at.Placed
+	}
+	if o.sum.Total > 1 {
+		if err := rows.SetVersion(&r.ID, &at.Placed); err != nil {
+			return err
+		}
+	}
+	if !o.sum.Sole || o.sum.Entry.Version != r.Version {
+		return nil
+	}
+	o.sum.Placed = at.Placed
+	return setListed(rows, r, &o.sum)
+}
+
+// remove deletes the rows of a transaction below the object's base. at is what find
+// has found of it.
+func (p *plan) remove(rows *index.Rows, o *onWay, r *record.Record, at placed, t *index.Totals) error {
+	invariant.Check(r.Version.Less(o.sum.Vote.Base) && o.sum.Total > 1, "only history is dropped")
+	t.Records--
+	t.Bytes -= uint64(r.Length)
+	at.gone = true
+	o.entries = append(o.entries, at)
+	if o.first.Entry.Version == r.Version {
+		o.first = placed{}
+	}
+	if err := rows.DeleteVersion(&r.ID, r.Version); err != nil {
+		return err
+	}
+	if o.sum.Total--; o.sum.Total == 1 { // the object's row alone says it
+		invariant.Check(o.sum.Sole, "an object's only record is its content")
+		if err := rows.DeleteVersion(&r.ID, o.sum.Entry.Version); err != nil {
+			return err
+		}
+	}
+	return setObject(rows, r, &o.sum)
+}

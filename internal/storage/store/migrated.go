@@ -1,0 +1,89 @@
+package store
+
+import (
+	"math"
+
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// The programs that wrote format 1 had no retention and kept every version. Applying the
+// default retention to their data would silently drop history that its owner relies on. A
+// backend therefore keeps all history if no retention is configured and one of these holds:
+//
+//  1. The log has a segment of format 1.
+//  2. The backend took over a token range from a backend that keeps all history.
+//  3. backend.json records that condition 1 or 2 was true at an earlier start.
+//
+// The mark in backend.json is durable before compaction starts, and before the first record of
+// a range transfer is stored. A marked directory has format 3, so programs that would ignore the
+// mark refuse to open it. A start with a configured retention removes the mark.
+
+// forever is the retention that drops no history.
+var forever = compaction.Retention{Age: math.MaxInt64}
+
+// KeepsHistory reports whether the backend keeps all history, because it holds data that was
+// written without a retention and none is configured.
+func (b *Backend) KeepsHistory() bool { return b.keepsHistory.Load() }
+
+// KeepHistory makes the backend keep all history, unless a retention is configured. Call it
+// before storing records from a backend that keeps all history. It returns when the change is
+// durable.
+//
+// Kinds of errors: ReadOnly, NotReady, Closed.
+func (b *Backend) KeepHistory() error {
+	if b.opts.retentionSet || b.KeepsHistory() {
+		return nil
+	}
+	err := b.rename(func(id *identity) error {
+		*id = id.keeping(true)
+		return nil
+	})
+	if err == nil {
+		b.keepsHistory.Store(true)
+	}
+	return err
+}
+
+// keeping returns the identity with or without the mark, in the matching format.
+func (id identity) keeping(history bool) identity {
+	if id.Format, id.KeepHistory = dirFormat, history; history {
+		id.Format = keepingFormat
+	}
+	return id
+}
+
+// decideHistory decides at start whether the backend keeps all history.
+func (b *Backend) decideHistory(chain *segment.Chain) {
+	if !b.opts.retentionSet && (b.identity.Load().KeepHistory || chain.HasFormat(1)) {
+		b.keepsHistory.Store(true)
+	}
+}
+
+// migrate updates backend.json before the first segment of the current format is written and
+// before compaction starts. Existing segments are not changed. The manifest has been written
+// already; if the process ends before backend.json is replaced, the next start writes it again.
+func (b *Backend) migrate(fs vfs.FS) error {
+	was := *b.identity.Load()
+	id, path := was.keeping(b.KeepsHistory()), fs.PathJoin(b.opts.Dir, IdentityFile)
+	switch {
+	case id == was:
+		return nil
+	case was.KeepHistory && !id.KeepHistory:
+		// The operator may have configured the retention to free a full disk, so this write
+		// must neither wait for space nor fail the start.
+		if err := id.write(b.opts.FS, path); err != nil {
+			b.log.Warn("the configured retention applies, but the directory remains marked as keeping all history", "err", err)
+			return nil
+		}
+	default:
+		b.log.Info("the directory is migrated to a new format; older programs cannot open it any more",
+			"from", was.Format, "to", id.Format, "keeps_history", id.KeepHistory)
+		if err := id.write(fs, path); err != nil {
+			return err
+		}
+	}
+	b.identity.Store(&id)
+	return nil
+}

@@ -1,0 +1,94 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+)
+
+// oldStep is how many rows Old looks at in one call.
+const oldStep = 16 << 10
+
+// Old returns the heads of what may have to be collected: chunks with content, and
+// tombstones of which nothing else is left, that were stored until a time each, in
+// nanoseconds since 1970. It looks at the next rows after an id, up to last, and continues after next,
+// until that is last. What cannot be read is left out.
+//
+// Kinds of errors: NotReady, Corrupt (the index), Closed.
+func (b *Backend) Old(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
+	if err := b.enterUse(); err != nil {
+		return nil, next, err
+	}
+	defer b.leaveUse()
+	var places []index.Placed
+	var ids []foci.ID
+	next, rows := last, 0
+	err = b.index.Objects(after, last, func(id foci.ID, s *index.Summary) bool {
+		e := &s.Entry
+		chunk := s.Sole && e.Op == record.OpChunk && e.Size > 0 && e.Version.Time <= chunks
+		if id != after && (chunk || onlyTombstone(s) && e.Version.Time <= tombstones) {
+			places, ids = append(places, s.Placed), append(ids, id)
+		}
+		if rows++; rows == oldStep {
+			next = id
+		}
+		return rows < oldStep
+	})
+	for i := range places {
+		if h, err := b.headOf(&ids[i], places[i].Loc); err == nil {
+			found = append(found, *h)
+		}
+	}
+	return found, next, err
+}
+
+// Names reports whether a record of an object that is kept names an upload. Records that
+// compaction may drop do not count: see [compaction.Retention].
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Names(id foci.ID, upload foci.UploadID) (named bool, err error) {
+	if err := b.enterUse(); err != nil {
+		return false, err
+	}
+	defer b.leaveUse()
+	err = again(func() error {
+		heads, err := b.heads(&id)
+		for i := 0; i < len(heads) && err == nil && !named; i++ {
+			named, err = b.names(&id, &heads[i], upload)
+		}
+		return err
+	})
+	return named, err
+}
+
+// heads are the places of an object's kept transactions whose content is in chunks.
+func (b *Backend) heads(id *foci.ID) (heads []index.Placed, err error) {
+	s, ok, err := b.index.Object(id)
+	if err != nil || !ok {
+		return nil, err
+	}
+	from, err := b.cut(id, foci.Version{}, b.present)
+	add := func(p index.Placed) bool {
+		if p.Entry.Manifest && !p.Entry.Version.Less(from) {
+			heads = append(heads, p)
+		}
+		return true
+	}
+	if s.Total == 1 {
+		add(s.Placed)
+	} else if err == nil {
+		err = b.index.Versions(id, from, add)
+	}
+	return heads, err
+}
+
+func (b *Backend) names(id *foci.ID, at *index.Placed, upload foci.UploadID) (bool, error) {
+	h, err := b.read(id, at.Loc, nil)
+	if err != nil {
+		return false, err
+	}
+	head, err := record.DecodeHead(h.Payload)
+	return slices.ContainsFunc(head, func(m record.Manifest) bool { return m.Upload == upload }), err
+}

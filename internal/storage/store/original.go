@@ -1,0 +1,95 @@
+package store
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+const (
+	copiedFile     = "copied.json"
+	maxCopiedBytes = 4 << 20
+)
+
+// originals are the segments that may have records beside their copies, because a compaction
+// was given up or a record was mended. When a copy is dropped later, no row says that the
+// original is still there. A new index would have it again. So while the log has such
+// segments, no tombstone is known to be all that is left of an object.
+type originals struct {
+	b        *Backend
+	manifest *segment.Manifest
+
+	mu    sync.Mutex // guards what follows, and the file
+	noted []uint64   // as the file says: those of which a record was copied
+	left  []uint64   // of these, the ones that nothing works on for the first time
+}
+
+// read reads the file. If that fails, any segment may have originals.
+func (o *originals) read() {
+	text, err := vfs.ReadFile(o.b.opts.FS, o.name(), maxCopiedBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &o.noted)
+	}
+	if err != nil {
+		o.b.log.Warn("removed objects keep their tombstones until all segments of now are compacted", "file", o.name(), "err", err)
+		o.noted = nil
+		for _, e := range o.manifest.Entries() {
+			o.noted = append(o.noted, e.Number)
+		}
+	}
+	o.left = slices.Clone(o.noted)
+}
+
+func (o *originals) name() string { return o.b.opts.FS.PathJoin(o.b.opts.Dir, copiedFile) }
+
+// note makes durable that records of a segment are being copied.
+func (o *originals) note(number uint64) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if slices.Contains(o.noted, number) {
+		return nil
+	}
+	noted := append(slices.DeleteFunc(slices.Clone(o.noted), o.gone), number)
+	text, err := json.Marshal(noted)
+	if err == nil {
+		err = vfs.WriteFile(o.b.opts.FS, o.name(), text)
+	}
+	if err != nil {
+		return foci.Errorf(foci.ReadOnly, "%s: %w", copiedFile, err)
+	}
+	o.noted = noted
+	return nil
+}
+
+// leave says that a segment stays although some of it may have been copied.
+func (o *originals) leave(number uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if slices.Contains(o.noted, number) && !slices.Contains(o.left, number) {
+		o.left = append(o.left, number)
+	}
+}
+
+// any reports whether the log has such segments.
+func (o *originals) any() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.left = slices.DeleteFunc(o.left, o.gone)
+	return len(o.left) > 0
+}
+
+// gone reports whether a segment is not replayed any more.
+func (o *originals) gone(number uint64) bool {
+	all := o.manifest.Entries()
+	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.Number == number })
+	return i < 0 || all[i].State == segment.Removing
+}

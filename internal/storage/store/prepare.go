@@ -1,0 +1,104 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Prepare promises a ballot, unless the backend has promised or holds something newer, and
+// answers with its vote and its log from the base up. All that was written before is in it,
+// and is durable. It waits for that, but needs no fsync of its own, or one in seconds.
+//
+// Kinds of errors: as Put.
+func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, error) {
+	if m.Ballot.IsZero() {
+		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
+		return rep, b.vouch(m, rep)
+	}
+	if err := b.refusal(); err != nil {
+		return nil, err
+	}
+	it := item{prepare: &preparing{m: m, by: by}, reserved: true}
+	ended := make(chan error, 1)
+	it.done = func(_ bool, err error) { ended <- err }
+	if err := b.queue.put(it); err != nil {
+		return nil, err
+	}
+	if err := <-ended; err != nil {
+		return nil, err
+	}
+	rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
+	if it.prepare.outbid.IsZero() {
+		return rep, b.vouch(m, rep)
+	}
+	rep.Outbid, rep.Promised = true, it.prepare.outbid
+	return rep, nil
+}
+
+// preparing is a Prepare on its way through the queue.
+type preparing struct {
+	m      *wire.Prepare
+	by     share.Who
+	outbid foci.Version
+}
+
+// promise promises a ballot in log order: what was queued before is in the log, or refused.
+func (c *committer) promise(batch *commitBatch, it *item) {
+	m := it.prepare.m
+	if err := c.outdated(&wire.Store{Target: m.Target, Record: record.Record{ID: m.ID}}); err != nil {
+		c.refuse(it, err)
+		return
+	}
+	o := c.open(it, &m.ID)
+	if o == nil {
+		return
+	}
+	newest := o.sum.Vote.Newest
+	c.plan.close(&m.ID, o)
+	if w := c.watermarks.Of(m.ID.Prefix()).Version; newest.Less(w) {
+		newest = w
+	}
+	p := &c.b.promises
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n, outbid, err := p.table.Prepare(m, it.prepare.by, newest, c.b.opts.Now())
+	if err == nil {
+		err = c.b.note(&n)
+	}
+	if err != nil {
+		c.refuse(it, err)
+		return
+	}
+	it.prepare.outbid = outbid
+	batch.items = append(batch.items, *it)
+}
+
+// vouch fills in the vote of a promise. Something newer than the ballot may have come
+// meanwhile; the vote would count that.
+func (b *Backend) vouch(m *wire.Prepare, rep *wire.PrepareReply) error {
+	for range maxMoves {
+		v, _, err := b.Query(m.ID, 0)
+		if err != nil {
+			return err
+		}
+		log, _, err := b.Fetch(&wire.Fetch{ID: m.ID, From: v.Base, Limit: m.Limit}, nil)
+		if err != nil {
+			return err
+		}
+		again, _, err := b.Query(m.ID, 0)
+		switch {
+		case err != nil:
+			return err
+		case !m.Ballot.IsZero() && m.Ballot.Less(again.Newest):
+			rep.Outbid, rep.Promised = true, again.Newest
+			return nil
+		case again == v:
+			rep.Vote, rep.Entries, rep.More = v, log.Entries, log.More
+			rep.Promises = b.Promises(m.ID, &v)
+			return b.addFenced(m.ID, rep)
+		}
+	}
+	return &foci.Error{Kind: foci.Busy, Msg: "the object changes faster than it can be read"}
+}

@@ -1,0 +1,221 @@
+package store
+
+import (
+	"errors"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// Query returns the backend's vote on an object. If the content is exactly one put of
+// at most inline bytes, or what a restore stored again, rec is that. With inline 0 rec
+// is nil, even for an empty content with its metadata.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Query(id foci.ID, inline uint32) (v record.Vote, rec *record.Record, err error) {
+	return b.QueryLent(id, inline, nil)
+}
+
+// QueryLent is Query with rec in lent memory; if from is nil, in memory of its own.
+func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v record.Vote, rec *record.Record, err error) {
+	if err := b.enterUse(); err != nil {
+		return v, nil, err
+	}
+	defer b.leaveUse()
+	err = again(func() error {
+		v, rec, err = b.query(id, inline, from)
+		return err
+	})
+	return v, rec, err
+}
+
+// again calls read, and calls it again when the segment that a row pointed at has been
+// removed meanwhile: then the row has changed.
+func again(read func() error) (err error) {
+	for range maxMoves {
+		if err = read(); !errors.Is(err, segment.ErrRemoved) || mutant.On(mutant.MovedIsCorrupt) {
+			break
+		}
+	}
+	return err
+}
+
+// maxMoves bounds how often a record may move between a look at its row and the reading
+// of its segment. Each takes the compaction of a whole segment.
+const maxMoves = 4
+
+func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v record.Vote, rec *record.Record, err error) {
+	var seen sighting
+	v, err = b.vote(&id, false, &seen)
+	s := &seen.sum
+	if err != nil || inline == 0 && !mutant.On(mutant.EmptyInline) {
+		return v, nil, err
+	}
+	if !s.Sole || s.Vote.BaseOp == 0 || s.Vote.BaseOp.IsTombstone() || s.Loc.Length > inline {
+		return v, nil, nil
+	}
+	h, err := b.read(&id, s.Loc, from)
+	if err != nil {
+		return v, nil, err
+	}
+	return v, &h.Record.Record, nil
+}
+
+// Vote returns the backend's vote on an object for the first half of a write, when
+// most likely there is no such object yet.
+//
+// Kinds of errors: as Query.
+func (b *Backend) Vote(id foci.ID) (v record.Vote, err error) {
+	if err := b.enterUse(); err != nil {
+		return v, err
+	}
+	defer b.leaveUse()
+	return b.vote(&id, true, new(sighting))
+}
+
+// Stat is Query for the metadata: rec is the put, restore or chunk that is the base,
+// without its payload, whatever was appended to it; nil if there is none.
+//
+// Kinds of errors: as Query.
+func (b *Backend) Stat(id foci.ID) (v record.Vote, rec *record.Record, err error) {
+	if err := b.enterUse(); err != nil {
+		return v, nil, err
+	}
+	defer b.leaveUse()
+	err = again(func() error {
+		v, rec, err = b.stat(id)
+		return err
+	})
+	return v, rec, err
+}
+
+func (b *Backend) stat(id foci.ID) (v record.Vote, rec *record.Record, err error) {
+	var seen sighting
+	v, err = b.vote(&id, false, &seen)
+	s := &seen.sum
+	if err != nil || v.BaseOp == 0 || v.BaseOp.IsTombstone() {
+		return v, nil, err
+	}
+	p := s.Placed
+	if !s.Sole || p.Entry.Version != v.Base {
+		var ok bool
+		if p, ok, err = b.index.Version(&id, v.Base); err != nil || !ok {
+			return v, nil, err
+		}
+	}
+	h, err := b.head(&id, p.Loc)
+	if err != nil {
+		return v, nil, err
+	}
+	return v, &h.Record.Record, nil
+}
+
+// head reads a record without its payload.
+func (b *Backend) head(id *foci.ID, at segment.Loc) (*segment.Head, error) {
+	f, err := b.files.Acquire(at.Segment)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Done()
+	h, err := f.ReadHead(at)
+	if err == nil {
+		err = sameObject(h, id)
+	}
+	return h, err
+}
+
+// vote looks an object up; absent says that most likely there is none.
+func (b *Backend) vote(id *foci.ID, absent bool, seen *sighting) (v record.Vote, err error) {
+	if *seen, err = b.look(id, absent); err != nil {
+		return v, err
+	}
+	b.sightings.note(id, *seen)
+	// The watermark is read after the object. It is raised before anything is
+	// destroyed, so that one of the two always shows the destroyed version.
+	v = seen.sum.Vote
+	v.Watermark = b.Watermark(*id)
+	return v, nil
+}
+
+// read reads and verifies a whole record.
+func (b *Backend) read(id *foci.ID, loc segment.Loc, from segment.Lender) (*segment.Head, error) {
+	f, err := b.files.Acquire(loc.Segment)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Done()
+	h, err := f.ReadLent(loc, from)
+	if err == nil {
+		err = sameObject(h, id)
+	}
+	return h, err
+}
+
+// sameObject guards against an index that points at another object's record.
+func sameObject(h *segment.Head, id *foci.ID) error {
+	if h.Kind != segment.Object || h.ID != *id {
+		return index.Damaged(errMisplaced)
+	}
+	return nil
+}
+
+// Have reports whether the backend has a version of an object.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveState, error) {
+	if err := b.enterUse(); err != nil {
+		return wire.HaveNo, err
+	}
+	defer b.leaveUse()
+	// First the queue, then the index: a record that leaves the queue in between is
+	// found in the index. A visible record may be queued, too: it was sent again.
+	w, waits := b.queue.find(id, v)
+	has, _, found, err := b.placeOf(&id, v)
+	switch {
+	case err != nil:
+		return wire.HaveNo, err
+	case found && b.disowned(id, has.Entry.Op, v) != nil:
+		return wire.HaveNo, nil
+	case found:
+		return haveState(has.Entry.Hash == h, wire.HaveStored), nil
+	case waits:
+		return haveState(w.hash == h, wire.HaveInProgress), nil
+	default:
+		return wire.HaveNo, nil
+	}
+}
+
+// placeOf returns the place of a visible transaction, and the object's row.
+func (b *Backend) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
+	if seen, err = b.look(id, false); err != nil {
+		return p, seen, false, err
+	}
+	if p, found, sure := placeIn(&seen.sum, v); sure {
+		return p, seen, found, nil
+	}
+	p, found, err = b.index.Version(id, v)
+	return p, seen, found, err
+}
+
+// placeIn finds the place of a transaction in the object's row; sure is false when only
+// the rows of versions have it, or not.
+func placeIn(s *index.Summary, v foci.Version) (p index.Placed, found, sure bool) {
+	switch {
+	case s.Total == 0 || s.Vote.Newest.Less(v):
+		return p, false, true
+	case s.Sole && s.Entry.Version == v:
+		return s.Placed, true, true
+	}
+	return p, false, s.Total == 1
+}
+
+func haveState(same bool, s wire.HaveState) wire.HaveState {
+	if !same {
+		return wire.HaveConflict
+	}
+	return s
+}

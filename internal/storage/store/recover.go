@@ -1,0 +1,329 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"maps"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// replayRecords is how many records enter the index at once at start.
+const replayRecords = 1024
+
+// replayer brings an index up to the end of the log at start.
+type replayer struct {
+	b         *Backend
+	index     *index.Index
+	plan      *plan
+	rows      *index.Rows
+	n         int
+	meta      index.Meta
+	forgotten index.Forgotten
+	leaves    bool        // records were left out because the backend had forgotten their objects
+	from      segment.Pos // where the replay began
+	chain     *segment.Chain
+	lost      error // of the first damaged range of the log
+	segments  int
+	grown     bool         // transactions were added
+	hints     *share.Pool  // rows
+	after     func() error // called after each batch of rows; nil: nothing
+}
+
+// replay replays the synced records that the index lacks.
+//
+// A damaged log is Corrupt; any other error is the disk's.
+func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() error) (*replayer, segment.Tail, error) {
+	live, err := x.Live()
+	if err != nil {
+		return nil, segment.Tail{}, err
+	}
+	b.decideHistory(chain)
+	horizons := chain.Horizons()
+	b.dropped.Store(&horizons)
+	r := &replayer{b: b, index: x, chain: chain, plan: newPlan(x, live, b.setOf), after: after, segments: chain.Len()}
+	if r.meta, err = x.Meta(); err == nil {
+		r.forgotten, err = x.Forgotten()
+	}
+	if err != nil {
+		return nil, segment.Tail{}, err
+	}
+	r.from = r.meta.Cursor
+	tail, err := chain.Replay(r.from, r.record, r.bad)
+	if err == nil && r.lost == nil {
+		b.noteBegan(chain.Newest(), &tail)
+	}
+	if errors.Is(err, segment.ErrRemoved) { // the index is older than the removal
+		err = index.Damaged(err)
+	}
+	return r, tail, err
+}
+
+// recover replays the records that the index lacks, and makes the tail, which may have
+// been acknowledged, durable again. It returns the state from which commits continue.
+func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, error) {
+	chain, err := b.load(fs)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !chain.Sound() {
+		b.log.Warn("the manifest of segments is written again: a copy was missing, damaged or outdated")
+	}
+	if _, err := chain.Noted(); err != nil && b.format >= dirFormat {
+		b.log.Warn("the length note is written again: records that are missing at the end of the log were not noticed at this start", "reason", err)
+	}
+	r, tail, err := b.replay(x, chain, nil)
+	if err == nil && r.lost != nil {
+		if err = r.finish(); err == nil {
+			return nil, r, r.lost
+		}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	manifest, err := chain.Manifest()
+	if err == nil {
+		err = b.migrate(fs)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	c := &committer{b: b, plan: r.plan, next: 1, manifest: manifest, prev: chain.Newest(), sealed: tail.Proven}
+	if err := c.rewrite(r, chain, tail, fs); err != nil {
+		return nil, nil, err
+	}
+	chain.CutZeros(tail)
+	if err := r.forgetRemoving(manifest, fs); err != nil {
+		return nil, nil, err
+	}
+	if err := r.finish(); err != nil {
+		return nil, nil, err
+	}
+	c.watermarks, c.epoch = r.meta.Watermarks, r.meta.Epoch
+	end := segment.Pos{Segment: c.prev, Offset: c.sealed}
+	if c.writer != nil {
+		end.Offset = c.writer.Synced()
+	}
+	if c.end, err = segment.OpenEnd(fs, b.segmentsDir(), b.id, end); err != nil {
+		return nil, nil, err
+	}
+	return c, r, nil
+}
+
+// load loads the log's segments.
+func (b *Backend) load(fs vfs.FS) (*segment.Chain, error) {
+	if b.format == 1 {
+		return segment.LoadUnlisted(fs, b.segmentsDir(), b.id)
+	}
+	return segment.Load(fs, b.segmentsDir(), b.id)
+}
+
+// unchanged is the position at which the index was closed, if nothing was added to it
+// since; else zero.
+func (r *replayer) unchanged() segment.Pos {
+	if r.grown {
+		return segment.Pos{}
+	}
+	return r.from
+}
+
+// finish indexes the remaining records.
+func (r *replayer) finish() (err error) {
+	if err = r.flush(); err == nil {
+		r.hints, err = countHints(r.index, r.b.opts.MaxHints)
+	}
+	return err
+}
+
+// install makes the replayed state the backend's state.
+func (b *Backend) install(r *replayer, segments int) {
+	b.index = r.index
+	b.segments.Store(uint64(segments))
+	b.totals.store(r.meta.Totals)
+	b.live.store(maps.Clone(r.plan.live.by))
+	b.visibleSegment.Store(r.meta.Cursor.Segment)
+	b.visibleBytes.Store(uint64(r.meta.Cursor.Offset))
+	b.watermarks.Store(&r.meta.Watermarks)
+	b.forgotten.Store(&r.forgotten)
+	b.epoch.Store(uint64(r.meta.Epoch))
+	b.hints.mu.Lock()
+	b.hints.pool = r.hints
+	b.hints.mu.Unlock()
+}
+
+// rewrite copies the tail of the log into a new segment and indexes it there. The old
+// bytes cannot be trusted: an fsync of them may have failed before the restart, and
+// the operating system does not remember that.
+func (c *committer) rewrite(r *replayer, chain *segment.Chain, tail segment.Tail, fs vfs.FS) error {
+	h := segment.NewHeader(c.b.id, c.prev, c.sealed)
+	var first segment.Batch
+	first.ResetFirst(h)
+	var copies []segment.Record
+	var places []segment.Loc
+	err := chain.ReadTail(tail, func(rec *segment.Record) error {
+		if rec.Kind != segment.Mark {
+			places = append(places, first.Append(rec))
+			copies = append(copies, *rec)
+		}
+		return nil
+	})
+	if err != nil || len(copies) == 0 {
+		return err
+	}
+	if c.writer, err = segment.Create(fs, c.b.segmentsDir(), h, &first); err != nil {
+		return err
+	}
+	if err = c.manifest.Add(h.Number, h.PrevLen); err != nil {
+		return err
+	}
+	c.prev, c.unsure = h.Number, true
+	for i := range copies {
+		if err := r.add(&copies[i], places[i]); err != nil {
+			return err
+		}
+	}
+	r.meta.Cursor = first.End()
+	return nil
+}
+
+func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
+	if err := r.add(&h.Record, loc); err != nil {
+		return err
+	}
+	if r.lost == nil || mutant.On(mutant.DamageForgotten) {
+		r.meta.Cursor = loc.End()
+	}
+	if r.n < replayRecords {
+		return nil
+	}
+	return r.flush()
+}
+
+// bad lists a range of the log that had been synced and holds no valid record. Of what
+// object it was cannot be known, so no vote of the backend can be trusted; but the rest
+// of the log is indexed. The cursor stays before the range, and the next start indexes
+// the log anew: it finds the range again.
+func (r *replayer) bad(number uint64, from, to uint32) error {
+	if r.lost == nil && !mutant.On(mutant.DamageForgotten) {
+		r.index.Distrust(r.b.indexOptions())
+	}
+	if r.lost == nil {
+		r.lost = foci.Errorf(foci.Corrupt, "bytes %d to %d of segment %d had been synced, and are no record", from, to, number)
+	}
+	r.b.log.Error("log is damaged", "segment", number, "from", from, "to", to)
+	r.b.bad.Add(damage.Record{Segment: number, Offset: from, End: to, Seen: r.b.opts.Now()})
+	return nil
+}
+
+func (r *replayer) add(rec *segment.Record, loc segment.Loc) error {
+	if r.rows == nil {
+		r.rows = r.index.NewRows()
+	}
+	r.n++
+	switch rec.Kind {
+	case segment.Epoch:
+		r.meta.Epoch = max(r.meta.Epoch, foci.Epoch(rec.Entry.Size))
+	case segment.Watermark:
+		r.watermark(rec)
+	case segment.Hint, segment.Unhint:
+		return hintRow(r.rows, rec)
+	case segment.Object:
+		return r.object(rec, loc)
+	}
+	return nil
+}
+
+func (r *replayer) watermark(rec *segment.Record) {
+	from, to, v := watermarkOf(rec)
+	if !rec.Absolute {
+		r.meta.Watermarks = r.meta.Watermarks.Raise(from, to, v)
+		return
+	}
+	r.meta.Watermarks = r.meta.Watermarks.Set(from, to, record.Watermark{Version: v, Drops: rec.Entry.Size})
+}
+
+// object indexes a record, unless its version is indexed already: then the earlier
+// record was acknowledged, and this one never was. A copy replaces the place, and so
+// does any record where the place is in a segment that is being removed: the record
+// there was dropped, and this one was stored anew.
+func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
+	if l := r.b.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) && !mutant.On(mutant.ForgottenReturns) {
+		r.forgotten = index.Forgotten{Until: loc.End(), Arcs: r.forgotten.Arcs}
+		if !r.leaves {
+			r.leaves, r.forgotten = true, r.forgotten.With(l.arcs())
+		}
+		return nil
+	}
+	o, err := r.plan.open(&rec.ID, &sighting{})
+	if err != nil {
+		return err
+	}
+	at, found, err := r.plan.find(o, &rec.ID, rec.Version)
+	if err != nil {
+		return err
+	}
+	if found {
+		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
+			r.b.log.Error("log holds a version twice, the first one counts", "id", rec.ID.Short(), "err", err)
+		} else if rec.Copy && !mutant.On(mutant.CopyIgnored) || r.chain.Removing(at.Loc.Segment) && !mutant.On(mutant.DroppedCounts) {
+			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}})
+		}
+		return nil
+	}
+	r.grown = true
+	after, err := r.plan.next(o, &rec.ID, &rec.Entry)
+	if err != nil {
+		return err
+	}
+	return r.plan.add(r.rows, o, &rec.Record, after, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}}, &r.meta.Totals)
+}
+
+// flush commits the added rows and the cursor to the index.
+func (r *replayer) flush() error {
+	if r.rows == nil {
+		return nil
+	}
+	if _, err := r.plan.live.write(r.rows, nil); err != nil {
+		return err
+	}
+	if err := r.rows.SetMeta(&r.meta); err != nil {
+		return err
+	}
+	if r.leaves {
+		if err := r.rows.SetForgotten(&r.forgotten); err != nil {
+			return err
+		}
+	}
+	if err := r.rows.Commit(); err != nil {
+		return err
+	}
+	_ = r.rows.Close()
+	r.rows, r.n = nil, 0
+	r.plan.forget()
+	if r.after != nil {
+		return r.after()
+	}
+	return nil
+}
+
+// watermarkRecord says that the watermark of the prefixes from..to is v; watermarkOf reads
+// it.
+func watermarkRecord(from, to uint64, v foci.Version) *segment.Record {
+	r := &segment.Record{Kind: segment.Watermark}
+	r.Version = v
+	binary.BigEndian.PutUint64(r.ID[:8], from)
+	binary.BigEndian.PutUint64(r.ID[8:16], to)
+	return r
+}
+
+func watermarkOf(r *segment.Record) (from, to uint64, v foci.Version) {
+	return binary.BigEndian.Uint64(r.ID[:8]), binary.BigEndian.Uint64(r.ID[8:16]), r.Version
+}

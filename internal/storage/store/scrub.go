@@ -1,0 +1,90 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/scrub"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/scrubber"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// ScrubStatus describes the scrub of a backend.
+type ScrubStatus struct {
+	scrubber.Status
+	Bad  []damage.Record // known bad records, in the order of the log
+	Over uint64          // how many more were found
+}
+
+// startScrub starts the scrub of a backend that takes records.
+func (b *Backend) startScrub(m *segment.Manifest) {
+	s := scrubber.New(scrubber.Config{
+		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.scrubRate.Load()}, Delay: b.opts.scrubDelay,
+		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.bad,
+		Use: b.enterUse, Done: b.leaveUse, Index: func() *index.Index { return b.index }, Files: b.files,
+		Segments: m.Entries, Visible: b.sums.At,
+		Work: func() uint64 { return b.visibleBatch.Load() + b.files.Uses() },
+		Damaged: func(err error) {
+			b.log.Error("index is wrong; it will be rebuilt from the log when the node is restarted", "err", err)
+			b.index.Distrust(b.indexOptions())
+		},
+		Dropped: b.mayLack,
+	})
+	b.scrub.Store(s)
+	s.SetRate(b.scrubRate.Load()) // it may have changed meanwhile
+	s.Start()
+}
+
+// SetRates changes ScrubRate and CompactRate of the options, also for work that is under way.
+func (b *Backend) SetRates(scrub, compact int64) {
+	if compact == 0 {
+		compact = usualCompactRate
+	}
+	b.scrubRate.Store(scrub)
+	b.compactRate.Store(compact)
+	if s := b.scrub.Load(); s != nil {
+		s.SetRate(scrub)
+	}
+}
+
+// Scrub asks for a scrub of all records now.
+//
+// Kinds of errors: NotReady, ReadOnly (the disk was full at the start).
+func (b *Backend) Scrub() error {
+	s := b.scrub.Load()
+	if s == nil {
+		if err := b.refusal(); err != nil {
+			return err
+		}
+		return foci.Errorf(foci.NotReady, "backend %s is starting", b.id.Short())
+	}
+	s.Ask()
+	return nil
+}
+
+// addScrub adds what the stats say of the scrub.
+func (b *Backend) addScrub(s *Stats) {
+	if b.scrub.Load() == nil {
+		return
+	}
+	st := b.scrub.Load().Status()
+	s.Scrubbed, s.ScrubLate, s.IndexWrong = int64(st.Ended), st.Late, st.Wrong
+	if st.Phase != scrub.Idle && st.Total > 0 {
+		s.ScrubPart = float64(st.Done) / float64(st.Total)
+	}
+}
+
+// maxShown is the most bad records that ScrubStatus has; the others are counted.
+const maxShown = 256
+
+// ScrubStatus describes the scrub as it is.
+func (b *Backend) ScrubStatus() (st ScrubStatus) {
+	if s := b.scrub.Load(); s != nil {
+		st.Status = s.Status()
+	}
+	st.Bad, st.Over = b.bad.All()
+	if n := len(st.Bad); n > maxShown {
+		st.Bad, st.Over = st.Bad[:maxShown], st.Over+uint64(n-maxShown)
+	}
+	return st
+}

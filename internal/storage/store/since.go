@@ -1,0 +1,93 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// since returns the version below which the log of an object may lack transactions,
+// because compaction has dropped them, or may do so at any time; zero if it has all.
+// It is asked after the log has been read, and only if history was asked for.
+func (b *Backend) since(f *wire.Fetch) (foci.Version, error) {
+	return b.cut(&f.ID, f.From, func() []compaction.Cut { return append(b.horizons(), b.present()...) })
+}
+
+// mayLack reports whether compaction may have dropped a transaction of an object, Forget its
+// record at a place, or Destroy a tombstone.
+func (b *Backend) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
+	if b.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !b.Watermark(*id).Version.Less(e.Version) {
+		return true, nil
+	}
+	cut, err := b.cut(id, e.Version, b.horizons)
+	return e.Version.Less(cut), err
+}
+
+// horizons are the cuts of what compaction may have dropped until now.
+func (b *Backend) horizons() (cuts []compaction.Cut) {
+	if dropped := b.dropped.Load(); dropped != nil {
+		for _, h := range *dropped {
+			cuts = append(cuts, compaction.CutAt(h.Until, h.Keep))
+		}
+	}
+	return cuts
+}
+
+// cut returns the newest version of an object at which one of the cuts is; zero if from is
+// no history. Objects of buckets with a retention of their own have had that from their first
+// record on: nothing else has dropped anything of them.
+func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
+	s, ok, err := b.index.Object(id)
+	if err != nil || !ok || !from.Less(s.Vote.Base) || mutant.On(mutant.HistoryUnbounded) {
+		return newest, err
+	}
+	r, own, err := b.ownRetention(id, &s)
+	if err != nil {
+		return newest, err
+	}
+	var cuts []compaction.Cut
+	if own {
+		cuts = []compaction.Cut{r.Cut(b.opts.Now())}
+	} else {
+		cuts = usual()
+	}
+	add := func(p index.Placed) bool {
+		settled := true
+		for i := range cuts {
+			cuts[i].Add(&p.Entry)
+			settled = settled && cuts[i].Settled()
+		}
+		return !settled
+	}
+	if s.Total == 1 {
+		add(s.Placed)
+	} else {
+		err = b.index.Versions(id, foci.Version{}, add)
+	}
+	for i := range cuts {
+		if v := cuts[i].Version(); newest.Less(v) {
+			newest = v
+		}
+	}
+	return newest, err
+}
+
+// markRemoving has the manifest say that a segment is being removed, and what history
+// goes with it.
+func (w *sweep) markRemoving() error {
+	m := w.k.manifest
+	if !w.drops {
+		return m.MarkRemoving(w.number)
+	}
+	r := w.retention
+	if err := m.MarkRemoving(w.number, segment.Horizon{Until: w.judge.now - int64(r.Age), Keep: r.Versions}); err != nil {
+		return err
+	}
+	all := m.Horizons()
+	w.k.b.dropped.Store(&all)
+	return nil
+}

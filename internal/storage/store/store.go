@@ -1,0 +1,368 @@
+package store
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/scrubber"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/sums"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Stats is the content and state of a backend.
+type Stats struct {
+	Records  uint64 // transactions, of objects and chunks
+	Objects  uint64 // objects and chunks that have at least one transaction
+	Bytes    uint64 // of their payloads
+	Segments int
+	Queued   int    // records that wait for their fsync
+	Hints    int    // objects, each with a group that may lack something of it
+	Unhinted uint64 // hints refused because there were too many, since the start
+	Damaged  uint64 // records found to be damaged
+	ReadOnly string // why writes are refused; empty: they are accepted
+	NotReady string // why requests are refused; empty: they are answered
+
+	Scrubbed   int64   // when the last scrub of all records ended, in nanoseconds since 1970; 0: none has
+	ScrubPart  float64 // of the scrub under way: how much of the log was read; 0 to 1
+	ScrubLate  bool    // the limit of the scrub's rate is too low for its period
+	IndexWrong string  // how a scrub found index and log to differ; empty: it did not
+	LiveSum    string  // digest sum of all objects but lone tombstones; empty: not complete yet
+	AllSum     string  // digest sum of all objects
+
+	Free      uint64 // bytes on the disk; 0: unknown, or full
+	LogBytes  uint64 // of all segments
+	LiveBytes uint64 // of these: content of objects; the rest is history and garbage
+	Compacts  uint64 // number of the segment that is being compacted; 0: none
+	Paused    string // why compaction is slow; empty: it is not
+	Copied    uint64 // bytes that compaction has written again, since the start
+	Freed     uint64 // bytes of the segments that it has removed, since the start
+	Dropped   uint64 // records of history that it has dropped, since the start
+	Left      int    // segments that it cannot compact, because something of them cannot be read
+
+	KeepsHistory bool // see [Backend.KeepsHistory]
+
+	Syncs latency.Counts // of the fsync of each commit batch
+}
+
+// Backend is an open directory. All methods may be called at the same time.
+type Backend struct {
+	opts   Options
+	id     foci.BackendID
+	format int // of the directory, when it was opened
+	log    *slog.Logger
+	lock   io.Closer
+	index  *index.Index
+	files  *segment.Files
+	queue  *queue
+	ended  chan struct{} // nothing is committed any more
+
+	life    sync.RWMutex // held for reading while index and files are used
+	closed  bool
+	closing chan struct{} // closed by Close
+	close   sync.Once
+
+	watermarks atomic.Pointer[index.Watermarks]
+	epoch      atomic.Uint64
+	segments   atomic.Uint64
+	syncs      latency.Histogram
+
+	hints        hints
+	promises     promises
+	sightings    sightings
+	visibleBatch atomic.Uint64 // number of the newest batch in the index
+	totals       sharedTotals
+	live         sharedLive
+	sums         *sums.Sets
+	bad          damage.List
+	dropped      atomic.Pointer[[]segment.Horizon] // what history compaction may have dropped
+	unlogged     atomic.Pointer[seal]              // the newest one that could not be written to the log; nil: none
+	forgotten    atomic.Pointer[index.Forgotten]   // what Forget has removed
+	left         atomic.Pointer[left]              // the same, for the day when the index is lost; nil: nothing
+	scrub        atomic.Pointer[scrubber.Scrubber] // nil: not started
+	compaction   atomic.Pointer[compactor]
+	keepsHistory atomic.Bool
+	scrubRate    atomic.Int64                 // as in the options, unless SetRates has changed it
+	compactRate  atomic.Int64                 // the same
+	takeover     atomic.Pointer[takeoverText] // the note of this start; nil: none
+
+	visibleSegment atomic.Uint64 // all records of the segments before it are in the index
+	visibleBytes   atomic.Uint64 // of the segment after those that are in the index
+
+	naming   sync.Mutex               // held while the identity, or left.json, is written
+	identity atomic.Pointer[identity] // as it stands on the disk
+	began    atomic.Pointer[segment.Pos]
+	reached  atomic.Pointer[segment.Pos]
+
+	notReady error                      // the log is damaged; set once, by Open
+	stopped  atomic.Pointer[foci.Error] // why no record will be taken any more
+	full     atomic.Pointer[foci.Error] // why the last batch could not be written
+	inMemory atomic.Pointer[foci.Error] // the disk was full at start: why no records are taken yet
+}
+
+// maxOpenSegments is how many segments are kept open for reading.
+const maxOpenSegments = 512
+
+// Open opens the directory, or makes it, and replays the records that the index lacks.
+// A backend with a damaged log opens, answers everything with NotReady, and states the
+// reason in its Stats.
+//
+// It fails with Denied for a directory of another cluster or backend, with
+// Busy when another process has it open, and with ReadOnly when it cannot be
+// written to.
+func Open(o Options) (*Backend, error) {
+	if err := o.fill(); err != nil {
+		return nil, err
+	}
+	l, err := lock(&o)
+	if err != nil {
+		return nil, err
+	}
+	b := &Backend{opts: o, lock: l, queue: newQueue(&o), ended: make(chan struct{}), closing: make(chan struct{})}
+	b.SetRates(o.ScrubRate, o.CompactRate)
+	b.hints.init(o.MaxHints)
+	if err := b.open(); err != nil {
+		_ = l.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+func (b *Backend) open() error {
+	who, err := identify(&b.opts)
+	if err != nil {
+		return err
+	}
+	b.id, b.format = who.Backend, who.Format
+	b.identity.Store(&who)
+	b.log = b.opts.Logger.With("backend", b.id.Short())
+	b.watermarks.Store(new(index.Watermarks))
+	b.forgotten.Store(new(index.Forgotten))
+	l, err := b.readLeft()
+	if err != nil {
+		return err
+	}
+	b.left.Store(l)
+	if err := b.readPromises(); err != nil {
+		return err
+	}
+	b.files = segment.NewFiles(b.opts.FS, b.segmentsDir(), maxOpenSegments)
+	b.sums = sums.NewSets(sums.Config{
+		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Key: digest.KeyOf(b.opts.Cluster), Log: b.log,
+		Scan: b.votes, Objects: func() uint64 { return b.totals.load().Objects },
+	})
+	a := b.attempt()
+	select {
+	case r := <-a.done:
+		err := b.opened(r)
+		if err != nil {
+			a.files.CutAll()
+		}
+		return err
+	case <-a.files.Full():
+		return b.openFull(a)
+	}
+}
+
+// opened continues after an attempt to open the index.
+func (b *Backend) opened(r recovered) error {
+	switch {
+	case r.err == nil:
+		b.install(r.replayer, r.committer.manifest.Len())
+		b.start(r)
+	case r.index != nil && foci.KindOf(r.err) == foci.Corrupt:
+		if r.replayer != nil {
+			b.install(r.replayer, r.replayer.segments)
+		}
+		b.damaged(r.index, r.err)
+	case r.index != nil:
+		r.index.Close()
+		return foci.Errorf(foci.ReadOnly, "open backend %s: %w", b.opts.Dir, r.err)
+	default:
+		return r.err
+	}
+	return nil
+}
+
+// damaged makes the backend answer everything with NotReady.
+func (b *Backend) damaged(x *index.Index, err error) {
+	b.index = x
+	b.notReady = &foci.Error{
+		Kind: foci.NotReady, Op: "open backend", Where: b.opts.Dir, Msg: "the log is damaged", Err: err,
+		Fix: "bring back the files that are missing, if they still are somewhere; a replaced disk is a new backend and needs a new layout",
+	}
+	b.log.Error("backend does not answer", "err", b.notReady)
+	close(b.ended)
+}
+
+func (b *Backend) start(r recovered) {
+	b.sums.Start(r.replayer.meta.Cursor, r.replayer.unchanged(), b.opts.Buckets().Sets())
+	c := r.committer
+	c.plan.key = digest.KeyOf(b.opts.Cluster)
+	c.adopted = sealOf(c.epoch)
+	b.startScrub(c.manifest)
+	c.back = make(chan *commitBatch, movingBatches)
+	for range movingBatches {
+		c.free = append(c.free, new(commitBatch))
+	}
+	for range movingBatches {
+		go c.work()
+	}
+	go c.watch()
+	b.startCompaction(c.manifest)
+}
+
+func (b *Backend) segmentsDir() string { return b.opts.FS.PathJoin(b.opts.Dir, segmentsDir) }
+
+// ID is the backend's identity, which stays with the directory.
+func (b *Backend) ID() foci.BackendID { return b.id }
+
+// enterUse begins a use of index and files; leaveUse ends it.
+func (b *Backend) enterUse() error {
+	b.life.RLock()
+	switch {
+	case b.closed:
+		b.life.RUnlock()
+		return errClosed()
+	case b.notReady != nil:
+		b.life.RUnlock()
+		return b.notReady
+	}
+	return nil
+}
+
+func (b *Backend) leaveUse() { b.life.RUnlock() }
+
+// Watermark returns the watermark of the id's range.
+func (b *Backend) Watermark(id foci.ID) record.Watermark { return b.watermarks.Load().Of(id.Prefix()) }
+
+// NewestWatermark returns the newest watermark of the ids in some arcs.
+func (b *Backend) NewestWatermark(arcs []ring.Arc) foci.Version {
+	return b.watermarks.Load().Newest(arcs)
+}
+
+// RaiseWatermarks raises the watermark to v if it is lower anywhere in some arcs, and between
+// these, too: a backend has many, and each record of its own would be an fsync and a range.
+func (b *Backend) RaiseWatermarks(arcs []ring.Arc, v foci.Version) error {
+	below := b.watermarks.Load().Below(arcs, v)
+	if len(below) == 0 {
+		return nil
+	}
+	from, to := below[0].First, below[0].Last
+	for _, a := range below {
+		from, to = min(from, a.First), max(to, a.Last)
+	}
+	return b.RaiseWatermark(from, to, v)
+}
+
+// RaiseWatermark raises the watermark of the ids with prefixes from..to, both included,
+// before records as new as v are destroyed there. It returns when that is durable.
+// Watermarks rise with every call, see [record.Watermark.Raise].
+func (b *Backend) RaiseWatermark(from, to uint64, v foci.Version) error {
+	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
+		return foci.Errorf(foci.Invalid, "watermark %v of prefixes %x to %x", v, from, to)
+	}
+	return b.control(item{rec: watermarkRecord(from, to, v)})
+}
+
+// Epoch is the highest layout epoch that the backend has adopted.
+func (b *Backend) Epoch() foci.Epoch { return foci.Epoch(b.epoch.Load()) }
+
+// control queues a control record and waits until it is durable. A seal is queued even while
+// the index waits for space: it must take effect behind the stores that were queued before.
+func (b *Backend) control(it item) error {
+	check := b.refusal
+	if it.seal != nil {
+		check = b.takesNothing
+	}
+	if err := check(); err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	it.done = func(_ bool, err error) { ended <- err }
+	if err := b.queue.put(it); err != nil {
+		return err
+	}
+	return <-ended
+}
+
+// Stats is a snapshot.
+func (b *Backend) Stats() Stats {
+	t := b.totals.load()
+	s := Stats{
+		Records: t.Records, Objects: t.Objects, Bytes: t.Bytes,
+		Segments: int(b.segments.Load()), Queued: b.queue.len(), Damaged: b.bad.Count(), Syncs: b.syncs.Counts(),
+	}
+	s.Hints, s.Unhinted = b.hints.stats()
+	s.Free, _ = vfs.Free(b.opts.FS, b.opts.Dir)
+	s.LiveSum, s.AllSum = b.sums.Roots()
+	b.addScrub(&s)
+	b.addCompaction(&s)
+	s.KeepsHistory = b.KeepsHistory()
+	if b.notReady != nil {
+		s.NotReady = b.notReady.Error()
+	}
+	if err := b.refusal(); err != nil {
+		s.ReadOnly = err.Error()
+	} else if e := b.full.Load(); e != nil {
+		s.ReadOnly = e.Error()
+	}
+	return s
+}
+
+// Close waits for the accepted records, and closes. It may be called again. It does not
+// wait for space on the disk: the next Open replays from the log what the index lacks.
+func (b *Backend) Close() error {
+	b.queue.close()
+	b.close.Do(func() { close(b.closing) })
+	b.awaitEnd()
+	b.awaitCompaction()
+	b.sums.Stop()
+	if s := b.scrub.Load(); s != nil {
+		s.Stop()
+	}
+	b.life.Lock()
+	defer b.life.Unlock()
+	if b.closed {
+		return nil
+	}
+	b.closed = true
+	if err := b.sums.Save(); err != nil {
+		b.log.Warn("digest sums are not saved: the next start takes them from the index", "err", err)
+	}
+	b.index.Close()
+	return errors.Join(b.files.Close(), b.lock.Close())
+}
+
+// awaitEnd waits until nothing is committed any more, and gives up an index that
+// commits would wait for.
+func (b *Backend) awaitEnd() {
+	for {
+		b.life.RLock()
+		x := b.index
+		b.life.RUnlock()
+		select {
+		case <-b.ended:
+			return
+		case <-x.Full():
+			x.Abandon()
+			<-b.ended
+			return
+		case <-time.After(awaitEndLook): // the index may be another one
+		}
+	}
+}
+
+// awaitEndLook is how often Close looks which index the backend has.
+const awaitEndLook = time.Second

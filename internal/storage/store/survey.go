@@ -1,0 +1,206 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// lookAt finds out what becomes of each record, and how much must be copied.
+func (w *sweep) lookAt(s compaction.Segment) error {
+	err := w.walkByID(func(h *headAt) error {
+		f, err := w.judge.fate(&h.Record, h.loc)
+		w.fates[h.record] = f
+		switch f {
+		case waits:
+			w.waits += h.loc.Space()
+			w.keep += h.loc.Space()
+		case copied:
+			w.keep += h.loc.Space()
+		case dropped:
+			w.drops = true
+		}
+		return err
+	}, func(h *segment.Head, loc segment.Loc) error {
+		w.fates = append(w.fates, unknown)
+		if h.Kind == segment.Object {
+			return nil
+		}
+		w.control = w.control || h.Kind != segment.Mark
+		bytes, err := w.carries(h, loc)
+		w.keep += bytes
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if !w.k.chooser.Looked(time.Since(w.k.began), s, w.keep, w.waits, w.k.b.space()) {
+		return errNotWorth
+	}
+	return nil
+}
+
+// drop deletes the rows of the records that were not copied.
+func (w *sweep) drop() error {
+	err := w.walkByID(func(h *headAt) error {
+		p, seen, found, err := w.judge.ids.placeOf(&h.ID, h.Version)
+		if err != nil || !found || p.Loc != h.loc {
+			return err
+		}
+		if !h.Version.Less(seen.sum.Vote.Base) {
+			return foci.Errorf(foci.Internal, "content of %s was not copied from segment %d", h.ID.Short(), w.number)
+		}
+		rec := segment.Record{Kind: segment.Object, Record: h.Record}
+		return w.send(item{rec: &rec, from: h.loc, drop: true, seen: seen, done: func(dup bool, err error) {
+			if err == nil && !dup {
+				w.k.note(func(c *CompactionStats) { c.Dropped++ })
+			}
+		}})
+	}, nil, except(invariant.On, dead, copied, waits)...) // with invariants on, no row may point here any more
+	return errors.Join(err, w.k.flight.wait())
+}
+
+// except returns the fates whose records need no second look, unless all get one.
+func except(none bool, f ...fate) []fate {
+	if none {
+		return nil
+	}
+	return f
+}
+
+// walk calls fn for each record of the segment, but for those of some fates.
+func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...fate) error {
+	w.record = -1
+	return w.file.Walk(segment.HeaderSize, w.sealed, func(h *segment.Head, loc segment.Loc) error {
+		if err := w.k.stopped(); err != nil {
+			return err
+		}
+		if w.record++; w.record < len(w.fates) && slices.Contains(but, w.fates[w.record]) {
+			return nil
+		}
+		return fn(h, loc)
+	}, nil)
+}
+
+// headAt is a record of an object that walkByID has found, without its metadata.
+type headAt struct {
+	record.Record
+	loc    segment.Loc
+	record int // which one of the segment it is
+}
+
+// How many records walkByID sorts, some MiB of memory, and for how many it looks at one
+// moment of the index.
+const (
+	headsAtOnce  = 1 << 14
+	headsAtATime = 1 << 8
+)
+
+// walkByID is walk for the records of objects, many at a time and in the order of their
+// ids: neighbours share blocks of the index, and to read one takes longer than all else
+// that compaction does with a record. each gets all records before that, in their order.
+func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segment.Loc) error, but ...fate) error {
+	var all []headAt
+	sorted := func() error {
+		slices.SortFunc(all, func(a, b headAt) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+		for some := range slices.Chunk(all, headsAtATime) {
+			if err := w.some(some, fn); err != nil {
+				return err
+			}
+		}
+		all = all[:0]
+		return nil
+	}
+	err := w.walk(func(h *segment.Head, loc segment.Loc) error {
+		if each != nil {
+			if err := each(h, loc); err != nil {
+				return err
+			}
+		}
+		if h.Kind != segment.Object {
+			return nil
+		}
+		all = append(all, headAt{h.Record.Record, loc, w.record})
+		all[len(all)-1].Meta = nil // it would alias the walk's memory
+		if len(all) < headsAtOnce {
+			return nil
+		}
+		return sorted()
+	}, but...)
+	if err != nil {
+		return err
+	}
+	return sorted()
+}
+
+// some calls fn for records, which are in the order of their ids.
+func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
+	if w.judge.ids, err = w.k.b.inOrder(); err != nil {
+		return err
+	}
+	for i := 0; i < len(all) && err == nil; i++ {
+		if err = w.look(); err == nil {
+			err = fn(&all[i])
+		}
+	}
+	return errors.Join(err, w.judge.ids.rows.Close())
+}
+
+// inOrder looks up objects in the order of their ids, at one moment of the index.
+type inOrder struct {
+	rows  *index.Ascending
+	batch uint64 // for sightings
+}
+
+func (b *Backend) inOrder() (*inOrder, error) {
+	batch := b.visibleBatch.Load()
+	rows, err := b.index.Ascending()
+	return &inOrder{rows, batch}, err
+}
+
+func (o *inOrder) look(id *foci.ID) (s sighting, err error) {
+	s.sum, _, err = o.rows.Object(id)
+	s.batch, s.known = o.batch, err == nil
+	return s, err
+}
+
+// placeOf is [Backend.placeOf].
+func (o *inOrder) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
+	if seen, err = o.look(id); err == nil {
+		p, found, err = o.placeIn(&seen.sum, id, v)
+	}
+	return p, seen, found, err
+}
+
+func (o *inOrder) placeIn(s *index.Summary, id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
+	if p, found, sure := placeIn(s, v); sure {
+		return p, found, nil
+	}
+	err = o.rows.Versions(id, v, func(at index.Placed) bool {
+		p, found = at, at.Entry.Version == v
+		return false
+	})
+	return p, found, err
+}
+
+// look waits until the pace allows a look at the index.
+func (w *sweep) look() error {
+	if err := w.k.stopped(); err != nil {
+		return err
+	}
+	if !w.k.pace.wait(lookCost, w.k.busy(), w.k.b.closing) {
+		return errClosed()
+	}
+	return nil
+}
+
+// lookCost is what a look counts for the pace, in bytes: it takes the time of a processor.
+const lookCost = 512

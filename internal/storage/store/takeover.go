@@ -1,0 +1,81 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+const (
+	takeoverFile     = "takeover.json"
+	maxTakeoverBytes = 1 << 20
+)
+
+// takeoverText is the file.
+type takeoverText struct {
+	Segment  uint64 `json:"segment"` // what is noted is in the log before this position
+	Offset   int64  `json:"offset"`
+	At       int64  `json:"at"` // nanoseconds since 1970
+	Progress []byte `json:"progress"`
+	summed
+}
+
+// NoteProgress keeps how far the backend has come with what it takes over, in place of the note
+// before. All that the note says must be durable.
+//
+// Kinds of errors: ReadOnly, NotReady, Closed, TooLarge.
+func (b *Backend) NoteProgress(progress []byte) error {
+	if err := b.refusal(); err != nil {
+		return err
+	}
+	t := takeoverText{At: b.opts.Now(), Progress: progress}
+	t.Segment, t.Offset = b.End()
+	text := encodeSummed(&t)
+	if len(text) > maxTakeoverBytes {
+		return foci.Errorf(foci.TooLarge, "%s: %d bytes, limit %d", takeoverFile, len(text), maxTakeoverBytes)
+	}
+	if err := vfs.WriteFile(b.opts.FS, b.opts.FS.PathJoin(b.opts.Dir, takeoverFile), text); err != nil {
+		return foci.Errorf(foci.ReadOnly, "%s: %w", takeoverFile, err)
+	}
+	b.takeover.Store(&t)
+	return nil
+}
+
+// Progress returns what NoteProgress has kept, and how old it is; nil if there is nothing that can
+// be used. A note of an earlier start that is ahead of the log is none: the log is an older copy, or
+// has lost its end.
+func (b *Backend) Progress() (progress []byte, age time.Duration) {
+	t := b.takeover.Load()
+	if t == nil {
+		var err error
+		if t, err = b.readTakeover(); err != nil {
+			b.log.Warn("the backend begins again with what it takes over", "file", takeoverFile, "err", err)
+		}
+		if t == nil {
+			return nil, 0
+		}
+		if segment, offset := b.Began(); (segment < t.Segment || segment == t.Segment && offset < t.Offset) && !mutant.On(mutant.ProgressAhead) {
+			return nil, 0
+		}
+	}
+	return t.Progress, time.Duration(b.opts.Now() - t.At)
+}
+
+func (b *Backend) readTakeover() (*takeoverText, error) {
+	text, err := vfs.ReadFile(b.opts.FS, b.opts.FS.PathJoin(b.opts.Dir, takeoverFile), maxTakeoverBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	var t takeoverText
+	if err == nil {
+		err = decodeSummed(text, &t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &t, nil
+}

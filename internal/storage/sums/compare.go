@@ -1,0 +1,127 @@
+package sums
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Answer returns the sums that a comparison asks for, of the ids in some arcs, and the
+// depth of the tree.
+//
+// Kinds of errors: Busy while the sums are not complete, Invalid.
+func (k *Keeper) Answer(w digest.Which, q *digest.Question, arcs []ring.Arc) (sums []record.Sum, depth int, err error) {
+	if depth, few := k.uncounted(arcs); few {
+		sums, err := q.Count(depth, func(add func(uint64, record.Sum)) error { return k.each(w, arcs, add) })
+		return sums, depth, err
+	}
+	sums, parts, depth, err := k.whole(w, q, arcs)
+	if err != nil {
+		return nil, 0, err
+	}
+	if mutant.On(mutant.PiecesUncounted) {
+		parts = nil
+	}
+	for _, p := range parts { // the tree has no sums for pieces of leaves
+		sum := &sums[p.Sum]
+		if err := k.objects(w, p.Arc, foci.ID{}, func(o *wire.ObjectSum) bool {
+			*sum = sum.Add(o.Sum)
+			return true
+		}); err != nil {
+			return nil, 0, err
+		}
+	}
+	return sums, depth, nil
+}
+
+// fewObjects is how many objects, about, are read from the index for an answer while the sums are not
+// complete: a backend that is filled after a kill compares small parts, and should not wait.
+const fewObjects = 4096
+
+// uncounted reports whether the sums are not complete, and few objects are in some arcs. It returns
+// the depth that the tree will have.
+func (k *Keeper) uncounted(arcs []ring.Arc) (depth int, few bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.tree != nil || k.next == nil {
+		return 0, false
+	}
+	part := 0.0
+	for _, a := range arcs {
+		part += float64(a.Last-a.First) / (1 << 64)
+	}
+	return k.next.Depth(), part*float64(k.cfg.Objects()) <= fewObjects
+}
+
+// each calls add for the objects in some arcs.
+func (k *Keeper) each(w digest.Which, arcs []ring.Arc, add func(prefix uint64, s record.Sum)) error {
+	for _, a := range arcs {
+		err := k.objects(w, a, foci.ID{}, func(o *wire.ObjectSum) bool {
+			add(o.ID.Prefix(), o.Sum)
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (k *Keeper) whole(w digest.Which, q *digest.Question, arcs []ring.Arc) (sums []record.Sum, parts []digest.Part, depth int, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.tree == nil {
+		if w == digest.All { // by a backend that is being filled; anti-entropy can wait
+			k.asked = time.Now()
+		}
+		return nil, nil, 0, &foci.Error{
+			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are taken from the index", Fix: "wait", RetryAfter: askAgain,
+		}
+	}
+	sums, parts, err = k.tree.Answer(w, q, arcs)
+	return sums, parts, k.tree.Depth(), err
+}
+
+// Objects calls yield for the objects above an id in some cells of one level, and in
+// some arcs, by id, until it returns false. Objects that add nothing to those sums are
+// left out. The cells ascend.
+func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, arcs []ring.Arc, after foci.ID, yield func(*wire.ObjectSum) bool) error {
+	for _, c := range cells {
+		for _, a := range digest.Within(arcs, digest.Span(level, c)) {
+			enough := false
+			err := k.objects(w, a, after, func(o *wire.ObjectSum) bool {
+				enough = !yield(o)
+				return !enough
+			})
+			if err != nil || enough {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// objects yields the objects above an id in an arc.
+func (k *Keeper) objects(w digest.Which, a ring.Arc, after foci.ID, yield func(*wire.ObjectSum) bool) error {
+	if after.Prefix() > a.Last {
+		return nil
+	}
+	from, to := a.IDs()
+	if bytes.Compare(from[:], after[:]) < 0 {
+		from = after
+	}
+	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.Vote) bool {
+		if set != k.set {
+			return true
+		}
+		n := k.cfg.Key.Object(&id, v)
+		sum := n.Of(w)
+		return id == after || sum == (record.Sum{}) || yield(&wire.ObjectSum{ID: id, Sum: sum})
+	})
+}

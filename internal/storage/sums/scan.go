@@ -1,0 +1,149 @@
+package sums
+
+import (
+	"errors"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+const (
+	chunk     = 64          // leaves that a scan reads at a time, if all objects are in them: about a thousand
+	rest      = 3           // after each it rests so many times as long as it took
+	scanRetry = time.Minute // after a scan that failed
+
+	// atOnce is how long a scan works before it rests: a node that lives for seconds only
+	// must get to its end. It does not rest either while a backend that is being filled waits
+	// for the sums, and asks again and again: that ended so long ago at most.
+	atOnce   = time.Second
+	askAgain = 100 * time.Millisecond // for sums that are not complete
+)
+
+var errStopped = errors.New("stopped")
+
+// run scans whenever there are no sums, or the tree has become too small.
+func (k *Keeper) run() {
+	for {
+		if k.wanted() {
+			begun := time.Now()
+			err := k.fill(k.depth())
+			switch {
+			case errors.Is(err, errStopped):
+				return
+			case err != nil:
+				k.cfg.Log.Warn("digest sums cannot be taken from the index", "err", err)
+				if !k.pause(scanRetry) {
+					return
+				}
+				continue
+			}
+			k.cfg.Log.Debug("digest sums taken from the index", "set", k.set, "took", time.Since(begun))
+			if k.set != 0 {
+				continue // how many objects there are is known only now
+			}
+		}
+		select {
+		case <-k.grow:
+		case <-k.stop:
+			return
+		}
+	}
+}
+
+func (k *Keeper) wanted() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.tree == nil || k.tree.Crowded()
+}
+
+// depth is that of the next tree. How many objects a set has, unless that is 0, is known once
+// they have been counted.
+func (k *Keeper) depth() int {
+	if k.set == 0 {
+		return digest.DepthFor(2 * k.cfg.Objects()) // half full: to grow takes a scan
+	}
+	return digest.DepthFor(k.Status().Objects)
+}
+
+// step is how many leaves of a tree a scan reads at a time.
+func (k *Keeper) step(depth int) int {
+	return max(1, chunk>>max(0, digest.DepthFor(k.cfg.Objects())-depth))
+}
+
+// fill makes a tree of all objects and puts it in the place of the one before, which
+// is kept up to date until then.
+func (k *Keeper) fill(depth int) error {
+	k.mu.Lock()
+	k.next, k.filled = digest.New(depth), 0
+	k.mu.Unlock()
+	var err error
+	step := k.step(depth)
+	started := time.Now()
+	for i := 0; i < 1<<depth && err == nil; i += step {
+		begun := time.Now()
+		if err = k.read(i, step, depth); err == nil && time.Since(started) > atOnce && !k.awaited() && !k.pause(rest*time.Since(begun)) {
+			err = errStopped
+		}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if err == nil {
+		k.tree = k.next
+	}
+	k.next = nil
+	return err
+}
+
+// awaited reports whether a backend that is being filled waits for the sums.
+func (k *Keeper) awaited() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.tree == nil && time.Since(k.asked) < atOnce
+}
+
+// read adds the objects of the leaves from i on.
+func (k *Keeper) read(i, step, depth int) error {
+	select {
+	case k.gate <- struct{}{}:
+	case <-k.stop:
+		return errStopped
+	}
+	held := true
+	release := func() {
+		if held {
+			held = false
+			<-k.gate
+		}
+	}
+	defer release()
+	k.mu.Lock()
+	k.filled = i + step
+	k.mu.Unlock()
+	from, to := ring.Arc{First: digest.Span(depth, uint32(i)).First, Last: digest.Span(depth, uint32(i+step-1)).Last}.IDs()
+	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.Vote) bool {
+		release() // the state that is read is fixed
+		if set != k.set {
+			return true
+		}
+		c := digest.Change{Prefix: id.Prefix(), Node: k.cfg.Key.Object(&id, v)}
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.next.Apply(&c)
+		return true
+	})
+}
+
+// pause waits, and reports false when the scan is to end.
+func (k *Keeper) pause(d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-k.stop:
+		return false
+	}
+}

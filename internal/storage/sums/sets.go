@@ -1,0 +1,153 @@
+package sums
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// Sets are the sums of one backend: a [Keeper] for each set of groups on which buckets are,
+// because two groups have only those objects in common whose buckets are on both. Set 0 is that
+// of the default groups, and always there.
+type Sets struct {
+	cfg    Config
+	usual  *Keeper
+	others atomic.Pointer[map[uint32]*Keeper] // replaced while the gate of usual is held
+
+	tracked sync.WaitGroup
+
+	mu      sync.Mutex // guards the fields below
+	wanted  []uint32   // the sets that are to be counted, besides 0
+	stopped bool
+}
+
+// NewSets makes the sums of a backend. Nothing is counted before Start.
+func NewSets(cfg Config) *Sets {
+	s := &Sets{cfg: cfg, usual: New(cfg, 0)}
+	s.others.Store(new(map[uint32]*Keeper))
+	return s
+}
+
+// Start is [Keeper.Start] for set 0 and some others.
+func (s *Sets) Start(at, unchanged segment.Pos, sets []uint32) {
+	s.usual.Start(at, unchanged)
+	all := make(map[uint32]*Keeper, len(sets))
+	for _, set := range sets {
+		all[set] = New(s.cfg, set)
+		all[set].Start(at, unchanged)
+	}
+	s.others.Store(&all)
+	s.mu.Lock()
+	s.wanted = sets
+	s.mu.Unlock()
+}
+
+// Track has others than these sets forgotten, and new ones counted, in the background. It does
+// not block.
+func (s *Sets) Track(sets []uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopped && !slices.Equal(sets, s.wanted) {
+		s.wanted = sets
+		s.tracked.Go(s.track)
+	}
+}
+
+func (s *Sets) track() {
+	select {
+	case s.usual.gate <- struct{}{}: // no rows change meanwhile
+	case <-s.usual.stop:
+		return
+	}
+	s.mu.Lock()
+	sets := s.wanted
+	s.mu.Unlock()
+	before, all := *s.others.Load(), make(map[uint32]*Keeper, len(sets))
+	for _, set := range sets {
+		if all[set] = before[set]; all[set] == nil {
+			all[set] = New(s.cfg, set)
+			all[set].Start(s.usual.At(), segment.Pos{})
+		}
+	}
+	s.others.Store(&all)
+	<-s.usual.gate
+	for set, k := range before {
+		if all[set] == nil {
+			k.Stop()
+		}
+	}
+}
+
+// Stop ends the scans. Changes are still added.
+func (s *Sets) Stop() {
+	s.mu.Lock()
+	s.stopped = true
+	s.mu.Unlock()
+	s.usual.Stop()
+	s.tracked.Wait()
+	for _, k := range *s.others.Load() {
+		k.Stop()
+	}
+}
+
+// Enter is [Keeper.Enter] for all sets.
+func (s *Sets) Enter(changes []digest.Change, at segment.Pos, commit func() error) error {
+	return s.usual.Enter(changes, at, func() error {
+		enter := commit
+		for _, k := range *s.others.Load() {
+			next := enter
+			enter = func() error { return k.Enter(changes, at, next) }
+		}
+		return enter()
+	})
+}
+
+// Of are the sums of one set. Those of a set that no bucket is on are never complete.
+func (s *Sets) Of(set uint32) *Keeper {
+	if set == 0 {
+		return s.usual
+	}
+	if k := (*s.others.Load())[set]; k != nil {
+		return k
+	}
+	return New(s.cfg, set)
+}
+
+// Roots are the sums of all objects; empty while they are not complete.
+func (s *Sets) Roots() (live, all string) {
+	sum, complete := s.usual.root()
+	for _, k := range *s.others.Load() {
+		n, whole := k.root()
+		sum, complete = sum.Add(n), complete && whole
+	}
+	if !complete {
+		return "", ""
+	}
+	return sum.Live.String(), sum.All.String()
+}
+
+func (k *Keeper) root() (n digest.Node, complete bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.tree == nil {
+		return n, false
+	}
+	return k.tree.Root(), true
+}
+
+// At is the position up to which the log is in the index, and in the sums.
+func (s *Sets) At() segment.Pos { return s.usual.At() }
+
+// Save replaces the saved sums. It is called at the end of an orderly stop, when
+// nothing is entered any more.
+func (s *Sets) Save() error {
+	err := s.usual.Save()
+	for _, k := range *s.others.Load() {
+		err = errors.Join(err, k.Save())
+	}
+	return err
+}

@@ -1,0 +1,150 @@
+package vfs
+
+import (
+	"errors"
+	"io"
+	"os"
+	"unsafe"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+const (
+	// leastStage and mostStage bound the memory from which one system call writes.
+	leastStage = 1 << 20
+	mostStage  = 4<<20 + 64<<10
+)
+
+// Direct appends to one file past the page cache (O_DIRECT). Its zero value is ready for use.
+//
+// The disk takes whole pages only. So Direct writes the page in which the file ends once more,
+// with the same bytes, as the page cache would, and fills the last page with zeros.
+type Direct struct {
+	last    []byte // the bytes of the page in which the last append ended
+	end     int64  // of the last append
+	checked bool   // usable is known
+	usable  bool
+}
+
+// Append is [WriteAll] for a file whose position is at. It returns the position up to which
+// it has written zeros behind the parts. It calls WriteAll where direct writes are not safe
+// or are refused.
+func (d *Direct) Append(f File, at int64, parts [][]byte) (zeros int64, err error) {
+	if !d.checked {
+		d.checked, d.usable = true, coherent(f)
+	}
+	if d.usable {
+		if zeros, err = d.append(f, at, parts); !errors.Is(err, unix.EINVAL) {
+			return zeros, err
+		}
+		d.usable = false
+	}
+	return 0, WriteAll(f, parts)
+}
+
+// coherent reports whether f is on a file system that keeps the page cache true while
+// direct writes and cached reads of one file overlap. POSIX does not promise that, so only
+// the file systems count that were tested, with blocks of one page.
+func coherent(f File) bool {
+	defer beginOn(f, diskhealth.Read).end()
+	var fs unix.Statfs_t
+	if fd := f.Fd(); fd == pebblevfs.InvalidFd || unix.Fstatfs(int(fd), &fs) != nil {
+		return false
+	}
+	return (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC) && fs.Bsize == Page && os.Getpagesize() == Page
+}
+
+// append moves the position of the file only when it has written everything.
+func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err error) {
+	length := int(at % Page)
+	for _, p := range parts {
+		length += len(p)
+	}
+	memory := buffer.New(min(max(length+2*Page, leastStage), mostStage))
+	defer memory.Free()
+	s := stage{file: f, fd: int(f.Fd()), at: at - at%Page, b: aligned(memory.B)[:at%Page]}
+	if d.end == at || mutant.On(mutant.StaleLastPage) {
+		copy(s.b, d.last)
+	} else if _, err := f.ReadAt(s.b, s.at); err != nil {
+		return 0, err
+	}
+	if err := s.bypassing(func() error { return s.write(parts) }); err != nil {
+		return 0, err
+	}
+	end := at - at%Page + int64(length)
+	d.last, d.end = append(d.last[:0], s.b[len(s.b)-length%Page:]...), end
+	_, err = unix.Seek(s.fd, end, io.SeekStart)
+	return wholePages(end), os.NewSyscallError("lseek", err)
+}
+
+// stage is the memory from which direct writes go to the disk.
+type stage struct {
+	file File
+	fd   int
+	at   int64  // of b in the file: the beginning of a page
+	b    []byte // begins at a page of memory; its capacity is whole pages
+}
+
+// bypassing calls write while the file bypasses the page cache.
+func (s *stage) bypassing(write func() error) error {
+	if _, err := unix.FcntlInt(uintptr(s.fd), unix.F_SETFL, unix.O_DIRECT); err != nil {
+		return os.NewSyscallError("fcntl", err)
+	}
+	err := write()
+	_, restored := unix.FcntlInt(uintptr(s.fd), unix.F_SETFL, 0)
+	return errors.Join(err, os.NewSyscallError("fcntl", restored))
+}
+
+// write writes the bytes of the stage and the parts behind them. It leaves the end of the
+// parts in the stage.
+func (s *stage) write(parts [][]byte) error {
+	for _, p := range parts {
+		for len(p) > 0 {
+			if len(s.b) == cap(s.b) {
+				if err := s.flush(); err != nil {
+					return err
+				}
+				s.at, s.b = s.at+int64(len(s.b)), s.b[:0]
+			}
+			n := min(len(p), cap(s.b)-len(s.b))
+			s.b, p = append(s.b, p[:n]...), p[n:]
+		}
+	}
+	return s.flush()
+}
+
+// flush writes the stage, and zeros up to the end of its last page.
+func (s *stage) flush() error {
+	defer beginOn(s.file, diskhealth.Write).end()
+	b := s.b[:wholePages(int64(len(s.b)))]
+	if !mutant.On(mutant.PageUnpadded) {
+		clear(b[len(s.b):])
+	}
+	for done := 0; done < len(b); {
+		n, err := unix.Pwrite(s.fd, b[done:], s.at+int64(done))
+		switch {
+		case err == unix.EINTR:
+		case err != nil:
+			return os.NewSyscallError("pwrite", err)
+		case n == 0:
+			return io.ErrShortWrite
+		default:
+			done += n
+		}
+	}
+	return nil
+}
+
+// aligned returns the whole pages of memory in b.
+func aligned(b []byte) []byte {
+	b = b[-uintptr(unsafe.Pointer(unsafe.SliceData(b)))%Page:]
+	n := len(b) - len(b)%Page
+	return b[:n:n]
+}
+
+func wholePages(n int64) int64 { return (n + Page - 1) / Page * Page }

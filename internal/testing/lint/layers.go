@@ -1,0 +1,158 @@
+package lint
+
+import (
+	"fmt"
+	"strings"
+)
+
+// layer gives a folder its height. A package may import only packages of a lower
+// height. The first row that matches counts, so an exception precedes its parent folder.
+type layer struct {
+	folder string
+	height int
+}
+
+var layers = []layer{
+	{"internal/core/invariant", 1},
+	{"internal/core/mutant", 1},
+	{"internal/protocol/wire", 4},
+	{"internal/protocol/record", 3},
+	{"internal/protocol", 2},
+
+	{"internal/base/usage", 3},
+	{"internal/base/memory", 4},
+	{"internal/base/errno", 1},
+	{"internal/base", 2},
+
+	{"internal/core/operation", 6},
+	{"internal/core/paxos", 6},
+	{"internal/core", 5},
+
+	{"internal/storage/vfs", 7},
+	{"internal/storage/segment", 8},
+	{"internal/storage/damage", 9},
+	{"internal/storage/index", 9},
+	{"internal/storage/store", 11},
+	{"internal/storage", 10},
+
+	{"internal/transport/nowait", 6},
+	{"internal/transport/auth", 7},
+	{"internal/transport/frame", 7},
+	{"internal/transport/handshake", 8},
+	{"internal/transport/stream", 9},
+	{"internal/transport/mesh", 10},
+	{"internal/transport/probe", 11},
+	{"internal/transport", 8},
+
+	{"internal/cluster/layout", 12},
+	{"internal/cluster/keeper", 13},
+	{"internal/cluster/serve", 13},
+	{"internal/cluster/status", 13},
+	{"internal/cluster/peer", 15},
+	{"internal/cluster", 14},
+
+	{"internal/node/metrics", 18},
+	{"internal/node", 16},
+	{"client/lock", 18},
+	{"client/otlp", 18},
+	{"client", 16},
+
+	{"internal/s3/s3err", 1},
+	{"internal/s3/checksum", 1},
+	{"internal/s3/reserved", 1},
+	{"internal/s3/ttlcache", 1},
+	{"internal/s3/limit", 5},
+	{"internal/s3/s3op", 5},
+	{"internal/s3/sigv4", 5},
+	{"internal/s3/iam", 6},
+	{"internal/s3/s3xml", 7},
+	{"internal/s3", 18},
+	{"internal/backup/archive", 12},
+	{"internal/backup", 19},
+
+	{"internal/cli/credential", 14},
+	{"internal/cli/contexts", 16},
+	{"internal/cli", 20},
+	{"cmd", 21},
+	{"examples", 21},
+
+	{"internal/testing", 22},
+	{"test", 23},
+}
+
+// sideways lists the imports that are allowed within one height, each with its reason.
+var sideways = map[string]string{
+	"internal/core/quorum -> internal/core/object":               "an object's history decides a void",
+	"internal/core/digest -> internal/core/ring":                 "two backends compare the ranges that both own",
+	"internal/core/rangetransfer -> internal/core/ring":          "a transfer moves token ranges between members of the ring",
+	"internal/core/path -> internal/core/route":                  "a path begins at a parsed address",
+	"internal/core/link -> internal/core/*":                      "a link dials the parsed addresses that package path picks",
+	"internal/node -> internal/node/*":                           "a node wires its background services",
+	"internal/s3 -> internal/s3/*":                               "the gateway uses its parts",
+	"internal/s3/account -> internal/s3/*":                       "users are stored as the gateway's records",
+	"internal/s3/versionstore -> internal/s3/*":                  "earlier versions are stored as objects and records",
+	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
+	"internal/cli -> internal/cli/*":                             "commands use their support packages",
+	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",
+	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
+	"internal/testing/sim -> internal/testing/*":                 "the simulator uses its parts and the checkers",
+	"internal/testing/sim/simmesh -> internal/testing/*":         "the simulated mesh runs on the simulation engine",
+	"test/e2e -> test/*":                                         "system tests share process helpers and workloads",
+	"test/lab -> test/process":                                   "system tests share process helpers",
+	"test/lab/upgrade -> test/*":                                 "system tests share process helpers and the lab",
+	"test/speed -> test/process":                                 "system tests share process helpers",
+	"test/deploy -> test/process":                                "system tests share process helpers",
+	"test/hostile -> test/process":                               "system tests share process helpers",
+}
+
+// Layers wants imports to point down.
+func Layers(m *Module) []Finding {
+	var out []Finding
+	for _, p := range m.Packages {
+		h, ok := height(p.Rel)
+		if !ok {
+			out = append(out, Finding{File: p.Rel, Msg: "this folder is not in the layout; add it to the layers with its height"})
+			continue
+		}
+		for _, imp := range p.Imports {
+			if !m.own(imp) {
+				continue
+			}
+			to := m.rel(imp)
+			th, _ := height(to)
+			if th < h || th == h && allowedSideways(p.Rel, to) {
+				continue
+			}
+			out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("imports %s, which is not below it: imports point down only", to)})
+		}
+	}
+	return out
+}
+
+func height(rel string) (int, bool) {
+	if rel == "." {
+		return 0, true
+	}
+	for _, l := range layers {
+		if within(rel, l.folder) {
+			return l.height, true
+		}
+	}
+	return 0, false
+}
+
+// within reports whether the folder is root or below it.
+func within(rel, root string) bool {
+	return rel == root || strings.HasPrefix(rel, root+"/")
+}
+
+func allowedSideways(from, to string) bool {
+	for rule := range sideways {
+		f, t, _ := strings.Cut(rule, " -> ")
+		root, tree := strings.CutSuffix(t, "/*")
+		if from == f && (to == t || tree && within(to, root)) {
+			return true
+		}
+	}
+	return false
+}

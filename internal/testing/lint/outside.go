@@ -1,0 +1,136 @@
+package lint
+
+import (
+	"fmt"
+	"go/ast"
+	"strings"
+)
+
+// opener is a standard package whose functions, all but the harmless ones,
+// reach outside the process.
+type opener struct {
+	path     string
+	what     string
+	reaches  func(name string) bool
+	home     string   // the one folder that may
+	elsewise []string // other folders that may; each with its reason below
+}
+
+var openers = []opener{
+	{
+		path: "os", what: "files", home: "internal/storage/vfs", reaches: fileFunction,
+		elsewise: []string{
+			"internal/base/files",       // keys and certificates, for programs without a store
+			"cmd",                       // the user's own files: put, get, cp, configuration
+			"internal/cli/credential",   // the user's own files: init, credential, up
+			"internal/cli/contexts",     // the same
+			"internal/cli/localcluster", // up: the cluster's directory
+			"internal/cli/transfer",     // cp: the user's own files
+			"examples",                  // the user's own files
+			"test",                      // drives whole processes
+			"internal/testing/lint",     // reads the source tree
+			"internal/testing/story",    // plays and updates files of tests
+		},
+	},
+	{
+		path: "net", what: "sockets", home: "internal/transport/mesh", reaches: socketFunction,
+		elsewise: []string{
+			"internal/transport/interfaces",      // binds a port to learn whether an address is local
+			"internal/transport/probe",           // dials the addresses of other nodes to test them
+			"internal/testing/conntest",          // connection pairs for tests
+			"internal/transport/dns",             // DNS
+			"internal/transport/nowait",          // wraps the listeners of others
+			"internal/transport/beacon",          // multicast
+			"internal/cli/bench/mesh_net.go",     // a bare TCP connection, and one that is reset under load
+			"internal/cli/localcluster/ports.go", // up: says before it starts that a port is in use
+			"internal/node/metrics",              // scrapers dial in; it dials none
+			"internal/s3",                        // S3 clients dial in; it dials none
+			"internal/testing/testports",         // holds ports for tests
+			"examples",                           // serve their users
+			"test",                               // free ports, proxies that delay and cut
+		},
+	},
+	{
+		path: "net/http", what: "sockets", home: "internal/node/metrics", reaches: httpFunction,
+		elsewise: []string{
+			"examples",                 // serve their users
+			"test",                     // scrapes metrics
+			"internal/s3",              // S3 clients dial in; it dials none
+			"client/otlp",              // sends traces to a collector
+			"internal/cli/bench/s3.go", // a client of S3, beside the Go client
+		},
+	},
+}
+
+func fileFunction(name string) bool {
+	for _, p := range []string{
+		"Open", "Create", "ReadFile", "WriteFile", "ReadDir", "Mkdir", "Remove", "Rename",
+		"Link", "Symlink", "Truncate", "Chmod", "Chtimes", "Chown", "Stat", "Lstat", "DirFS", "CopyFS",
+	} {
+		if strings.HasPrefix(name, p) {
+			return true
+		}
+	}
+	return false
+}
+
+func socketFunction(name string) bool {
+	return strings.HasPrefix(name, "Dial") || strings.HasPrefix(name, "Listen") || strings.HasPrefix(name, "Lookup") ||
+		name == "FileConn" || name == "FileListener" || name == "Resolver" || name == "DefaultResolver"
+}
+
+func httpFunction(name string) bool {
+	switch name {
+	case "Get", "Head", "Post", "PostForm", "Client", "DefaultClient", "Server", "ListenAndServe", "ListenAndServeTLS", "Serve", "ServeTLS", "Transport":
+		return true
+	}
+	return false
+}
+
+// Outside wants one door to files and one to sockets, so that tests can stand
+// in it and break things.
+func Outside(m *Module) []Finding {
+	var out []Finding
+	for s := range m.sources() {
+		if s.Test {
+			continue
+		}
+		for _, o := range openers {
+			if !o.mayUse(s.Rel) {
+				out = append(out, o.uses(m, s)...)
+			}
+		}
+	}
+	return out
+}
+
+func (o *opener) mayUse(file string) bool {
+	if within(file, o.home) {
+		return true
+	}
+	for _, e := range o.elsewise {
+		if within(file, e) {
+			return true
+		}
+	}
+	return false
+}
+
+func (o *opener) uses(m *Module, s *Source) []Finding {
+	name := importName(s.AST, o.path)
+	if name == "" {
+		return nil
+	}
+	var out []Finding
+	ast.Inspect(s.AST, func(n ast.Node) bool {
+		sel, ok := n.(*ast.SelectorExpr)
+		if !ok {
+			return true
+		}
+		if x, ok := sel.X.(*ast.Ident); ok && x.Name == name && o.reaches(sel.Sel.Name) {
+			out = append(out, Finding{s.Rel, m.line(n), fmt.Sprintf("%s.%s: only %s opens %s", name, sel.Sel.Name, o.home, o.what)})
+		}
+		return true
+	})
+	return out
+}

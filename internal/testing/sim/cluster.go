@@ -1,0 +1,197 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/check"
+	"github.com/foci-store/foci/internal/testing/sim/engine"
+	"github.com/foci-store/foci/internal/testing/sim/simmesh"
+)
+
+// wallStart is the wall clock at virtual time 0: high enough that a clock an
+// hour slow is still positive.
+const wallStart = int64(24 * time.Hour)
+
+// cluster is everything in one run.
+type cluster struct {
+	*engine.Network
+	*workload
+	mesh    *simmesh.Mesh
+	mutant  Mutant
+	groups  int        // that the objects are on
+	liar    *rand.Rand // of the faults of clocks and of liars
+	ambush  *ambush    // of compare-and-set; mostly nil
+	nodes   []*node
+	clients []*client
+	layouts map[foci.Epoch]*layout
+	epoch   foci.Epoch // the newest
+	page    int        // entries in an answer to Fetch; small, so that paging is tried
+	history []check.Op
+	dropped map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
+	removed map[foci.ID]foci.Version // the newest such tombstone
+	over    bool                     // no more faults
+	silent  time.Duration            // before this time the keepers change nothing
+	busy    float64                  // share of requests that a node refuses
+	growth  int                      // how often a stall time doubles; mostly never, for many copies in little time
+	watches bool                     // nodes watch their clocks
+	stuck   float64                  // share of fsyncs that take up to half a second
+	treason float64                  // share of requests that lose their relay midway
+	// kept are the requests by which a replica got a record; denied are those whose
+	// leg ended with the statement that nothing was done, nor will be.
+	kept     map[*wire.Store]bool
+	denied   []*wire.Store
+	voiding  []voiding
+	states   map[string]content // of each key, as a client saw it last
+	tokens   uint64             // of the lock, that were granted
+	unseen   error              // the first acknowledged write that a quorum of voters lacked
+	misended error              // of the first operation that did not end exactly once by its deadline
+	Counts
+}
+
+func (c *cluster) misend(format string, args ...any) {
+	if c.misended == nil {
+		c.misended = fmt.Errorf("promise E: "+format, args...)
+	}
+}
+
+const (
+	maxGroups = 5
+	spares    = 2 // nodes beyond the groups, for changes of layout
+	callers   = 4
+)
+
+// drawGroups draws the number of groups from a random source of its own: mostly 3.
+func drawGroups(seed uint64) int {
+	return []int{1, 2, 2, 5, 5, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3}[rand.New(rand.NewPCG(seed, 0x67727073)).IntN(16)]
+}
+
+// drawAlike draws whether all tables are equally good, from a random source of its own.
+func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)).IntN(16) == 0 }
+
+func newCluster(seed uint64, v Mutant) *cluster {
+	c := &cluster{
+		Network: engine.NewNetwork(engine.New(seed, 0x666f6369)), workload: workloadOf(seed),
+		mutant: v, groups: drawGroups(seed), epoch: 1, liar: newLiar(seed), ambush: newAmbush(seed),
+		dropped: map[foci.ID]foci.Version{},
+		removed: map[foci.ID]foci.Version{},
+		states:  map[string]content{},
+		kept:    map[*wire.Store]bool{},
+	}
+	first := &layout{groups: c.groups, since: [arcs][maxGroups + 1]foci.Epoch{{1}, {1}}}
+	c.layouts = map[foci.Epoch]*layout{1: first}
+	c.Loss = c.Rand.Float64() * 0.06
+	c.Doubled = c.Rand.Float64() * 0.1
+	c.Slow = c.Rand.Float64() * 0.08
+	c.busy = c.Rand.Float64() * 0.04
+	c.stuck = c.Rand.Float64() * c.Rand.Float64() * 0.4
+	c.treason = c.Rand.Float64() * 0.03
+	c.growth = []int{-1, -1, -1, -1, 2}[c.Rand.IntN(5)]
+	c.watches = c.Chance(0.2)
+	c.page = 1 + c.Rand.IntN(5)
+	if v == DestroyMoving {
+		c.page = 1
+	}
+	c.drawTables()
+	c.mesh = simmesh.New(c.Network, c.drawLinks(seed))
+	for i := range c.groups + spares {
+		at := engine.Endpoint(i)
+		c.nodes = append(c.nodes, &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(v)})
+		c.nodes[i].disk.epoch, c.nodes[i].disk.logged = 1, 1
+		for arc := range arcs {
+			if c.nodes[i].whole[arc] = i < c.groups; i < c.groups {
+				first.owners[arc][i+1] = at
+			}
+		}
+	}
+	for _, n := range c.nodes {
+		n.clock = c.skew()
+	}
+	for _, n := range c.nodes {
+		n.hints = newKeeper(n)
+	}
+	for i := range callers {
+		c.clients = append(c.clients, newClient(c, i, nil))
+	}
+	for _, cl := range c.everybody() {
+		cl.proc.Start()
+	}
+	return c
+}
+
+// drawLinks draws the configuration of a run's links.
+func (c *cluster) drawLinks(seed uint64) simmesh.Config {
+	return simmesh.Config{
+		Mutants: c.mutant.links(),
+		Linked:  c.Rand.IntN(5) == 0,
+		Eager:   c.Rand.IntN(2) == 0,
+		Alike:   drawAlike(seed),
+		Rough:   []float64{0, 0.002, 0.01, 0.05}[c.Rand.IntN(4)],
+		Full:    c.Rand.Float64() * 0.02,
+	}
+}
+
+// allTables are the route tables that there are.
+var allTables = []foci.Table{0, 1}
+
+// drawTables draws which process has addresses in which table. Mostly some clients,
+// and some nodes, reach others through a relay only; at least one node is in all
+// tables.
+func (c *cluster) drawTables() {
+	one := c.Chance(0.3)
+	draw := func(at engine.Endpoint) {
+		switch k := c.Rand.IntN(4); {
+		case one:
+			c.Tables[at] = allTables[:1]
+		case k < 2:
+			c.Tables[at] = allTables[k : k+1]
+		default:
+			c.Tables[at] = allTables
+		}
+	}
+	for i := range c.groups + spares {
+		draw(engine.Endpoint(i))
+	}
+	for i := range callers {
+		draw(engine.Endpoint(100 + i))
+	}
+	if !one {
+		c.Tables[engine.Endpoint(c.Rand.IntN(c.groups+spares))] = allTables
+	}
+}
+
+// everybody returns all processes that have channels to nodes: clients and nodes.
+func (c *cluster) everybody() []*client {
+	all := slices.Clone(c.clients)
+	for _, n := range c.nodes {
+		all = append(all, n.hints.client)
+	}
+	return all
+}
+
+// skew is how far a clock is off: mostly little.
+func (c *cluster) skew() time.Duration {
+	switch c.Rand.IntN(8) {
+	case 0:
+		return time.Hour
+	case 1:
+		return -time.Hour
+	case 2, 3:
+		return c.Between(-time.Second, time.Second)
+	default:
+		return c.Between(-5*time.Millisecond, 5*time.Millisecond)
+	}
+}
+
+// owners are the nodes of the newest layout that own a part of the ring, by group.
+func (c *cluster) owners(arc int) []*node {
+	var ns []*node
+	for _, at := range c.layouts[c.epoch].owners[arc][1 : c.groups+1] {
+		ns = append(ns, c.nodes[at])
+	}
+	return ns
+}

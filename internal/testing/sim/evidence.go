@@ -1,0 +1,101 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// needsEvidence reports whether evidence from another owner may lift a refusal.
+func (n *node) needsEvidence(e version.Evidence, err error) bool {
+	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked
+}
+
+// inquire asks the other owners of an object, by the node's own layout and
+// channels, whether one of them holds a time as high as that of a record or ballot. With that
+// evidence the node takes the request as if it had just arrived.
+func (n *node) inquire(m wire.Aimed, at int64, reply func(quorum.Answer), then func(version.Evidence)) {
+	n.Inquiries++
+	born, epoch, ended := n.born, n.epoch, false
+	q := object.NewInquiry(at, n.groups-1)
+	asker := n.hints.client
+	asker.adopt(epoch)
+	for g := foci.Group(1); g <= foci.Group(n.groups); g++ {
+		if g == m.Aim().Group {
+			continue
+		}
+		vote := &wire.Query{Target: wire.Target{Epoch: epoch, Group: g}, ID: m.About()}
+		ask := quorum.NewSingle(g, vote)
+		asker.runAmong(ask, n.Now+inquiryPatience, nil, func() {
+			a := ask.Result()
+			q.Answer(seenOf(&a, epoch))
+			if ended || !q.Done() || !n.up || n.born != born {
+				return
+			}
+			ended = true
+			n.finishInquiry(m, &q, reply, then)
+		})
+	}
+}
+
+const inquiryPatience = time.Second
+
+// seenOf returns the newest version that an owner knows of, by its answer; nil when there is none.
+func seenOf(a *quorum.Answer, e foci.Epoch) *foci.Version {
+	if r, ok := a.Msg.(*wire.QueryReply); ok && a.Err == nil && r.Epoch == e {
+		seen := r.Seen()
+		return &seen
+	}
+	return nil
+}
+
+// finishInquiry handles a request after its inquiry. The layout may have changed meanwhile,
+// and this node may have been drained for the new one.
+func (n *node) finishInquiry(m wire.Aimed, q *object.Inquiry, reply func(quorum.Answer), then func(version.Evidence)) {
+	held, err := q.Result(n.wall())
+	if err == nil {
+		err = n.refusal(m.Aim(), m.About())
+	}
+	if err != nil {
+		reply(quorum.Answer{Err: err})
+		return
+	}
+	n.Vouched++
+	then(version.Evidence{Held: held})
+}
+
+// pingBound is the uncertainty of a peer's clock as measured by pings.
+const pingBound = 10 * time.Millisecond
+
+// astray returns an error if the node must not vote because its clock differs from
+// those of most owners. It compares the owners that it has channels to. In most runs
+// clocks are not watched, so that nodes with wrong clocks vote.
+func (n *node) astray(m codec.Message) error {
+	switch m.(type) {
+	case *wire.Query, *wire.Have, *wire.Store, *wire.Prepare:
+	default:
+		return nil
+	}
+	if !n.watches || !m.(wire.Aimed).Aim().Backend.IsZero() { // what moves is no vote
+		return nil
+	}
+	var others []version.Offset
+	owners := n.layouts[n.epoch].storing()
+	for _, o := range n.nodes {
+		if o != n && slices.Contains(owners, o.at) && n.proc.Link(o.at).IsUp() {
+			others = append(others, version.Offset{By: time.Duration(o.wall() - n.wall()), Bound: pingBound})
+		}
+	}
+	a, astray := version.Watch(others, len(owners))
+	if !astray {
+		return nil
+	}
+	n.Astray++
+	return a.Err()
+}

@@ -1,0 +1,253 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/sim/engine"
+)
+
+// disturb injects one random fault and schedules the next.
+func (c *cluster) disturb() {
+	if c.over {
+		return
+	}
+	if c.Now > 2*runTime { // little has happened: too many clocks may be wrong
+		for _, n := range c.nodes {
+			n.clock = 0
+		}
+	}
+	n := c.nodes[c.Rand.IntN(len(c.nodes))]
+	cl := c.clients[c.Rand.IntN(len(c.clients))]
+	switch c.Rand.IntN(18) {
+	case 0, 1:
+		c.crashFor(n, n.unsyncedKept(), c.Between(10*time.Millisecond, 1500*time.Millisecond))
+	case 2:
+		c.cutOff(c.some(n), true, true, 2*time.Second)
+	case 3:
+		inward := c.Chance(0.5)
+		c.cutOff(c.some(n), inward, !inward, 2*time.Second)
+	case 4:
+		n.clock = c.skew()
+	case 5:
+		cl.clock = c.skew()
+	case 6, 14, 15:
+		c.rebalance()
+	case 7:
+		if c.Chance(0.2) {
+			c.blackout()
+		}
+	case 8:
+		cl.proc.Link(n.at).Reset(allTables, 300*time.Millisecond, true)
+	case 9:
+		if c.Chance(0.3) {
+			cl.leave()
+		} else {
+			cl.proc.Link(n.at).Reset(allTables, 500*time.Millisecond, false)
+		}
+	case 10:
+		c.cutOff(c.allBut(cl, n), true, true, 500*time.Millisecond)
+	case 11: // other nodes can relay past it
+		both, inward := c.Chance(0.5), c.Chance(0.5)
+		c.cutOff([]pair{{cl, n}}, both || inward, both || !inward, 2*time.Second)
+	case 12:
+		other := c.nodes[c.Rand.IntN(len(c.nodes))]
+		both, inward := c.Chance(0.5), c.Chance(0.5)
+		c.cutOff([]pair{{other.hints.client, n}}, both || inward, both || !inward, 2*time.Second)
+	case 13:
+		n.drain()
+	case 16, 17:
+		c.strikeDonors()
+	}
+	c.After(c.Between(20*time.Millisecond, 600*time.Millisecond), c.disturb)
+}
+
+// blackout cuts the power of all nodes at once, and of most clients. Disks then
+// often lose all unsynced data.
+func (c *cluster) blackout() {
+	for _, cl := range c.clients {
+		if c.Chance(0.6) {
+			cl.leave()
+		}
+	}
+	nothing := c.Chance(0.5)
+	for _, n := range c.nodes {
+		kept := n.unsyncedKept()
+		if nothing {
+			kept = 0
+		}
+		c.crashFor(n, kept, c.Between(10*time.Millisecond, 300*time.Millisecond))
+	}
+}
+
+// crashFor kills a node and restarts it after d. The node may then have to compare
+// itself with others before it votes.
+func (c *cluster) crashFor(n *node, kept int, d time.Duration) {
+	n.crash(kept)
+	life := n.proc.Inc
+	c.After(d, func() {
+		if n.up || n.proc.Inc != life {
+			return
+		}
+		if c.mayBeEmptied() && c.Chance(n.decay()) {
+			n.lose()
+		}
+		n.start()
+		if c.Chance(0.3) && !c.over {
+			n.ready = c.Now + c.Between(0, 400*time.Millisecond)
+		}
+	})
+}
+
+// strikeDonors has the old owners of a move fail while a backend takes over from them: one
+// crashes, the others refuse for a while, and the keepers have no majority. So it is late
+// that the layout learns of a lost directory.
+func (c *cluster) strikeDonors() {
+	l := c.layouts[c.epoch]
+	if len(l.moves) == 0 {
+		return
+	}
+	m := l.moves[c.Rand.IntN(len(l.moves))]
+	donors := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.at == m.to || !l.gives(n.at, m.arc) })
+	for i, k := range c.Rand.Perm(len(donors)) {
+		if n := donors[k]; i == 0 {
+			c.crashFor(n, n.unsyncedKept(), c.UpTo(20*time.Millisecond))
+		} else if c.Chance(0.7) {
+			n.ready = c.Now + c.UpTo(400*time.Millisecond)
+		}
+	}
+	c.silent = c.Now + c.UpTo(300*time.Millisecond)
+}
+
+// pair is a client and a node.
+type pair struct {
+	cl *client
+	n  *node
+}
+
+// some returns the pairs of a node with most clients, which then need relays, or with
+// most clients and most other nodes.
+func (c *cluster) some(n *node) []pair {
+	who := c.clients
+	if c.Chance(0.5) {
+		who = c.everybody()
+	}
+	var pairs []pair
+	for _, cl := range who {
+		if c.Chance(0.7) {
+			pairs = append(pairs, pair{cl, n})
+		}
+	}
+	return pairs
+}
+
+// allBut returns the pairs of a client with all nodes but one. In a quorum that
+// node's vote is then much older than the others.
+func (c *cluster) allBut(cl *client, but *node) []pair {
+	var pairs []pair
+	for _, n := range c.nodes {
+		if n != but {
+			pairs = append(pairs, pair{cl, n})
+		}
+	}
+	if c.Chance(0.7) { // and no node relays
+		for _, other := range c.nodes {
+			pairs = append(pairs, pair{other.hints.client, but})
+		}
+	}
+	return pairs
+}
+
+// cutOff cuts the paths of pairs in one direction or both, in one table or all, for
+// a while. Links detect it by silence.
+func (c *cluster) cutOff(pairs []pair, inward, outward bool, most time.Duration) {
+	tables := allTables
+	if k := c.Rand.IntN(6); k < len(tables) {
+		tables = tables[k : k+1]
+	}
+	set := func(v bool) {
+		for _, w := range pairs {
+			for _, t := range tables {
+				p := engine.Path{From: w.cl.at, To: w.n.at, Table: t}
+				if p.From == p.To {
+					continue
+				}
+				if inward {
+					c.Cut(p, v)
+				}
+				if outward {
+					c.Cut(p.Back(), v)
+				}
+			}
+		}
+	}
+	set(true)
+	c.After(c.Between(50*time.Millisecond, most), func() { set(false) })
+}
+
+// collect destroys a tombstone once every group has voted that it holds it and nothing
+// newer, and all have the same voids in its history, at each replica at a different
+// time. A replica without a void might otherwise show a void version while those that
+// have it have destroyed it.
+func (c *cluster) collect() {
+	if c.over {
+		return
+	}
+	pause := c.Between(20*time.Millisecond, 150*time.Millisecond)
+	if c.mutant == DestroyMoving {
+		pause /= 20 // it does harm when a tombstone goes between two pages of its object
+	}
+	defer c.After(pause, c.collect)
+	if c.fenced {
+		c.reclaim(c.nodes[c.Rand.IntN(len(c.nodes))])
+	}
+	key := c.keys[min(3, len(c.keys)-1)]
+	if c.Chance(0.5) {
+		key = c.keys[c.Rand.IntN(len(c.keys))]
+	}
+	id := objectID(key)
+	arc := arcOf(id)
+	owners, since := c.owners(arc), c.layouts[c.epoch].since[arc][0]
+	var first record.Vote
+	var voids []foci.Version
+	agree := 0
+	for i, n := range owners {
+		v := n.disk.vote(id)
+		if i == 0 {
+			first, voids = v, n.disk.voids(id)
+		}
+		if n.destroys(arc, since) && v.BaseOp.IsTombstone() && (!v.BaseOp.IsFenced() || c.mutant == FenceDestroyed) && v.Count == 1 && !n.disk.guards(id) && v.Same(&first) && slices.Equal(voids, n.disk.voids(id)) {
+			agree++
+		}
+	}
+	if agree < c.groups && (c.mutant != DestroyOnQuorum || agree <= c.groups/2) {
+		return
+	}
+	for _, n := range owners {
+		within := 100 * time.Millisecond
+		if c.Chance(0.3) {
+			within = time.Second
+		}
+		c.After(c.Between(0, within), func() {
+			if n.destroys(arc, since) {
+				n.disk.drop(id, &first)
+				c.Drops++
+				n.release()
+			}
+		})
+	}
+	if c.dropped[id].Less(first.Newest) {
+		c.dropped[id], c.removed[id] = first.Newest, first.Base
+	}
+}
+
+// destroys reports whether a node may vote for the destruction of a tombstone, and destroy
+// it, under the owners since an epoch. It may not when it knows that a backend takes over
+// from them: that pulls from one owner after the other, and would keep older records than
+// the tombstone if this was destroyed between.
+func (n *node) destroys(arc int, since foci.Epoch) bool {
+	l := n.layouts[n.epoch]
+	return n.up && !n.lost() && l.since[arc][0] == since && (!l.moving(arc) || n.mutant == DestroyMoving)
+}

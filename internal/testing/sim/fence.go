@@ -1,0 +1,164 @@
+package sim
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/check"
+)
+
+// fences are three keys that are changed by holders of a lock, and by others: one that is put,
+// one that is removed so often that its tombstones would be destroyed, and one with appends.
+var fences = workload{swaps: true, fenced: true, keys: []string{"guarded", "fleeting", "ledger"}, actions: map[string][]check.Action{
+	"guarded":  {check.Put, check.Put, check.Put, check.Put, check.Remove, check.Get, check.Get},
+	"fleeting": {check.Put, check.Put, check.Remove, check.Remove, check.Remove, check.Get},
+	"ledger":   {check.Put, check.Put, check.Append, check.Append, check.Remove, check.Get, check.Get},
+}}
+
+// lockOf is the lock that guards a key: one for all, or, where objects are strict, one of the
+// object's own name.
+func (w *workload) lockOf(key string) record.LockID {
+	if w.strict {
+		return record.LockIDOf(foci.Name{Bucket: bucket, Key: key}.String())
+	}
+	return record.LockIDOf("sim/lock")
+}
+
+// fence makes a put or remove with the token that the client has. Now and then it acquires the
+// lock; it never hears that another one has.
+func (c *client) fence(i int, level foci.Level, then func()) {
+	if c.token == 0 || c.Chance(0.2) {
+		c.tokens++
+		c.token = c.tokens
+	}
+	o := &c.history[i]
+	o.Token = c.token
+	op := record.OpPut
+	if o.Action == check.Remove {
+		op = record.OpRemove
+	}
+	cfg := c.config(level)
+	change := paxos.Change{Record: c.record(op, o), If: paxos.Condition{Fence: record.Fence{Lock: c.lockOf(o.Key), Token: c.token}}}
+	c.follow(i, &change)
+	p := c.propose(&cfg, change)
+	c.run(p, cfg.Deadline, func() {
+		v, err := p.Result()
+		c.stored(&c.history[i], &change, p)
+		switch foci.KindOf(err) {
+		case foci.PreconditionFailed:
+			c.Outdated++
+			c.Acked++ // it was answered
+		default:
+			c.Fenced++
+		}
+		c.finish(i, v, err)
+		then()
+	})
+}
+
+// guards reports whether a change is to have a token.
+func (c *client) guards(a check.Action, key string) bool {
+	if !c.fenced || c.over || a == check.Append {
+		return false
+	}
+	if c.ambush != nil && c.ambush.key == key {
+		return c.ambush.guarded
+	}
+	return c.Chance(0.6)
+}
+
+// strikeFences lays an ambush on each of some objects, which nothing has changed yet. Its first change
+// with a token and a newer plain put come to different replicas, the put to one alone. These move, and
+// lose their history. Then an earlier holder of the lock writes.
+func (c *cluster) strikeFences(keys []string) {
+	if c.over || len(keys) == 0 || c.Now > runTime {
+		c.disturb()
+		return
+	}
+	a, key := c.ambush, keys[0]
+	arc, who, groups := arcOf(objectID(key)), a.rand.Perm(len(c.clients)), a.rand.Perm(c.groups)
+	done := false
+	act := func(i int, guarded bool) {
+		if done = c.over; !done {
+			a.guarded = guarded
+			c.clients[who[i]].act(check.Put, key, foci.Quorum, func() { done = true })
+		}
+	}
+	ended := func() bool { return done }
+	a.key = key
+	for _, i := range who[:2] {
+		c.tokens++
+		c.clients[i].token = c.tokens
+	}
+	all := []step{
+		{time.Second, func() { a.swap = []func(){}; act(1, true) }, func() bool { return len(a.swap) > 0 }},
+		{time.Second, func() { a.torn = true; act(2, false) }, func() bool { return len(a.late) > 0 }},
+		{100 * time.Millisecond, func() { c.bereave(who[2]); a.frozen = true; release(&a.swap) }, nil},
+	}
+	for _, g := range groups {
+		all = append(all, step{time.Second, func() { c.begin(arc, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(arc) }})
+	}
+	c.steps(append(all,
+		step{0, func() { c.reclaim(c.nodes...); a.frozen = false }, nil},
+		step{time.Second, func() { act(0, true) }, ended},
+		step{50 * time.Millisecond, func() { release(&a.late); a.torn, a.key = false, "" }, nil},
+		step{0, func() { c.strikeFences(keys[1:]) }, nil},
+	)...)
+}
+
+// reclaim has nodes drop the history that compaction may drop, as if it were old.
+func (c *cluster) reclaim(nodes ...*node) {
+	for _, n := range nodes {
+		for id, l := range n.disk.objects {
+			cut := compaction.CutAt(math.MaxInt64, 0)
+			for _, r := range l.From(foci.Version{}) {
+				cut.Add(&r.Entry)
+			}
+			if n.mutant == FenceReclaimed {
+				cut.Fenced = compaction.Fenced{}
+			}
+			reach := cut.Reach()
+			n.disk.objects[id] = without(l, func(r *record.Record) bool { return reach.Drops(&r.Entry) })
+		}
+	}
+}
+
+// guards reports whether an object has tokens in its history alone.
+func (s *store) guards(id foci.ID) bool {
+	var f compaction.Fenced
+	for _, r := range s.log(id).From(foci.Version{}) {
+		f.Add(&r.Entry)
+	}
+	return !f.At.IsZero() && f.At != s.log(id).Vote().Base
+}
+
+// base is the replica's newest base of an object, synced or not.
+func (s *store) base(id foci.ID) *record.Vote {
+	v := s.log(id).Vote()
+	v.Newest = s.newest(id)
+	for _, p := range s.unsynced {
+		if r := &p.rec; r.ID == id && r.Op.IsBase() && v.Base.Less(r.Version) {
+			v.Base, v.BaseOp = r.Version, r.Op
+		}
+	}
+	return &v
+}
+
+// addFenced is what a backend does in Prepare.
+func (n *node) addFenced(id foci.ID, rep *wire.PrepareReply) {
+	if op := rep.Vote.BaseOp; op == 0 || op.IsBallot() {
+		return
+	}
+	for _, r := range slices.Backward(n.disk.from(id, foci.Version{})) {
+		if r.Op.IsFenced() && r.Version.Less(rep.Vote.Base) {
+			rep.AddFenced([]wire.FetchedEntry{{Entry: r.Entry, Meta: r.Meta}})
+			return
+		}
+	}
+}

@@ -1,0 +1,269 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paxos/promise"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// mover carries out a move at the node that takes over, until the layout has changed the
+// move or the node's process ends.
+type mover struct {
+	*node
+	move    move
+	life    int // of the node
+	machine *rangetransfer.Machine
+	had     map[foci.Version]int // what the old owners have that were pulled from: how many
+	heir    promise.Heir
+	below   foci.Version // their newest watermark
+}
+
+// haste is how much faster than in production the machine's time goes.
+const haste = 10
+
+// tend begins the node's moves by its layout. A lost directory must be claimed before.
+func (n *node) tend() {
+	switch {
+	case !n.up || n.epoch == 0:
+		return
+	case n.lost():
+		n.claim()
+		return
+	}
+	for arc := range arcs {
+		m := n.layouts[n.epoch].moveTo(n.at, arc)
+		if m == nil || n.movers[arc] != nil && n.movers[arc].current() {
+			continue
+		}
+		n.movers[arc] = &mover{node: n, move: *m, life: n.born}
+		n.movers[arc].begin()
+		n.movers[arc].next()
+	}
+}
+
+// handover describes a move to the machine.
+func (n *node) handover(m *move) rangetransfer.Config {
+	piece := ring.Piece{Arcs: []ring.Arc{idsOf(m.arc)}}
+	set := make([]foci.Group, n.groups)
+	for i := range set {
+		g := foci.Group(i + 1)
+		set[i] = g
+		owner := n.layouts[n.epoch].owners[m.arc][g]
+		if g == m.group {
+			owner = m.from
+		}
+		if owner != m.to {
+			piece.Owners = append(piece.Owners, ring.Member{Group: g, Backend: foci.BackendID(idOf(owner))})
+		}
+	}
+	return rangetransfer.Config{
+		Group: m.group, Pieces: []ring.Piece{piece}, Sets: [][]foci.Group{set}, Switched: m.switched != 0,
+		ShortSeal: n.mutant == ShortSeal,
+	}
+}
+
+// current reports whether the mover's move is still to be carried out.
+func (m *mover) current() bool {
+	if !m.up || m.born != m.life {
+		return false
+	}
+	have := m.layouts[m.epoch].moveTo(m.at, m.move.arc)
+	return have != nil && *have == m.move
+}
+
+// next takes the machine's next step.
+func (m *mover) next() {
+	if !m.current() {
+		return
+	}
+	switch s := m.machine.Next(m.Now * haste); s.Do {
+	case rangetransfer.Pull:
+		if len(m.heir.Promised) > 0 {
+			m.noteProgress(true)
+		}
+		p := &pull{mover: m, from: s.From, keys: m.keysOf(m.move.arc)}
+		p.begin()
+	case rangetransfer.Switch:
+		m.propose(m.switchOver)
+		m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
+	case rangetransfer.Finish:
+		m.destroy()
+		doubts := m.disk.promises.TakeOver(&m.heir)
+		if m.mutant != ProgressAhead && doubts.IsZero() {
+			m.complete() // all that was pulled is durable
+			return
+		}
+		m.note(doubts)
+		m.disk.whenSynced(m.complete)
+	case rangetransfer.Wait:
+		m.After(s.After/haste+time.Millisecond, m.next)
+	}
+}
+
+// complete proposes that the move is done, now that all is durable.
+func (m *mover) complete() {
+	if !m.current() {
+		return
+	}
+	m.whole[m.move.arc] = true
+	m.propose(m.finish)
+	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
+}
+
+// destroy drops what no old owner has and what is not newer than their watermark: its
+// tombstone is destroyed. The copy may have been of one that was lost before it gave the
+// tombstone, too.
+func (m *mover) destroy() {
+	if m.mutant == UnionMerge {
+		return
+	}
+	for _, key := range m.keysOf(m.move.arc) {
+		id := objectID(key)
+		if l := m.disk.objects[id]; l != nil {
+			m.disk.objects[id] = without(l, func(r *record.Record) bool { return m.had[r.Version] == 0 && !m.below.Less(r.Version) })
+		}
+	}
+}
+
+// switchOver makes the node the owner.
+func (m *mover) switchOver(next *layout, e foci.Epoch) bool {
+	have := next.moveTo(m.at, m.move.arc)
+	if have == nil || *have != m.move || next.othersSwitched(m.at, m.move.arc) && m.mutant != OverlappingMoves {
+		return false
+	}
+	have.switched = e
+	next.owners[have.arc][have.group] = m.at
+	next.change(have.arc, have.group, e)
+	m.Switches++
+	return true
+}
+
+// finish makes the node vote.
+func (m *mover) finish(next *layout, _ foci.Epoch) bool {
+	before := len(next.moves)
+	next.moves = slices.DeleteFunc(next.moves, func(have move) bool { return have == m.move })
+	m.Moves += before - len(next.moves)
+	return len(next.moves) < before
+}
+
+// pull brings all records of a part of the ring from one old owner, a page at a time.
+type pull struct {
+	*mover
+	from     ring.Member
+	keys     []string // that are not done
+	after    foci.Version
+	moved    int
+	had      []foci.Version
+	below    foci.Version // its watermark
+	promised wire.Bequest
+}
+
+// begin asks for the watermark. The answer also says that the owner is sealed: it has
+// adopted the layout of the request.
+func (p *pull) begin() {
+	id := objectID(p.keys[0])
+	p.ask(&wire.Query{Target: p.target(), ID: id}, func(a *quorum.Answer) {
+		w := &p.disk.watermark[p.move.arc]
+		have := a.Msg.(*wire.QueryReply).Vote.Watermark
+		if p.below = have.Version; w.Version.Less(have.Version) && p.mutant != WatermarksLeft {
+			*w = w.Raise(have.Version)
+		}
+		p.askPromises()
+	})
+}
+
+func (p *pull) target() wire.Target {
+	return wire.Target{Epoch: p.epoch, Group: p.from.Group, Backend: p.from.Backend}
+}
+
+// page brings a page of the first key that is not done.
+func (p *pull) page() {
+	if len(p.keys) == 0 {
+		p.pulledAll()
+		return
+	}
+	id := objectID(p.keys[0])
+	p.ask(&wire.Fetch{Target: p.target(), ID: id, From: p.after, Limit: 16, MaxBytes: foci.MaxPayload}, func(a *quorum.Answer) {
+		m, body := a.Msg.(*wire.FetchReply), a.Body
+		for i := range m.Entries {
+			e := &m.Entries[i]
+			rec := record.Record{Entry: e.Entry, ID: id, Name: m.Name, Meta: e.Meta, Payload: body[:e.Bytes:e.Bytes]}
+			body = body[e.Bytes:]
+			p.after = e.Version.Next()
+			p.had = append(p.had, e.Version)
+			if p.mutant == MergeNewestOnly && e.Version.Less(p.disk.newest(id)) || p.mutant == TombstonesLeft && e.Op.IsTombstone() {
+				continue
+			}
+			if p.write(&pending{rec: rec}) {
+				p.heir.Brought(id, &e.Entry)
+				p.moved++
+				p.Pulled++
+			}
+		}
+		if !m.More {
+			p.keys, p.after = p.keys[1:], foci.Version{}
+		}
+		p.page()
+	})
+}
+
+// ask sends a request to the old owner; then is called with an answer that is no error.
+func (p *pull) ask(m wire.Aimed, then func(*quorum.Answer)) {
+	q := quorum.NewSingle(p.from.Group, m)
+	p.hints.client.runAmong(q, p.Now+time.Second, nil, func() {
+		a := q.Result()
+		switch {
+		case !p.current():
+		case a.Err != nil:
+			p.end(a.Err)
+		default:
+			then(&a)
+		}
+	})
+}
+
+func (p *pull) end(err error) {
+	if !p.current() {
+		return
+	}
+	if err == nil {
+		for _, v := range p.had {
+			p.mover.had[v]++
+		}
+		p.compared(p.keysOf(p.move.arc))
+		if p.mover.below.Less(p.below) {
+			p.mover.below = p.below
+		}
+	}
+	if p.machine.Pulled(p.Now*haste, p.moved, err); err == nil {
+		p.noteProgress(false)
+	}
+	p.next()
+}
+
+// refusesPull returns why the node does not give its records to a backend that takes
+// over a part of the ring; nil when it does. It gives them only by a layout that it has
+// adopted: so it is sealed.
+func (n *node) refusesPull(t *wire.Target, arc int) error {
+	l := n.layouts[n.epoch]
+	switch {
+	case t.Epoch > n.epoch:
+		return n.behind(t.Epoch)
+	case !l.gives(n.at, arc):
+		return foci.Errorf(foci.NotReady, "not an old owner")
+	case n.lost() && n.mutant != AmnesicDonor:
+		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
+	case l.merges(n.at, arc) && n.mutant != UnreadyDonor:
+		return foci.Errorf(foci.NotReady, "being filled")
+	case n.Now < n.ready:
+		return foci.Errorf(foci.NotReady, "not compared yet")
+	}
+	return nil
+}

@@ -1,0 +1,163 @@
+package sim
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/testing/check"
+	"github.com/foci-store/foci/internal/testing/sim/simmesh"
+)
+
+// caughtBy has a seed for each broken mutant that shows it to be broken. A
+// change of the simulator may ask for other seeds; finding none within
+// searchSeeds is a failure of the simulator.
+var caughtBy = map[Mutant]uint64{
+	AckBeforeSync:         3,
+	ReadBeforeSync:        77,
+	NoWriteBack:           2,
+	OneRound:              1,
+	SharedVersions:        7,
+	NewestOnly:            5,
+	TwoEpochs:             239,
+	NoContentHash:         14,
+	RepairPastWatermark:   58,
+	UnsettledWatermarks:   26,
+	ForgetAttempts:        123,
+	HintIsVote:            5,
+	RelayAcks:             6,
+	LossIsRefusal:         72,
+	MovedIsOnce:           40,
+	SeenBelieved:          6,
+	RepairUnchecked:       6,
+	OwnersNotAsked:        12,
+	VoidRemoves:           3,
+	VoidForgotten:         5,
+	VoidByOne:             12,
+	VersionOfOne:          375,
+	UnverifiedListing:     94,
+	SealAtDoor:            403,
+	SealForgotten:         108,
+	ShortSeal:             3,
+	EmptyDirVotes:         4,
+	SnapshotVotes:         372,
+	VoteBeforeDone:        66,
+	OverlappingMoves:      148,
+	DestroyMoving:         100,
+	AmnesicDonor:          4016,
+	UnreadyDonor:          330,
+	CorruptDonor:          45,
+	MergeNewestOnly:       5,
+	OwnGroupOnly:          343,
+	EpochUnchecked:        6,
+	ProgressAhead:         852,
+	HintsLeft:             13,
+	WatermarksLeft:        27,
+	TombstonesLeft:        2,
+	BelowWatermark:        31,
+	DestroyOnQuorum:       4,
+	LateReply:             1,
+	LoseWaiting:           1,
+	MoveHandedOut:         1,
+	MoveFixed:             1,
+	MoveForEver:           1,
+	KeepBoth:              3,
+	KeepStale:             1,
+	FailAtOnce:            1,
+	NoRedial:              1,
+	JudgedAfresh:          Swaps + 1,
+	OnePhase:              Swaps,
+	OutbidAnew:            Swaps + 4,
+	PrepareOvertakes:      Swaps,
+	AppendsUnnamed:        Swaps + 11,
+	PutsIgnorePromises:    Swaps,
+	AppendsIgnorePromises: Swaps + 77,
+	RepairsIgnorePromises: Swaps + 41,
+	HeldByFewer:           Swaps + 87,
+	PromiseForgotten:      Swaps + 11,
+	PromiseInMemory:       Swaps + 198,
+	NoUnconfirmed:         Swaps + 1,
+	ReadUnconfirmed:       Swaps + 60,
+	PromisesOfTwoEpochs:   Swaps + 13,
+	BlindByBallot:         Swaps,
+	SwapBeforeSync:        Swaps + 3,
+	PromisesLeft:          Swaps + 26,
+	InheritedAcked:        Swaps + 2328,
+	InheritedCounts:       Swaps + 661,
+	OwnUnderWay:           Swaps + 531,
+	NewestIsState:         Swaps + 2551,
+	FollowsPlain:          Swaps,
+	FollowsTwice:          Swaps + 50,
+	StrictAppends:         Swaps + 8,
+	StrictBelow:           Swaps + 32,
+	RefusedLate:           Swaps + 1,
+	FenceOfOne:            Fences + 3,
+	FenceDestroyed:        Fences + 4,
+	FenceRemoved:          Fences,
+	FenceHistory:          Fences + 513,
+	FenceReclaimed:        Fences + 513,
+}
+
+// searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
+const searchSeeds = 10_000
+
+// broken reports whether a run has found a broken promise, and not merely that
+// too little happened in it.
+func broken(err error) bool {
+	var b *check.Broken
+	var l *simmesh.Broken
+	var v invariant.Violation
+	return errors.As(err, &b) || errors.As(err, &l) || errors.As(err, &v)
+}
+
+// TestMutantsAreCaught proves that the checkers can fail, and for which
+// reasons.
+func TestMutantsAreCaught(t *testing.T) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants) {
+		t.Run(string(v), func(t *testing.T) {
+			seed, ok := caughtBy[v]
+			if !ok {
+				t.Fatalf("no seed is known that catches %q: search with FOCI_SEARCH_MUTANTS=1 go test ./internal/testing/sim -run TestMutantsSearch -v", v)
+			}
+			_, err := Run(seed, v)
+			if !broken(err) {
+				t.Fatalf("seed %d does not catch %q any more (%v): search with FOCI_SEARCH_MUTANTS=1 go test ./internal/testing/sim -run TestMutantsSearch -v", seed, v, err)
+			}
+			if _, err := Run(seed, Correct); err != nil {
+				t.Fatalf("seed %d fails without the mutant too: %v", seed, err)
+			}
+		})
+	}
+}
+
+// TestMutantsSearch finds seeds for each mutant anew: the first few, and how
+// many runs each took on the average.
+func TestMutantsSearch(t *testing.T) {
+	if os.Getenv("FOCI_SEARCH_MUTANTS") == "" && budget() < searchSeeds {
+		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
+	}
+	const enough = 3
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants) {
+		t.Run(string(v), func(t *testing.T) {
+			var found []uint64
+			first := uint64(1)
+			switch {
+			case slices.Contains(SwapMutants, v):
+				first = Swaps
+			case slices.Contains(FenceMutants, v):
+				first = Fences
+			}
+			for seed := first; seed < first+searchSeeds && len(found) < enough; seed++ {
+				if _, err := Run(seed, v); broken(err) {
+					found = append(found, seed)
+				}
+			}
+			t.Logf("caught by seeds %d", found)
+			if len(found) < enough {
+				t.Errorf("caught by %d of %d seeds, want %d", len(found), searchSeeds, enough)
+			}
+		})
+	}
+}

@@ -1,0 +1,342 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/sim/engine"
+	"github.com/foci-store/foci/internal/testing/sim/simmesh"
+)
+
+// node is one server process with one backend.
+type node struct {
+	*cluster
+	at     engine.Endpoint
+	proc   *simmesh.Process
+	up     bool // it serves
+	born   int  // incarnation: work begun in an earlier one never finishes
+	disk   *store
+	copied *store        // an older copy of disk; nil: none
+	epoch  foci.Epoch    // of the layout that it works by; a record in its log
+	birth  int           // of its directory
+	whole  [arcs]bool    // the directory has what an owner must have
+	clock  time.Duration // how far its clock is off
+	ahead  time.Duration // added to clock until it is corrected
+	ready  time.Duration // before this time it refuses to vote
+	hints  *keeper
+	held   []func() // queries that wait until the node destroys something
+
+	claiming bool         // it has asked for the place of its lost directory
+	movers   [arcs]*mover // of what it takes over
+}
+
+// wall reads the node's clock.
+func (n *node) wall() int64 { return wallStart + int64(n.Now+n.clock+n.ahead) }
+
+// unsyncedKept is how many of the unsynced records a crash happens to keep.
+func (n *node) unsyncedKept() int {
+	switch n.Rand.IntN(3) {
+	case 1:
+		return len(n.disk.unsynced)
+	case 2:
+		return n.Rand.IntN(len(n.disk.unsynced) + 1)
+	}
+	return 0
+}
+
+// crash kills the process at any point of its work.
+func (n *node) crash(keep int) {
+	if !n.up {
+		return
+	}
+	n.up = false
+	n.born++
+	n.inspectLog(n.disk.unsynced[:keep])
+	n.disk.crash(keep)
+	if n.copied == nil && n.Chance(0.2) {
+		n.copied = n.disk.clone()
+	}
+	if n.settle(); n.mutant == SealForgotten {
+		n.epoch, n.disk.epoch, n.disk.logged = 1, 1, 1
+	}
+	n.claiming = false
+	n.Crashes++
+	n.hints.crash()
+}
+
+// start brings a crashed node back.
+func (n *node) start() {
+	n.up = true
+	n.proc.Start()
+	n.learn(300 * time.Millisecond)
+	n.tend()
+}
+
+// drain ends the process in good order.
+func (n *node) drain() {
+	if !n.up || !n.proc.Up {
+		return
+	}
+	n.proc.Drain()
+	life := n.proc.Inc
+	n.After(n.UpTo(60*time.Millisecond), func() {
+		if n.up && n.proc.Inc == life {
+			n.crashFor(n, len(n.disk.unsynced), n.UpTo(100*time.Millisecond))
+		}
+	})
+}
+
+// handle serves one request; reply may be called later, or never.
+func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
+	if !n.up {
+		return
+	}
+	aimed := m.(wire.Aimed)
+	id := aimed.About()
+	if m, ok := m.(*wire.Sums); ok {
+		id, _ = m.Arcs[0].IDs()
+	}
+	if err := n.refusal(aimed.Aim(), id); err != nil {
+		reply(quorum.Answer{Err: err})
+		return
+	}
+	if err := n.astray(m); err != nil {
+		reply(quorum.Answer{Err: err})
+		return
+	}
+	if n.Chance(n.busy) {
+		reply(quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "queue full", RetryAfter: n.Between(0, 50*time.Millisecond)}})
+		return
+	}
+	if aimed.Aim().Backend.IsZero() {
+		n.inspectVote(arcOf(aimed.About()))
+	}
+	switch m := m.(type) {
+	case *wire.Query:
+		msg, body := n.query(m)
+		reply(quorum.Answer{Msg: msg, Body: body})
+	case *wire.Fetch:
+		reply(n.fetch(m))
+	case *wire.Have:
+		reply(quorum.Answer{Msg: &wire.HaveReply{Epoch: m.Epoch, State: n.disk.have(m)}})
+	case *wire.Hint:
+		n.hints.keep(m, reply)
+	case *wire.Store:
+		n.queue(m, reply)
+	case *wire.Prepare:
+		n.prepare(m, reply)
+	case *wire.Sums:
+		reply(n.bequeath(m))
+	}
+}
+
+// queue stores a record. While its part of the ring moves, it often waits for its turn so
+// long that the layout changes meanwhile.
+func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
+	if !n.layouts[n.cluster.epoch].moving(arcOf(m.Record.ID)) || n.Chance(0.5) {
+		n.put(m, version.Evidence{}, reply)
+		return
+	}
+	life := n.born
+	n.After(n.UpTo(200*time.Millisecond), func() {
+		if n.up && n.born == life {
+			n.put(m, version.Evidence{}, reply)
+		}
+	})
+}
+
+// refusal returns why the node does not serve a target; nil when it does. A request is
+// stale only if an owner of its part of the ring has changed since its epoch.
+func (n *node) refusal(t *wire.Target, id foci.ID) error {
+	arc := arcOf(id)
+	if !t.Backend.IsZero() {
+		return n.refusesPull(t, arc)
+	}
+	l := n.layouts[n.epoch]
+	switch {
+	case t.Epoch > n.epoch:
+		return n.behind(t.Epoch)
+	case n.lost():
+		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
+	case t.Epoch < n.ownersSince(l, arc, t.Group):
+		return n.stale(n.epoch)
+	case l.owners[arc][t.Group] != n.at:
+		return foci.Errorf(foci.NotReady, "not of group %d", t.Group)
+	case l.merges(n.at, arc) && n.mutant != VoteBeforeDone:
+		return &foci.Error{Kind: foci.Busy, Msg: "being filled", RetryAfter: n.UpTo(20 * time.Millisecond)}
+	case n.Now < n.ready:
+		return foci.Errorf(foci.NotReady, "not compared yet")
+	}
+	return nil
+}
+
+// sealed returns the refusal of a record that comes to the log after the epoch of a
+// layout by which its part of the ring has other owners than its sender believes.
+func (n *node) sealed(m *wire.Store) error {
+	if m.Epoch >= n.ownersSince(n.layouts[n.disk.logged], arcOf(m.Record.ID), m.Group) || n.mutant == SealAtDoor {
+		return nil
+	}
+	n.Sealed++
+	return n.stale(n.disk.logged)
+}
+
+// ownersSince is the epoch below which requests are stale by a layout: an owner of their
+// part of the ring has changed, in whatever group.
+func (n *node) ownersSince(l *layout, arc int, own foci.Group) foci.Epoch {
+	if n.mutant == OwnGroupOnly {
+		return l.since[arc][own]
+	}
+	return l.since[arc][0]
+}
+
+func (n *node) stale(e foci.Epoch) error {
+	return &foci.Error{Kind: foci.StaleLayout, Err: staleEpoch(e)}
+}
+
+func (n *node) query(q *wire.Query) (*wire.QueryReply, []byte) {
+	rep := &wire.QueryReply{Epoch: q.Epoch, Clock: n.wall(), Vote: n.disk.vote(q.ID)}
+	rep.Promised, rep.Inherited = n.disk.promises.Of(q.ID), n.disk.promises.Inherited(q.ID)
+	if rep.Vote.Count != 1 {
+		return rep, nil
+	}
+	for _, r := range n.disk.from(q.ID, rep.Vote.Base) {
+		if r.Length <= q.Inline {
+			rep.Inline, rep.Entry, rep.Meta = true, r.Entry, r.Meta
+			return rep, r.Payload
+		}
+	}
+	return rep, nil
+}
+
+func (n *node) fetch(f *wire.Fetch) quorum.Answer {
+	rep := &wire.FetchReply{Epoch: f.Epoch}
+	var body []byte
+	limit := min(int(f.Limit), n.page)
+	offset, room := f.Offset, f.MaxBytes
+	for _, r := range n.disk.from(f.ID, f.From) {
+		if !f.To.IsZero() && f.To.Less(r.Version) {
+			break
+		}
+		if len(rep.Entries) == limit {
+			rep.More = true
+			break
+		}
+		if !f.Backend.IsZero() && n.Chance(0.01) {
+			n.Rotten++
+			if n.mutant != CorruptDonor {
+				return quorum.Answer{Err: foci.Errorf(foci.Corrupt, "a rotten record")}
+			}
+			continue
+		}
+		e := wire.FetchedEntry{Entry: r.Entry, Meta: record.Standing(r.Op, r.Meta)}
+		// As in a real store, only the first payload may be truncated, and then no other follows
+		// it.
+		rest := r.Payload[min(offset, r.Length):]
+		first, fits := len(rep.Entries) == 0, room > 0 && len(rest) <= int(room)
+		if first || fits {
+			e.Bytes, e.Meta = min(uint32(len(rest)), room), r.Meta
+			body = append(body, rest[:e.Bytes]...)
+		}
+		if offset, room = 0, room-e.Bytes; !fits {
+			room = 0
+		}
+		rep.Name = r.Name
+		rep.Entries = append(rep.Entries, e)
+	}
+	return quorum.Answer{Msg: rep, Body: body}
+}
+
+// put stores a record with the evidence for its time.
+func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.Answer)) {
+	if err := n.sealed(m); err != nil {
+		reply(quorum.Answer{Err: err})
+		return
+	}
+	born, acked := n.born, false
+	ack := func(dup bool, err error) {
+		if !n.up || n.born != born || acked {
+			return
+		}
+		acked = true
+		if n.needsEvidence(evidence, err) {
+			n.inquire(m, m.Record.Version.Time, reply, func(e version.Evidence) { n.put(m, e, reply) })
+			return
+		}
+		if err != nil {
+			reply(quorum.Answer{Err: err})
+			return
+		}
+		reply(quorum.Answer{Msg: &wire.StoreReply{Epoch: m.Epoch, Clock: n.wall(), Dup: dup}})
+	}
+	before := len(n.disk.unsynced)
+	n.disk.put(m, evidence, n.wall(), ack)
+	if len(n.disk.unsynced) > before {
+		n.kept[m] = true
+	}
+	if (n.mutant == AckBeforeSync || n.mutant == SwapBeforeSync) && n.at == 0 && !acked {
+		ack(false, nil)
+	}
+	if before == 0 && len(n.disk.unsynced) > 0 {
+		n.scheduleSync()
+	}
+}
+
+// write appends to the log what no client sends. It reports whether it was new.
+func (n *node) write(p *pending) bool {
+	before := len(n.disk.unsynced)
+	if !n.disk.write(p) {
+		return false
+	}
+	if before == 0 {
+		n.scheduleSync()
+	}
+	return true
+}
+
+// scheduleSync ends an fsync of what is written by then.
+func (n *node) scheduleSync() {
+	born := n.born
+	d := n.Between(100*time.Microsecond, 4*time.Millisecond)
+	if n.Chance(n.stuck) {
+		d = n.Between(0, 500*time.Millisecond)
+	}
+	n.After(d, func() {
+		if !n.up || n.born != born || len(n.disk.unsynced) == 0 {
+			return
+		}
+		batch := n.disk.unsynced[:1+n.Rand.IntN(len(n.disk.unsynced))]
+		n.inspectLog(batch)
+		n.disk.sync(len(batch))
+		n.inspectContent(batch)
+		if len(n.disk.unsynced) > 0 {
+			n.scheduleSync()
+		}
+	})
+}
+
+// hold delays a query until the node destroys something, but not for long. The vote
+// is then much younger than the other votes of its operation.
+func (n *node) hold(f func()) {
+	once := false
+	release := func() {
+		if !once {
+			once = true
+			f()
+		}
+	}
+	n.held = append(n.held, release)
+	n.After(time.Second, release)
+}
+
+func (n *node) release() {
+	held := n.held
+	n.held = nil
+	for _, f := range held {
+		f()
+	}
+}

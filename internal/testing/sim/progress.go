@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// progress is the note of a move in a backend's directory. After a crash the node goes on from it.
+type progress struct {
+	move     move
+	cfg      rangetransfer.Config
+	done     rangetransfer.Note
+	promised []wire.Doubt
+	had      map[foci.Version]int
+	below    foci.Version
+}
+
+// begin makes the machine of a move, which goes on where the note of that move says.
+func (m *mover) begin() {
+	cfg := m.handover(&m.move)
+	m.machine, m.had = rangetransfer.New(cfg), map[foci.Version]int{}
+	p := m.disk.noted[m.move.arc]
+	if lost := m.born%4 == 3; p == nil || lost || p.move != m.move || !reflect.DeepEqual(p.cfg, cfg) {
+		return
+	}
+	m.machine.Resume(&p.done, 0)
+	m.heir.Promised, m.had, m.below = slices.Clone(p.promised), maps.Clone(p.had), p.below
+	m.Resumed++
+}
+
+// noteProgress makes durable what was pulled. All of it is durable itself. A cautious note has all
+// owners pulled from again, as a part of the ring is one piece here.
+func (m *mover) noteProgress(cautious bool) {
+	p := &progress{
+		move: m.move, cfg: m.handover(&m.move), done: m.machine.Note(cautious), promised: slices.Clone(m.heir.Promised),
+		had: map[foci.Version]int{},
+	}
+	if !cautious {
+		p.had, p.below = maps.Clone(m.had), m.below
+	}
+	if len(p.promised) == 0 {
+		m.disk.noted[m.move.arc] = p
+		return
+	}
+	m.note(m.disk.promises.TakeOver(&m.heir))
+	m.disk.whenSynced(func() {
+		if m.current() {
+			m.disk.noted[m.move.arc] = p
+		}
+	})
+}
+
+// pulledAll ends a pull when all that it has brought is durable. The mutant notes it before.
+func (p *pull) pulledAll() {
+	if p.mutant == ProgressAhead {
+		p.end(nil)
+		return
+	}
+	p.disk.whenSynced(func() { p.end(nil) })
+}

@@ -1,0 +1,328 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/paxos/promise"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// store is the disk of one backend: a log of which only the synced part
+// survives a crash for certain. Only the synced part is visible.
+type store struct {
+	promises
+	mutant    Mutant
+	objects   map[foci.ID]*object.Log
+	watermark [arcs]record.Watermark
+	told      [arcs]record.Watermark // in the last vote
+	unsynced  []*pending             // in log order
+	epoch     foci.Epoch             // of the newest epoch record that is durable
+	logged    foci.Epoch             // of the newest one
+	noted     [arcs]*progress        // of what is taken over; each is immutable
+}
+
+// pending is a record that was written and not yet fsynced.
+type pending struct {
+	rec    record.Record
+	epoch  foci.Epoch   // of an epoch record; then there is no other
+	note   promise.Note // of a promise; then there is no other
+	asked  foci.Epoch   // of the request of a client; 0: there was none
+	synced []func(dup bool, err error)
+}
+
+func newStore(v Mutant) *store {
+	s := &store{mutant: v, objects: map[foci.ID]*object.Log{}}
+	s.restart()
+	return s
+}
+
+// log is the visible log of an object, never nil.
+func (s *store) log(id foci.ID) *object.Log {
+	if l := s.objects[id]; l != nil {
+		return l
+	}
+	return &object.Log{}
+}
+
+// vote is the replica's vote.
+func (s *store) vote(id foci.ID) record.Vote {
+	if s.mutant == ReadBeforeSync {
+		return s.withUnsynced(id)
+	}
+	v := s.log(id).Vote()
+	v.Watermark = s.watermark[arcOf(id)]
+	return v
+}
+
+// from is the visible log from a version on.
+func (s *store) from(id foci.ID, v foci.Version) []record.Record {
+	recs := slices.Clone(s.log(id).From(v))
+	if s.mutant == ReadBeforeSync {
+		for _, p := range s.unsynced {
+			if p.rec.ID == id && !p.rec.Version.Less(v) {
+				recs = append(recs, p.rec)
+			}
+		}
+		slices.SortFunc(recs, func(a, b record.Record) int { return a.Version.Compare(b.Version) })
+		recs = slices.CompactFunc(recs, func(a, b record.Record) bool { return a.Version == b.Version })
+	}
+	return recs
+}
+
+func (s *store) withUnsynced(id foci.ID) record.Vote {
+	var l object.Log
+	for _, r := range s.from(id, foci.Version{}) {
+		_, _ = l.Add(r)
+	}
+	v := l.Vote()
+	v.Watermark = s.watermark[arcOf(id)]
+	return v
+}
+
+// put writes a record; done is called when it is durable, or at once with an
+// error. evidence is the node's evidence for the record's time.
+func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done func(dup bool, err error)) {
+	admit, watermark := *m, s.watermark[arcOf(m.Record.ID)]
+	admit.Evidence = evidence
+	admit.Evidence.Held = max(evidence.Held, s.promises.Of(m.Record.ID).Time) // that was not promised without evidence
+	switch {
+	case s.mutant == SeenBelieved && !m.Repair:
+		admit.Evidence.Held = max(evidence.Held, m.Seen)
+	case s.mutant == RepairUnchecked && m.Repair:
+		admit.Evidence.Held = m.Record.Version.Time
+	}
+	if s.mutant == RepairPastWatermark {
+		admit.Watermark = watermark
+	}
+	if s.mutant == BelowWatermark {
+		watermark = record.Watermark{}
+	}
+	if err := object.Admit(&admit, s.newest(m.Record.ID), watermark, now); err != nil {
+		done(false, err)
+		return
+	}
+	rec := m.Record
+	if s.has(&rec) && s.disowns(rec.ID, rec.Op, rec.Version) && !m.Held {
+		done(false, promise.Outbid(rec.Version, s.promises.Of(rec.ID)))
+		return
+	}
+	if have, ok := s.log(rec.ID).Get(rec.Version); ok {
+		done(true, s.same(&have.Entry, &rec.Entry))
+		return
+	}
+	for _, p := range s.unsynced {
+		if p.rec.ID == rec.ID && p.rec.Version == rec.Version {
+			if err := s.same(&p.rec.Entry, &rec.Entry); err != nil {
+				done(false, err)
+				return
+			}
+			p.synced = append(p.synced, done)
+			return
+		}
+	}
+	note, err := s.promised(m, now)
+	if err == nil && !s.unfenced(rec.Op) {
+		err = promise.Fenced(m, s.base(rec.ID))
+	}
+	if err != nil {
+		done(false, err)
+		return
+	}
+	if !note.IsZero() {
+		s.unsynced = append(s.unsynced, &pending{note: note})
+	}
+	s.unsynced = append(s.unsynced, &pending{rec: rec, asked: m.Epoch, synced: []func(bool, error){done}})
+}
+
+// newest returns the newest version of an object in the log, synced or not. A crash
+// that loses it also loses every record after it.
+func (s *store) newest(id foci.ID) foci.Version {
+	v := s.log(id).Vote().Newest
+	for _, p := range s.unsynced {
+		if p.rec.ID == id && v.Less(p.rec.Version) {
+			v = p.rec.Version
+		}
+	}
+	return v
+}
+
+func (s *store) same(have, got *record.Entry) error {
+	if s.mutant == NoContentHash {
+		return nil
+	}
+	return object.SameContent(have, got)
+}
+
+// have answers Have.
+func (s *store) have(m *wire.Have) wire.HaveState {
+	if s.disowns(m.ID, 0, m.Version) {
+		return wire.HaveNo
+	}
+	if r, ok := s.log(m.ID).Get(m.Version); ok {
+		if r.Hash != m.Hash && s.mutant != NoContentHash {
+			return wire.HaveConflict
+		}
+		return wire.HaveStored
+	}
+	for _, p := range s.unsynced {
+		if p.rec.ID == m.ID && p.rec.Version == m.Version {
+			return wire.HaveInProgress
+		}
+	}
+	return wire.HaveNo
+}
+
+// sync makes the first n unsynced records durable and visible.
+func (s *store) sync(n int) {
+	batch := s.unsynced[:n]
+	s.unsynced = s.unsynced[n:]
+	for _, p := range batch {
+		dup, err := s.take(p)
+		for _, f := range p.synced {
+			f(dup, err)
+		}
+	}
+}
+
+// take makes visible what was written.
+func (s *store) take(p *pending) (bool, error) {
+	if p.epoch != 0 {
+		s.epoch = p.epoch
+		return false, nil
+	}
+	if !p.note.IsZero() {
+		s.durable.Apply(&p.note)
+		return false, nil
+	}
+	return s.apply(&p.rec)
+}
+
+func (s *store) apply(r *record.Record) (bool, error) {
+	l := s.objects[r.ID]
+	if l == nil {
+		l = &object.Log{}
+		s.objects[r.ID] = l
+	}
+	if s.mutant == VoidRemoves && (r.Op == record.OpRestore || r.Op == record.OpRetract) {
+		return s.removeVoided(l, r)
+	}
+	return l.Add(*r)
+}
+
+// removeVoided is what a replica of the mutant VoidRemoves does instead of taking a
+// record that takes a version away: the record of that version goes, and no more.
+func (s *store) removeVoided(l *object.Log, r *record.Record) (bool, error) {
+	w, err := record.VoidOf(r.Meta)
+	if err == nil {
+		s.objects[r.ID] = without(l, func(have *record.Record) bool { return have.Version == w.Version })
+	}
+	return false, err
+}
+
+// without is a log without some of its records.
+func without(l *object.Log, gone func(r *record.Record) bool) *object.Log {
+	left := &object.Log{}
+	for _, r := range l.From(foci.Version{}) {
+		if !gone(&r) {
+			_, _ = left.Add(r)
+		}
+	}
+	return left
+}
+
+// crash loses the unsynced records from number keep on. The kept ones had
+// reached the disk by luck; recovery syncs them before it serves.
+func (s *store) crash(keep int) {
+	for _, p := range s.unsynced[:keep] {
+		_, _ = s.take(p)
+	}
+	s.unsynced, s.logged = nil, s.epoch
+	s.restart()
+	if s.mutant == VoidForgotten {
+		for id, l := range s.objects {
+			s.objects[id] = without(l, func(r *record.Record) bool { return r.Op == record.OpVoid })
+		}
+	}
+}
+
+// voids are the records of an object that take versions away.
+func (s *store) voids(id foci.ID) (all []foci.Version) {
+	for _, r := range s.log(id).From(foci.Version{}) {
+		if r.Op.Voids() {
+			all = append(all, r.Version)
+		}
+	}
+	return all
+}
+
+// drop destroys a lone tombstone, everything older, and the voids above it, and raises
+// the watermark. It refuses when the object has changed since every group voted so.
+func (s *store) drop(id foci.ID, voted *record.Vote) {
+	v := s.log(id).Vote()
+	if !v.Same(voted) || s.inFlight(id) || s.guards(id) {
+		return
+	}
+	delete(s.objects, id)
+	s.watermark[arcOf(id)] = s.watermark[arcOf(id)].Raise(v.Newest)
+}
+
+func (s *store) inFlight(id foci.ID) bool {
+	return slices.ContainsFunc(s.unsynced, func(p *pending) bool { return p.rec.ID == id })
+}
+
+// write appends to the log what needs no admission, unless it is there.
+func (s *store) write(p *pending) bool {
+	if p.epoch != 0 {
+		s.logged = p.epoch
+	} else if p.note.IsZero() && s.has(&p.rec) {
+		return false
+	}
+	s.unsynced = append(s.unsynced, p)
+	return true
+}
+
+// has reports whether a record is in the log, synced or not.
+func (s *store) has(r *record.Record) bool {
+	_, ok := s.log(r.ID).Get(r.Version)
+	return ok || s.writing(r)
+}
+
+func (s *store) writing(r *record.Record) bool {
+	return slices.ContainsFunc(s.unsynced, func(p *pending) bool { return p.rec.ID == r.ID && p.rec.Version == r.Version })
+}
+
+// whenSynced calls f when all that is in the log now is durable.
+func (s *store) whenSynced(f func()) {
+	if len(s.unsynced) == 0 {
+		f()
+		return
+	}
+	last := s.unsynced[len(s.unsynced)-1]
+	last.synced = append(last.synced, func(bool, error) { f() })
+}
+
+// clone returns a copy of what is durable.
+func (s *store) clone() *store {
+	c := *s
+	c.objects, c.unsynced, c.logged = make(map[foci.ID]*object.Log, len(s.objects)), nil, s.epoch
+	for id, l := range s.objects {
+		c.objects[id] = without(l, func(*record.Record) bool { return false })
+	}
+	c.promises = s.promises.copied()
+	c.restart()
+	return &c
+}
+
+// clear drops all records of a part of the ring.
+func (s *store) clear(arc int) {
+	for id := range s.objects {
+		if arcOf(id) == arc {
+			delete(s.objects, id)
+		}
+	}
+	s.watermark[arc], s.told[arc], s.noted[arc] = record.Watermark{}, record.Watermark{}, nil
+}

@@ -1,0 +1,237 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/check"
+)
+
+// content is what a client read of a key.
+type content struct {
+	state   record.State
+	version foci.Version // of one record that is all of it; else zero
+	read    []string
+}
+
+// swap changes an object if it is still what a client read last, or if it is absent. Mostly it
+// puts a new value in the place of the old one; it may remove that, or append to it.
+func (c *client) swap(i int, level foci.Level, then func()) {
+	o := &c.history[i]
+	change := paxos.Change{If: paxos.Condition{Absent: true}}
+	o.Expected = []string{""}
+	if known, ok := c.states[o.Key]; ok && known.read[len(known.read)-1] != "" && !c.Chance(0.15) {
+		change.If = paxos.Condition{Is: &known.state}
+		if !known.version.IsZero() && c.Chance(0.5) {
+			change.If = paxos.Condition{Version: known.version}
+		}
+		o.Expected = known.read
+	}
+	if c.strict && !c.fenced { // else tokens have gone on
+		change.If.Fence = record.Fence{Lock: c.lockOf(o.Key), Token: 1}
+	}
+	if expected := c.follow(i, &change); expected != nil {
+		o.Expected = expected
+	}
+	op := record.OpPut
+	switch {
+	case o.Key == "ledger" && c.Chance(0.3):
+		op, o.Action = record.OpAppend, check.Append
+	case o.Expected[0] != "" && c.Chance(0.15):
+		op, o.Value = record.OpRemove, ""
+	}
+	change.Record = c.record(op, o)
+	cfg := c.config(level)
+	p := c.propose(&cfg, change)
+	c.run(p, cfg.Deadline, func() {
+		v, err := p.Result()
+		c.stored(&c.history[i], &change, p)
+		switch {
+		case err == nil:
+			c.Swapped++
+			if op == record.OpPut && !c.Chance(0.3) { // or the next swap is refused
+				c.states[c.history[i].Key] = content{record.State{Newest: v}, v, []string{c.history[i].Value}}
+			}
+		case foci.KindOf(err) == foci.PreconditionFailed:
+			c.Refused++
+			c.refused(i, p)
+			err = nil
+		}
+		c.finish(i, v, err)
+		c.turnEnds(c.history[i].Key)
+		then()
+	})
+}
+
+// refused notes what a swap found instead of what it was to replace, if that is one value.
+func (c *client) refused(i int, p *paxos.Proposer) {
+	o := &c.history[i]
+	o.Refused = true
+	state, exists := p.Found()
+	if !exists {
+		o.Read = []string{""}
+		return
+	}
+	at := slices.IndexFunc(c.history, func(w check.Op) bool {
+		return w.Key == o.Key && w.Version == state.Newest && (w.Action == check.Put || w.Action == check.Swap) && !w.Refused
+	})
+	if at >= 0 && !state.Several {
+		o.Read = []string{c.history[at].Value}
+		if last := p.Last(); last.Lost && !last.Ballot.IsZero() { // the next swap can have the ballot of this one
+			c.keep(o.Key, own{last, o.Read})
+		}
+	}
+}
+
+// record is the record of an operation, without its version.
+func (c *client) record(op record.Op, o *check.Op) record.Record {
+	rec := record.Record{Entry: record.Entry{Op: op}, ID: objectID(o.Key), Name: foci.Name{Bucket: bucket, Key: o.Key}, Payload: []byte(o.Value)}
+	rec.Size = uint64(len(rec.Payload))
+	rec.Seal()
+	return rec
+}
+
+// propose makes the machine of a compare-and-set.
+func (c *client) propose(cfg *quorum.Config, change paxos.Change) *paxos.Proposer {
+	c.Proposed++
+	return paxos.New(*cfg, change, c.mutant.proposals())
+}
+
+// settleWrite goes on with a put, append or remove that a replica has refused for a promise.
+func (c *client) settleWrite(i int, rec record.Record, tried foci.Version, cfg *quorum.Config, then func()) {
+	c.Outbid++
+	change := paxos.Change{Record: rec, Tried: tried}
+	if c.mutant == OutbidAnew {
+		change.Tried = foci.Version{}
+	}
+	p := c.propose(cfg, change)
+	c.run(p, cfg.Deadline, func() {
+		v, err := p.Result()
+		c.finish(i, v, err)
+		then()
+	})
+}
+
+// confirm serves Hint with Now when it takes a compare-and-set. It replies when a quorum holds
+// the content, though the other group may not be among them.
+func (k *keeper) confirm(m *wire.Hint, reply func(quorum.Answer)) {
+	born := k.born
+	k.read(m.ID, foci.Quorum, []foci.Group{m.Missed}, func(err error) {
+		switch {
+		case !k.up || k.born != born:
+		case err != nil:
+			reply(quorum.Answer{Err: err})
+		default:
+			reply(quorum.Answer{Msg: &wire.HintReply{Epoch: m.Epoch}})
+		}
+	})
+}
+
+// read reads an object by compare-and-set, which confirms the content. It asks some groups first.
+func (k *keeper) read(id foci.ID, level foci.Level, first []foci.Group, done func(error)) {
+	k.Confirmed++
+	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })
+	cfg := k.client.config(level)
+	cfg.Plan.Ask(first)
+	rec := record.Record{ID: id, Name: foci.Name{Bucket: bucket, Key: k.keys[at]}}
+	p := k.client.propose(&cfg, paxos.Change{Record: rec})
+	k.client.run(p, cfg.Deadline, func() {
+		_, err := p.Result()
+		done(err)
+	})
+}
+
+// settle makes two groups agree on one object. If one has promised to take nothing as old as
+// what it lacks, it takes it from a reader of all groups, who can say that enough of them
+// hold it; if they do not, the content is confirmed.
+func (k *keeper) settle(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
+	k.repair(id, from, groups, func(err error) {
+		switch {
+		case foci.KindOf(err) != foci.Outbid:
+			done(err)
+		case len(groups) < k.groups:
+			k.settle(id, from, k.client.plan().Groups, done)
+		default:
+			k.read(id, foci.All, nil, done)
+		}
+	})
+}
+
+// prepare serves Prepare: it answers when all that was written before is durable, and the
+// promise itself.
+func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
+	if m.Epoch < n.ownersSince(n.layouts[n.disk.logged], arcOf(m.ID), m.Group) {
+		reply(quorum.Answer{Err: n.stale(n.disk.logged)})
+		return
+	}
+	if m.Ballot.IsZero() {
+		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: n.wall()}
+		n.vote(m, rep)
+		reply(quorum.Answer{Msg: rep})
+		return
+	}
+	newest := n.disk.newest(m.ID)
+	if w := n.disk.watermark[arcOf(m.ID)].Version; newest.Less(w) {
+		newest = w
+	}
+	note, outbid, err := n.disk.promises.Prepare(m, share.Who{Member: true}, newest, n.wall())
+	switch {
+	case n.needsEvidence(m.Evidence, err) && n.groups > 1: // else there is no other owner
+		n.inquire(m, m.Ballot.Time, reply, func(e version.Evidence) {
+			with := *m
+			with.Evidence = e
+			n.prepare(&with, reply)
+		})
+		return
+	case err != nil:
+		reply(quorum.Answer{Err: err})
+		return
+	}
+	rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: n.wall()}
+	if rep.Promised = outbid; !outbid.IsZero() {
+		rep.Outbid = true
+		reply(quorum.Answer{Msg: rep})
+		return
+	}
+	n.Promised++
+	if !note.IsZero() {
+		n.write(&pending{note: note})
+	}
+	born := n.born
+	answer := func() {
+		if n.up && n.born == born {
+			n.vote(m, rep)
+			reply(quorum.Answer{Msg: rep})
+		}
+	}
+	if n.mutant == PrepareOvertakes {
+		answer()
+		return
+	}
+	n.disk.whenSynced(answer)
+}
+
+// vote fills in the vote of a promise.
+func (n *node) vote(m *wire.Prepare, rep *wire.PrepareReply) {
+	rep.Vote, rep.Promised, rep.Inherited = n.disk.vote(m.ID), n.disk.promises.Of(m.ID), n.disk.promises.Inherited(m.ID)
+	for _, r := range n.disk.from(m.ID, rep.Vote.Base) {
+		if len(rep.Entries) == int(m.Limit) {
+			rep.More = true
+			break
+		}
+		e := wire.FetchedEntry{Entry: r.Entry}
+		if r.Version == rep.Vote.Base {
+			e.Meta = r.Meta
+		}
+		rep.Entries = append(rep.Entries, e)
+	}
+	if n.mutant != FenceHistory {
+		n.addFenced(m.ID, rep)
+	}
+}

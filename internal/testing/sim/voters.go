@@ -1,0 +1,142 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/check"
+)
+
+// checkVoters checks, now and a little later, that every quorum of voters sees each write
+// that was acknowledged by a quorum. Reads alone would seldom notice a loss that repair
+// soon mends.
+func (c *cluster) checkVoters() {
+	c.eachAcknowledged(c.checkWrite)
+	c.After(150*time.Millisecond, func() { c.eachAcknowledged(c.checkWrite) })
+}
+
+func (c *cluster) eachAcknowledged(f func(o *check.Op)) {
+	for i := range c.history {
+		o := &c.history[i]
+		if o.Outcome == check.Acknowledged && o.Level != foci.One && o.Action != check.Get && o.Action != check.GetVersion && !o.Refused {
+			f(o)
+		}
+	}
+}
+
+func (c *cluster) checkWrite(o *check.Op) {
+	if c.unseen != nil {
+		return
+	}
+	id := objectID(o.Key)
+	var lack []foci.Group
+	for i, n := range c.owners(arcOf(id)) {
+		if !n.lost() && !c.layouts[c.epoch].merges(n.at, arcOf(id)) && !n.knows(id, o.Version) {
+			lack = append(lack, foci.Group(i+1))
+		}
+	}
+	if len(lack) > c.groups/2 {
+		c.unseen = &check.Broken{Promise: "D", Key: o.Key, What: fmt.Sprintf("at %v groups %d are a quorum that does not see %v", c.Now, lack, o)}
+	}
+}
+
+// knows reports whether a node has a version of an object, or has what must be left of it:
+// when a newer tombstone is destroyed, the watermark goes on to say so. Else the next put
+// might get a version below those that others still have.
+func (n *node) knows(id foci.ID, v foci.Version) bool {
+	if gone := n.dropped[id]; !gone.Less(v) {
+		vote := n.disk.vote(id)
+		return !vote.Seen().Less(gone)
+	}
+	_, ok := n.disk.log(id).Get(v)
+	return ok || n.stands(id, v)
+}
+
+// inspect checks, where invariants are checked, what a change of a node's layout or content
+// may break: every quorum of voters sees each acknowledged write, and the owners of at most
+// one layout can be a quorum.
+func (c *cluster) inspect() {
+	if !invariant.On {
+		return
+	}
+	c.eachAcknowledged(c.checkWrite)
+	for arc := range arcs {
+		quorums, voters := 0, map[foci.Epoch]int{} // by the epoch since which they are the owners
+		for _, n := range c.nodes {
+			if n.lost() || !n.whole[arc] {
+				continue
+			}
+			if l := n.layouts[n.epoch]; l.groupOf(n.at, arc) != 0 && !l.merges(n.at, arc) {
+				since := l.since[arc][0]
+				if voters[since]++; voters[since] == c.groups/2+1 {
+					quorums++
+				}
+			}
+		}
+		invariant.Check(quorums <= 1, "part %d of the ring has quorums of two layouts: %v", arc, voters)
+	}
+}
+
+// inspect checks that a layout's moves of one part of the ring are disjoint: a group has
+// one that copies and one that is switched at most, and one group at a time gets another
+// owner. Lost directories are filled beside that.
+func (l *layout) inspect() {
+	for i, m := range l.moves {
+		for _, o := range l.moves[:i] {
+			both := m.arc == o.arc && (m.switched == 0) == (o.switched == 0)
+			invariant.Check(!both || m.group != o.group && (m.switched == 0 || m.from == m.to || o.from == o.to), "moves %+v and %+v overlap", o, m)
+		}
+		invariant.Check(m.switched == 0 || l.owners[m.arc][m.group] == m.to, "move %+v is switched, and the owner is %d", m, l.owners[m.arc][m.group])
+	}
+}
+
+// inspectVote checks that a node that answers a client has all that the owner must have,
+// and that its watermark has not fallen since it became the owner.
+func (n *node) inspectVote(arc int) {
+	if !invariant.On {
+		return
+	}
+	w, told := n.disk.watermark[arc], &n.disk.told[arc]
+	invariant.Check(!w.Version.Less(told.Version) && w.Drops >= told.Drops, "node %d had watermark %v and has %v", n.at, *told, w)
+	*told = w
+	invariant.Check(n.whole[arc], "node %d votes at epoch %d, and does not have all of part %d of the ring", n.at, n.epoch, arc)
+}
+
+// inspectContent checks that nothing is content again which a tombstone had removed that is
+// destroyed by now.
+func (n *node) inspectContent(batch []*pending) {
+	if !invariant.On {
+		return
+	}
+	l := n.layouts[n.epoch]
+	for _, p := range batch {
+		id := p.rec.ID
+		arc, log, gone := arcOf(id), n.disk.log(id), n.removed[id]
+		if p.epoch != 0 || gone.IsZero() || n.lost() || !n.whole[arc] || l.groupOf(n.at, arc) == 0 || l.merges(n.at, arc) {
+			continue
+		}
+		for _, r := range log.From(log.Vote().Base) {
+			invariant.Check(r.Op.IsTombstone() || r.Op == record.OpVoid || gone.Less(r.Version), "node %d shows %v of %q, which was removed at %v", n.at, r.Version, r.Name.Key, gone)
+		}
+	}
+}
+
+// inspectLog checks what is about to be durable: behind an epoch record there is no record
+// of a client that believed in earlier owners.
+func (n *node) inspectLog(batch []*pending) {
+	if !invariant.On {
+		return
+	}
+	e := n.disk.epoch
+	for _, p := range batch {
+		if p.epoch != 0 {
+			e = p.epoch
+			continue
+		}
+		since := n.layouts[e].since[arcOf(p.rec.ID)][0]
+		invariant.Check(p.asked == 0 || p.asked >= since, "node %d has a record of epoch %d behind epoch %d, and owners have changed at %d", n.at, p.asked, e, since)
+	}
+}

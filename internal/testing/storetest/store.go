@@ -1,0 +1,142 @@
+// Package storetest is the conformance suite of stores: every implementation of a
+// backend's records must pass it.
+package storetest
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Store is what is tested.
+type Store interface {
+	Put(s *wire.Store, done func(dup bool, err error))
+	Query(id foci.ID, inline uint32) (record.Vote, *record.Record, error)
+	Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveState, error)
+	Fetch(f *wire.Fetch, dst []byte) (wire.FetchReply, []byte, error)
+	List(l *wire.List) (wire.ListReply, error)
+	Scan(from, to foci.ID, fn func(id foci.ID, v record.Vote) bool) error
+	Watermark(id foci.ID) record.Watermark
+	RaiseWatermark(from, to uint64, v foci.Version) error
+	Epoch() foci.Epoch
+	Adopt(e foci.Epoch, since func(prefix uint64) foci.Epoch) error
+	Close() error
+}
+
+// Now is the clock that the stores under test must have.
+const Now = int64(1_000_000_000_000_000_000)
+
+// Patience is how long a test waits for an acknowledgement.
+const Patience = 20 * time.Second
+
+// Record makes a record of the object bucket/key with a version of that time.
+func Record(op record.Op, key string, at int64, payload, meta []byte) record.Record {
+	n := foci.Name{Bucket: "bucket", Key: key}
+	r := record.Record{ID: foci.ObjectID(n), Name: n, Meta: meta, Payload: payload}
+	r.Version, r.Op, r.Size = foci.Version{Time: at, Nonce: uint64(at)*7 + 1}, op, uint64(len(payload))
+	r.Seal()
+	return r
+}
+
+// VoidMeta is the metadata of a record that takes the version of a time away.
+func VoidMeta(at int64, above bool) []byte {
+	return (&record.Void{Version: foci.Version{Time: at, Nonce: uint64(at)*7 + 1}, Above: above}).Append(nil)
+}
+
+// Chunk makes a chunk of an upload.
+func Chunk(upload byte, index uint32, at int64, payload []byte) record.Record {
+	r := Record(record.OpChunk, fmt.Sprintf("upload-%d", upload), at, payload, nil)
+	r.ID = foci.ChunkID("bucket", foci.UploadID{upload}, index)
+	return r
+}
+
+// Adopt has a store refuse everything of an epoch below e.
+func Adopt(s Store, e foci.Epoch) error {
+	return s.Adopt(e, func(uint64) foci.Epoch { return e })
+}
+
+// Put stores one record, by the layout that the store works by, and waits.
+func Put(s Store, r record.Record) (dup bool, err error) {
+	return PutStore(s, &wire.Store{Target: wire.Target{Epoch: s.Epoch()}, Record: r})
+}
+
+// PutStore stores what a request asks for and waits.
+func PutStore(s Store, req *wire.Store) (dup bool, err error) {
+	type outcome struct {
+		dup bool
+		err error
+	}
+	ended := make(chan outcome, 1)
+	s.Put(req, func(dup bool, err error) { ended <- outcome{dup, err} })
+	select {
+	case o := <-ended:
+		return o.dup, o.err
+	case <-time.After(Patience):
+		return false, foci.Errorf(foci.Internal, "no acknowledgement within %v", Patience)
+	}
+}
+
+// Model is what a store should hold.
+type Model struct {
+	mu   sync.Mutex
+	Logs map[foci.ID]*object.Log
+	Name map[foci.ID]foci.Name // of objects, not chunks
+
+	// Forgets says that the store may have dropped what is older than an object's base.
+	Forgets bool
+}
+
+// NewModel is an empty model.
+func NewModel() *Model {
+	return &Model{Logs: make(map[foci.ID]*object.Log), Name: make(map[foci.ID]foci.Name)}
+}
+
+// Add adds a record, as a store would.
+func (m *Model) Add(r record.Record) (dup bool, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l := m.Logs[r.ID]
+	if l == nil {
+		l = new(object.Log)
+		m.Logs[r.ID] = l
+		if r.Op != record.OpChunk {
+			m.Name[r.ID] = r.Name
+		}
+	}
+	return l.Add(r)
+}
+
+// old reports whether a version is below its object's base, so that it may have been
+// dropped.
+func (m *Model) old(id foci.ID, v foci.Version) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l := m.Logs[id]
+	return m.Forgets && l != nil && v.Less(l.Vote().Base)
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Drop takes a transaction away, as compaction does with history.
+func (m *Model) Drop(id foci.ID, v foci.Version) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	rest := new(object.Log)
+	for _, r := range m.Logs[id].From(foci.Version{}) {
+		if r.Version != v {
+			_, _ = rest.Add(r) // it was in a log
+		}
+	}
+	m.Logs[id] = rest
+}

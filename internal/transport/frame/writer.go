@@ -1,0 +1,110 @@
+package frame
+
+import (
+	"cmp"
+	"crypto/tls"
+	"net"
+	"sync/atomic"
+
+	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/transport/nowait"
+)
+
+// Writer writes frames to a connection with few system calls: over TCP all
+// slices with one, over TLS many records at a time.
+type Writer struct {
+	conn    net.Conn
+	written *atomic.Int64
+	tcp     *nowait.Conn   // conn, if it takes many slices in one write
+	records *recordConn    // under TLS, if it is
+	joint   *buffer.Buffer // where a record is put together from several slices
+}
+
+// Init makes it write to conn, and add to written the bytes that it has written.
+func (w *Writer) Init(conn net.Conn, written *atomic.Int64) {
+	w.conn, w.written = conn, written
+	switch c := conn.(type) {
+	case *net.TCPConn:
+		w.tcp = nowait.Wrap(c)
+		w.conn = w.tcp
+	case *tls.Conn:
+		w.records, _ = below[*recordConn](c.NetConn())
+	}
+}
+
+// Write writes b.
+func (w *Writer) Write(b []byte) error {
+	if w.records != nil && len(b) > recordMost {
+		return w.writeRecords(b)
+	}
+	return w.write(b)
+}
+
+// WriteAll writes the slices, one after the other, and uses them up.
+func (w *Writer) WriteAll(slices net.Buffers) error {
+	if w.tcp == nil {
+		return w.writeRecords(slices...)
+	}
+	n, err := w.tcp.WriteAll(slices)
+	w.written.Add(int64(n))
+	return err
+}
+
+// writeRecords writes the slices over TLS, many records with one system call: each call
+// ends in a short packet and wakes the receiver.
+func (w *Writer) writeRecords(slices ...[]byte) error {
+	if w.records == nil {
+		return w.join(slices)
+	}
+	size := 0
+	for _, s := range slices {
+		size += len(s)
+	}
+	w.records.cork(size)
+	err := w.join(slices)
+	return cmp.Or(err, w.records.uncork())
+}
+
+// join writes the slices as records of full size: TLS would end a record with each slice,
+// however short. It copies only the records that span several slices.
+func (w *Writer) join(slices [][]byte) error {
+	if w.joint == nil {
+		w.joint = buffer.New(recordMost)
+	}
+	begun := w.joint.B[:0]
+	for _, s := range slices {
+		if len(begun) > 0 {
+			n := min(len(s), recordMost-len(begun))
+			if begun, s = append(begun, s[:n]...), s[n:]; len(begun) < recordMost {
+				continue
+			}
+		}
+		whole := len(s) - len(s)%recordMost
+		if err := w.write(begun, s[:whole]); err != nil {
+			return err
+		}
+		begun = append(begun[:0], s[whole:]...)
+	}
+	return w.write(begun)
+}
+
+// write gives each part that is not empty to the connection.
+func (w *Writer) write(parts ...[]byte) error {
+	for _, p := range parts {
+		if len(p) == 0 {
+			continue
+		}
+		n, err := w.conn.Write(p)
+		w.written.Add(int64(n))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Rest returns the buffer to its pool until the next write.
+func (w *Writer) Rest() {
+	w.joint.Free()
+	w.joint = nil
+}

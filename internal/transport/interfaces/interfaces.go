@@ -1,0 +1,27 @@
+// Package interfaces tells whether this host has an IP address, and when that may have
+// changed: an interface was added, removed, or set up or down.
+//
+// It owns no state. [Watch] runs on the goroutine of its caller.
+package interfaces
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+
+	"github.com/foci-store/foci/internal/base/errno"
+)
+
+// Lacks reports whether an address could not be bound because this host does not have it.
+func Lacks(err error) bool { return errors.Is(err, errno.AddressNotLocal) }
+
+// Has reports whether a listener can be bound to an address now. It asks the kernel, which
+// also knows virtual addresses that no interface lists.
+func Has(ip netip.Addr) bool {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	if err != nil {
+		return !Lacks(err)
+	}
+	_ = conn.Close() // nothing was sent
+	return true
+}

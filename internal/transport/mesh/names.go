@@ -1,0 +1,28 @@
+package mesh
+
+import (
+	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/internal/transport/handshake"
+	"github.com/foci-store/foci/internal/transport/stream"
+)
+
+// The types of requests and replies, from the packages below.
+type (
+	Request     = stream.Request
+	Reply       = stream.Reply
+	Incoming    = stream.Incoming
+	Body        = stream.Body
+	Source      = stream.Source
+	Handler     = stream.Handler
+	HandlerFunc = stream.HandlerFunc
+	Identity    = handshake.Identity
+	PeerError   = frame.PeerError
+
+	ChannelStats = stream.Stats
+	ServedStats  = stream.ServedStats
+	SharesStats  = stream.SharesStats
+	ShareStats   = stream.ShareStats
+)
+
+// ErrSelf is why a connection of a process to itself fails.
+var ErrSelf = handshake.ErrSelf

@@ -1,0 +1,99 @@
+package mesh
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/transport/interfaces"
+)
+
+// moving reports whether an interface may take a listener's address along when it goes: not
+// loopback, and not the unspecified address, which are always there.
+func (m *Mesh) moving() bool {
+	return slices.ContainsFunc(m.cfg.Listen, func(l Listener) bool { return l.ip().IsValid() })
+}
+
+// ip is the address of one interface that is bound; the zero one if there is none.
+func (l Listener) ip() netip.Addr {
+	ap, err := netip.ParseAddrPort(l.Addr)
+	if err != nil || ap.Addr().IsLoopback() || ap.Addr().IsUnspecified() {
+		return netip.Addr{}
+	}
+	return ap.Addr()
+}
+
+// followInterfaces closes the listeners whose interface has gone, and opens those whose
+// interface is there again.
+func (m *Mesh) followInterfaces() {
+	open := make([]bool, len(m.cfg.Listen))
+	for i := range open {
+		open[i] = true // what the process has told others
+	}
+	var told error
+	err := interfaces.Watch(m.ctx, func() bool {
+		failed := m.rebind(func(l Listener) bool { return !l.ip().IsValid() || interfaces.Has(l.ip()) })
+		if now := m.listening(); !slices.Equal(now, open) {
+			if open = now; m.cfg.OnListen != nil {
+				m.cfg.OnListen(slices.Clone(open))
+			}
+		}
+		if failed != nil && told == nil {
+			m.log.Warn("an address has come back, but cannot be bound: this is tried each second", "err", failed)
+		}
+		told = failed
+		return failed == nil
+	})
+	if err != nil {
+		m.log.Warn("changes of this host's interfaces are not noticed: the node must be restarted after one", "err", err)
+	}
+}
+
+// listening says which of the addresses in Config.Listen are open.
+func (m *Mesh) listening() []bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	open := make([]bool, len(m.listeners))
+	for i, ln := range m.listeners {
+		open[i] = ln != nil
+	}
+	return open
+}
+
+// rebind opens the listeners for which there is an interface, and closes the others. It
+// returns the errors of those that could not be opened.
+func (m *Mesh) rebind(has func(Listener) bool) (failed error) {
+	for i, is := range m.listening() {
+		l := m.cfg.Listen[i]
+		switch there := has(l) || mutant.On(mutant.AbsentListens); {
+		case there && !is:
+			failed = errors.Join(failed, m.listenAgain(i, l))
+		case is && !there:
+			m.log.Warn("the interface of an address has gone", "addr", l.Addr, "table", l.Table)
+			m.mu.Lock()
+			_ = m.listeners[i].Close() // accepted channels go on: the interface may be back in a moment
+			m.listeners[i] = nil
+			m.mu.Unlock()
+		}
+	}
+	return failed
+}
+
+// listenAgain opens the listener of an address that has come back.
+func (m *Mesh) listenAgain(i int, l Listener) error {
+	ln, err := m.bind(l)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
+		_ = ln.Close() // nothing was served on it
+		return nil
+	}
+	m.listeners[i] = ln
+	m.tasks.Go(func() { m.acceptAll(ln, l.Table) })
+	m.log.Info("listening again", "addr", l.Addr, "table", l.Table)
+	return nil
+}

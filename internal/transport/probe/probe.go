@@ -1,0 +1,123 @@
+// Package probe tests whether the addresses of other processes answer, and whether large
+// packets get there: what a mis-set address, firewall or MTU prevents.
+//
+// Each test has connections of its own, so that it disturbs no channel in use. [All] starts
+// a limited number of goroutines and waits for them. The package has no locks.
+package probe
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// Within is the longest time that [All] takes.
+const Within = 10 * time.Second
+
+const (
+	atATime = 32              // addresses that are tested at a time
+	step    = 3 * time.Second // for each step of a test: with time for a lost packet or two
+	long    = 64 << 10        // bytes of a long message: far more than one packet
+)
+
+// Target is an address of a node.
+type Target struct {
+	Node foci.NodeID
+	Addr route.Address
+}
+
+// Result is what came of an attempt to reach an address.
+type Result struct {
+	Node  foci.NodeID `json:"node"`
+	Addr  string      `json:"addr"`
+	Table foci.Table  `json:"table"`
+	Error string      `json:"error,omitempty"` // why the node does not answer there; empty: it does
+	// Long is why large packets seem to be lost: small ones are answered, and a long message
+	// is not. Empty: they are not lost.
+	Long string `json:"long,omitempty"`
+}
+
+// All tests addresses as the process that cfg describes, which has a mesh of its own.
+func All(ctx context.Context, cfg mesh.Config, targets []Target) []Result {
+	ctx, cancel := context.WithTimeout(ctx, Within)
+	defer cancel()
+	all := make([]Result, len(targets))
+	slots := make(chan struct{}, atATime)
+	var tests sync.WaitGroup
+	for i, t := range targets {
+		slots <- struct{}{}
+		tests.Go(func() {
+			all[i] = test(ctx, cfg, t)
+			<-slots
+		})
+	}
+	tests.Wait()
+	return all
+}
+
+func test(ctx context.Context, cfg mesh.Config, t Target) Result {
+	r := Result{Node: t.Node, Addr: t.Addr.String(), Table: t.Addr.Table}
+	err := message(ctx, cfg, t)
+	switch {
+	case err == nil:
+	case late(err) && reacts(ctx, t.Addr):
+		r.Long = err.Error()
+	default:
+		r.Error = err.Error()
+	}
+	return r
+}
+
+// message opens a link to the node, and sends it a long message.
+func message(ctx context.Context, cfg mesh.Config, t Target) error {
+	m, err := mesh.New(mesh.Config{
+		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Auth: cfg.Auth,
+		Now: cfg.Now, Timing: mesh.Timing{Handshake: step},
+	})
+	if err != nil {
+		return err
+	}
+	defer m.Close()
+	l, err := m.Dial(ctx, t.Addr, false)
+	if err != nil {
+		return err
+	}
+	if l.Node() != t.Node {
+		return foci.Errorf(foci.Denied, "node %s is there, not node %s", l.Node().Short(), t.Node.Short())
+	}
+	ctx, cancel := context.WithTimeout(ctx, step)
+	defer cancel()
+	_, err = l.Call(ctx, foci.Bulk, wire.MethodPing, nil, make([]byte, long))
+	return err
+}
+
+// late reports whether an attempt failed because nothing came back.
+func late(err error) bool {
+	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// reacts reports whether anything comes back from an address after a small packet. It is
+// nonsense, so a node closes the connection.
+func reacts(ctx context.Context, addr route.Address) bool {
+	ctx, cancel := context.WithTimeout(ctx, step)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, addr.Family.Network(), addr.HostPort())
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(step)) // else Read fails too
+	if _, err := conn.Write(make([]byte, 64)); err != nil {
+		return !late(err)
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return err == nil || !late(err)
+}

@@ -1,0 +1,139 @@
+package stream
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/frame"
+)
+
+// backendIntake is how many bytes of long bodies are admitted for one backend: a commit
+// batch that is being written and the next one. A single client's send window fits.
+const backendIntake = 32 << 20
+
+// queueRetry is the delay before a request that the intake has refused is sent again.
+const queueRetry = 500 * time.Millisecond
+
+// CollectFor is [Incoming.Collect] for a body that a backend is to store. A body that needs
+// credit gets it when [share.Intake] admits the body. done gets an error of kind Busy if the
+// body cannot be queued.
+//
+// A relayed body is never queued. Its bytes would wait at the relay and use up the credit of
+// the relay's channel, which admitted bodies need.
+func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
+	b := in.stream
+	if b == nil || in.rebilled() || in.size <= int64(b.ch.cfg.Window) {
+		in.Collect(done)
+		return
+	}
+	shares := b.ch.cfg.Shares
+	t := &share.Ticket{
+		Who: in.From.Who(), Sender: in.ch.serial, Backend: backend,
+		Size: b.size, Buffered: int64(b.ch.cfg.Window), Ref: b,
+	}
+	in.ticket = t
+	b.withhold(true) // before Enter, because another goroutine may admit the body at once
+	shares.mu.Lock()
+	verdict := shares.intake.Enter(latency.Now(), t)
+	shares.mu.Unlock()
+	switch verdict {
+	case share.Admit:
+		b.withhold(false)
+	case share.QueueFull, share.Stuck:
+		done(b.ch.refusal(verdict))
+		return
+	}
+	in.Collect(func(err error) {
+		if err == nil {
+			shares.mu.Lock()
+			shares.intake.Arrived(latency.Now(), t)
+			shares.mu.Unlock()
+		}
+		done(err)
+	})
+}
+
+// leaveIntake gives the room of an answered request to queued bodies.
+func (in *Incoming) leaveIntake() {
+	if in.ticket == nil {
+		return
+	}
+	shares := in.ch.cfg.Shares
+	shares.mu.Lock()
+	decisions := shares.intake.Leave(nil, latency.Now(), in.ticket)
+	shares.mu.Unlock()
+	carryOut(decisions)
+}
+
+// TickIntake serves the queued bodies. It must be called several times within a sender's stall
+// timeout.
+func (s *Shares) TickIntake() {
+	s.mu.Lock()
+	decisions := s.intake.Tick(nil, latency.Now(), func(t *share.Ticket) int64 { return t.Ref.(*Body).received.Load() })
+	s.mu.Unlock()
+	carryOut(decisions)
+}
+
+// carryOut carries out the decisions of the intake. The caller holds no lock.
+func carryOut(decisions []share.Decision) {
+	for _, d := range decisions {
+		switch b := d.Ticket.Ref.(*Body); d.Verdict {
+		case share.Admit:
+			b.withhold(false)
+			b.ch.grantRest(b)
+			b.ch.grantOwed(b)
+		case share.Wait:
+			b.ch.grantByte(b)
+		default:
+			b.fail(b.ch.refusal(d.Verdict))
+		}
+	}
+}
+
+// refusal returns the error for a body that the intake has refused.
+func (c *conn) refusal(verdict share.Verdict) error {
+	err := &foci.Error{Kind: foci.Busy, RetryAfter: queueRetry}
+	if verdict == share.Stuck {
+		err.Msg, err.Fix = "node "+c.cfg.Node.Short()+" has a disk that does not finish its writes", "run foci doctor"
+		return err
+	}
+	err.Msg, err.Fix = "too many uploads are queued at node "+c.cfg.Node.Short(), "run fewer at a time"
+	return frame.Overloaded(wire.QueueFull, err)
+}
+
+// withhold sets whether the sender of the body is denied further credit for its stream. The
+// channel gets its credit back in either case, so a queued body blocks no other stream.
+func (b *Body) withhold(on bool) {
+	b.ch.mu.Lock()
+	defer b.ch.mu.Unlock()
+	b.withheld = on
+}
+
+// grantOwed grants the credit that was withheld from a body, unless the body has enough.
+func (c *conn) grantOwed(b *Body) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.streams.get(b.id); s != nil && s.body == b && s.left > s.credit && b.owed > 0 {
+		c.grantStream(s, b.owed)
+		b.owed = 0
+	}
+}
+
+// grantByte grants one byte to a queued body whose credit is used up. The sender sees this as
+// progress, so it neither resends the body nor times out.
+func (c *conn) grantByte(b *Body) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.streams.get(b.id); s != nil && s.body == b && b.withheld && s.credit == 0 && s.left > 0 {
+		c.grantStream(s, 1)
+	}
+}
+
+// grantStream grants n bytes to a stream; c.mu is held.
+func (c *conn) grantStream(s *stream, n int64) {
+	c.control(frame.Header{Type: frame.Credit, Stream: s.id, Body: uint32(n)}, nil)
+	s.credit += n
+}
