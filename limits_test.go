@@ -10,11 +10,11 @@ import (
 	"github.com/foci-store/foci"
 )
 
-var update = flag.Bool("update", false, "write docs/limits.md")
+var update = flag.Bool("update", false, "write docs/reference/limits.md")
 
-// TestLimitsPage compares docs/limits.md with the limits.
+// TestLimitsPage compares docs/reference/limits.md with the limits.
 func TestLimitsPage(t *testing.T) {
-	const path = "docs/limits.md"
+	const path = "docs/reference/limits.md"
 	var b strings.Builder
 	b.WriteString(`# Limits
 
@@ -40,7 +40,7 @@ They are part of the protocol, the same on all nodes. What is over one fails wit
 		fmt.Fprintf(&b, "| %s | %s |\n", row[0], row[1])
 	}
 	b.WriteString("\nObjects in a bucket, and buckets, have no limit of their own; `foci bucket create` makes at most 100,000. What one client may hold of a node's\nmemory and connections is an eighth: `foci mesh` shows it.\n")
-	b.WriteString("\nThe S3 gateway has further [limits on requests](s3.md#limits) and [on memory and queues](s3.md#overload).\n")
+	b.WriteString("\nThe S3 gateway has further [limits on requests](../guides/s3.md#limits) and [on memory and queues](../guides/s3.md#overload).\n")
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)

@@ -40,7 +40,7 @@ generated() {
 # environment variable or metric of a release in test/compat/releases.txt. It needs the git history.
 compatible() { FOCI_APIDIFF=1 go test -timeout 15m ./test/compat; }
 
-# cross_compiled builds for the platforms in docs/install.md on which no test runs. On Windows
+# cross_compiled builds for the platforms in docs/getting-started/install.md on which no test runs. On Windows
 # only the public packages and the command are supported.
 cross_compiled() {
   build_for linux arm64 ./... &&

@@ -98,7 +98,7 @@ func (s *Session) Remove(ctx context.Context, n foci.Name) (foci.Version, error)
 // in chunks. A put or void that overlaps with it is ordered before it or after it.
 //
 // It needs the right to read and to write. Earlier programs do not know voids: see
-// docs/upgrade.md.
+// docs/operations/upgrade.md.
 func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.Version, error) {
 	if err := n.Validate(); err != nil {
 		return foci.Version{}, err

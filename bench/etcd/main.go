@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// heading is that of the table in docs/performance.md.
+// heading is that of the table in docs/reference/performance.md.
 const heading = `| work × callers | Foci: /s; p50, p99 | etcd: /s; p50, p99 | ratio | wanted |
 |---|---|---|---|---|
 `

@@ -13,7 +13,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestMeasure: each load runs on both for a moment, and the table has the rows of docs/performance.md.
+// TestMeasure: each load runs on both for a moment, and the table has the rows of docs/reference/performance.md.
 func TestMeasure(t *testing.T) {
 	var out bytes.Buffer
 	b := bench{out: &out, dir: t.TempDir(), time: 20 * time.Millisecond, rounds: 1}
@@ -21,7 +21,7 @@ func TestMeasure(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Log("\n" + out.String())
-	page, err := os.ReadFile("../../docs/performance.md")
+	page, err := os.ReadFile("../../docs/reference/performance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestMeasure(t *testing.T) {
 			t.Fatalf("%d cells in %s", len(cells)-2, line)
 		}
 		if row := "|" + cells[1] + "|"; !strings.Contains(string(page), row) {
-			t.Errorf("docs/performance.md has no row %s", row)
+			t.Errorf("docs/reference/performance.md has no row %s", row)
 		}
 	}
 }

@@ -113,9 +113,9 @@ func Example() {
 	// true
 }
 
-// TestRecipes: the Go code in docs/locks.md is that of this file, which the example runs.
+// TestRecipes: the Go code in docs/guides/locks.md is that of this file, which the example runs.
 func TestRecipes(t *testing.T) {
-	page, err := os.ReadFile("../../docs/locks.md")
+	page, err := os.ReadFile("../../docs/guides/locks.md")
 	must(t, err)
 	own, err := os.ReadFile("example_test.go")
 	must(t, err)
@@ -123,7 +123,7 @@ func TestRecipes(t *testing.T) {
 	for _, b := range blocks {
 		code, _, _ := strings.Cut(b, "```")
 		if !strings.Contains(string(own), code) {
-			t.Errorf("docs/locks.md has code that example_test.go does not have:\n%s", code)
+			t.Errorf("docs/guides/locks.md has code that example_test.go does not have:\n%s", code)
 		}
 	}
 	if len(blocks) != 3 {

@@ -35,7 +35,7 @@ from so many groups that nothing is missed, so a minority of them may be down.
 
 The backup is whole when DIR has manifest.json. If the command is interrupted before, run it again: it
 verifies and keeps the files that are whole, and reads the rest. It needs the credential of an
-administrator: admin.credential of foci init. docs/backup.md has more.
+administrator: admin.credential of foci init. docs/operations/backup.md has more.
 
   foci backup /mnt/backup/2026-07-01
   foci backup --verify /mnt/backup/2026-07-01     # read the backup and verify it; needs no cluster`,

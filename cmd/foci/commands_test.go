@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var update = flag.Bool("update", false, "write docs/commands.md")
+var update = flag.Bool("update", false, "write docs/reference/commands.md")
 
-// TestCommandsPage compares docs/commands.md with the commands.
+// TestCommandsPage compares docs/reference/commands.md with the commands.
 func TestCommandsPage(t *testing.T) {
-	const path = "../../docs/commands.md"
+	const path = "../../docs/reference/commands.md"
 	all := documented(rootCommand(&app{}))
 	var b strings.Builder
 	b.WriteString("# Commands\n\nWhat `foci help COMMAND` prints, on one page; the [flags of most commands](#flags-of-most-commands) stand once. `go test ./cmd/foci -run CommandsPage -update` writes it.\n`foci completion --help` says how your shell completes commands, buckets and keys.\n\n| command | what it does |\n|---|---|\n")
@@ -46,7 +46,7 @@ func TestCommandsPage(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != b.String() {
-		t.Errorf("docs/commands.md is out of date (%v): go test ./cmd/foci -run CommandsPage -update", err)
+		t.Errorf("docs/reference/commands.md is out of date (%v): go test ./cmd/foci -run CommandsPage -update", err)
 	}
 }
 

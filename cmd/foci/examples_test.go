@@ -16,7 +16,7 @@ var shownCommand = regexp.MustCompile("(?m)(?:^ *(?:\\./)?|`|[|$&] )foci ([^`\\n
 
 // TestShownCommands: every command that a document or a help text shows exists, with its flags.
 func TestShownCommands(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/[^a]*/*.md")
 	if err != nil || len(pages) < 20 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}

@@ -30,7 +30,7 @@ pending transactions: node, class, table and state, how many, the oldest one's a
 EXPIRED reached their deadline; HINTS are objects that a node remembers because another group may
 have missed a change of them. A parked transaction waits for an unreachable node; it is sent again
 the moment the node is reachable. A queued one waits until the node has answered earlier long ones.
-See docs/transactions.md.
+See docs/concepts/transactions.md.
 
   foci txns
   foci txns --watch --every 5s

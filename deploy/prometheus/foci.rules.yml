@@ -1,6 +1,6 @@
 # Alerts on Foci, for Prometheus: name this file under rule_files. They suppose that the
 # scrape job is called foci. severity page: somebody should get up; ticket: tomorrow.
-# docs/monitoring.md says what to do about each.
+# docs/operations/monitoring.md says what to do about each.
 groups:
   - name: foci
     rules:

@@ -8,7 +8,7 @@
 // Each command uses the route table of the address that it is given. So with the nodes.toml
 // of this folder clips are uploaded by the internal network, table 0, and viewers are served
 // by the external one, table 2. Nodes fill each other's disks by table 1 if their class
-// recovery prefers it: see docs/multi-homing.md.
+// recovery prefers it: see docs/operations/multi-homing.md.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Package backup writes all that a cluster stores to files of a directory, and loads them
-// into another cluster: [Save], [Verify] and [Restore]. docs/backup.md says what a backup
+// into another cluster: [Save], [Verify] and [Restore]. docs/operations/backup.md says what a backup
 // holds; package archive has the files.
 //
 // # How a range is read

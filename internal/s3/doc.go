@@ -1,5 +1,5 @@
 // Package s3 serves the cluster to S3 clients: buckets, objects and uploads in parts, over
-// HTTP. docs/s3.md lists what it answers.
+// HTTP. docs/guides/s3.md lists what it answers.
 //
 // A request is a call: it is named by package operation, its signature is verified by
 // package signature, the rights of its access key are checked, and its handler runs a few

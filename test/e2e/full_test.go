@@ -59,7 +59,7 @@ func TestFullDisk(t *testing.T) {
 	d.serves(t, 22)
 }
 
-// TestFullDiskIsRelieved is a recipe of docs/operations.md,
+// TestFullDiskIsRelieved is a recipe of docs/operations/recipes.md,
 // # Relieve a full disk
 // Another disk takes over a part
 // of what a full one has, which then has space again.

@@ -106,9 +106,9 @@ func TestWatch(t *testing.T) {
 	must(t, cmd.Wait())
 }
 
-// TestNightlyJob: the job of docs/locks.md runs once, however many machines start it.
+// TestNightlyJob: the job of docs/guides/locks.md runs once, however many machines start it.
 func TestNightlyJob(t *testing.T) {
-	page, err := os.ReadFile("../../docs/locks.md")
+	page, err := os.ReadFile("../../docs/guides/locks.md")
 	must(t, err)
 	var job string
 	for block := range strings.SplitSeq(string(page), "```sh\n") {

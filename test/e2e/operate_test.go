@@ -12,9 +12,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// TestRecipesAreTested: each recipe of docs/operations.md is the heading of a part of a test.
+// TestRecipesAreTested: each recipe of docs/operations/recipes.md is the heading of a part of a test.
 func TestRecipesAreTested(t *testing.T) {
-	text, err := os.ReadFile("../../docs/operations.md")
+	text, err := os.ReadFile("../../docs/operations/recipes.md")
 	must(t, err)
 	scripts, err := filepath.Glob("testdata/operate_*.txtar")
 	must(t, err)

@@ -6,9 +6,9 @@ import (
 )
 
 // manual is the page whose examples the lab runs.
-const manual = "../../docs/multi-homing.md"
+const manual = "../../docs/operations/multi-homing.md"
 
-// Recipe returns the blocks of TOML and of nftables of a section of docs/multi-homing.md, so that what a reader
+// Recipe returns the blocks of TOML and of nftables of a section of docs/operations/multi-homing.md, so that what a reader
 // copies is what was tested.
 func (l *Lab) Recipe(heading string, blocks int) []string {
 	l.t.Helper()

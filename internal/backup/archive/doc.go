@@ -1,5 +1,5 @@
 // Package archive is the files of a backup: one for each range of ids, and a manifest that
-// lists them. docs/storage-format.md has the format. What reads a cluster and fills one is
+// lists them. docs/internals/storage-format.md has the format. What reads a cluster and fills one is
 // package backup.
 //
 // A file has the objects of its range by id, each with its log in version order. The

@@ -25,7 +25,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-var update = flag.Bool("update", false, "write docs/metrics.md")
+var update = flag.Bool("update", false, "write docs/reference/metrics.md")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -132,9 +132,9 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-// TestDocument compares docs/metrics.md with what there is.
+// TestDocument compares docs/reference/metrics.md with what there is.
 func TestDocument(t *testing.T) {
-	const path = "../../../docs/metrics.md"
+	const path = "../../../docs/reference/metrics.md"
 	var b strings.Builder
 	b.WriteString(preface)
 	for _, m := range all {
@@ -150,7 +150,7 @@ func TestDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != b.String() {
-		t.Error("docs/metrics.md is out of date: go test ./internal/node/metrics -run Document -update")
+		t.Error("docs/reference/metrics.md is out of date: go test ./internal/node/metrics -run Document -update")
 	}
 }
 

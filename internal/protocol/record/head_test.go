@@ -9,7 +9,7 @@ import (
 )
 
 // TestHeadIsOfManifests: what a head of one manifest is has not changed, and a
-// head of several is these in order. The bytes are docs/storage-format.md's.
+// head of several is these in order. The bytes are docs/internals/storage-format.md's.
 func TestHeadIsOfManifests(t *testing.T) {
 	one := Manifest{Upload: foci.UploadID{1, 15: 2}, Chunk: 4 << 20, Size: 9 << 20, Version: foci.Version{Time: 3, Nonce: 4}}
 	two := Manifest{Upload: foci.UploadID{5}, Chunk: 4 << 20, Size: 7, Version: foci.Version{Time: 6, Nonce: 7}}

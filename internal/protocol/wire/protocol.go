@@ -4,7 +4,7 @@ import "strconv"
 
 // The protocol versions that this code speaks. MinProtocol must never rise above 2:
 // every release that speaks protocol 2 can be upgraded node by node to every later
-// build. See docs/upgrade.md.
+// build. See docs/operations/upgrade.md.
 const (
 	MinProtocol = 1
 	MaxProtocol = 2

@@ -62,9 +62,9 @@ func TestRelayable(t *testing.T) {
 
 var documentedRow = regexp.MustCompile(`^\| (\d+) \| (\w+) \| ([^|]*) \| (yes)? ?\| ([^|]*) \| ([^|]*) \|$`)
 
-// TestDocumentedMethods: the list in docs/protocol.md is the table.
+// TestDocumentedMethods: the list in docs/internals/protocol.md is the table.
 func TestDocumentedMethods(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/protocol.md")
+	text, err := os.ReadFile("../../../docs/internals/protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,12 +90,12 @@ func TestDocumentedMethods(t *testing.T) {
 	}
 	for i := range max(len(want), len(documented)) {
 		if i >= len(want) || i >= len(documented) || want[i] != documented[i] {
-			t.Fatalf("docs/protocol.md lists\n%s\nthe table has\n%s", strings.Join(documented, "\n"), strings.Join(want, "\n"))
+			t.Fatalf("docs/internals/protocol.md lists\n%s\nthe table has\n%s", strings.Join(documented, "\n"), strings.Join(want, "\n"))
 		}
 	}
 }
 
-// documentedHead is what docs/protocol.md calls the head of a message.
+// documentedHead is what docs/internals/protocol.md calls the head of a message.
 func documentedHead(m any) string {
 	switch m.(type) {
 	case *Ping:

@@ -16,7 +16,7 @@ import (
 )
 
 // The kinds of files that a backend has, by their names in its directory. A file of none
-// of these kinds fails the test: give it a row in docs/storage-format.md.
+// of these kinds fails the test: give it a row in docs/internals/storage-format.md.
 var fileKinds = []struct {
 	row  string
 	name *regexp.Regexp
@@ -239,16 +239,16 @@ func faultRow(killed, closed *faultDir, before map[string][]byte, row string, al
 	return stopped, running, later
 }
 
-// documentedFaults are the rows of the tables under a heading of docs/storage-format.md.
+// documentedFaults are the rows of the tables under a heading of docs/internals/storage-format.md.
 func documentedFaults(t *testing.T, heading string) map[string][]string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "storage-format.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "internals", "storage-format.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, found := strings.Cut(string(text), "\n### "+heading+"\n")
 	if !found {
-		t.Fatalf("docs/storage-format.md has no heading %q", heading)
+		t.Fatalf("docs/internals/storage-format.md has no heading %q", heading)
 	}
 	section, _, _ = strings.Cut(section, "\n#")
 	rows := map[string][]string{}
@@ -262,7 +262,7 @@ func documentedFaults(t *testing.T, heading string) map[string][]string {
 }
 
 // TestFaultsOfFiles does every fault to every kind of file of a backend, one at a time.
-// What comes of it stands in docs/storage-format.md. FOCI_FAULTS=all does each fault in
+// What comes of it stands in docs/internals/storage-format.md. FOCI_FAULTS=all does each fault in
 // all ways.
 func TestFaultsOfFiles(t *testing.T) {
 	d := &faultDir{t: t, path: t.TempDir(), m: storetest.NewModel(), log: new(warnings)}

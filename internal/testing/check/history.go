@@ -42,7 +42,7 @@ const (
 
 // Broken is a promise that was broken.
 type Broken struct {
-	Promise string // as it is called in docs/promises.md
+	Promise string // as it is called in docs/concepts/promises.md
 	Key     string
 	What    string
 	History []Op // of the key; may be empty

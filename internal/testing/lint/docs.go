@@ -12,7 +12,7 @@ import (
 const (
 	Architecture = "ARCHITECTURE.md"
 	Contributing = "CONTRIBUTING.md"
-	Promises     = "docs/promises.md"
+	Promises     = "docs/concepts/promises.md"
 	Decisions    = "docs/adr/"
 )
 

@@ -1,5 +1,5 @@
 // Package frame reads and writes the frames of a channel: the bytes of one TCP
-// connection, or of TLS over one. docs/protocol.md describes the format.
+// connection, or of TLS over one. docs/internals/protocol.md describes the format.
 //
 // It owns pooled memory ([Buffer]), the limits of a frame, and the batching of frames
 // into system calls. It starts no goroutine. One goroutine reads a connection through

@@ -1,5 +1,5 @@
 // Package handshake opens channels: mutual authentication, and the exchange of Hello
-// messages, in which two processes state their identities. docs/protocol.md describes
+// messages, in which two processes state their identities. docs/internals/protocol.md describes
 // both.
 //
 // An [Endpoint] is this process's side of all its handshakes. It owns the

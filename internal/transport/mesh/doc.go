@@ -12,7 +12,7 @@
 // The parts below it: package frame reads and writes frames, package handshake opens
 // channels, package stream serves one channel. A request goes through link.go (which
 // channel), package stream (to the peer and back) and, when its channel is lost,
-// keep.go (to another one). docs/protocol.md describes the protocol.
+// keep.go (to another one). docs/internals/protocol.md describes the protocol.
 //
 // Goroutines: one accepts for each listener, and one runs each accepted handshake
 // and then reads its channel; keep serves one link, and one goroutine dials each

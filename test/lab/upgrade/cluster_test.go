@@ -87,7 +87,7 @@ func (c *cluster) restart(n *process.Member, binary string) {
 	must(c.t, n.Start(binary, patience))
 }
 
-// issueCredential replaces a credential of protocol 1, as docs/upgrade.md describes.
+// issueCredential replaces a credential of protocol 1, as docs/operations/upgrade.md describes.
 func (c *cluster) issueCredential(binary string) {
 	c.credential = filepath.Join(c.keys, "new.credential")
 	c.run(binary, nil, "credential", "admin", "--key", filepath.Join(c.keys, "cluster.key"), "--rights", "admin,*=rw", "--out", c.credential)
