@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/quorum"
@@ -262,9 +261,6 @@ func (s *Session) asOf(ctx context.Context, n foci.Name, now quorum.Found, at fo
 	for e, err := range s.log(ctx, n, since) {
 		if err != nil {
 			return was, err
-		}
-		if mutant.On(mutant.VoidUnread) && e.Op == record.OpVoid {
-			continue
 		}
 		if err := log.Add(&e.Entry, e.Meta); err != nil {
 			return was, err

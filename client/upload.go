@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -128,9 +127,6 @@ func (u *chunkWriter) stamp() error {
 	u.run(u.ctx, m, u.op(id, wire.ObjectScope(u.name), u.name.Bucket, foci.Reg, cfg.Deadline))
 	u.manifest.Version, err = m.Result()
 	u.client.layout.Load().MarkUpload(u.name.Bucket, &u.manifest.Upload)
-	if mutant.On(mutant.ChunksByOwnClock) {
-		u.manifest.Version.Time = cfg.Clock()
-	}
 	if err = givenUp(u.ctx, err); err != nil {
 		return foci.Errorf(foci.KindOf(err), "the chunks get no version, nothing was stored: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // How long a process may continue after a signal or its --timeout. After that it exits
@@ -48,9 +47,6 @@ func (e *ending) after() time.Duration {
 // follow abandons the command some time after ctx has ended. stop undoes that.
 func (e *ending) follow(ctx context.Context, within func() time.Duration) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
-		if mutant.On(mutant.StuckCommand) {
-			return
-		}
 		time.AfterFunc(within(), func() {
 			select {
 			case e.abandon <- foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx)):

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/transfer"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 func getCommand(a *app) *cobra.Command {
@@ -144,7 +143,7 @@ func parseVersion(s string) (foci.Version, error) {
 	if err != nil {
 		return v, usage(err)
 	}
-	if v.IsZero() && !mutant.On(mutant.ZeroVersion) {
+	if v.IsZero() {
 		return v, usagef("--version %s: no object has this version; leave --version out for the newest", s)
 	}
 	return v, nil

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/cli/contexts"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cli/transfer"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // remoteFlags are the flags that say which cluster a client command uses, and how.
@@ -93,11 +92,9 @@ func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) 
 		}
 		ctx, cancel := context.WithTimeoutCause(r.signals, r.timeout, errTimeout)
 		defer cancel()
-		r.bounded = !mutant.On(mutant.EndlessInput)
-		if r.bounded {
-			c.SetContext(ctx)
-			defer a.follow(ctx, r.afterTimeout)()
-		}
+		r.bounded = true
+		c.SetContext(ctx)
+		defer a.follow(ctx, r.afterTimeout)()
 		return run(c, args)
 	}
 }

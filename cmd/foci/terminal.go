@@ -18,7 +18,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/localcluster"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // This file is the only one that writes text for people. Keys, names and error
@@ -95,9 +94,6 @@ func writeJSON(w io.Writer, v any) error {
 // printable returns a key for people: quoted when it holds unprintable characters, such
 // as a line feed, or looks quoted already. JSON output has keys unchanged.
 func printable(key string) string {
-	if mutant.On(mutant.RawTerminal) {
-		return key
-	}
 	if !utf8.ValidString(key) || strings.ContainsFunc(key, unprintable) || strings.HasPrefix(key, `"`) {
 		return strconv.Quote(key)
 	}
@@ -107,9 +103,6 @@ func printable(key string) string {
 // shown returns text with unprintable characters, and bytes that are not UTF-8, escaped
 // as \n, \x1b and \u202e.
 func shown(s string) string {
-	if mutant.On(mutant.RawTerminal) {
-		return s
-	}
 	return string(escaped([]byte(s), textEscape))
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -71,9 +70,6 @@ func (r *reader) enough(l *layout.Snapshot, prefix uint64) (chosen []foci.Group)
 	slices.SortFunc(order, func(a, b foci.Group) int { return cmp.Compare(place[a], place[b]) })
 	need := func(set []foci.Group) {
 		n := rangetransfer.Needed(len(set))
-		if mutant.On(mutant.BackupOfOneOwner) {
-			n = 1
-		}
 		for _, g := range chosen {
 			if slices.Contains(set, g) {
 				n--

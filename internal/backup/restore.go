@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
@@ -123,7 +122,7 @@ func (r *restoring) empty(ctx context.Context) error {
 	read := r.reader(0)
 	err := read.each(ctx, everything, false, func(ids []foci.ID) error {
 		for _, id := range ids {
-			if id != markerID && !mutant.On(mutant.RestoreOverObjects) {
+			if id != markerID {
 				found = id
 				return errFound
 			}

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -157,7 +156,7 @@ func (n *Node) checkGroups(mine []*layout.Backend, dirs []string) error {
 		switch {
 		case i < 0:
 			n.log.Warn("no backend of the layout uses this configured directory", "dir", b.Dir, "group", b.Group, "epoch", n.layout.Epoch())
-		case b.Group != 0 && b.Group != mine[i].Group && !mutant.On(mutant.AnyGroup):
+		case b.Group != 0 && b.Group != mine[i].Group:
 			return &foci.Error{
 				Kind: foci.Invalid, Where: b.Dir,
 				Msg: fmt.Sprintf("is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, mine[i].ID.Short(), mine[i].Group, n.layout.Epoch()),

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -133,18 +132,15 @@ func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Ve
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)
 	h.mu.Unlock()
-	if !overdrawn || mutant.On(mutant.HintsUnpaced) {
+	if !overdrawn {
 		return false
 	}
 	long, _ := b.Exceeds(k.ID, from, comparedFree) // the delivery meets the same error
-	return long || mutant.On(mutant.ShortHintsWait)
+	return long
 }
 
 // charge charges a delivery when it has ended: only then is it known how much of it was needed.
 func (h *hintBudget) charge(by share.Who, e quorum.Effort, now time.Duration) {
-	if mutant.On(mutant.MissedRecordsCost) {
-		e.Copied = 0
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.budget.Spend(by, e.Compared-comparedFree*(1+e.Copied), now)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/share"
@@ -41,7 +40,7 @@ type doubt struct {
 
 func (q *inquiries) init() {
 	q.begin = make(chan doubt, maxInquiries)
-	q.slots = newSlots(maxInquiries, "too many records wait for evidence of their times", inquiryRest, mutant.InquiryShare)
+	q.slots = newSlots(maxInquiries, "too many records wait for evidence of their times", inquiryRest)
 	q.slots.full.Fix = "set the clocks"
 }
 
@@ -49,7 +48,7 @@ func (q *inquiries) init() {
 func (q *inquiries) add(who share.Who, d doubt) (err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.closed && !mutant.On(mutant.LateDoubts) {
+	if q.closed {
 		return errShutDown
 	}
 	if d.slot, err = q.slots.take(who); err != nil {
@@ -92,7 +91,7 @@ func proof(who *mesh.Identity) version.Evidence {
 // once another owner was asked.
 func (n *Node) needsEvidence(m *wire.Store, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && m.Evidence.Held == 0 &&
-		!version.Unprovable(m.Record.Version.Time, m.Evidence, n.cfg.Now()) && !mutant.On(mutant.OwnersNotAsked)
+		!version.Unprovable(m.Record.Version.Time, m.Evidence, n.cfg.Now())
 }
 
 // inquire looks for evidence for a record's time. It does not block: the store

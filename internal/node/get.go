@@ -4,7 +4,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -27,7 +26,7 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 		return
 	}
 	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), Vote: vote, Promises: b.Promises(m.ID, &vote)}
-	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Asker(in), &m.Scope, m.ID) && !mutant.On(mutant.WriterSums) {
+	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Asker(in), &m.Scope, m.ID) {
 		reply.Vote.Sum = record.Hash{} // it would confirm a guess of the content
 	}
 	var body []byte
@@ -35,7 +34,7 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	case rec == nil:
 	case m.For == wire.ForStat:
 		reply.Stat, reply.Entry, reply.Meta = true, rec.Entry, rec.Meta
-	case m.Inline > 0 || mutant.On(mutant.EmptyInline):
+	case m.Inline > 0:
 		reply.Inline, reply.Entry, reply.Meta, body = true, rec.Entry, rec.Meta, rec.Payload
 	}
 	in.Reply(reply.Append(make([]byte, 0, 160)), body)
@@ -46,7 +45,7 @@ func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (vot
 	switch {
 	case m.For == wire.ForStat:
 		return b.Stat(id)
-	case m.Writes() && !mutant.On(mutant.EmptyInline):
+	case m.Writes():
 		vote, err = b.Vote(id)
 		return vote, nil, err
 	default:
@@ -64,7 +63,7 @@ func (n *Node) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	m.ID = visible(in, b, &m.Scope, m.ID)
 	reply, content, err := b.Open(m)
 	var body []byte
-	short := content.Size() <= wholeFetch || mutant.On(mutant.WholeFetch)
+	short := content.Size() <= wholeFetch
 	if err == nil && short {
 		body = in.Lend(int(content.Size()))
 		_, err = content.ReadAt(body, 0)

@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node/antientropy"
@@ -91,7 +90,7 @@ func New(cfg Config) (*Node, error) {
 		reads:      readSlots(maxReads),
 		reports:    readSlots(maxReports),
 		awaiting:   watchlist.New(watchlist.MostWaiting),
-		writeBacks: newSlots(maxWriteBacks, "too many write-backs for readers run here", 20*time.Millisecond, mutant.BringShare),
+		writeBacks: newSlots(maxWriteBacks, "too many write-backs for readers run here", 20*time.Millisecond),
 	}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())

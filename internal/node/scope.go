@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -20,7 +19,7 @@ import (
 // for a blind request about an object of a reserved bucket, an id that does not
 // exist, so that the answer is the same as for any absent object.
 func visible(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
-	if !access.Blind(serve.Asker(in), s) || mutant.On(mutant.BlindReserved) {
+	if !access.Blind(serve.Asker(in), s) {
 		return id
 	}
 	log, _, err := b.Fetch(&wire.Fetch{ID: id, Limit: 1}, nil)
@@ -44,7 +43,7 @@ func (n *Node) misplaced(m *wire.Store) error {
 	if _, created := s.PlannedBy(bucket); !created {
 		return &foci.Error{Kind: foci.Busy, Msg: "bucket " + foci.Clip(bucket) + " is being created", RetryAfter: 100 * time.Millisecond}
 	}
-	if m.Epoch <= s.Epoch && !livesIn(s, bucket, m.Group) && !mutant.On(mutant.StrayRecords) {
+	if m.Epoch <= s.Epoch && !livesIn(s, bucket, m.Group) {
 		return stray(bucket, m.Group)
 	}
 	return nil
@@ -54,7 +53,7 @@ func (n *Node) misplaced(m *wire.Store) error {
 // created while the upload ran, and some chunks are on groups that the bucket had before.
 func (n *Node) foreign(m *wire.Store) error {
 	r := &m.Record
-	if !r.Manifest || m.Repair || mutant.On(mutant.ForeignUpload) {
+	if !r.Manifest || m.Repair {
 		return nil
 	}
 	head, err := record.DecodeHead(r.Payload)
@@ -84,7 +83,7 @@ func stray(bucket string, g foci.Group) error {
 // group. An object that is not there, and whose bucket is not known, does not count.
 func (n *Node) isStray(b *store.Backend, s *wire.Scope, id foci.ID, g foci.Group) (bucket string, is bool) {
 	bucket = bucketOf(b, s, id)
-	return bucket, bucket != "" && !livesIn(n.layout.Load(), bucket, g) && !mutant.On(mutant.StrayHints)
+	return bucket, bucket != "" && !livesIn(n.layout.Load(), bucket, g)
 }
 
 // bucketOf is the bucket of an object: the one that the request names, or, when

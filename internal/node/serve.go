@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/serve"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -43,7 +42,7 @@ func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	}
 	n.tasks.Go(func() {
 		free := func() { pool.release(slot) }
-		if in.Canceled() && !mutant.On(mutant.ReadsUnwanted) { // a copy has taken its place, or its asker is gone
+		if in.Canceled() { // a copy has taken its place, or its asker is gone
 			in.Fail(foci.Errorf(foci.Canceled, "no longer wanted"))
 			free()
 			return
@@ -56,7 +55,7 @@ func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 // clock is astray does not vote, and neither does a backend whose directory may be
 // another one than it had: gets, puts and listings count votes.
 func (n *Node) voter(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
-	if a := n.astray.Load(); a != nil && !mutant.On(mutant.StoppedNodeVotes) {
+	if a := n.astray.Load(); a != nil {
 		in.Fail(a.Err())
 		return nil
 	}
@@ -68,7 +67,7 @@ func (n *Node) voter(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Back
 		in.Fail(err)
 		return nil
 	}
-	if id == nil && !n.layout.Load().IsWhole(b.ID(), everything) && !mutant.On(mutant.MergingLists) { // a listing
+	if id == nil && !n.layout.Load().IsWhole(b.ID(), everything) { // a listing
 		in.Fail(merging)
 		return nil
 	}
@@ -89,11 +88,11 @@ func (n *Node) holder(in *mesh.Incoming, t *wire.Target, arcs []ring.Arc) *store
 	if b == nil {
 		return nil
 	}
-	if !n.layout.Load().IsWhole(t.Backend, arcs) && !mutant.On(mutant.MergingGives) {
+	if !n.layout.Load().IsWhole(t.Backend, arcs) {
 		in.Fail(merging)
 		return nil
 	}
-	if err := n.lives.Refusal(b.ID()); err != nil && !mutant.On(mutant.WaitingGives) {
+	if err := n.lives.Refusal(b.ID()); err != nil {
 		in.Fail(err)
 		return nil
 	}
@@ -139,7 +138,7 @@ func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 		n.fetchLayout()
 		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is fetching the newer layout", RetryAfter: 50 * time.Millisecond})
 		return nil
-	case id != nil && s.Merging(t.Group, id.Prefix()) && !mutant.On(mutant.MergingVotes):
+	case id != nil && s.Merging(t.Group, id.Prefix()):
 		in.Fail(merging)
 		return nil
 	}

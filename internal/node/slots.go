@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/share"
 )
 
@@ -18,8 +17,7 @@ const maxReports = 32
 
 // slots bound what runs at a time, divided among principals.
 type slots struct {
-	full   foci.Error  // the answer when all are taken
-	exempt mutant.Name // the mutant that takes every slot as a member's
+	full foci.Error // the answer when all are taken
 
 	mu   sync.Mutex
 	pool *share.Pool // guarded by mu
@@ -27,22 +25,19 @@ type slots struct {
 
 // newSlots returns slots. The error when all are taken begins with msg and asks to
 // try again after a while.
-func newSlots(limit int64, msg string, again time.Duration, exempt mutant.Name) *slots {
+func newSlots(limit int64, msg string, again time.Duration) *slots {
 	return &slots{
-		full:   foci.Error{Kind: foci.Busy, Msg: msg, RetryAfter: again},
-		exempt: exempt, pool: share.New(limit),
+		full: foci.Error{Kind: foci.Busy, Msg: msg, RetryAfter: again},
+		pool: share.New(limit),
 	}
 }
 
 func readSlots(limit int64) *slots {
-	return newSlots(limit, "too many reads run here", 20*time.Millisecond, mutant.ReadShare)
+	return newSlots(limit, "too many reads run here", 20*time.Millisecond)
 }
 
 // take takes a slot.
 func (s *slots) take(who share.Who) (*share.Part, error) {
-	if mutant.On(s.exempt) {
-		who = share.Who{Member: true}
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slot := s.pool.Join(who)

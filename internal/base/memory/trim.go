@@ -14,8 +14,6 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
-
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 const (
@@ -47,7 +45,7 @@ func (m *trigger) due(now time.Time, s sample) bool {
 		return false
 	}
 	m.quiet++
-	return m.quiet >= 2 && s.held > m.after+m.after/4+8<<20 && !now.Before(m.rest) && !mutant.On(mutant.MemoryKept)
+	return m.quiet >= 2 && s.held > m.after+m.after/4+8<<20 && !now.Before(m.rest)
 }
 
 // collected records what is held after a collection.

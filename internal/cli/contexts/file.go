@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/credential"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -118,8 +117,6 @@ func checkOwn(f *os.File) error {
 		return err
 	case !info.Mode().IsRegular():
 		return errors.New("it is no regular file")
-	case mutant.On(mutant.LooseIndex):
-		return nil
 	}
 	return checkPrivate(f, info)
 }
@@ -150,9 +147,5 @@ func update(path string, change func(*All) error) error {
 	if err != nil {
 		return err
 	}
-	mode := fs.FileMode(0o600)
-	if mutant.On(mutant.LooseIndex) {
-		mode = 0o644
-	}
-	return credential.WriteFile(path, append(text, '\n'), mode)
+	return credential.WriteFile(path, append(text, '\n'), 0o600)
 }

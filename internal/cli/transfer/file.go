@@ -8,7 +8,6 @@ import (
 	"syscall"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -17,9 +16,6 @@ import (
 // the copy was planned.
 func openRegular(path string) (f *os.File, size int64, err error) {
 	flags := os.O_RDONLY | syscall.O_NONBLOCK | syscall.O_NOCTTY
-	if mutant.On(mutant.CopyPipe) {
-		flags = os.O_RDONLY
-	}
 	f, err = os.OpenFile(path, flags, 0)
 	switch {
 	case errors.Is(err, syscall.ENXIO):
@@ -28,7 +24,7 @@ func openRegular(path string) (f *os.File, size int64, err error) {
 		return nil, 0, err
 	}
 	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() && !mutant.On(mutant.CopyPipe) {
+	if err == nil && !info.Mode().IsRegular() {
 		err = notRegular(path, info.Mode())
 	}
 	if err != nil {

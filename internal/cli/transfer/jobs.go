@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // job is one file of a copy.
@@ -98,7 +97,7 @@ func downloads(jobs iter.Seq[job]) iter.Seq[job] {
 func some(jobs iter.Seq[job], from Place) (all iter.Seq[job], stop func(), err error) {
 	next, stop := iter.Pull(jobs)
 	first, found := next()
-	if !found && !mutant.On(mutant.NothingCopied) {
+	if !found {
 		stop()
 		return nil, nil, &foci.Error{Kind: foci.NotFound, Op: "cp", Where: Scheme + from.Bucket + "/" + from.Prefix(), Msg: "no key begins with this prefix", Fix: "foci ls shows keys"}
 	}

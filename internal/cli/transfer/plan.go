@@ -5,7 +5,6 @@ import (
 	"os"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Options say what is copied where.
@@ -59,7 +58,7 @@ func (c *Copy) planUpload(o *Options) error {
 		return err
 	case info.IsDir() && !o.Recursive:
 		return badArgument("%s is a folder; -r copies folders", o.From.Path)
-	case !info.IsDir() && !info.Mode().IsRegular() && !mutant.On(mutant.CopyPipe):
+	case !info.IsDir() && !info.Mode().IsRegular():
 		return notRegular(o.From.Path, info.Mode())
 	}
 	c.do = upload(o.Objects)

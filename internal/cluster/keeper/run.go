@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -65,7 +64,7 @@ func (k *Keeper) step() time.Duration {
 		}
 		k.server.Store(s)
 	}
-	if now.Ends(s.lineage) > 0 && !mutant.On(mutant.OldKeepersDecide) {
+	if now.Ends(s.lineage) > 0 {
 		// The keepers were recovered without this one's log, which must decide on nothing more.
 		return max(k.leave(s), time.Millisecond)
 	}

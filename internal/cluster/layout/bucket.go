@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -92,9 +91,7 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 		}
 		b.Removed = now.Removed
 		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}
-		if !mutant.On(mutant.BucketUnsealed) {
-			next.remember([]Arc{{}}) // the whole ring
-		}
+		next.remember([]Arc{{}}) // the whole ring
 	}
 	next.setBucket(name, b)
 	return next.valid()

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Span is the number of epochs that each lineage has for itself. The layout that begins
@@ -41,15 +40,12 @@ func (l *Layout) Ends(lineage foci.Birth) foci.Epoch {
 // kind Denied if the two have nothing in common, else of kind NotReady.
 func (l *Layout) Follows(now *Layout) error {
 	end := l.Ends(now.Lineage)
-	if end > 0 && mutant.On(mutant.RecoveryForgets) {
-		return nil
-	}
 	branched := foci.Epoch(0)
 	if l.Lineage == now.Lineage && l.Epoch > now.Epoch {
 		branched = branches(l, now)
 	}
 	switch {
-	case branched > 0 && !mutant.On(mutant.BranchesUnseen):
+	case branched > 0:
 		return parted(fmt.Sprintf("the layout of epoch %d was not made from that of epoch %d, which this node has: there are two of epoch %d, because the keepers were put back from an older copy", l.Epoch, now.Epoch, branched))
 	case l.Lineage == now.Lineage && l.Epoch > now.Epoch, l.Lineage != now.Lineage && now.Epoch <= end:
 		return nil
@@ -78,7 +74,7 @@ func (l *Layout) hasNodeOf(other *Layout) bool {
 // which l looks for elsewhere.
 func (l *Layout) Forgets(e foci.Epoch) error {
 	last := l.lastBefore(e).Epoch
-	if e/Span >= l.Epoch/Span || e <= last || mutant.On(mutant.RecoveryForgets) {
+	if e/Span >= l.Epoch/Span || e <= last {
 		return nil
 	}
 	return parted(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but a backend here has worked by that of epoch %d", last, e))

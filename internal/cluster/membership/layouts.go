@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/lockorder"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -225,7 +224,7 @@ func (l *layouts) tell(s *layout.Snapshot) {
 func (l *layouts) claim(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.claimed != 0 && now-l.claimed < claimEvery && !mutant.On(mutant.RequestEpochs) {
+	if l.claimed != 0 && now-l.claimed < claimEvery {
 		return false
 	}
 	l.claimed = max(now, 1)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -116,7 +115,7 @@ func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route 
 			bad++
 		}
 		p.log.Log(p.ctx, level, "route refused", "node", e.Node, "told by", from.Node, "err", err)
-		if bad >= maxBadProofs && !mutant.On(mutant.AllBadProofs) {
+		if bad >= maxBadProofs {
 			break
 		}
 	}
@@ -128,18 +127,16 @@ func (p *proofs) verify(from *mesh.Identity, e *wire.Route, now time.Time) error
 	if e.Proof.IsZero() {
 		// A node of protocol 1 signs nothing. On its own channel it has proved its
 		// id, so its own route is its own; no other node can pass that on.
-		if from.Node == e.Node && from.Protocol < protocolProofs && from.Principal.IsNode() || mutant.On(mutant.UnsignedRoutes) {
+		if from.Node == e.Node && from.Protocol < protocolProofs && from.Principal.IsNode() {
 			return nil
 		}
 		return foci.Errorf(foci.Denied, "there is no signature of its node")
 	}
 	signer, err := p.prover.VerifyMember(e.Proof.Cert, e.Signed(), e.Proof.Sig, now)
 	switch {
-	case mutant.On(mutant.ForgedRoutes):
-		return nil
 	case err != nil:
 		return err
-	case signer != e.Node && !mutant.On(mutant.RoutesOfOthers):
+	case signer != e.Node:
 		return foci.Errorf(foci.Denied, "it is signed by node %v", signer)
 	}
 	return nil

@@ -3,7 +3,6 @@ package membership
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/serve"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -19,7 +18,7 @@ func (m *Members) Handlers() []serve.Handler {
 // serveRoutes merges what a member tells and gives what the asker wants. What a
 // transport client tells is ignored, its epoch too: it is in no node's state.
 func (m *Members) serveRoutes(in *mesh.Incoming, q *wire.Routes) {
-	if in.From.Role != foci.RoleTransport || mutant.On(mutant.ClientRoutes) {
+	if in.From.Role != foci.RoleTransport {
 		m.learn(&in.From, q.Routes)
 	}
 	if !m.quota.admit(in) {
@@ -44,7 +43,7 @@ func (m *Members) serveDigest(in *mesh.Incoming, q *wire.Digest) {
 
 // observeEpoch searches for the layout when a member works by a newer one.
 func (m *Members) observeEpoch(in *mesh.Incoming, epoch foci.Epoch) {
-	if epoch > m.epoch() && (in.From.Role != foci.RoleTransport || mutant.On(mutant.ClientEpochs)) {
+	if epoch > m.epoch() && in.From.Role != foci.RoleTransport {
 		m.SearchLayout()
 		m.layouts.exchange(in.From.Node) // a search that runs has perhaps asked it before
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/lockorder"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -69,9 +68,6 @@ func (w *watchers) serve(in *mesh.Incoming, q *wire.Watch) {
 // held.
 func (w *watchers) park(n *watcher) {
 	who := n.in.From.Who()
-	if mutant.On(mutant.WatchShare) {
-		who = share.Who{Member: true}
-	}
 	n.slot = w.slots.Join(who)
 	defer w.slots.Leave(n.slot)
 	if !w.slots.Take(n.slot, 1) {

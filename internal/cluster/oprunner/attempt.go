@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/link"
-	"github.com/foci-store/foci/internal/core/mutant"
 	core "github.com/foci-store/foci/internal/core/operation"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
@@ -194,7 +193,7 @@ func failure(err error, sent bool) txn.Delivery {
 	switch k := foci.KindOf(err); {
 	case errors.As(err, &said):
 		d.Epoch, d.Moved, d.Overload = said.Epoch, said.Moved, said.Overload
-	case !sent && !mutant.On(mutant.UnsentMayApply):
+	case !sent:
 		d.Fate = txn.NotSent
 	case k == foci.Unreachable, k == foci.Busy, k == foci.Closed:
 		d.Fate = txn.Lost

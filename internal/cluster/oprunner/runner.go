@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/base/lockorder"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/core/mutant"
 	core "github.com/foci-store/foci/internal/core/operation"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
@@ -197,9 +196,7 @@ func (r *Runner) Linger() {
 	if patience == 0 {
 		patience = core.DefaultLinger
 	}
-	if !mutant.On(mutant.HintsAtClose) {
-		patience += core.HintPatience
-	}
+	patience += core.HintPatience
 	end := time.NewTimer(patience)
 	defer end.Stop()
 	for {

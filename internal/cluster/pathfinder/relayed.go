@@ -2,9 +2,7 @@ package pathfinder
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -30,7 +28,7 @@ func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, 
 func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	var m wire.Relayed
 	switch err := codec.Unmarshal(in.Head, &m); {
-	case !in.From.Who().Member && !mutant.On(mutant.AnyRelay):
+	case !in.From.Who().Member:
 		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "only members of the cluster relay requests", Fix: "send it directly, or to a relay as forward"})
 		return false
 	case err != nil:
@@ -48,9 +46,6 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	in.Method, in.Head = m.Method, m.Head
 	in.From = mesh.Identity{
 		Table: relay.Table, Addr: relay.Addr + ", a relay's,", Protocol: m.Protocol, Principal: m.Asker, Rights: m.Rights,
-	}
-	if mutant.On(mutant.RelayRights) {
-		in.From.Rights = rights.Full()
 	}
 	if err := in.Rebill(in.From.Who()); err != nil {
 		in.Fail(err)

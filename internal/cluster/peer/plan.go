@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/membership"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
@@ -22,7 +21,7 @@ func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time
 		return quorum.Config{}, membership.NoLayout()
 	}
 	affinity := id.Prefix()
-	if level == foci.One && !mutant.On(mutant.OneReplicaAlways) {
+	if level == foci.One {
 		affinity = rand.Uint64() // a replica that is stale or damaged must not answer every read
 	}
 	groups, hedge := p.nearest(l, bucket, id, affinity)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -51,7 +50,7 @@ func (r *Renewal) Authorities() []byte {
 // Observe records the authorities that a node trusts. When they differ from ours
 // the certificate is renewed soon.
 func (r *Renewal) Observe(authorities []byte) {
-	if r.certs == nil || mutant.On(mutant.SilentRotation) {
+	if r.certs == nil {
 		return
 	}
 	if r.certs.Heard(authorities); r.certs.Due() {

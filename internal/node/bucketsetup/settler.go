@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -159,7 +158,7 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 		switch {
 		case a.err != nil:
 			s.cfg.Log.Debug("a group does not say whether it has objects of a bucket", "bucket", name, "err", a.err)
-		case a.keys > 0 && !mutant.On(mutant.BucketOverObjects):
+		case a.keys > 0:
 			return true, true
 		default:
 			empty++

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -26,7 +25,7 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 		return nil, busy
 	}
 	now := c.cfg.Now() // one time for all: what is denied below is below the watermark
-	if m.Refuse && !mutant.On(mutant.UploadsRevived) {
+	if m.Refuse {
 		if err := c.raise(l, b, m, now); err != nil {
 			return nil, err
 		}

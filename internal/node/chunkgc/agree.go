@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -45,7 +44,7 @@ func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all [
 			c.cfg.Log.Debug("it is not known what may be freed", "group", t.Group, "backend", t.Backend.Short(), "err", err)
 		}
 		for k, i := range slices.Backward(at) {
-			if err != nil && !mutant.On(mutant.DestroyedByQuorum) || err == nil && !yes[k] {
+			if err != nil || !yes[k] {
 				all = slices.Delete(all, i, i+1)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -93,7 +92,7 @@ func (id *Identity) SaveSpare(fsys vfs.FS, dir string) (err error) {
 
 // Newer is the one of two identities that was saved last.
 func (id Identity) Newer(other Identity) Identity {
-	if other.Saved > id.Saved && other.Node == id.Node && other.Cluster == id.Cluster && !mutant.On(mutant.SpareUnread) {
+	if other.Saved > id.Saved && other.Node == id.Node && other.Cluster == id.Cluster {
 		return other
 	}
 	return id

@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -56,7 +55,7 @@ func (t *Token) guard(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !t.allows(r) && !mutant.On(mutant.OpenMetrics) {
+		if !t.allows(r) {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			http.Error(w, "a bearer token is needed", http.StatusUnauthorized)
 			return
@@ -68,7 +67,7 @@ func (t *Token) guard(next http.Handler) http.Handler {
 // checkExposure refuses an address that other machines reach, unless scrapers
 // prove themselves.
 func checkExposure(addr string, token bool) error {
-	if token || Loopback(addr) || mutant.On(mutant.ExposedMetrics) {
+	if token || Loopback(addr) {
 		return nil
 	}
 	return &foci.Error{

@@ -12,7 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -117,7 +116,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 			return nil, 0, err
 		}
 		theirs, _, err := ask[wire.SumsReply](ctx, p, &wire.Sums{Target: p.target(), Compared: p.compared(), From: uint8(q.From), To: uint8(q.To), Cells: q.Cells, Set: p.set})
-		if err == nil && !mutant.On(mutant.WatermarksLeftBehind) {
+		if err == nil {
 			err = p.to.RaiseWatermarks(p.arcs, theirs.Watermark)
 		}
 		if err == nil {

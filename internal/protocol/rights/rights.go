@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Op is one kind of thing that a principal may do to a bucket.
@@ -50,16 +49,13 @@ func Data() Rights { return Rights{all: Read | Write} }
 // Allows reports whether they hold an operation on a bucket; "" is all buckets,
 // and what is no bucket's.
 func (r Rights) Allows(op Op, name string) bool {
-	if IsReserved(name) && !mutant.On(mutant.OpenReserved) {
+	if IsReserved(name) {
 		return r.all&Admin != 0
 	}
 	if r.all&op == op {
 		return true
 	}
 	i, found := slices.BinarySearchFunc(r.buckets, name, func(b bucket, name string) int { return strings.Compare(b.name, name) })
-	if mutant.On(mutant.AnyBucket) && len(r.buckets) > 0 {
-		i, found = 0, true
-	}
 	return found && (r.all|r.buckets[i].ops)&op == op
 }
 

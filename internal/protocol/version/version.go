@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Next is the version of a new transaction that must be newer than seen, the
@@ -72,7 +71,7 @@ func Explains(held, t int64) bool { return held >= t-1 }
 
 // Unprovable reports whether no evidence can make a replica accept t.
 func Unprovable(t int64, e Evidence, now int64) bool {
-	return e.Unproved && t > now+int64(foci.MaxUnprovedAhead) && !mutant.On(mutant.UnprovedUnbounded)
+	return e.Unproved && t > now+int64(foci.MaxUnprovedAhead)
 }
 
 // median is the upper median, or own when there are none. The list is short.

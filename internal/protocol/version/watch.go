@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Offset is a measurement of another node's clock: it is By ahead of this one's
@@ -64,7 +63,7 @@ func Watch(others []Offset, of int) (Astray, bool) {
 				by = append(by, o.By)
 			}
 		}
-		if 2*len(by) > of && !mutant.On(mutant.WrongClockVotes) {
+		if 2*len(by) > of {
 			slices.Sort(by)
 			return Astray{Off: -by[len(by)/2], Differ: len(by), Of: of}, true
 		}

@@ -2,10 +2,8 @@ package wire
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // MaxFetchEntries is the most entries in one answer to Fetch.
@@ -119,9 +117,5 @@ func (f *FetchReply) Decode(r *codec.Reader) {
 func (f *Fetch) About() foci.ID { return f.ID }
 
 func (f *Fetch) needs() Need {
-	n := f.reads(f.ID)
-	if mutant.On(mutant.WriterReads) {
-		n.Or = rights.Write
-	}
-	return n
+	return f.reads(f.ID)
 }

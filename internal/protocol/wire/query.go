@@ -2,7 +2,6 @@ package wire
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -35,9 +34,6 @@ const (
 
 // Writes reports whether the vote is for a write.
 func (q *Query) Writes() bool {
-	if mutant.On(mutant.ReadsAsWrites) {
-		return q.Inline == 0
-	}
 	return q.For == ForWrite || q.For == Unsaid && q.Inline == 0
 }
 
@@ -154,7 +150,7 @@ func (q *Query) About() foci.ID { return q.ID }
 
 func (q *Query) needs() Need {
 	n := q.reads(q.ID)
-	if q.Inline == 0 && (q.Writes() || mutant.On(mutant.WriterGetsMeta)) {
+	if q.Inline == 0 && q.Writes() {
 		// A write begins with votes. They say that there is an object, and how
 		// much: a client that may write may know, for its version must be above.
 		n.Or = rights.Write

@@ -5,7 +5,6 @@ import (
 	"crypto/sha512"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -46,7 +45,7 @@ func (s *Scope) Named() bool { return len(s.Preimage) > 0 }
 // id is the preimage's hash.
 func (s *Scope) Within(id foci.ID) (bucket string, ok bool) {
 	end := bytes.IndexAny(s.Preimage, "\x00\x01")
-	if end <= 0 || sha512.Sum512(s.Preimage) != id && !mutant.On(mutant.ForgedScope) {
+	if end <= 0 || sha512.Sum512(s.Preimage) != id {
 		return "", false
 	}
 	return string(s.Preimage[:end]), true

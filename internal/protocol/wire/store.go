@@ -2,7 +2,6 @@ package wire
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -80,9 +79,6 @@ func (s *StoreReply) Decode(r *codec.Reader) {
 func (s *Store) About() foci.ID { return s.Record.ID }
 
 func (s *Store) needs() Need {
-	if mutant.On(mutant.ReaderStores) {
-		return Need{Anyone: true}
-	}
 	return Need{Op: rights.Write, Verb: "write", Bucket: s.Record.Name.Bucket}
 }
 

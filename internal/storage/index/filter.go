@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // idFilter tells of which ids there is no object. The put of a new object then needs
@@ -80,7 +79,7 @@ func (s *filterState) has(id *idKey) bool {
 // add adds an id.
 func (f *idFilter) add(id *idKey) {
 	s := f.state.Load()
-	if f.most == 0 || s.has(id) || mutant.On(mutant.FilterMissesCommits) && s.ready {
+	if f.most == 0 || s.has(id) {
 		return
 	}
 	n := len(s.parts)

@@ -16,7 +16,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -249,9 +248,7 @@ func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
 	}
 	opts.Cache = pebble.NewCache(o.CacheBytes)
 	turns := new(scheduler)
-	if !mutant.On(mutant.OpenCompacts) {
-		opts.Experimental.CompactionScheduler = turns
-	}
+	opts.Experimental.CompactionScheduler = turns
 	opts.EnsureDefaults()
 	type outcome struct {
 		db  *pebble.DB
@@ -267,7 +264,7 @@ func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
 			}
 			opened <- r
 		}()
-		if r.db, r.err = pebble.Open(dir, opts); r.err == nil && !mutant.On(mutant.OpenCompacts) {
+		if r.db, r.err = pebble.Open(dir, opts); r.err == nil {
 			turns.Done()
 		}
 	}()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Rows are changes of the index that are committed together.
@@ -110,9 +109,6 @@ func (r *Rows) SetName(n foci.Name, s *Summary) error {
 
 // DeleteName takes an object out of the listing of its bucket: with its last record.
 func (r *Rows) DeleteName(n foci.Name) error {
-	if mutant.On(mutant.NameKept) {
-		return nil
-	}
 	return r.remove(nameKey(r.memory, n.Bucket, n.Key))
 }
 

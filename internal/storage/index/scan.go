@@ -7,7 +7,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // scan goes through the rows of one kind at one moment: those of the tables over
@@ -39,9 +38,6 @@ func (x *Index) scan(lower, upper []byte) (*scan, error) {
 	s := new(scan)
 	x.mu.RLock()
 	tables := [2]*table{x.active, x.frozen}
-	if mutant.On(mutant.ScanMissesFrozen) {
-		tables[1] = nil
-	}
 	for _, t := range tables {
 		if w := t.newWalk(&x.mu, kindOf(lower), upper); w != nil {
 			s.walks = append(s.walks, w)

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -11,8 +10,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // spillName is the file in the index's directory that a table is written to, before
@@ -169,7 +166,6 @@ func (x *Index) writeSpill(path string, t *table) error {
 			key := &t.keys[k]
 			r := &t.rows[key.newest]
 			switch {
-			case mutant.On(mutant.SpillWithoutCursor) && bytes.Equal(key.key, metaCursor):
 			case r.deleted:
 				err = w.Delete(key.key)
 			default:

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/zeebo/xxh3"
-
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // table holds rows in memory: a hash table, because most rows are looked up by their
@@ -55,7 +53,7 @@ func newTable() *table { return &table{slots: make([]uint32, minSlots)} }
 // empty returns an empty table with the memory of t, which no commit, look-up or new walk
 // reaches any more. It returns nil while there are walks.
 func (t *table) empty() *table {
-	if t.walks.Load() > 0 && !mutant.On(mutant.TableReusedEarly) {
+	if t.walks.Load() > 0 {
 		return nil
 	}
 	clear(t.slots)

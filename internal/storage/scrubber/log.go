@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/damage"
@@ -148,13 +147,11 @@ func (p *part) gap(from, to uint32) error {
 func (p *part) record(h *segment.Head, loc segment.Loc) error {
 	end := loc.End().Offset
 	p.out.Records++
-	if !mutant.On(mutant.ScrubsHeadsOnly) {
-		var err error
-		if p.s.buf, err = p.file.VerifyPayload(h, p.s.buf); err != nil && p.s.serves(h, loc) {
-			p.bad(damage.Record{Offset: loc.Offset, End: end, ID: h.ID, Version: h.Version})
-		}
+	var err error
+	if p.s.buf, err = p.file.VerifyPayload(h, p.s.buf); err != nil && p.s.serves(h, loc) {
+		p.bad(damage.Record{Offset: loc.Offset, End: end, ID: h.ID, Version: h.Version})
 	}
-	if h.Kind == segment.Object && !mutant.On(mutant.ScrubsBlindly) {
+	if h.Kind == segment.Object {
 		p.out.Cost += lookCost
 		if err := p.s.lookUp(h, loc); err != nil {
 			return err
@@ -193,7 +190,7 @@ func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
 // serves reports whether a record is read for its transaction. A copy of it, or the record
 // of another group, may have taken its place.
 func (s *Scrubber) serves(h *segment.Head, loc segment.Loc) bool {
-	if h.Kind != segment.Object || mutant.On(mutant.ReplacedIsBad) {
+	if h.Kind != segment.Object {
 		return true
 	}
 	placed, found, err := s.row(&h.ID, h.Version)

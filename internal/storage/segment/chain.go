@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -135,9 +134,9 @@ func (c *Chain) checkListed() error {
 		l := c.at(e.Number)
 		switch {
 		case l != nil:
-			l.removing = e.State == Removing && !mutant.On(mutant.RemovingReplayed)
+			l.removing = e.State == Removing
 			links = append(links, *l)
-		case e.State != Removing && !mutant.On(mutant.GapAccepted):
+		case e.State != Removing:
 			return corrupt("segment %d is missing", e.Number)
 		}
 	}
@@ -309,9 +308,7 @@ func (c *Chain) replayNewest(number uint64, from uint32, fn func(*Head, Loc) err
 	}
 	defer w.close()
 	t.Proven = max(from, w.file.header.Synced)
-	if !mutant.On(mutant.NoteUnread) {
-		t.Proven = max(t.Proven, c.noted.within(number))
-	}
+	t.Proven = max(t.Proven, c.noted.within(number))
 	for w.next() {
 		t.Proven = max(t.Proven, w.head.Synced)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -133,7 +132,7 @@ func (e *End) Sync() {
 }
 
 func (e *End) sync(now time.Duration) {
-	if !e.unsynced || e.syncing != nil || mutant.On(mutant.NoteUnsynced) {
+	if !e.unsynced || e.syncing != nil {
 		return
 	}
 	done := make(chan error, 1)

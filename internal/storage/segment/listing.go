@@ -9,7 +9,6 @@ import (
 	"syscall"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -155,10 +154,7 @@ func (m *Manifest) write(entries []Entry, horizons []Horizon) error {
 	m.sequence++
 	l := list{sequence: m.sequence, entries: entries, horizons: horizons}
 	b := l.append(nil, m.backend)
-	for i, name := range manifestFiles {
-		if i > 0 && mutant.On(mutant.ManifestOnce) {
-			break
-		}
+	for _, name := range manifestFiles {
 		if err := vfs.WriteFile(m.fs, m.fs.PathJoin(m.dir, name), b); err != nil {
 			return foci.Errorf(foci.ReadOnly, "write the manifest of segments: %w", err)
 		}

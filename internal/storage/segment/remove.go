@@ -5,7 +5,6 @@ import (
 	"io/fs"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -49,7 +48,7 @@ func (c *Files) retire(number uint64) (idle <-chan struct{}, file *File, err err
 		return nil, nil, foci.Errorf(foci.Closed, "the backend is closed")
 	}
 	r := c.open[number]
-	if r != nil && r.users > 0 && !mutant.On(mutant.RemovedWhileRead) {
+	if r != nil && r.users > 0 {
 		if r.idle == nil {
 			r.idle = make(chan struct{})
 		}

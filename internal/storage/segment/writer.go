@@ -5,7 +5,6 @@ import (
 	"os"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -57,7 +56,7 @@ func Create(fs vfs.FS, dir string, h Header, first *Batch) (*Writer, error) {
 // name gives a new segment its name. It never replaces a segment, which holds
 // acknowledged records.
 func name(fs vfs.FS, tmp, name string) error {
-	if _, err := fs.Stat(name); err == nil && !mutant.On(mutant.SegmentReplaced) {
+	if _, err := fs.Stat(name); err == nil {
 		_ = fs.Remove(tmp)
 		return &os.PathError{Op: "rename", Path: name, Err: os.ErrExist}
 	}

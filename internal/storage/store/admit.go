@@ -2,7 +2,6 @@ package store
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -122,7 +121,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		c.refuse(it, err)
 		return
 	}
-	if !found || at.Loc != it.from && !mutant.On(mutant.StaleCopy) {
+	if !found || at.Loc != it.from {
 		c.repeat(it, at.batch) // readers must find the other place before the segment goes
 		return
 	}

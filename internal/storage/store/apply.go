@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -50,7 +49,7 @@ func (b *Backend) answer(batch *commitBatch, err error) {
 	batch.mu.Lock()
 	first := !batch.finished
 	batch.finished = true
-	if first || err == nil || mutant.On(mutant.VisibleRefused) {
+	if first || err == nil {
 		batch.err = err
 	}
 	if first {

@@ -9,14 +9,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/vfs"
 
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // carryControl has the control records of the segment that still count written again.
 func (w *sweep) carryControl() error {
-	if !w.control || mutant.On(mutant.ControlLeft) {
+	if !w.control {
 		return nil
 	}
 	clear(w.hints)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -190,7 +189,7 @@ func (c *committer) begin() error {
 		}
 		c.created, c.prev = w, h.Number
 	}
-	if err := c.manifest.Add(c.prev, c.sealed); err != nil && !mutant.On(mutant.UnlistedSegment) {
+	if err := c.manifest.Add(c.prev, c.sealed); err != nil {
 		return c.broken(err)
 	}
 	c.writer, c.created = c.created, nil
@@ -208,9 +207,6 @@ func (c *committer) seal() {
 func (c *committer) write(batch *commitBatch) error {
 	c.writer.Ahead(&c.log, c.b.opts.SegmentBytes)
 	err := c.writer.Write(&c.log)
-	if err == nil && mutant.On(mutant.NoteAhead) {
-		err = c.end.Write(c.log.End())
-	}
 	if err == nil {
 		began := latency.Now()
 		err = c.writer.Sync()
@@ -235,9 +231,7 @@ func (c *committer) note(end segment.Pos) error {
 		c.unnoted = segment.Pos{}
 		return nil
 	}
-	if !mutant.On(mutant.NoteUnwritten) {
-		c.unnoted = end
-	}
+	c.unnoted = end
 	return c.broken(err)
 }
 
@@ -267,13 +261,8 @@ func (c *committer) fail(batch *commitBatch, err error) {
 	if batch.rows != nil { // the rest has been refused one by one
 		refused = append(batch.items, batch.again...)
 	}
-	if !mutant.On(mutant.LateRefusal) {
-		c.b.refuse(refused, err)
-	}
+	c.b.refuse(refused, err)
 	c.drain()
-	if mutant.On(mutant.LateRefusal) {
-		c.b.refuse(refused, err)
-	}
 	c.plan.forget()
 	c.plan.live = living{by: c.b.live.clone()}
 	for _, p := range c.past {

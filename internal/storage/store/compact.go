@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -54,7 +53,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 	if err == nil && w.settled { // the segment will not be replayed: the index must know
 		err = k.b.flushIndex()
 	}
-	if err == nil && !mutant.On(mutant.DropBeforeMark) {
+	if err == nil {
 		err = w.markRemoving()
 	}
 	if err != nil {
@@ -111,7 +110,7 @@ func (w *sweep) copyAll(s compaction.Segment) error {
 	}
 	err := w.carryControl()
 	if err == nil {
-		err = w.walk(w.copy, except(mutant.On(mutant.StaleCopy), dead, dropped)...)
+		err = w.walk(w.copy, dead, dropped)
 	}
 	return errors.Join(err, w.k.flight.wait())
 }
@@ -126,7 +125,7 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 		return err
 	}
 	p, seen, found, err := w.k.b.placeOf(&h.ID, h.Version)
-	if err != nil || (!found || p.Loc != loc) && !mutant.On(mutant.StaleCopy) {
+	if err != nil || !found || p.Loc != loc {
 		return err
 	}
 	whole, err := w.file.Read(loc)
@@ -206,15 +205,8 @@ func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.b.closing) }
 
 // remove removes a segment of which nothing counts any more.
 func (k *compactor) remove(number, bytes uint64) error {
-	if !mutant.On(mutant.UnlinkBeforeFlush) {
-		if err := k.b.flushIndex(); err != nil {
-			return err
-		}
-	}
-	if mutant.On(mutant.DropBeforeMark) {
-		if err := k.manifest.MarkRemoving(number); err != nil {
-			return err
-		}
+	if err := k.b.flushIndex(); err != nil {
+		return err
 	}
 	if err := k.b.files.Remove(number, k.b.closing); err != nil {
 		return err

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -115,10 +114,8 @@ func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	if err != nil {
 		return err
 	}
-	if !mutant.On(mutant.TailUnsynced) {
-		if err := chain.Refresh(tail); err != nil {
-			return err
-		}
+	if err := chain.Refresh(tail); err != nil {
+		return err
 	}
 	n := 0
 	err = chain.ReadTail(tail, func(rec *segment.Record) error {

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -33,7 +32,7 @@ func giverOf(row []byte) share.Who {
 
 // giver returns the peer that a hint counts against.
 func giver(w share.Who) share.Who {
-	if w.Member || mutant.On(mutant.HintShare) {
+	if w.Member {
 		return share.Who{Member: true}
 	}
 	return w

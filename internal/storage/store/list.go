@@ -2,7 +2,6 @@ package store
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -107,7 +106,7 @@ type page struct {
 }
 
 func (p *page) add(k *index.Listing) index.Step {
-	if len(p.Keys) == p.limit || p.rows == maxScanned && !mutant.On(mutant.ScanUnbounded) {
+	if len(p.Keys) == p.limit || p.rows == maxScanned {
 		p.More, p.Until = true, p.passed
 		return index.Stop
 	}

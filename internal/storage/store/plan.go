@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -246,14 +245,9 @@ func (p *plan) add(rows *index.Rows, o *onWay, r *record.Record, after index.Sum
 	if p.changes != nil {
 		*p.changes = p.change(*p.changes, &r.ID, before, &after)
 	}
-	was := o.sum
 	o.sum = after
 	o.entries = append(o.entries, at)
-	if err := setListed(rows, r, &after); err != nil || !mutant.On(mutant.TagAboveAppends) || after.Sole || r.Op == record.OpChunk {
-		return err
-	}
-	after.Sole, after.Placed = was.Sole, was.Placed
-	return rows.SetName(r.Name, &after)
+	return setListed(rows, r, &after)
 }
 
 // setListed replaces the rows of the object that r is of; a chunk is not listed.

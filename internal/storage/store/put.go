@@ -2,7 +2,6 @@ package store
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -65,7 +64,7 @@ func (b *Backend) look(id *foci.ID, absent bool) (s sighting, err error) {
 // checkShape checks what the log and the index rely on. It does not read the payload.
 // The id, a hash of the name, it takes from a caller that has checked the record.
 func checkShape(s *wire.Store) error {
-	r, placed := &s.Record, s.Checked || mutant.On(mutant.IDsUnchecked)
+	r, placed := &s.Record, s.Checked
 	switch {
 	case !r.Op.Valid() || int(r.Length) != len(r.Payload) || r.Version.Time < 0 || r.Version.Time >= foci.MaxTime || r.Version.IsZero():
 		return foci.Errorf(foci.Invalid, "record %v of %v: malformed", r.Version, r.Name)
@@ -86,7 +85,7 @@ func (b *Backend) refusal() error {
 	if why := b.index.Trouble(); why != "" {
 		return b.noSpace(why)
 	}
-	if b.index.IsFull() && !mutant.On(mutant.WritesOnFullIndex) {
+	if b.index.IsFull() {
 		return b.noSpace(indexWaits)
 	}
 	return nil

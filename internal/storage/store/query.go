@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -37,7 +36,7 @@ func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v r
 // removed meanwhile: then the row has changed.
 func again(read func() error) (err error) {
 	for range maxMoves {
-		if err = read(); !errors.Is(err, segment.ErrRemoved) || mutant.On(mutant.MovedIsCorrupt) {
+		if err = read(); !errors.Is(err, segment.ErrRemoved) {
 			break
 		}
 	}
@@ -52,7 +51,7 @@ func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v recor
 	var seen sighting
 	v, err = b.vote(&id, false, &seen)
 	s := &seen.sum
-	if err != nil || inline == 0 && !mutant.On(mutant.EmptyInline) {
+	if err != nil || inline == 0 {
 		return v, nil, err
 	}
 	if !s.Sole || s.Vote.BaseOp == 0 || s.Vote.BaseOp.IsTombstone() || s.Loc.Length > inline {

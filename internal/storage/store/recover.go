@@ -6,7 +6,6 @@ import (
 	"maps"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -198,7 +197,7 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 	if err := r.add(&h.Record, loc); err != nil {
 		return err
 	}
-	if r.lost == nil || mutant.On(mutant.DamageForgotten) {
+	if r.lost == nil {
 		r.meta.Cursor = loc.End()
 	}
 	if r.n < replayRecords {
@@ -212,7 +211,7 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 // of the log is indexed. The cursor stays before the range, and the next start indexes
 // the log anew: it finds the range again.
 func (r *replayer) bad(number uint64, from, to uint32) error {
-	if r.lost == nil && !mutant.On(mutant.DamageForgotten) {
+	if r.lost == nil {
 		r.index.Distrust(r.b.indexOptions())
 	}
 	if r.lost == nil {
@@ -255,7 +254,7 @@ func (r *replayer) watermark(rec *segment.Record) {
 // does any record where the place is in a segment that is being removed: the record
 // there was dropped, and this one was stored anew.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
-	if l := r.b.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) && !mutant.On(mutant.ForgottenReturns) {
+	if l := r.b.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), Arcs: r.forgotten.Arcs}
 		if !r.leaves {
 			r.leaves, r.forgotten = true, r.forgotten.With(l.arcs())
@@ -273,7 +272,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	if found {
 		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
 			r.b.log.Error("log holds a version twice, the first one counts", "id", rec.ID.Short(), "err", err)
-		} else if rec.Copy && !mutant.On(mutant.CopyIgnored) || r.chain.Removing(at.Loc.Segment) && !mutant.On(mutant.DroppedCounts) {
+		} else if rec.Copy || r.chain.Removing(at.Loc.Segment) {
 			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}})
 		}
 		return nil

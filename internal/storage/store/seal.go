@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -31,7 +30,7 @@ func (s Sealed) Error() string { return fmt.Sprintf("the layout here is of epoch
 // refuses returns why a store is refused: the owners of its id have changed since its
 // epoch. Repeats of stored records are refused, too: an acknowledgement is a vote.
 func (s *seal) refuses(m *wire.Store) error {
-	if m.Epoch >= s.since(m.Record.ID.Prefix()) || mutant.On(mutant.SealAtDoor) {
+	if m.Epoch >= s.since(m.Record.ID.Prefix()) {
 		return nil
 	}
 	return &foci.Error{Kind: foci.StaleLayout, Msg: fmt.Sprintf("a store by the layout of epoch %d", m.Epoch), Err: Sealed(s.epoch)}

@@ -3,7 +3,6 @@ package store
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -42,7 +41,7 @@ func (b *Backend) horizons() (cuts []compaction.Cut) {
 // record on: nothing else has dropped anything of them.
 func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
 	s, ok, err := b.index.Object(id)
-	if err != nil || !ok || !from.Less(s.Vote.Base) || mutant.On(mutant.HistoryUnbounded) {
+	if err != nil || !ok || !from.Less(s.Vote.Base) {
 		return newest, err
 	}
 	r, own, err := b.ownRetention(id, &s)

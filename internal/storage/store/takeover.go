@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -58,7 +57,7 @@ func (b *Backend) Progress() (progress []byte, age time.Duration) {
 		if t == nil {
 			return nil, 0
 		}
-		if segment, offset := b.Began(); (segment < t.Segment || segment == t.Segment && offset < t.Offset) && !mutant.On(mutant.ProgressAhead) {
+		if segment, offset := b.Began(); segment < t.Segment || segment == t.Segment && offset < t.Offset {
 			return nil, 0
 		}
 	}

@@ -1,12 +1,10 @@
 package store
 
 import (
-	"runtime"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -45,13 +43,7 @@ func (c *committer) finish(batch *commitBatch, err error) {
 	c.b.settle(batch, err)
 	c.entries.remove(batch)
 	entered := batch.entered // the batch may be used again once it is back
-	if mutant.On(mutant.BatchesOvertake) {
-		close(entered)
-		runtime.Gosched()
-		c.back <- batch
-		return
-	}
-	c.back <- batch // never waits
+	c.back <- batch          // never waits
 	close(entered)
 }
 
@@ -102,8 +94,7 @@ func (c *committer) relieve() {
 // is 0 when the callers of all batches have been answered: a record may have been
 // queued since.
 func (c *committer) refuseBehind(stuck uint64) {
-	if now := c.entries.oldest(); now != stuck && !mutant.On(mutant.HastyFull) || !c.b.index.IsFull() || c.entries.none() ||
-		stuck == 0 && mutant.On(mutant.LateRecordWaits) {
+	if now := c.entries.oldest(); now != stuck || !c.b.index.IsFull() || c.entries.none() {
 		return
 	}
 	why := c.b.noSpace(indexWaits)
@@ -114,9 +105,7 @@ func (c *committer) refuseBehind(stuck uint64) {
 		c.b.queue.finish(it)
 		it.done(false, why)
 	}
-	if !mutant.On(mutant.StrandedGroups) {
-		c.b.refuse(c.b.queue.rest(), why)
-	}
+	c.b.refuse(c.b.queue.rest(), why)
 }
 
 // entries are the batches between the log and the index.

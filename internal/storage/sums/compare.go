@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -24,9 +23,6 @@ func (k *Keeper) Answer(w digest.Which, q *digest.Question, arcs []ring.Arc) (su
 	sums, parts, depth, err := k.whole(w, q, arcs)
 	if err != nil {
 		return nil, 0, err
-	}
-	if mutant.On(mutant.PiecesUncounted) {
-		parts = nil
 	}
 	for _, p := range parts { // the tree has no sums for pieces of leaves
 		sum := &sums[p.Sum]

@@ -13,7 +13,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -47,7 +46,7 @@ func (k *Keeper) path() string {
 // load returns the saved sums if they are of that position of the log, else nil. Zero
 // is no position.
 func (k *Keeper) load(at segment.Pos) *digest.Tree {
-	if at == (segment.Pos{}) && !mutant.On(mutant.StaleDigest) {
+	if at == (segment.Pos{}) {
 		return nil
 	}
 	f, err := k.cfg.FS.Open(k.path())
@@ -64,7 +63,7 @@ func (k *Keeper) load(at segment.Pos) *digest.Tree {
 	case err != nil:
 		k.cfg.Log.Warn("saved digest sums cannot be used", "err", err)
 		return nil
-	case s.backend != k.cfg.Backend, s.at != at && !mutant.On(mutant.StaleDigest):
+	case s.backend != k.cfg.Backend, s.at != at:
 		return nil
 	}
 	return t

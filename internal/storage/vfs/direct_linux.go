@@ -11,7 +11,6 @@ import (
 
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/diskhealth"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 const (
@@ -68,7 +67,7 @@ func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err erro
 	memory := buffer.New(min(max(length+2*Page, leastStage), mostStage))
 	defer memory.Free()
 	s := stage{file: f, fd: int(f.Fd()), at: at - at%Page, b: aligned(memory.B)[:at%Page]}
-	if d.end == at || mutant.On(mutant.StaleLastPage) {
+	if d.end == at {
 		copy(s.b, d.last)
 	} else if _, err := f.ReadAt(s.b, s.at); err != nil {
 		return 0, err
@@ -122,9 +121,7 @@ func (s *stage) write(parts [][]byte) error {
 func (s *stage) flush() error {
 	defer beginOn(s.file, diskhealth.Write).end()
 	b := s.b[:wholePages(int64(len(s.b)))]
-	if !mutant.On(mutant.PageUnpadded) {
-		clear(b[len(s.b):])
-	}
+	clear(b[len(s.b):])
 	for done := 0; done < len(b); {
 		n, err := unix.Pwrite(s.fd, b[done:], s.at+int64(done))
 		switch {

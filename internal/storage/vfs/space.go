@@ -10,7 +10,6 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/foci-store/foci/internal/base/errno"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // IsFull reports whether err says that a disk or a quota has no space left.
@@ -99,10 +98,6 @@ func (w *Waiting) Cut() {
 // CutAll is Cut for all file systems that wait together: w, its parent, their
 // children.
 func (w *Waiting) CutAll() {
-	if mutant.On(mutant.ChildGoesOn) {
-		w.Cut()
-		return
-	}
 	w.space.once.Do(func() { close(w.space.cut) })
 	w.space.settle()
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -96,7 +95,7 @@ func (c *Certificates) check(l *loaded, chain []*x509.Certificate, use x509.ExtK
 	switch {
 	case len(chain) == 0:
 		return Name{}, foci.Errorf(foci.Denied, "there is no certificate")
-	case len(chain) > maxChain && !mutant.On(mutant.LongChains):
+	case len(chain) > maxChain:
 		return Name{}, foci.Errorf(foci.Denied, "a chain of %d certificates: want at most %d", len(chain), maxChain)
 	}
 	between := x509.NewCertPool()
@@ -105,13 +104,13 @@ func (c *Certificates) check(l *loaded, chain []*x509.Certificate, use x509.ExtK
 	}
 	leaf := chain[0]
 	when := now
-	if now.After(leaf.NotAfter) && (!pastSlack(leaf, now) || mutant.On(mutant.ExpiredCertificate)) {
+	if now.After(leaf.NotAfter) && !pastSlack(leaf, now) {
 		when = leaf.NotAfter
 	}
 	_, err := leaf.Verify(x509.VerifyOptions{
 		Roots: l.roots, Intermediates: between, CurrentTime: when, KeyUsages: []x509.ExtKeyUsage{use},
 	})
-	if err != nil && !(mutant.On(mutant.ForeignAuthority) && errors.As(err, new(x509.UnknownAuthorityError))) {
+	if err != nil {
 		return Name{}, unbelieved(err, leaf, now)
 	}
 	n, err := nameOf(leaf)

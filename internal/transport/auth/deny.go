@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -93,7 +92,7 @@ func (c *Certificates) DeniedName(p rights.Principal) error {
 		return nil
 	}
 	d := c.denied.Load()
-	if d == nil || !d.names[p] || mutant.On(mutant.DeniedAsker) {
+	if d == nil || !d.names[p] {
 		return nil
 	}
 	return &foci.Error{Kind: foci.Denied, Msg: string(p) + " is denied here", Fix: "ask the administrator of the cluster: it is in the deny list of the node"}
@@ -175,12 +174,12 @@ func (w *denyFile) problem() string {
 // look reads the file when it has changed.
 func (w *denyFile) look() (changed bool, err error) {
 	stamp := stamps(w.fs, w.path)
-	if stamp == w.seen || mutant.On(mutant.StaleDenyList) && w.list != nil {
+	if stamp == w.seen {
 		return false, nil
 	}
 	text, err := files.ReadTextFile(w.fs, w.path, maxDenyText)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && !w.list.empty() && !mutant.On(mutant.VanishedDenyList):
+	case errors.Is(err, fs.ErrNotExist) && !w.list.empty():
 		return false, &foci.Error{Kind: foci.Invalid, Where: w.path, Msg: "the deny list was deleted", Fix: "restore it; a file without entries denies nothing"}
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return false, &foci.Error{Kind: foci.Invalid, Where: w.path, Msg: "the deny list cannot be read", Err: withoutPath(err)}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -34,7 +33,7 @@ func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 			Fix: "ask a node that has one: key, or issuing_key under [tls], in foci.toml",
 		}
 	}
-	if err := c.Valid(s); err != nil && !mutant.On(mutant.RenewDenied) {
+	if err := c.Valid(s); err != nil {
 		return nil, err
 	}
 	public, err := x509.ParsePKIXPublicKey(q.PublicKey)
@@ -46,9 +45,6 @@ func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 		return nil, err
 	}
 	who.Cluster = l.signer.cluster
-	if mutant.On(mutant.RenewWidens) {
-		who.Rights = rights.Full()
-	}
 	a := new(wire.Renewed)
 	if a.Certificate, err = l.signer.sign(who, string(who.Principal()), public, c.now()); err != nil {
 		return nil, err

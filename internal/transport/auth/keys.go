@@ -2,12 +2,10 @@ package auth
 
 import (
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Keys are the cluster keys that a process holds: the first signs, all are
@@ -76,21 +74,11 @@ func (k *Keys) All(now time.Time) []Key {
 	if k.isNew(err) {
 		k.log.Error("the new cluster keys cannot be used; the old ones stay in use", "err", err)
 	}
-	if err == nil || mutant.On(mutant.ReadOnce) {
+	if err == nil {
 		k.seen = stamp // else it is tried again: what is wrong may not change the stamp, like an owner
 	}
 	if err != nil {
 		return k.list
-	}
-	if mutant.On(mutant.RemovedKey) {
-		for _, old := range k.list {
-			if !slices.Contains(list, old) {
-				list = append(list, old)
-			}
-		}
-	}
-	if mutant.On(mutant.SecondKey) {
-		list = list[:1]
 	}
 	k.list = list
 	k.log.Info("cluster keys read again", "keys", len(list))

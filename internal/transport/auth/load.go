@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // LoadKey reads the first key of a file with cluster keys.
@@ -104,7 +103,7 @@ func checkMode(f fs.File, path string) error {
 	if err != nil {
 		return unreadable(path, err)
 	}
-	if exposure != nil && !mutant.On(mutant.ReadableKey) {
+	if exposure != nil {
 		return &foci.Error{Kind: foci.Denied, Where: path, Msg: "other users of this machine can read this secret (" + exposure.Detail + ")", Fix: exposure.Fix}
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -143,7 +142,7 @@ func (n Name) Admit(cluster string, node foci.NodeID, role foci.Role) error {
 		return foci.Errorf(foci.Denied, "the certificate is of cluster %q, not of %q", n.Cluster, cluster)
 	case role == foci.RoleTransport: // a member may do what a client may
 		return nil
-	case n.Node.IsZero() && !mutant.On(mutant.ClientAsMember):
+	case n.Node.IsZero():
 		return notForMembers("client " + n.Client)
 	case n.Node != node && !n.Node.IsZero():
 		return foci.Errorf(foci.Denied, "the certificate is of node %v, not of node %v", n.Node, node)

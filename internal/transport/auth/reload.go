@@ -11,7 +11,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // reloadEvery is how often files are checked, at most.
@@ -167,9 +166,5 @@ func (c Conn) Peer() (*Shown, error) {
 	l := c.of.current()
 	var err error
 	s.name, err = c.of.check(l, s.chain, c.use, c.of.now())
-	if err != nil && mutant.On(mutant.SlowHandshake) {
-		s.judged = c.of.changes.Load()
-		s.name, err = nameOf(s.chain[0])
-	}
 	return s, err
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -125,13 +124,10 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 		return nil, err
 	}
 	l.signer = old.signer
-	if !l.name.Equal(old.name) && !mutant.On(mutant.RenewRenames) {
+	if !l.name.Equal(old.name) {
 		return nil, foci.Errorf(foci.Denied, "the renewed certificate is of %v with rights %q, ours is of %v with rights %q", l.name, l.name.Rights, old.name, old.name.Rights)
 	}
 	for _, by := range []*loaded{old, l} {
-		if by == old && mutant.On(mutant.RenewByAnybody) {
-			continue
-		}
 		if _, err := c.check(by, []*x509.Certificate{leaf}, x509.ExtKeyUsageClientAuth, c.now()); err != nil {
 			return nil, foci.Errorf(foci.Denied, "the renewed certificate: %w", err)
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -107,9 +106,6 @@ func (g *guard) codes(now time.Time) []hash.Hash {
 // take reads a packet and returns the entry that it tells, nil when it does not
 // count. Of one node only what is newer than the last counts.
 func (g *guard) take(p []byte, from netip.Addr, now time.Time) *wire.Route {
-	if mutant.On(mutant.JunkBeacons) && !g.admit(from, now) {
-		return nil
-	}
 	b, err := openAny(g.codes(now), p)
 	if err != nil {
 		g.count.Strange++
@@ -122,7 +118,7 @@ func (g *guard) take(p []byte, from netip.Addr, now time.Time) *wire.Route {
 		g.count.Foreign++
 		return nil
 	case b.Time < now.Add(-window).UnixNano() || b.Time > now.Add(window).UnixNano(),
-		!route.Believable(b.Route.Incarnation, now.UnixNano()) && !mutant.On(mutant.BeaconAnyIncarnation):
+		!route.Believable(b.Route.Incarnation, now.UnixNano()):
 		g.count.Untimely++
 		return nil
 	case b.Route.Node == g.cfg.Node, known && (at.time < before.time || at == before):

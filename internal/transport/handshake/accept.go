@@ -6,7 +6,6 @@ import (
 	"net"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
@@ -83,7 +82,7 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 	hello.MinProtocol, hello.MaxProtocol = r.U16(), r.U16()
 	ours := e.cfg.Protocols
 	protocol, known := ours.Common(hello.Protocols())
-	if r.Bad() || !known && !mutant.On(mutant.AnyProtocol) {
+	if r.Bad() || !known {
 		return hello, 0, &foci.Error{
 			Kind: foci.Protocol,
 			Msg: fmt.Sprintf("the dialling side speaks protocol %d to %d, node %s speaks %d to %d",
@@ -94,7 +93,7 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 	if err := codec.Unmarshal(contents, &hello); err != nil {
 		return hello, 0, err
 	}
-	if hello.Early && !mutant.On(mutant.EarlyProtocol) {
+	if hello.Early {
 		return hello, 0, &foci.Error{
 			Kind: foci.Protocol, Fix: upgradeOlder,
 			Msg: "the dialling side speaks a form of protocol 1 that is older than any that node " + e.cfg.Node.Short() + " speaks",
@@ -112,7 +111,7 @@ func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
 	switch {
 	case h.Auth > auth.StepTLS:
 		return foci.Errorf(foci.Denied, "authentication step %d is unknown", h.Auth)
-	case h.Auth != e.cfg.Auth.Step() && !mutant.On(mutant.PlainHello):
+	case h.Auth != e.cfg.Auth.Step():
 		return e.wrongStep(h.Auth)
 	case h.Cluster != "" && ours != "" && h.Cluster != ours:
 		return foci.Errorf(foci.Denied, "the dialling side expects cluster %q, node %s belongs to cluster %q", h.Cluster, e.cfg.Node.Short(), ours)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/route"
 )
 
@@ -92,14 +91,14 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 // one of its node is known.
 func (e *Endpoint) meet(peer *Identity) error {
 	now := e.cfg.Now()
-	if !route.Believable(peer.Incarnation, now) && !mutant.On(mutant.HelloAnyIncarnation) {
+	if !route.Believable(peer.Incarnation, now) {
 		return &foci.Error{
 			Kind: foci.Denied, Where: "node " + peer.Node.Short(),
 			Msg: fmt.Sprintf("its incarnation %d is more than %v ahead of the clock of node %s", peer.Incarnation, route.MaxAhead, e.cfg.Node.Short()),
 			Fix: "set the wrong clock, and restart the node whose clock was ahead",
 		}
 	}
-	if known, lapsed := e.newest.lapsed(peer.Node, peer.Incarnation, now); lapsed && !mutant.On(mutant.UnprovenForEver) {
+	if known, lapsed := e.newest.lapsed(peer.Node, peer.Incarnation, now); lapsed {
 		if e.cfg.Holds(peer.Node, known) {
 			_ = e.newest.record(peer.Node, known, false, now) // seen again; one newer than that stays
 		} else {

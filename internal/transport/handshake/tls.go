@@ -6,7 +6,6 @@ import (
 	"net"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
@@ -135,10 +134,6 @@ func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 		return conn, nil, err
 	}
 	if s.first[0] == plainFirst {
-		if mutant.On(mutant.PlainHello) {
-			s.authenticated = true
-			return s, nil, nil
-		}
 		return conn, nil, e.refusePlain(s)
 	}
 	defer e.shaking.enter(conn)()

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
@@ -22,7 +21,7 @@ func (m *Mesh) judge() {
 			return
 		case <-tick.C:
 		}
-		if now := m.cfg.Auth.Certificates().Digest(); !bytes.Equal(now, believed) && !mutant.On(mutant.ProvenByRemovedKey) {
+		if now := m.cfg.Auth.Certificates().Digest(); !bytes.Equal(now, believed) {
 			believed = now
 			m.handshakes.Doubt()
 		}
@@ -42,7 +41,7 @@ func (m *Mesh) judgeOne(o *handshake.Opened, end func(error)) {
 	if o.Certificate == nil {
 		return
 	}
-	if err := m.cfg.Auth.Certificates().Judge(o.Certificate); err != nil && !mutant.On(mutant.DeniedStays) {
+	if err := m.cfg.Auth.Certificates().Judge(o.Certificate); err != nil {
 		m.log.Info("a channel is closed because its certificate is no longer good", "peer", o.Peer.Principal, "addr", o.Peer.Addr, "err", err)
 		end(foci.Errorf(foci.Denied, "the peer's certificate is no longer good: %w", err))
 	}

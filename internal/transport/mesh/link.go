@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/link"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -226,7 +225,7 @@ func (l *Link) pick(class foci.Class, avoid link.Conn) *stream.Client {
 	}
 	var best *stream.Client
 	for _, ch := range *list {
-		if ch.ID == avoid && !mutant.On(mutant.StalledChannel) {
+		if ch.ID == avoid {
 			continue
 		}
 		n, b := ch.Load()

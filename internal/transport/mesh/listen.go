@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/link"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
 
@@ -119,10 +118,7 @@ func (m *Mesh) acceptAll(ln net.Listener, table foci.Table) {
 			failures = 0
 			// It enters here, not in its goroutine: goroutines begin in any order, and
 			// an earlier connection must not take the place of a later one.
-			leave := func() {}
-			if !mutant.On(mutant.UnprovenInAnyOrder) {
-				leave = m.handshakes.Enter(conn)
-			}
+			leave := m.handshakes.Enter(conn)
 			m.tasks.Go(func() { m.accept(conn, table, leave) })
 			continue
 		case errors.Is(err, net.ErrClosed):

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
 
@@ -66,7 +65,7 @@ func (m *Mesh) listening() []bool {
 func (m *Mesh) rebind(has func(Listener) bool) (failed error) {
 	for i, is := range m.listening() {
 		l := m.cfg.Listen[i]
-		switch there := has(l) || mutant.On(mutant.AbsentListens); {
+		switch there := has(l); {
 		case there && !is:
 			failed = errors.Join(failed, m.listenAgain(i, l))
 		case is && !there:

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // monitorSleep is the longest that the runtime's monitor may sleep after a raw call.
@@ -23,7 +21,7 @@ var (
 // does the preempting. It falls asleep when the process is idle, until an ordinary call or the
 // earliest timer that it has seen. So armMonitor sets a timer, and has the monitor see it.
 func armMonitor() {
-	if armed.Load() || !armed.CompareAndSwap(false, true) || mutant.On(mutant.MonitorSleeps) {
+	if armed.Load() || !armed.CompareAndSwap(false, true) {
 		return
 	}
 	alarm.Reset(monitorSleep)

@@ -3,7 +3,6 @@ package stream
 import (
 	"io"
 
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -218,7 +217,7 @@ func (p *piece) sum(head, body []byte) uint32 {
 
 // isBlock reports whether n bytes at an offset are exactly one block of a body of size bytes.
 func isBlock(at, n, size int64) bool {
-	return n > 0 && (at%frame.MaxPiece == 0 && n == min(frame.MaxPiece, size-at) || mutant.On(mutant.SumOfAnyFrame))
+	return n > 0 && at%frame.MaxPiece == 0 && n == min(frame.MaxPiece, size-at)
 }
 
 // frame is the header of the frame that carries a piece, without Size and Sum.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/transport/frame"
@@ -129,9 +128,6 @@ func measure(clock, began, now int64, rtt time.Duration) *ClockReading {
 	bound := rtt / 2
 	by := saturated(clock, now-int64(bound))
 	bound += min(saturated(now-began, int64(rtt)).Abs(), math.MaxInt64-bound)
-	if mutant.On(mutant.UnboundedOffset) {
-		bound = 0
-	}
 	return &ClockReading{version.Offset{By: by, Bound: bound}, time.Now()}
 }
 

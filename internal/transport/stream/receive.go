@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -265,9 +264,6 @@ func (p *progress) update(left, credit, channelCredit, took int64, arriving int,
 // Sweep fails requests of which nothing has arrived for too long, so that requests
 // that never arrive do not hold slots and memory.
 func (s *Server) Sweep(now time.Time) {
-	if mutant.On(mutant.StalledBody) {
-		return
-	}
 	var late []*Body
 	s.mu.Lock()
 	passed := now.Sub(s.swept)

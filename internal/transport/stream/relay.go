@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
@@ -114,7 +113,7 @@ func (r *relay) refuse(err error) {
 // done handles the peer's reply.
 func (r *relay) done(reply *Reply, err error) {
 	switch {
-	case err != nil && !r.q.Sent() && !mutant.On(mutant.RelayUnsentUnknown):
+	case err != nil && !r.q.Sent():
 		r.refuse(err)
 	case err != nil:
 		r.fail(r.explain(err))
@@ -194,7 +193,7 @@ func (s *Shares) takeRelay(r *relay, n int64) bool {
 	a := r.in.ch.account
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.relays.Take(a.relays, 1) && !mutant.On(mutant.RelayShare) {
+	if !s.relays.Take(a.relays, 1) {
 		return false
 	}
 	if !s.relayed.Take(a.relayed, n) {

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/frame"
@@ -63,7 +62,7 @@ func (s *Server) reply(in *Incoming, a answer) {
 // move at the same speed, and many would all end late.
 func (s *Server) overfills(a *answer) bool {
 	waiting, n := s.heavy.Load(), a.size
-	if !s.sendq.slow && !mutant.On(mutant.SourcesFillChannel) {
+	if !s.sendq.slow {
 		if waiting -= s.unloaded; a.source != nil {
 			n = int64(len(a.head))
 		}
@@ -175,7 +174,7 @@ func (s *Server) exchange(in *Incoming, a *answer) (n int64, over bool) {
 		defer shares.settle(in.account)
 	}
 	switch {
-	case n <= neverRefused || a.flags&frame.FlagError != 0 || in.account.vital || mutant.On(mutant.ReplyBudget):
+	case n <= neverRefused || a.flags&frame.FlagError != 0 || in.account.vital:
 	case shares.replies.Take(part, n):
 		return n, false
 	default:

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/base/latency"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
@@ -144,9 +143,6 @@ func (s *Server) onRequest(f *frame.Reader, h *frame.Header) error {
 // firstBytes returns how many bytes of a request count when its first frame arrives:
 // those in the frame. Announced bytes do not count before they arrive.
 func firstBytes(h *frame.Header) int64 {
-	if mutant.On(mutant.AnnouncedBytes) {
-		return int64(h.Head) + int64(h.Body)
-	}
 	return int64(h.Raw())
 }
 

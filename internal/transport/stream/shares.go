@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/frame"
@@ -86,7 +85,7 @@ func (s *Shares) open(who share.Who, class foci.Class) (*account, error) {
 	defer s.mu.Unlock()
 	a := s.join(who)
 	a.vital = who.Member && vital(class)
-	if !s.conns.Take(a.conns, 1) && !mutant.On(mutant.ConnectionShare) {
+	if !s.conns.Take(a.conns, 1) {
 		defer s.leave(&a)
 		return nil, &foci.Error{
 			Kind: foci.Busy, Msg: "too many connections: " + s.conns.Why(a.conns, 1), RetryAfter: time.Second,
@@ -203,7 +202,7 @@ func (s *Shares) release(ch *Server, in *Incoming) {
 // handler must fail it with that error.
 func (in *Incoming) Rebill(asker share.Who) error {
 	ch := in.ch
-	if ch == nil || mutant.On(mutant.RelayPays) { // a request of this process's own stays its own
+	if ch == nil { // a request of this process's own stays its own
 		return nil
 	}
 	s := ch.cfg.Shares
