@@ -229,7 +229,7 @@ func (m *mutation) settle(tried foci.Version) bool {
 		return false
 	}
 	timeout := m.extendOnProgress(&cfg, true)
-	running := m.run(paxos.New(cfg, paxos.Change{Record: rec, Tried: tried}, paxos.Mutants{}), nil, cfg.Deadline, timeout)
+	running := m.run(paxos.New(cfg, paxos.Change{Record: rec, Tried: tried}), nil, cfg.Deadline, timeout)
 	m.mu.Lock()
 	canceled := m.canceled != nil
 	if !m.over {
@@ -253,7 +253,7 @@ func (m *mutation) machine(cfg quorum.Config) writing {
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
 	case m.when != (paxos.Condition{}):
-		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.when, Last: m.s.client.lasts.take(m.rec.ID), Asked: m.asked}, paxos.Mutants{})
+		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.when, Last: m.s.client.lasts.take(m.rec.ID), Asked: m.asked})
 	case !m.rec.Version.IsZero(): // it was sent before, and its outcome was unknown
 		return quorum.NewRepeat(cfg, m.rec)
 	}

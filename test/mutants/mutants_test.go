@@ -93,7 +93,7 @@ func run(bin string, r row, off string) ([]byte, error) {
 // TestRowsAreComplete holds the list to the names: each rule has a row, and no
 // rule stands unnamed.
 func TestRowsAreComplete(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(top, "internal/core/mutant/*.go"))
+	files, err := filepath.Glob(filepath.Join(top, "internal/core/mutant/names.go"))
 	if err != nil {
 		t.Fatal(err)
 	}

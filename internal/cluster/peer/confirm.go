@@ -53,7 +53,7 @@ func (r *repair) agree(n foci.Name) {
 		return
 	}
 	cfg.Plan.Ask(r.among) // the one that refuses gets what the others have only if it takes part
-	c := paxos.New(cfg, paxos.Change{Record: record.Record{ID: r.id, Name: n}}, paxos.Mutants{})
+	c := paxos.New(cfg, paxos.Change{Record: record.Record{ID: r.id, Name: n}})
 	r.p.Run(c, oprunner.Op{ID: r.id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: r.deadline, Done: func() {
 		if _, err := c.Result(); err != nil {
 			r.finish(err)

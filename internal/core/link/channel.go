@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
 )
@@ -31,16 +32,16 @@ func (m *Machine) Opened(out []Effect, now time.Duration, where Slot, attempt ui
 	m.addrs.Opened(addr)
 	m.addPings()
 	s = m.at(where)
-	if inc < m.incarnation && m.open > 0 && !m.cfg.Mutants.KeepStale {
+	if inc < m.incarnation && m.open > 0 && !mutant.On(mutant.KeepStale) {
 		return m.dial(out, now), ErrStale
 	}
-	if inc != m.incarnation && !m.cfg.Mutants.KeepStale {
+	if inc != m.incarnation && !mutant.On(mutant.KeepStale) {
 		out = m.reset(out, now)
 	}
 	switch {
 	case s.usable() && m.replaces(where, addr, now):
 		out = m.retire(out, where, s)
-	case s.usable() && !m.cfg.Mutants.KeepBoth:
+	case s.usable() && !mutant.On(mutant.KeepBoth):
 		return m.dial(out, now), ErrTaken
 	case s.conn != 0:
 		out = append(out, Effect{Do: Close, Conn: s.conn, Slot: where, Err: foci.Errorf(foci.Unreachable, "another channel took its place")})

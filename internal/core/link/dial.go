@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
 )
@@ -79,7 +80,7 @@ func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 // the ping slots probe the peer on each table; others are dialled only before the
 // first failure, when requests wait for them.
 func (m *Machine) candidate(where Slot, s *slot) bool {
-	if !s.vacant() || !m.wants(where, s) || m.cfg.Mutants.NoRedial && m.state == Down {
+	if !s.vacant() || !m.wants(where, s) || mutant.On(mutant.NoRedial) && m.state == Down {
 		return false
 	}
 	if m.open > 0 || where.Class == foci.Ping {
@@ -152,7 +153,7 @@ func (m *Machine) Undialled(out []Effect, now time.Duration, where Slot, attempt
 	s.dialing, s.tried = 0, true
 	m.addrs.Failed(s.dialled, now)
 	m.failed(now, s.dialled.Table, err)
-	if m.cfg.Mutants.LoseWaiting && m.open > 0 {
+	if mutant.On(mutant.LoseWaiting) && m.open > 0 {
 		m.waits -= len(m.waiting[where.Class])
 		m.waiting[where.Class] = nil
 	}

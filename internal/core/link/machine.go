@@ -17,7 +17,6 @@ type Config struct {
 	Eager    bool                 // keep all channels of a member open
 	Rand     func() float64       // 0..1, for the backoff; required
 	Timing   Timing               // zeros take the defaults
-	Mutants  Mutants              // for the simulator only
 	Waiting  int                  // maximum of requests of one class that wait for a channel; 0 = 16384
 	MaxMoves int                  // maximum of moves of one request to another channel; 0 = 8
 }
@@ -31,17 +30,6 @@ type Timing struct {
 	Patience   time.Duration // how long a request waits for a channel of its class while others are open: more than a silent table takes to be left; default 4 s
 	Return     time.Duration // how long a table that failed is healthy before channels return to it; default path.DefaultReturn
 	Quiet      int           // beats without a byte, with a ping unanswered, after which a peer is silent; default 12
-}
-
-// Mutants each break one rule. The simulator must catch them.
-type Mutants struct {
-	LoseWaiting bool // a failed dial forgets the requests that wait for it
-	MoveFixed   bool // a fixed request is sent twice
-	MoveForEver bool // the moves of a request are not limited
-	KeepBoth    bool // two channels may have one slot
-	KeepStale   bool // a new incarnation of the peer resets nothing
-	FailAtOnce  bool // a lost channel fails its requests
-	NoRedial    bool // a peer that is down is not dialled
 }
 
 // State is the state of the peer as far as the link can tell.

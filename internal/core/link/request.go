@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Submit reports whether a request must wait for a channel. If not, the shell sends
@@ -32,11 +33,11 @@ func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incar
 	switch {
 	case m.removed:
 		return out, false, lost
-	case of != m.incarnation && !m.cfg.Mutants.KeepStale: // that incarnation's work on it is lost
+	case of != m.incarnation && !mutant.On(mutant.KeepStale): // that incarnation's work on it is lost
 		return out, false, lost
-	case r.Fixed && !m.cfg.Mutants.MoveFixed, m.cfg.Linked, m.open == 0, m.cfg.Mutants.FailAtOnce:
+	case r.Fixed && !mutant.On(mutant.MoveFixed), m.cfg.Linked, m.open == 0, mutant.On(mutant.FailAtOnce):
 		return out, false, lost
-	case r.Moves >= m.cfg.MaxMoves && !m.cfg.Mutants.MoveForEver:
+	case r.Moves >= m.cfg.MaxMoves && !mutant.On(mutant.MoveForEver):
 		lost.Msg = "the request was sent " + itoa(r.Moves+1) + " times, and each time the channel was lost"
 		lost.Fix = "does its content, or something on the network path, break connections?"
 		return out, false, lost

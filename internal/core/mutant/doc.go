@@ -1,10 +1,15 @@
-// Package mutant switches single rules off, to show that the test of a rule fails
-// without it. In a binary built without the tag mutants [On] is the constant false,
-// and the compiler drops the code that it guards.
+// Package mutant switches off single rules of the state machines in internal/core, to
+// show that a test fails without the rule. A mutant is the code with one rule switched off.
 //
-// To add one: name it here, guard the rule with On, and give it a row in
-// test/mutants, which runs each rule's test with the rule on and off.
+// Mutants exist only in binaries that are built with the tag "mutants". In any other
+// binary, [On] is the constant false, and the compiler drops the code that it guards.
+//
+// To add a mutant:
+//
+//  1. Name it in this package, and guard the rule with [On]. Use guards only in internal/core.
+//  2. Add a row to test/mutants, which runs one test with and without the rule. If the
+//     simulator catches the mutant instead, add it to the tables in internal/testing/sim.
 package mutant
 
-// Name is a rule that can be switched off.
+// Name identifies a rule that can be switched off.
 type Name string

@@ -39,18 +39,10 @@ type Config struct {
 	Entries uint32
 	// Bytes is the maximum payload of one request. A head of chunks is always fetched in full.
 	Bytes uint32
-	// Mutants is zero outside the simulator.
-	Mutants Mutants
 }
 
 // Default returns the largest pages that the protocol allows.
 func Default() Config { return Config{Entries: wire.MaxFetchEntries, Bytes: foci.MaxPayload} }
-
-// Mutants switch off rules, so that the simulator can show that each rule is needed.
-type Mutants struct {
-	// Unverified accepts a listing that differs from the resolved records.
-	Unverified bool
-}
 
 // Request is a fetch that one of several groups must serve. The caller asks the
 // groups in order, and goes on to the next group when a group fails or has no record

@@ -3,6 +3,7 @@ package paging
 import (
 	"errors"
 
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -65,7 +66,7 @@ func (s *Scanner) Add(reply *wire.FetchReply, body []byte) (*Snapshot, error) {
 		s.next.From, s.next.MaxBytes = last.Next(), 0
 		return nil, nil
 	}
-	if !sameRecords(&s.total, want) && !snap.cfg.Mutants.Unverified {
+	if !sameRecords(&s.total, want) && !mutant.On(mutant.UnverifiedListing) {
 		return nil, ErrChanged
 	}
 	return snap, nil

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -49,7 +50,7 @@ func (p *Proposer) begin(now time.Duration) quorum.Out {
 		p.union, p.ballot, p.following = u, l.Ballot, true
 		p.seen = p.ballot
 		return p.apply(now, nil, nil)
-	case !holds && (c.Asked != 0 && c.Asked < l.Began || p.mutants.RefusedLate):
+	case !holds && (c.Asked != 0 && c.Asked < l.Began || mutant.On(mutant.RefusedLate)):
 		p.union, p.last = u, l
 		p.err = p.refusal()
 		return p.End()
@@ -81,6 +82,6 @@ func (p *Proposer) lost() Last {
 // follows reports whether the next version after that of the caller's last change can be stored.
 func (p *Proposer) follows(u *union) bool {
 	c := &p.change.Record
-	return (u.vote.BaseOp.IsStrict() || p.mutants.FollowsPlain) && p.change.Last.Promises[0].Epoch == p.cfg.Plan.Epoch &&
+	return (u.vote.BaseOp.IsStrict() || mutant.On(mutant.FollowsPlain)) && p.change.Last.Promises[0].Epoch == p.cfg.Plan.Epoch &&
 		p.cfg.Clock()-p.change.Last.Ballot.Time <= int64(maxAge) && c.Op != record.OpAppend && !c.Manifest
 }

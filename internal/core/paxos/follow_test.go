@@ -43,7 +43,7 @@ func TestFollows(t *testing.T) {
 		p := New(quorum.Config{
 			Plan: quorum.Plan{Epoch: 3, Groups: []foci.Group{1, 2, 3}}, Deadline: time.Second,
 			Clock: func() int64 { return now }, Nonce: func() uint64 { return 9 },
-		}, Change{Record: rec(c.op, 0, "x"), If: c.when, Last: c.last}, Mutants{})
+		}, Change{Record: rec(c.op, 0, "x"), If: c.when, Last: c.last})
 		_, stores := p.Start(0).Asks[0].Msg.(*wire.Store)
 		if stores != c.expect {
 			t.Errorf("%s: stored at once %t, want %t", c.what, stores, c.expect)

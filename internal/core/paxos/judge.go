@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -14,7 +15,7 @@ func (p *Proposer) judge(now time.Duration) quorum.Out {
 	c := &p.change
 	p.version, p.err = foci.Version{}, nil // an earlier answer could not be confirmed
 	for _, v := range p.sent {
-		switch p.union.fateOf(v, c.If.isNone(), p.mutants.ByBallot) {
+		switch p.union.fateOf(v, c.If.isNone(), mutant.On(mutant.BlindByBallot)) {
 		case took:
 			p.version = v
 			return p.confirm(now)
@@ -50,10 +51,10 @@ func (p *Proposer) refusal() error {
 }
 
 func (p *Proposer) holds() bool {
-	if f := &p.change.If.Fence; p.mutants.FenceOfOne && !f.IsZero() {
+	if f := &p.change.If.Fence; mutant.On(mutant.FenceOfOne) && !f.IsZero() {
 		return f.Token >= p.union.nearest.Of(f.Lock)
 	}
-	if is := p.change.If.Is; is != nil && p.mutants.NewestOnly {
+	if is := p.change.If.Is; is != nil && mutant.On(mutant.NewestIsState) {
 		return p.union.vote.Exists() && p.union.state().Newest == is.Newest
 	}
 	return p.change.If.holds(p.union)
@@ -63,7 +64,7 @@ func (p *Proposer) holds() bool {
 // content, and no record of this change is under way that would come on top of it. Otherwise
 // the content is stored as it is under the ballot, before the caller is answered.
 func (p *Proposer) confirm(now time.Duration) quorum.Out {
-	if p.mutants.Unconfirmed || p.union.agreed && (p.isOver() || p.mutants.OwnUnderWay) {
+	if mutant.On(mutant.NoUnconfirmed) || p.union.agreed && (p.isOver() || mutant.On(mutant.OwnUnderWay)) {
 		if p.err != nil {
 			p.last = p.lost()
 		}

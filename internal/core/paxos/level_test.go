@@ -17,7 +17,7 @@ func TestConditionNeedsAQuorum(t *testing.T) {
 	p := New(quorum.Config{
 		Plan: quorum.Plan{Epoch: 1, Groups: []foci.Group{1, 2, 3}}, Level: foci.One, Deadline: time.Second,
 		Clock: func() int64 { return 1000 }, Nonce: func() uint64 { return 1 },
-	}, Change{Record: rec(record.OpPut, 0, "x"), If: Condition{Absent: true}}, Mutants{})
+	}, Change{Record: rec(record.OpPut, 0, "x"), If: Condition{Absent: true}})
 	r := replica{promises: promise.New(promise.Config{}, promise.Durable{})}
 	open, acked := p.Start(0).Asks, 0
 	for done := false; !done; {

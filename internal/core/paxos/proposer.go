@@ -27,27 +27,11 @@ type Change struct {
 	Asked time.Duration
 }
 
-// Mutants switches single rules off. Only the simulator sets it, to show that its checkers
-// detect each mutant.
-type Mutants struct {
-	JudgedAfresh   bool // a change that was outbid is forgotten, and made again
-	Unconfirmed    bool // what the replicas do not agree on is answered
-	OwnUnderWay    bool // a "no" does not look whether an own record is still under way
-	AppendsUnnamed bool // content that is confirmed does not list its appends
-	NewestOnly     bool // content is the same if its newest transaction is
-	ByBallot       bool // which of two puts is newer is said by the ballots that confirmed them
-	FenceOfOne     bool // a fencing token is compared with those that one replica knows
-	RemovesUnfence bool // a remove forgets the tokens
-	FollowsPlain   bool // an object that takes plain changes, too, is changed again without new promises
-	RefusedLate    bool // a change is refused by one that had begun before it was asked for
-}
-
 // Proposer is the machine of one change or read by compare-and-set.
 type Proposer struct {
 	quorum.Stages
-	cfg     quorum.Config
-	mutants Mutants
-	change  Change
+	cfg    quorum.Config
+	change Change
 
 	began     time.Duration
 	ballot    foci.Version
@@ -82,9 +66,9 @@ func Level(l foci.Level) foci.Level {
 }
 
 // New makes the machine. Its phases need the groups that [Level] says.
-func New(cfg quorum.Config, c Change, m Mutants) *Proposer {
+func New(cfg quorum.Config, c Change) *Proposer {
 	cfg.Level = Level(cfg.Level)
-	p := &Proposer{cfg: cfg, mutants: m, change: c, limit: firstLimit, known: map[foci.Group]record.Watermark{}}
+	p := &Proposer{cfg: cfg, change: c, limit: firstLimit, known: map[foci.Group]record.Watermark{}}
 	expected := c.If.Version
 	if c.If.Is != nil {
 		expected = c.If.Is.Newest

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -43,14 +44,14 @@ func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Dur
 
 // keep stores the content as it is.
 func (p *Proposer) keep(now time.Duration, recs []record.Record, meta []byte) quorum.Out {
-	l := p.union.next(p.mutants.AppendsUnnamed)
+	l := p.union.next(mutant.On(mutant.AppendsUnnamed))
 	l.Of = *p.union.state()
 	return p.store(now, !p.union.vote.Exists(), &l, recs, meta, false)
 }
 
 // apply stores what the object is after the change. recs are what stays of the content.
 func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) quorum.Out {
-	l, c := p.union.next(p.mutants.AppendsUnnamed), &p.change.Record
+	l, c := p.union.next(mutant.On(mutant.AppendsUnnamed)), &p.change.Record
 	switch c.Op {
 	case record.OpPut:
 		recs, meta = []record.Record{*c}, c.Meta
@@ -61,7 +62,7 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 		l.Blind = p.ballot
 	}
 	l.Fences = l.Fences.With(p.change.If.Fence)
-	if p.mutants.RemovesUnfence && c.Op == record.OpRemove {
+	if mutant.On(mutant.RemovesUnfence) && c.Op == record.OpRemove {
 		l.Fences = nil
 	}
 	return p.store(now, c.Op == record.OpRemove, &l, recs, meta, true)
@@ -80,7 +81,7 @@ func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, r
 	if err := object.Join(&rec, recs); err != nil {
 		return p.fail(err)
 	}
-	if changes && !p.mutants.JudgedAfresh {
+	if changes && !mutant.On(mutant.JudgedAfresh) {
 		p.sent = append(p.sent, p.ballot)
 	}
 	w := quorum.NewRepeat(p.cfg, rec)

@@ -93,7 +93,7 @@ func (p *teller) event(words []string) []string {
 		Plan: quorum.Plan{Epoch: 1, Groups: []foci.Group{1, 2, 3}}, Hedge: 10 * time.Millisecond, Deadline: now + time.Second,
 		Clock: func() int64 { return 1000 + int64(p.Now/time.Millisecond) },
 		Nonce: func() uint64 { p.nonce++; return p.nonce },
-	}, change, Mutants{})}
+	}, change)}
 	p.proposers[who] = a
 	return p.take(a, a.Start(now))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -49,7 +50,7 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 			u.gone = w
 		}
 	}
-	u.agreed = u.agreed && (sure == len(promises) || sure >= cfg.Holders() || cfg.Mutants.InheritedCounts)
+	u.agreed = u.agreed && (sure == len(promises) || sure >= cfg.Holders() || mutant.On(mutant.InheritedCounts))
 	for i := range promises {
 		p := &promises[i]
 		for k := range p.Entries {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -40,7 +41,7 @@ func NewPrepare(cfg Config, m wire.Prepare) *Prepare { return &Prepare{op: op{cf
 func (p *Prepare) Start(now time.Duration) Out {
 	p.begin()
 	p.asked, p.open, p.outbid = 0, 0, foci.Version{}
-	if !p.cfg.Mutants.KeepVotes {
+	if !mutant.On(mutant.KeepVotes) {
 		p.promises = nil
 	}
 	for p.asked < min(p.cfg.needs(), len(p.cfg.Plan.Groups)) || p.cfg.Hedge == 0 && p.asked < len(p.cfg.Plan.Groups) {
@@ -98,7 +99,7 @@ func (p *Prepare) Answer(now time.Duration, leg Leg, a Answer) Out {
 
 func (p *Prepare) count(g foci.Group, r *wire.PrepareReply) {
 	for i := range p.promises {
-		invariant.Check(p.promises[i].Group != g || p.cfg.Mutants.KeepVotes, "group %d promises once in a phase", g)
+		invariant.Check(p.promises[i].Group != g || mutant.On(mutant.KeepVotes), "group %d promises once in a phase", g)
 	}
 	if p.promises = append(p.promises, Promise{g, r}); len(p.promises) >= p.cfg.needs() {
 		p.finish(nil)

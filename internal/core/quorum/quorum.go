@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -83,7 +84,6 @@ type Config struct {
 	Clock    func() int64  // the caller's wall clock, nanoseconds since 1970
 	Nonce    func() uint64 // fresh randomness for versions, never 0
 	Owners   int           // groups of the bucket, if the plan has fewer; 0: it has all
-	Mutants  Mutants       // for the simulator alone
 
 	// LeastAwaited is the least content, in bytes, for which a read waits when it has its votes
 	// and the group that sends the content is late. 0 = 16 KiB.
@@ -104,25 +104,10 @@ type Out struct {
 	Wake time.Duration
 }
 
-// Mutants switches single rules of the protocol off. Only the simulator sets it, to
-// show that its checkers detect each mutant.
-type Mutants struct {
-	OneRound            bool // a write takes its version from the clock, without asking
-	NoWriteBack         bool // a read answers although votes differ
-	NewestOnly          bool // votes are compared by their newest version alone
-	KeepVotes           bool // a phase keeps its votes when the layout changes
-	HintVotes           bool // a hint for a group counts as its acknowledgement
-	UnsettledWatermarks bool // a read believes votes that may be older than another one's watermark
-	ReadsUnconfirmed    bool // a read answers although a replica refuses the write-back for a promise
-	InheritedCounts     bool // a vote counts although the replica took over what old owners did not agree on
-	StrictUnseen        bool // a plain change does not look whether the object is changed by compare-and-set alone
-	HeldByFewer         bool // a repair says of too few owners that every quorum has counted the record
-}
-
 // Holders is how many owners have a record if every quorum of owners has one of them.
 func (c *Config) Holders() int {
 	n := max(c.Owners, len(c.Plan.Groups))
-	if c.Mutants.HeldByFewer {
+	if mutant.On(mutant.HeldByFewer) {
 		return n - n/2 - 1
 	}
 	return n - n/2

@@ -210,7 +210,7 @@ func (r *Read) doubted() bool {
 			sure++
 		}
 	}
-	return sure < len(r.query.votes) && !r.cfg.Mutants.InheritedCounts && (sure < r.cfg.Holders() || !r.agreed())
+	return sure < len(r.query.votes) && !mutant.On(mutant.InheritedCounts) && (sure < r.cfg.Holders() || !r.agreed())
 }
 
 // outbid is how a repair ends whose records a replica refuses for a promise. The content must
@@ -226,10 +226,10 @@ func (r *Read) agreed() bool {
 	for i := range r.query.votes {
 		v := &r.query.votes[i].reply.Vote
 		switch {
-		case r.cfg.Mutants.NoWriteBack:
-		case r.cfg.Mutants.NewestOnly && v.Newest != first.Newest:
+		case mutant.On(mutant.NoWriteBack):
+		case mutant.On(mutant.NewestOnly) && v.Newest != first.Newest:
 			return false
-		case !r.cfg.Mutants.NewestOnly && !v.Same(first):
+		case !mutant.On(mutant.NewestOnly) && !v.Same(first):
 			return false
 		}
 	}
@@ -263,13 +263,13 @@ func (r *Read) resolve() {
 
 func (r *Read) answerReconcile(now time.Duration, g foci.Group, leg Leg, a *Answer) {
 	switch holder, why := r.reconcile.refusal(leg, a); {
-	case why == foci.Denied, why == foci.Outbid && !r.whole && !r.cfg.Mutants.ReadsUnconfirmed:
+	case why == foci.Denied, why == foci.Outbid && !r.whole && !mutant.On(mutant.ReadsUnconfirmed):
 		r.startBring(now, holder, g, why)
 		return
 	}
 	done, err := r.reconcile.answer(&r.op, g, leg, a)
 	switch {
-	case foci.KindOf(err) == foci.Outbid && r.cfg.Mutants.ReadsUnconfirmed:
+	case foci.KindOf(err) == foci.Outbid && mutant.On(mutant.ReadsUnconfirmed):
 		r.resolve()
 	case foci.KindOf(err) == foci.Outbid:
 		r.finish(outbid())

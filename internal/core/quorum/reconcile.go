@@ -206,7 +206,7 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 		if slices.Contains(holders, i) || e.Version.Less(r.base) && !v.current {
 			continue
 		}
-		if !v.watermark.Version.Less(e.Version) && !v.settled && !o.cfg.Mutants.UnsettledWatermarks {
+		if !v.watermark.Version.Less(e.Version) && !v.settled && !mutant.On(mutant.UnsettledWatermarks) {
 			return foci.Errorf(foci.BelowWatermark, "group %d lacks %v and may have destroyed it: the votes must be read again", v.group, e.Version)
 		}
 		t.to = append(t.to, i)

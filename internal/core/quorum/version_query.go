@@ -61,7 +61,7 @@ func (q *versionQuery) start(o *op, now time.Duration, order []foci.Group) {
 	o.begin()
 	kept := q.votes
 	*q = versionQuery{id: q.id, inline: q.inline, intent: q.intent, order: order, votes: q.votes[:0], unused: q.unused}
-	if o.cfg.Mutants.KeepVotes {
+	if mutant.On(mutant.KeepVotes) {
 		q.votes = kept
 	}
 	for q.asked < min(o.cfg.needs(), len(order)) || o.cfg.Hedge == 0 && q.asked < len(order) {

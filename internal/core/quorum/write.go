@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -79,7 +80,7 @@ func (w *Write) Start(now time.Duration) Out {
 	switch {
 	case w.chosen:
 		w.beginStore()
-	case w.cfg.Mutants.OneRound:
+	case mutant.On(mutant.OneRound):
 		w.choose()
 	default:
 		w.query.start(&w.op, now, w.cfg.Plan.Groups)
@@ -93,7 +94,7 @@ func (w *Write) Answer(now time.Duration, leg Leg, a Answer) Out {
 	switch {
 	case !current || w.awaiting != 0:
 	case w.hints.asked[leg] != nil:
-		if w.hints.answer(&w.op, w.rec.ID, leg, &a) && w.cfg.Mutants.HintVotes {
+		if w.hints.answer(&w.op, w.rec.ID, leg, &a) && mutant.On(mutant.HintVotes) {
 			w.store.acks++
 			w.judge()
 		}
@@ -170,7 +171,7 @@ func (w *Write) choose() {
 		w.finish(foci.Errorf(foci.TooLarge, "object has %d appends, the most there may be above one put: replace it by a put", foci.MaxAppends))
 		return
 	}
-	if w.query.refuses(w.rec.Op) && !w.cfg.Mutants.StrictUnseen {
+	if w.query.refuses(w.rec.Op) && !mutant.On(mutant.StrictUnseen) {
 		w.outbid = 1 // as a replica would say: see promise.Fenced
 		w.finish(foci.Errorf(foci.Outbid, "the object has fencing tokens, and takes no plain %v", w.rec.Op))
 		return
@@ -199,7 +200,7 @@ func (w *Write) beginStore() {
 	} else {
 		w.store.acked, stores = w.acked[:0], w.stores[:n]
 	}
-	if w.cfg.Mutants.KeepVotes {
+	if mutant.On(mutant.KeepVotes) {
 		w.store.acks = kept
 	}
 	for i, g := range w.cfg.Plan.Groups {
@@ -235,7 +236,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		s.acked = append(s.acked, g)
 	}
 	w.judge()
-	if (w.done || w.cfg.Mutants.HintVotes) && len(s.acked) > 0 && !w.Outbid() { // else it may not even count
+	if (w.done || mutant.On(mutant.HintVotes)) && len(s.acked) > 0 && !w.Outbid() { // else it may not even count
 		w.hint()
 	}
 }

@@ -122,7 +122,7 @@ func (c *client) config(level foci.Level) quorum.Config {
 	}
 	return quorum.Config{
 		Plan: c.plan(), Level: level, Hedge: c.Between(0, 30*time.Millisecond), Deadline: c.Now + patience,
-		Clock: c.wall, Nonce: c.nonce, Mutants: c.mutant.operations(),
+		Clock: c.wall, Nonce: c.nonce,
 		LeastAwaited: 1, // contents are short here
 	}
 }

@@ -26,7 +26,6 @@ type download struct {
 func (c *client) download(id foci.ID, found *quorum.Found, done func(base *wire.FetchedEntry, content string, err error)) {
 	d := &download{client: c, id: id, found: found, done: done}
 	cfg := paging.Default()
-	cfg.Mutants = c.mutant.pages()
 	if c.Chance(0.2) {
 		cfg.Bytes = uint32(2 + c.Rand.IntN(12))
 	}

@@ -1,11 +1,9 @@
 package sim
 
 import (
-	"github.com/foci-store/foci/internal/core/link"
-	"github.com/foci-store/foci/internal/core/paging"
-	"github.com/foci-store/foci/internal/core/paxos"
-	"github.com/foci-store/foci/internal/core/paxos/promise"
-	"github.com/foci-store/foci/internal/core/quorum"
+	"fmt"
+
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
@@ -136,63 +134,55 @@ var SwapMutants = []Mutant{
 // FenceMutants lists those of fencing tokens.
 var FenceMutants = []Mutant{FenceOfOne, FenceDestroyed, FenceRemoved, FenceHistory, FenceReclaimed}
 
-// operations returns the mutants of operations that v switches on.
-func (v Mutant) operations() quorum.Mutants {
-	return quorum.Mutants{
-		OneRound:    v == OneRound,
-		NoWriteBack: v == NoWriteBack,
-		NewestOnly:  v == NewestOnly,
-		KeepVotes:   v == TwoEpochs || v == PromisesOfTwoEpochs,
-		HintVotes:   v == HintIsVote,
+// inCore maps each mutant that changes a state machine of internal/core to the rules that it
+// switches off. These mutants need the build tag "mutants". The other mutants change only
+// the simulator's own nodes and clients.
+var inCore = map[Mutant][]mutant.Name{
+	AppendsUnnamed:      {mutant.AppendsUnnamed},
+	BlindByBallot:       {mutant.BlindByBallot},
+	FailAtOnce:          {mutant.FailAtOnce},
+	FenceOfOne:          {mutant.FenceOfOne},
+	FenceRemoved:        {mutant.RemovesUnfence},
+	FollowsPlain:        {mutant.FollowsPlain},
+	HeldByFewer:         {mutant.HeldByFewer},
+	HintIsVote:          {mutant.HintVotes},
+	InheritedCounts:     {mutant.InheritedCounts},
+	JudgedAfresh:        {mutant.JudgedAfresh},
+	KeepBoth:            {mutant.KeepBoth},
+	KeepStale:           {mutant.KeepStale},
+	LoseWaiting:         {mutant.LoseWaiting},
+	MoveFixed:           {mutant.MoveFixed},
+	MoveForEver:         {mutant.MoveForEver},
+	NewestIsState:       {mutant.NewestIsState},
+	NoRedial:            {mutant.NoRedial},
+	NoUnconfirmed:       {mutant.NoUnconfirmed},
+	OnePhase:            {mutant.OnePhase},
+	OneRound:            {mutant.OneRound},
+	OwnUnderWay:         {mutant.OwnUnderWay},
+	PromiseForgotten:    {mutant.PromiseForgotten},
+	PromisesOfTwoEpochs: {mutant.KeepVotes},
+	ReadUnconfirmed:     {mutant.ReadsUnconfirmed},
+	RefusedLate:         {mutant.RefusedLate},
+	StrictAppends:       {mutant.StrictUnseen},
+	TwoEpochs:           {mutant.KeepVotes},
+	UnsettledWatermarks: {mutant.UnsettledWatermarks},
+	UnverifiedListing:   {mutant.UnverifiedListing},
 
-		UnsettledWatermarks: v == UnsettledWatermarks,
-		ReadsUnconfirmed:    v == ReadUnconfirmed,
-		InheritedCounts:     v == InheritedCounts,
-		HeldByFewer:         v == HeldByFewer,
-		StrictUnseen:        v == StrictAppends,
+	// The states that these two reads resolve do not describe the holders' logs, so
+	// their listings cannot be verified.
+	NewestOnly:  {mutant.NewestOnly, mutant.UnverifiedListing},
+	NoWriteBack: {mutant.NoWriteBack, mutant.UnverifiedListing},
+}
+
+// available returns an error if this binary cannot run the mutant.
+func (v Mutant) available() error {
+	if inCore[v] != nil && !mutant.Available {
+		return fmt.Errorf("the mutant %q changes internal/core: run go test with -tags mutants", v)
 	}
+	return nil
 }
 
-// pages returns the mutants of paged reads that v switches on. The votes of NewestOnly
-// and NoWriteBack do not describe the holders' logs, so those reads cannot be verified.
-func (v Mutant) pages() paging.Mutants {
-	return paging.Mutants{Unverified: v == UnverifiedListing || v == NewestOnly || v == NoWriteBack}
-}
-
-// proposals returns the mutants of compare-and-set that v switches on.
-func (v Mutant) proposals() paxos.Mutants {
-	return paxos.Mutants{
-		JudgedAfresh:   v == JudgedAfresh,
-		Unconfirmed:    v == NoUnconfirmed,
-		OwnUnderWay:    v == OwnUnderWay,
-		AppendsUnnamed: v == AppendsUnnamed,
-		NewestOnly:     v == NewestIsState,
-		ByBallot:       v == BlindByBallot,
-		FenceOfOne:     v == FenceOfOne,
-		RemovesUnfence: v == FenceRemoved,
-		FollowsPlain:   v == FollowsPlain,
-		RefusedLate:    v == RefusedLate,
-	}
-}
-
-// promises returns the mutants of promises that v switches on.
-func (v Mutant) promises() promise.Mutants {
-	return promise.Mutants{Forgets: v == PromiseForgotten, Unkept: v == OnePhase}
-}
-
-// links returns the mutants of links that v switches on.
+// links returns the mutants of the simulated mesh that v switches on.
 func (v Mutant) links() simmesh.Mutants {
-	return simmesh.Mutants{
-		LateReply:     v == LateReply,
-		MoveHandedOut: v == MoveHandedOut,
-		Mutants: link.Mutants{
-			LoseWaiting: v == LoseWaiting,
-			MoveFixed:   v == MoveFixed,
-			MoveForEver: v == MoveForEver,
-			KeepBoth:    v == KeepBoth,
-			KeepStale:   v == KeepStale,
-			FailAtOnce:  v == FailAtOnce,
-			NoRedial:    v == NoRedial,
-		},
-	}
+	return simmesh.Mutants{LateReply: v == LateReply, MoveHandedOut: v == MoveHandedOut}
 }

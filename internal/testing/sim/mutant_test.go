@@ -117,13 +117,16 @@ func broken(err error) bool {
 func TestMutantsAreCaught(t *testing.T) {
 	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants) {
 		t.Run(string(v), func(t *testing.T) {
+			if err := v.available(); err != nil {
+				t.Skip(err)
+			}
 			seed, ok := caughtBy[v]
 			if !ok {
-				t.Fatalf("no seed is known that catches %q: search with FOCI_SEARCH_MUTANTS=1 go test ./internal/testing/sim -run TestMutantsSearch -v", v)
+				t.Fatalf("no seed is known that catches %q: search with FOCI_SEARCH_MUTANTS=1 go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", v)
 			}
 			_, err := Run(seed, v)
 			if !broken(err) {
-				t.Fatalf("seed %d does not catch %q any more (%v): search with FOCI_SEARCH_MUTANTS=1 go test ./internal/testing/sim -run TestMutantsSearch -v", seed, v, err)
+				t.Fatalf("seed %d does not catch %q any more (%v): search with FOCI_SEARCH_MUTANTS=1 go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", seed, v, err)
 			}
 			if _, err := Run(seed, Correct); err != nil {
 				t.Fatalf("seed %d fails without the mutant too: %v", seed, err)
@@ -141,6 +144,9 @@ func TestMutantsSearch(t *testing.T) {
 	const enough = 3
 	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants) {
 		t.Run(string(v), func(t *testing.T) {
+			if err := v.available(); err != nil {
+				t.Skip(err)
+			}
 			var found []uint64
 			first := uint64(1)
 			switch {

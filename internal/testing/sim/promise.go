@@ -25,7 +25,7 @@ func (s *store) restart() {
 		d = promise.Durable{}
 	}
 	// Few and short-lived, so that promises are forgotten for others, and the mark rises.
-	s.promises.Table = promise.New(promise.Config{Limit: 1, Keep: time.Millisecond, Step: 200 * time.Millisecond, Mutants: s.mutant.promises()}, d)
+	s.promises.Table = promise.New(promise.Config{Limit: 1, Keep: time.Millisecond, Step: 200 * time.Millisecond}, d)
 }
 
 // copied is a copy of what is durable, with a table of its own.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/check"
@@ -74,6 +75,12 @@ func numbers(c *Counts) map[string]reflect.Value {
 
 // Run runs one seed and reports the first promise that was broken.
 func Run(seed uint64, v Mutant) (_ Report, err error) {
+	if err := v.available(); err != nil {
+		return Report{}, err
+	}
+	if names := inCore[v]; names != nil {
+		defer mutant.Choose(names...)()
+	}
 	defer violated(&err)
 	c := newCluster(seed, v)
 	for _, cl := range c.clients {

@@ -15,9 +15,9 @@ import (
 )
 
 var (
-	seeds  = flag.Int("seeds", 0, "how many seeds to run; 0 takes FOCI_SEEDS, or 100")
-	from   = flag.Uint64("seed", 1, "the first seed")
-	mutant = flag.String("mutant", "", "run this broken mutant, and fail when it is caught")
+	seeds      = flag.Int("seeds", 0, "how many seeds to run; 0 takes FOCI_SEEDS, or 100")
+	from       = flag.Uint64("seed", 1, "the first seed")
+	mutantFlag = flag.String("mutant", "", "run this broken mutant, and fail when it is caught")
 )
 
 // TestMain collects garbage at a limit only: a run makes much, and keeps little.
@@ -40,7 +40,7 @@ func budget() int {
 // TestSeeds is the promise: nothing is found.
 func TestSeeds(t *testing.T) {
 	n := budget()
-	sum, err := runSeeds(*from, n, Mutant(*mutant))
+	sum, err := runSeeds(*from, n, Mutant(*mutantFlag))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,19 +61,19 @@ func runSeeds(from uint64, n int, v Mutant) (sum Counts, err error) {
 
 // replay is the command that runs one seed again.
 func replay(seed uint64, v Mutant) string {
-	return fmt.Sprintf("go test ./internal/testing/sim -run 'TestSeeds$' -seeds 1 -seed %d -mutant=%q", seed, string(v))
+	return fmt.Sprintf("go test -tags mutants ./internal/testing/sim -run 'TestSeeds$' -seeds 1 -seed %d -mutant=%q", seed, string(v))
 }
 
 func TestFailureTellsHowToSeeItAgain(t *testing.T) {
-	_, err := runSeeds(1, 100, OneRound)
+	_, err := runSeeds(1, 100, AckBeforeSync)
 	if err == nil {
-		t.Fatal("last-writer-wins passed 100 seeds")
+		t.Fatal("acknowledging before the fsync passed 100 seeds")
 	}
 	var seed uint64
 	if _, e := fmt.Sscanf(err.Error(), "seed %d:", &seed); e != nil {
 		t.Fatalf("no seed in: %v", err)
 	}
-	want := fmt.Sprintf(`go test ./internal/testing/sim -run 'TestSeeds$' -seeds 1 -seed %d -mutant="one-round"`, seed)
+	want := fmt.Sprintf(`go test -tags mutants ./internal/testing/sim -run 'TestSeeds$' -seeds 1 -seed %d -mutant="ack-before-sync"`, seed)
 	if !strings.HasSuffix(err.Error(), want) {
 		t.Fatalf("no %q in: %v", want, err)
 	}
@@ -82,7 +82,7 @@ func TestFailureTellsHowToSeeItAgain(t *testing.T) {
 			t.Errorf("the command uses -%s, which is no flag", name)
 		}
 	}
-	if _, again := runSeeds(seed, 1, OneRound); again == nil || again.Error() != err.Error() {
+	if _, again := runSeeds(seed, 1, AckBeforeSync); again == nil || again.Error() != err.Error() {
 		t.Fatalf("seen again it is %v", again)
 	}
 }

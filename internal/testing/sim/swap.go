@@ -100,7 +100,7 @@ func (c *client) record(op record.Op, o *check.Op) record.Record {
 // propose makes the machine of a compare-and-set.
 func (c *client) propose(cfg *quorum.Config, change paxos.Change) *paxos.Proposer {
 	c.Proposed++
-	return paxos.New(*cfg, change, c.mutant.proposals())
+	return paxos.New(*cfg, change)
 }
 
 // settleWrite goes on with a put, append or remove that a replica has refused for a promise.

@@ -17,7 +17,7 @@ func runWorkload(t *testing.T, least uint64, n int) {
 	if first < least {
 		first += least - 1
 	}
-	sum, err := runSeeds(first, n, Mutant(*mutant))
+	sum, err := runSeeds(first, n, Mutant(*mutantFlag))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -16,14 +17,6 @@ type Config struct {
 	Limit int           // promises in memory, divided among principals as package share does; 0: 64 Ki
 	Keep  time.Duration // a promise younger than this is not forgotten for others; 0: 2 s
 	Step  time.Duration // by which the mark is ahead when it is raised; 0: 2 s
-	// Mutants switches single rules off, for the simulator alone.
-	Mutants Mutants
-}
-
-// Mutants are the rules that can be switched off, by what is wrong without them.
-type Mutants struct {
-	Forgets bool // a promise that leaves the table leaves no trace
-	Unkept  bool // nothing is promised: replicas compare when a record arrives
 }
 
 const (
@@ -145,7 +138,7 @@ func (t *Table) raise(to, now int64) (n Note) {
 
 // remember promises a ballot that a peer has asked for. Nothing changes if it fails.
 func (t *Table) remember(id foci.ID, b foci.Version, by share.Who, now int64) (n Note, err error) {
-	if t.cfg.Mutants.Unkept || b == t.Of(id) {
+	if mutant.On(mutant.OnePhase) || b == t.Of(id) {
 		return n, nil
 	}
 	if t.isAhead(b.Time, now) {
@@ -185,7 +178,7 @@ func (t *Table) forget(now int64) error {
 	t.young.Remove(e)
 	delete(t.byID, p.id)
 	t.pool.Give(p.by, 1)
-	if !t.cfg.Mutants.Forgets {
+	if !mutant.On(mutant.PromiseForgotten) {
 		t.low = later(t.low, p.ballot)
 	}
 	return nil

@@ -33,7 +33,7 @@ func (p *Process) newLink(to *Process, tables []foci.Table) *Link {
 	l := &Link{Mesh: p.Mesh, p: p, to: to, tables: tables, wake: -1}
 	cfg := link.Config{
 		Node: foci.NodeID{byte(to.At) + 1}, Channels: shape, Linked: p.Linked, Eager: p.Eager, Rand: p.Rand.Float64,
-		Timing: timing, Mutants: p.Mutants.Mutants, MaxMoves: maxMoves,
+		Timing: timing, MaxMoves: maxMoves,
 	}
 	for c := range cfg.Tables {
 		cfg.Tables[c] = foci.TablesInOrder(tables...)

@@ -31,9 +31,8 @@ var timing = link.Timing{
 // shape is the number of channels of each class: few, so that they matter.
 var shape = [foci.NumClasses]int{foci.Ping: 1, foci.State: 1, foci.Reg: 2, foci.Bulk: 1, foci.Recovery: 1}
 
-// Mutants switches off rules of links and of the shell around them.
+// Mutants switches off rules of the simulated channels.
 type Mutants struct {
-	link.Mutants
 	LateReply     bool // a lost channel still delivers replies
 	MoveHandedOut bool // a request is sent again although its caller has begun to read the reply
 }
