@@ -12,14 +12,14 @@ import (
 
 // jsonFields returns a line for each JSON field that a command can print.
 //
-// It starts at the function that builds the command and follows every function below cmd/
+// It starts at the function that builds the command and follows every function in internal/cli
 // that is referred to, except those that build other commands. Each value that reaches
-// encoding/json on the way counts as output. The root command starts at main, which prints errors.
+// encoding/json on the way counts as output. The root command starts at Main, which prints errors.
 func (s *source) jsonFields(command, summary string) []string {
 	start := s.constructors[summary]
 	switch words := strings.Fields(command); {
 	case len(words) == 1:
-		start = s.packages[module+"/cmd/foci"].Types.Scope().Lookup("main").(*types.Func)
+		start = s.packages[commandPackage].Types.Scope().Lookup("Main").(*types.Func)
 	case words[1] == "help" || words[1] == "completion": // provided by cobra
 		return nil
 	case start == nil:
@@ -45,7 +45,7 @@ type outputWalk struct {
 
 func (w *outputWalk) visit(fn *types.Func, bound bindings) {
 	f, ok := w.funcs[fn.Origin()]
-	if !ok || w.seen[fn] || !strings.HasPrefix(f.pkg.PkgPath, module+"/cmd/") {
+	if !ok || w.seen[fn] || f.pkg.PkgPath != commandPackage {
 		return
 	}
 	w.seen[fn] = true
@@ -98,7 +98,7 @@ func (s *source) encodedParameter(fn *types.Func) int {
 		return i
 	}
 	s.encoders[fn] = -1 // ends recursion
-	if f, ok := s.funcs[fn]; ok && strings.HasPrefix(f.pkg.PkgPath, module+"/cmd/") {
+	if f, ok := s.funcs[fn]; ok && f.pkg.PkgPath == commandPackage {
 		for _, value := range s.encoded(f) {
 			if i := parameterIndex(f, value); i >= 0 && types.IsInterface(f.pkg.TypesInfo.TypeOf(value)) {
 				s.encoders[fn] = i

@@ -12,6 +12,9 @@ import (
 const (
 	module = "github.com/foci-store/foci"
 
+	// commandPackage is the package that implements the commands.
+	commandPackage = module + "/internal/cli"
+
 	// workingTree is the root of the source tree under test.
 	workingTree = "../.."
 )

@@ -118,7 +118,7 @@ func probe(t *testing.T, tree string) string {
 		return path
 	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {
-		abs(tree, "cmd/foci/zz_probe.go"):              abs("testdata/probe/main.go.txt"),
+		abs(tree, "internal/cli/zz_probe.go"):          abs("testdata/probe/cli.go.txt"),
 		abs(tree, "internal/node/metrics/zz_probe.go"): abs("testdata/probe/metrics.go.txt"),
 	}})
 	if err != nil {

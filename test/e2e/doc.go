@@ -4,6 +4,6 @@
 //
 // Scripts are named after their subject: context, mistakes, cp, trees, usage and
 // golden for a person at the terminal, up, events, refuse, scrub, repair, compact,
-// backup and operate_… for an operator. Beside them cmd/foci has the operator's
+// backup and operate_… for an operator. Beside them internal/cli has the operator's
 // drill, test/deploy the packages, and test/lab/upgrade the rolling upgrade.
 package e2e

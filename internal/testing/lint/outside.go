@@ -3,6 +3,7 @@ package lint
 import (
 	"fmt"
 	"go/ast"
+	"path"
 	"strings"
 )
 
@@ -13,7 +14,7 @@ type opener struct {
 	what     string
 	reaches  func(name string) bool
 	home     string   // the one folder that may
-	elsewise []string // other folders that may; each with its reason below
+	elsewise []string // other folders, files or file patterns that may; each with its reason below
 }
 
 var openers = []opener{
@@ -21,7 +22,7 @@ var openers = []opener{
 		path: "os", what: "files", home: "internal/storage/vfs", reaches: fileFunction,
 		elsewise: []string{
 			"internal/base/files",       // keys and certificates, for programs without a store
-			"cmd",                       // the user's own files: put, get, cp, configuration
+			"internal/cli/*.go",         // the user's own files: put, get, cp, configuration
 			"internal/cli/credential",   // the user's own files: init, credential, up
 			"internal/cli/contexts",     // the same
 			"internal/cli/localcluster", // up: the cluster's directory
@@ -109,7 +110,7 @@ func (o *opener) mayUse(file string) bool {
 		return true
 	}
 	for _, e := range o.elsewise {
-		if within(file, e) {
+		if matched, _ := path.Match(e, file); matched || within(file, e) {
 			return true
 		}
 	}

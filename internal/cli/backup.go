@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/backup"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+// maxBackupParallel bounds --parallel: each range or file in work takes up to 40 MiB.
+const maxBackupParallel = 64
+
+// backupFlags are the flags of backup and restore.
+type backupFlags struct {
+	remoteFlags
+	parallel int
+}
+
+func backupCommand(a *app) *cobra.Command {
+	f := backupFlags{remoteFlags: remoteFlags{each: true}}
+	var verify bool
+	c := &cobra.Command{
+		Use:   "backup DIR",
+		Short: "Save all that the cluster stores to files in a folder",
+		Long: `Save every object with its versions, appends and metadata to files in DIR, which is made if it is not
+there. What was acknowledged before the command began is in the backup; the cluster stays in use. It reads
+from so many groups that nothing is missed, so a minority of them may be down.
+
+The backup is whole when DIR has manifest.json. If the command is interrupted before, run it again: it
+verifies and keeps the files that are whole, and reads the rest. It needs the credential of an
+administrator: admin.credential of foci init. docs/operations/backup.md has more.
+
+  foci backup /mnt/backup/2026-07-01
+  foci backup --verify /mnt/backup/2026-07-01     # read the backup and verify it; needs no cluster`,
+		Args: directoryArg,
+		RunE: func(c *cobra.Command, args []string) error {
+			if verify {
+				return a.backUp(c, &f, "verified", func(ctx context.Context, o backup.Options) (backup.Report, error) {
+					return backup.Verify(ctx, args[0], o)
+				})
+			}
+			return a.backUp(c, &f, "saved", f.through(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
+				return backup.Save(ctx, cl, args[0], o)
+			}))
+		},
+	}
+	c.Flags().BoolVar(&verify, "verify", false, "only read the backup that is in DIR, and verify it")
+	f.add(a, c)
+	return c
+}
+
+func restoreCommand(a *app) *cobra.Command {
+	f := backupFlags{remoteFlags: remoteFlags{each: true}}
+	c := &cobra.Command{
+		Use:   "restore DIR",
+		Short: "Load a backup into a new, empty cluster",
+		Long: `Load the backup in DIR into a cluster that was newly founded: every object with the versions, appends
+and metadata that it had, byte for byte. The cluster may have other nodes and groups than the one that was
+saved. A cluster that has an object, or had one, is refused. Nothing else may write to it meanwhile.
+
+The whole backup is verified first, and of a damaged one nothing is stored. If the command is interrupted,
+run it again: it goes on where it was. It needs the credential of an administrator: admin.credential of
+foci init.
+
+  foci restore /mnt/backup/2026-07-01`,
+		Args: directoryArg,
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.backUp(c, &f, "restored", f.through(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
+				return backup.Restore(ctx, cl, args[0], o)
+			}))
+		},
+	}
+	f.add(a, c)
+	return c
+}
+
+func (f *backupFlags) add(a *app, c *cobra.Command) {
+	c.Flags().IntVar(&f.parallel, "parallel", 4, "how many files at a time; each takes up to 40 MiB of memory")
+	f.remoteFlags.add(a, c)
+}
+
+// through is do with a client.
+func (f *backupFlags) through(do func(context.Context, *client.Client, backup.Options) (backup.Report, error)) func(context.Context, backup.Options) (backup.Report, error) {
+	return func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
+		err = f.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
+			r, err = do(ctx, cl, o)
+			return err
+		})
+		return r, err
+	}
+}
+
+// backUp runs do, shows its progress, and prints what the backup holds.
+func (a *app) backUp(c *cobra.Command, f *backupFlags, done string, do func(context.Context, backup.Options) (backup.Report, error)) error {
+	if f.parallel < 1 || f.parallel > maxBackupParallel {
+		return usagef("--parallel %d: want 1 to %d", f.parallel, maxBackupParallel)
+	}
+	o := backup.Options{Parallel: f.parallel, Progress: new(backup.Progress)}
+	if c.Flags().Changed("timeout") {
+		o.Patience = f.timeout
+	}
+	began := time.Now()
+	finish := a.showBackup(o.Progress)
+	r, err := do(c.Context(), o)
+	finish()
+	if err != nil {
+		return err
+	}
+	return a.print(r, func() error {
+		kept := ""
+		if r.Kept > 0 {
+			kept = fmt.Sprintf(" (%d of an earlier run)", r.Kept)
+		}
+		return a.line("%s %d objects, %d of them removed, with %d versions: %v in %d files%s, in %s",
+			done, r.Objects, r.Objects-r.Live, r.Records, settings.Size(r.Size), r.Files, kept, formatAge(time.Since(began)))
+	})
+}
+
+// showBackup shows how far a backup or restore is, if messages go to a terminal.
+func (a *app) showBackup(p *backup.Progress) (finish func()) {
+	if !a.onTerminal() {
+		return func() {}
+	}
+	all := mpb.New(mpb.WithOutput(a.stderr))
+	line := all.New(0, mpb.NopStyle(), mpb.PrependDecorators(decor.Any(func(decor.Statistics) string {
+		s := fmt.Sprintf("%d objects, %v", p.Objects.Load(), settings.Size(p.Bytes.Load()))
+		if total := p.Total.Load(); total > 0 {
+			s += fmt.Sprintf(" of about %v", settings.Size(total))
+		}
+		return s
+	})))
+	return func() {
+		line.Abort(true)
+		all.Wait()
+	}
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bench"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+func benchAllCommand(a *app) *cobra.Command {
+	remote := remoteFlags{each: true}
+	limits := limitFlags{time: 500 * time.Millisecond}
+	o := bench.AllOptions{}
+	c := &cobra.Command{
+		Use:   "all",
+		Short: "Measure puts and gets of several sizes, one table",
+		Long: `Put, then get: objects of 1 KiB by 64 callers at a time, of 64 KiB by 16, of 4 MiB by 4 and by 64. Each row has
+the rate, latencies, the processor time for each operation of this command and of all nodes, the memory of the
+largest node after it, and the ratio to the limit of the machine that was measured around it: for puts the disk,
+for gets of up to 64 KiB an echo over TCP, for longer ones TCP one way. foci help bench tells more.
+
+Each row has a number of operations, unless --time or --count end it sooner. One run takes one to two minutes. It
+stores 2.5 GiB for each replica and removes the objects again; the nodes give the space back by themselves some
+minutes later. If it is interrupted, objects stay in bucket foci-bench.
+
+  foci bench all
+  foci bench all --runs 5 --json
+  foci bench all --count 100 --limit-time 0`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := errors.Join(validAll(&o), limits.validate()); err != nil {
+				return err
+			}
+			o.Dir, o.Files, o.LimitTime = limits.dir, limits.files, limits.time
+			return remote.session(c.Context(), a, func(s *client.Session) error { return a.benchAll(c.Context(), s, o, remote.ack.String()) })
+		},
+	}
+	f := c.Flags()
+	f.IntVar(&o.Runs, "runs", 1, "how often all is measured; the figures are medians")
+	f.DurationVar(&o.Time, "time", 8*time.Second, "how long each row is measured at most")
+	f.Int64Var(&o.Count, "count", 0, "operations of each row at most; 0 = as many as it has")
+	limits.add(c)
+	remote.add(a, c)
+	remote.addLevels(c, true)
+	return c
+}
+
+// validAll rejects invalid flags of bench all.
+func validAll(o *bench.AllOptions) error {
+	const mostRuns, leastTime, mostTime = 100, 10 * time.Millisecond, 10 * time.Minute
+	switch {
+	case o.Runs < 1 || o.Runs > mostRuns:
+		return usagef("--runs %d: want 1 to %d", o.Runs, mostRuns)
+	case o.Time < leastTime || o.Time > mostTime:
+		return usagef("--time %v: want %v to %v", o.Time, leastTime, mostTime)
+	case o.Count < 0:
+		return usagef("--count %d: want 0 or more", o.Count)
+	}
+	return nil
+}
+
+func (a *app) benchAll(ctx context.Context, s *client.Session, o bench.AllOptions, ack string) error {
+	progress, finish := a.showStep()
+	o.Progress = progress
+	r, err := bench.All(ctx, s, &o)
+	finish()
+	if err != nil {
+		return err
+	}
+	r.Ack = ack
+	if err := a.print(r, func() error { return a.printAll(r) }); err != nil {
+		return err
+	}
+	failed := int64(0)
+	for i := range r.Rows {
+		failed += r.Rows[i].Errors
+	}
+	if failed > 0 {
+		return foci.Errorf(foci.Internal, "%d operations failed", failed)
+	}
+	return nil
+}
+
+func (a *app) printAll(r *bench.AllReport) error {
+	var rows [][]string
+	for i := range r.Rows {
+		w := &r.Rows[i]
+		if w.FirstErr != "" {
+			a.message("first error of %s of %v: %s", w.Op, settings.Size(w.Size), w.FirstErr)
+		}
+		rows = append(rows, []string{
+			w.Op, settings.Size(w.Size).String(), strconv.Itoa(w.Concurrency), known(w.PerSecond, 0), known(w.Bytes/1e6, 1),
+			known(w.P50/1e3, 2), known(w.P99/1e3, 2), known(w.Spread, 1), known(w.Client, 1), known(w.Nodes, 1),
+			known(w.Resident/(1<<20), 0), known(w.Ratio, 2), w.LimitOf,
+		})
+	}
+	return a.table("OP SIZE CALLERS OPS/S MB/S P50ms P99ms P99/P50 CPU-CLIENTµs CPU-NODESµs NODE-MiB RATIO TO", rows)
+}
+
+// showStep shows on a terminal which step a command is at.
+func (a *app) showStep() (step func(string), finish func()) {
+	if !a.onTerminal() {
+		return nil, func() {}
+	}
+	var now atomic.Value
+	now.Store("")
+	all := mpb.New(mpb.WithOutput(a.stderr))
+	line := all.New(0, mpb.NopStyle(), mpb.PrependDecorators(decor.Any(func(decor.Statistics) string { return now.Load().(string) })))
+	return func(s string) { now.Store(s) }, func() {
+		line.Abort(true)
+		all.Wait()
+	}
+}

@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bench"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+const benchS3Help = `Put and get objects of 1 KiB, 64 KiB and 4 MiB, by the Go client and by S3 in turn. Each row has both rates, S3's by the Go
+client's, and the processor time that an operation takes more by S3: of this command and of all nodes together.
+
+The key pair is that of $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, as foci up prints them. It may write bucket foci-bench, from
+which the objects are removed again.
+
+With --list it measures listings instead: all keys with their ETags, page by page, and 1,000 common prefixes. The objects stay for the
+next run. With --large it measures one object that is put in parts and got as a whole.
+
+With --put it measures only S3 puts of one size, and retries a put that gets SlowDown. Use it to test the gateway under overload.
+
+  foci bench s3
+  foci bench s3 --list 1000000 --concurrency 64
+  foci bench s3 --large 5GiB
+  foci bench s3 --put 16MiB --concurrency 128
+  foci bench s3 --runs 5 --endpoint http://10.0.0.17:9000`
+
+func benchS3Command(a *app) *cobra.Command {
+	remote := remoteFlags{each: true}
+	var o bench.S3Options
+	var keys int64
+	var large, put settings.Size
+	c := &cobra.Command{
+		Use:   "s3",
+		Short: "Measure puts and gets by S3 beside those by the Go client",
+		Long:  benchS3Help,
+		Args:  usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			o.AccessKey, o.SecretKey = os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
+			o.Endpoint = strings.TrimSuffix(cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL"), "http://127.0.0.1:9000"), "/")
+			switch {
+			case o.AccessKey == "" || o.SecretKey == "":
+				return usagef("$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY are not set: foci user add prints a key pair")
+			case o.Callers < 1 || o.Callers > 1024:
+				return usagef("--concurrency %d: want 1 to 1024", o.Callers)
+			case put > 1<<30:
+				return usagef("--put %v: want at most 1GiB; use --large for larger objects", put)
+			case put > 0 && o.Runs != 1:
+				return usagef("--put measures one run: omit --runs")
+			}
+			if err := validAll(&bench.AllOptions{Runs: o.Runs, Time: o.Time, Count: o.Count}); err != nil {
+				return err
+			}
+			return remote.session(c.Context(), a, func(s *client.Session) error {
+				if put > 0 {
+					return a.benchS3Puts(c.Context(), s, &o, int64(put))
+				}
+				return a.benchS3(c.Context(), s, &o, keys, int64(large))
+			})
+		},
+	}
+	f := c.Flags()
+	f.StringVar(&o.Endpoint, "endpoint", "", "URL of a node that serves S3 (default $AWS_ENDPOINT_URL, else http://127.0.0.1:9000)")
+	f.IntVar(&o.Callers, "concurrency", 16, "how many operations at a time")
+	f.IntVar(&o.Runs, "runs", 1, "how often all is measured; the figures are medians")
+	f.DurationVar(&o.Time, "time", 8*time.Second, "how long each load is measured at most")
+	f.Int64Var(&o.Count, "count", 0, "operations of each load at most; 0 = as many as it has")
+	f.Int64Var(&keys, "list", 0, "list so many keys instead")
+	f.Var(&large, "large", "put and get one object of so many bytes instead")
+	f.Var(&put, "put", "measure only S3 puts of this size")
+	c.MarkFlagsMutuallyExclusive("list", "large", "put")
+	remote.add(a, c)
+	return c
+}
+
+func (a *app) benchS3(ctx context.Context, s *client.Session, o *bench.S3Options, keys, large int64) error {
+	progress, finish := a.showStep()
+	o.Progress = progress
+	if keys > 0 {
+		r, err := bench.S3Listing(ctx, s, keys, o)
+		if finish(); err != nil {
+			return err
+		}
+		return a.print(r, func() error {
+			return a.table("KEYS KEYS/S PAGE-P50ms PAGE-P99ms FOLDERSms NODE-MiB-BEFORE AFTER", [][]string{{
+				strconv.FormatInt(r.Keys, 10), known(r.Walk, 0), known(r.PageP50, 1), known(r.PageP99, 1), known(r.Folders, 1), mib(r.Before), mib(r.After),
+			}})
+		})
+	}
+	if large > 0 {
+		r, err := bench.S3Large(ctx, s, large, o)
+		if finish(); err != nil {
+			return err
+		}
+		return a.print(r, func() error {
+			var rows [][]string
+			for _, d := range r.Rows {
+				rows = append(rows, []string{d.Op, settings.Size(r.Size).String(), known(d.Client/1e6, 0), known(d.S3/1e6, 0), known(d.Ratio, 2), mib(d.Resident)})
+			}
+			return a.table("OP SIZE CLIENT-MB/S S3-MB/S RATIO NODE-MiB", rows)
+		})
+	}
+	r, err := bench.S3(ctx, s, o)
+	if finish(); err != nil {
+		return err
+	}
+	return a.print(r, func() error { return a.printDoors(r.Rows) })
+}
+
+func (a *app) benchS3Puts(ctx context.Context, s *client.Session, o *bench.S3Options, size int64) error {
+	progress, finish := a.showStep()
+	o.Progress = progress
+	r, err := bench.S3Puts(ctx, s, size, o)
+	if finish(); err != nil {
+		return err
+	}
+	err = a.print(r, func() error {
+		return a.table("SIZE CONCURRENCY STORED FAILED SLOWDOWNS MB/S P50ms P99ms", [][]string{{
+			settings.Size(size).String(), strconv.Itoa(r.Concurrency), strconv.FormatInt(r.Count, 10), strconv.FormatInt(r.Errors, 10),
+			strconv.FormatInt(r.SlowDowns, 10), known(r.Bytes/1e6, 1), known(r.P50/1e3, 0), known(r.P99/1e3, 0),
+		}})
+	})
+	if err == nil && r.Errors > 0 {
+		err = foci.Errorf(foci.Internal, "%d of %d puts failed, the first with: %s", r.Errors, r.Count+r.Errors, r.FirstErr)
+	}
+	return err
+}
+
+func mib(bytes uint64) string { return known(float64(bytes)/(1<<20), 0) }
+
+func (a *app) printDoors(all []bench.Doors) error {
+	var rows [][]string
+	for i := range all {
+		d := &all[i]
+		rows = append(rows, []string{
+			d.Op, settings.Size(d.Size).String(), known(d.Client.PerSecond, 0), known(d.S3.PerSecond, 0), known(d.Ratio, 2),
+			known(d.Client.P50/1e3, 2), known(d.S3.P50/1e3, 2), known(d.Client.CPU, 0), known(d.S3.CPU, 0), known(d.More, 0),
+		})
+	}
+	return a.table("OP SIZE CLIENT/S S3/S RATIO P50ms S3-P50ms CPUµs S3-CPUµs MOREµs", rows)
+}

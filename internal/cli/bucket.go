@@ -1,0 +1,286 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/compaction"
+)
+
+func bucketCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "bucket",
+		Short: "Create, list and remove buckets",
+		Long: `A bucket comes into being with its first object, on the default groups of the layout. Only a bucket that
+is to be on other groups, or to keep more or less history than others, is created first.
+
+  foci bucket create scratch --groups 1
+  foci bucket ls
+  foci bucket stat scratch`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketRemove(a))
+	return c
+}
+
+// defaultAge is --age with --versions alone: readers of what was replaced can finish.
+const defaultAge = time.Minute
+
+func bucketCreate(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	var o client.BucketOptions
+	var groups []uint
+	var keep client.Retention
+	wait := true
+	c := &cobra.Command{
+		Use:   "create BUCKET",
+		Short: "Create a bucket on groups of its own, or with a history of its own",
+		Long: `Create a bucket. Each of its groups has a replica of every object. What --groups, --versions and --age say
+stays so while there is anything in the bucket. --versions and --age take the place of [retention] in the foci.toml of the nodes.
+
+A bucket that has objects is not created. If objects were removed from it, that is remembered for a day: until then,
+too, it cannot get other groups or another history.
+
+It needs the credential of an administrator: admin.credential of foci init.
+
+  foci bucket create scratch --groups 1
+  foci bucket create papers --groups 1,2,3 --versions 10 --age 720h`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		name, err := bucketName(args[0])
+		if err != nil {
+			return err
+		}
+		if o.Groups, err = groupsFlag(groups); err != nil {
+			return err
+		}
+		if c.Flags().Changed("versions") || c.Flags().Changed("age") {
+			if keep.Versions < 0 || keep.Versions > compaction.MaxVersions || keep.Age < time.Millisecond {
+				return usagef("--versions %d --age %v: want 0 to %d versions, and at least 1ms", keep.Versions, keep.Age, compaction.MaxVersions)
+			}
+			o.Retention = &keep
+		}
+		o.NoWait, o.Why = !wait, commandLine()
+		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, r.timeout)
+			defer cancel()
+			return a.createBucket(ctx, cl, name, o)
+		})
+	}
+	f := c.Flags()
+	f.UintSliceVar(&groups, "groups", nil, "groups that store it, like 1,2,3 (default: those of the layout)")
+	f.IntVar(&keep.Versions, "versions", 0, "earlier versions of each object that are kept")
+	f.DurationVar(&keep.Age, "age", defaultAge, "how long what was replaced is kept at least")
+	f.BoolVar(&wait, "wait", true, "wait until it can be used; false: return when its creation has begun")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether it can be created")
+	r.add(a, c)
+	return c
+}
+
+func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
+	defer a.waiting("bucket " + name + " is being created: its former groups are asked whether they have anything of it")()
+	if err := cl.CreateBucket(ctx, name, o); err != nil {
+		return err
+	}
+	b := cl.Bucket(name)
+	if len(o.Groups) > 0 && o.DryRun {
+		b.Groups = o.Groups
+	}
+	return a.print(b, func() error {
+		state := "created"
+		switch {
+		case o.DryRun:
+			state = "can be created"
+		case b.Creating:
+			state = "is being created"
+		}
+		if n := len(b.Groups); n%2 == 0 {
+			a.message("%d groups bear the loss of as many as %d do", n, n-1)
+		}
+		return a.line("bucket %s on groups %s %s", name, layout.GroupList(b.Groups), state)
+	})
+}
+
+// bucketName reads the name of a bucket, as foci ls does.
+func bucketName(s string) (string, error) {
+	name := strings.TrimSuffix(s, "/")
+	return name, usage(foci.ValidateBucket(name))
+}
+
+func groupsFlag(all []uint) (groups []foci.Group, err error) {
+	for _, g := range all {
+		if g == 0 || g > 1<<31 {
+			return nil, usagef("--groups: group %d: groups count from 1; foci layout show lists them", g)
+		}
+		groups = append(groups, foci.Group(g))
+	}
+	return groups, nil
+}
+
+func bucketList(a *app) *cobra.Command {
+	var r remoteFlags
+	c := &cobra.Command{
+		Use:   "ls",
+		Short: "List the buckets and their groups",
+		Long: `List the buckets that have objects or were created, with the groups that store them and what history they keep.
+
+  foci bucket ls
+  foci bucket ls --json`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return r.session(c.Context(), a, func(s *client.Session) error { return a.buckets(c.Context(), s) })
+		},
+	}
+	r.add(a, c)
+	return c
+}
+
+// buckets prints them all.
+func (a *app) buckets(ctx context.Context, s *client.Session) error {
+	var rows [][]string
+	for b, err := range s.Buckets(ctx) {
+		switch {
+		case err != nil:
+			return err
+		case a.json:
+			if err := a.print(b, nil); err != nil {
+				return err
+			}
+		default:
+			if b.Unknown != "" {
+				a.message("it is not known whether bucket %s has objects: %s", b.Name, b.Unknown)
+			}
+			rows = append(rows, []string{b.Name, layout.GroupList(b.Groups), historyText(b.Retention), bucketState(&b)})
+		}
+	}
+	if a.json {
+		return nil
+	}
+	return a.table("BUCKET GROUPS HISTORY STATE", rows)
+}
+
+func bucketState(b *client.Bucket) string {
+	switch {
+	case b.Creating:
+		return "creating"
+	case b.Unknown != "":
+		return "unknown"
+	}
+	return "ready"
+}
+
+func historyText(r *client.Retention) string {
+	if r == nil {
+		return "default"
+	}
+	return fmt.Sprintf("%d versions, %v", r.Versions, r.Age)
+}
+
+// bucketInfo is what bucket stat prints with --json.
+type bucketInfo struct {
+	client.Bucket
+	Objects int64 `json:"objects"`
+	Bytes   int64 `json:"bytes"`
+}
+
+func bucketStat(a *app) *cobra.Command {
+	var r remoteFlags
+	c := &cobra.Command{
+		Use:   "stat BUCKET",
+		Short: "Print a bucket's groups, and count its objects",
+		Long: `Print the groups of a bucket, what history it keeps, and how many objects it has, with how many bytes of
+content. They are counted by listing them all, which takes as long as foci ls -r does.
+
+  foci bucket stat photos --json`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := bucketName(args[0])
+			if err != nil {
+				return err
+			}
+			return r.session(c.Context(), a, func(s *client.Session) error {
+				info := bucketInfo{Bucket: s.Client().Bucket(name)}
+				if !info.Creating {
+					if err := a.count(c.Context(), s, &info); err != nil {
+						return err
+					}
+				}
+				if info.Objects == 0 && !info.Creating && !s.Client().HasBucket(name) {
+					return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "foci bucket ls lists them"}
+				}
+				return a.print(info, func() error {
+					return a.columns([][]string{
+						{"bucket", info.Name},
+						{"groups", layout.GroupList(info.Groups)},
+						{"history", historyText(info.Retention)},
+						{"state", bucketState(&info.Bucket)},
+						{"objects", strconv.FormatInt(info.Objects, 10)},
+						{"size", fmt.Sprintf("%d (%v)", info.Bytes, settings.Size(info.Bytes))},
+					})
+				})
+			})
+		},
+	}
+	r.add(a, c)
+	return c
+}
+
+// count lists a bucket.
+func (a *app) count(ctx context.Context, s *client.Session, info *bucketInfo) error {
+	p := a.counter()
+	defer p.done()
+	for item, err := range s.List(ctx, info.Name, client.ListOptions{}) {
+		if err != nil {
+			return err
+		}
+		info.Objects++
+		info.Bytes += item.Size
+		p.count(info.Objects)
+	}
+	return nil
+}
+
+func bucketRemove(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	var o client.BucketOptions
+	c := &cobra.Command{
+		Use:   "rm BUCKET",
+		Short: "Remove an empty bucket and its S3 settings, or cancel its creation",
+		Long: `Remove a bucket that has no objects, S3 versions or delete markers. Its policy, ACL and other S3 settings are removed
+too, and its open multipart uploads are aborted. If the command is interrupted, run it again.
+
+The name keeps its groups: an object that is put later creates the bucket again on them. If the bucket is still being
+created, the creation is canceled.
+
+It needs the credential of an administrator.
+
+  foci bucket rm scratch`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := bucketName(args[0])
+			if err != nil {
+				return err
+			}
+			return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+				ctx, cancel := context.WithTimeout(ctx, r.timeout)
+				defer cancel()
+				o.Why = commandLine()
+				return cl.RemoveBucket(ctx, name, o)
+			})
+		},
+	}
+	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only check whether it can be removed")
+	r.add(a, c)
+	return c
+}

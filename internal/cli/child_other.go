@@ -1,0 +1,9 @@
+//go:build !linux
+
+package cli
+
+import "syscall"
+
+// endsWithParent needs Linux. Windows gets the same effect from guardProcess. On other
+// systems a command keeps running if its parent is killed.
+func endsWithParent() *syscall.SysProcAttr { return nil }

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var update = flag.Bool("update", false, "write docs/reference/commands.md")
+
+// TestCommandsPage compares docs/reference/commands.md with the commands.
+func TestCommandsPage(t *testing.T) {
+	const path = "../../docs/reference/commands.md"
+	all := documented(rootCommand(&app{}))
+	var b strings.Builder
+	b.WriteString("# Commands\n\nWhat `foci help COMMAND` prints, on one page; the [flags of most commands](#flags-of-most-commands) stand once. `go test ./internal/cli -run CommandsPage -update` writes it.\n`foci completion --help` says how your shell completes commands, buckets and keys.\n\n| command | what it does |\n|---|---|\n")
+	for _, c := range all {
+		fmt.Fprintf(&b, "| [%s](#%s) | %s |\n", c.CommandPath(), strings.ReplaceAll(c.CommandPath(), " ", "-"), c.Short)
+	}
+	common := shared(all)
+	fmt.Fprintf(&b, "\n## Flags of most commands\n\n```\n%s```\n", common.FlagUsagesWrapped(helpWidth))
+	for _, c := range all {
+		own := pflag.NewFlagSet("", pflag.ContinueOnError)
+		c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+			if common.Lookup(f.Name) == nil || common.Lookup(f.Name).Usage != f.Usage {
+				own.AddFlag(f)
+			}
+		})
+		fmt.Fprintf(&b, "\n## %s\n\n```\n%s\n\n%s", c.CommandPath(), c.UseLine(), strings.TrimSpace(flowed(cmp.Or(c.Long, c.Short+"."), helpWidth))+"\n")
+		if own.HasAvailableFlags() {
+			b.WriteString("\n" + own.FlagUsagesWrapped(helpWidth))
+		}
+		b.WriteString("```\n")
+	}
+	if *update {
+		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != b.String() {
+		t.Errorf("docs/reference/commands.md is out of date (%v): go test ./internal/cli -run CommandsPage -update", err)
+	}
+}
+
+// shared returns the flags that many commands have, with the same meaning.
+func shared(all []*cobra.Command) *pflag.FlagSet {
+	count, flags := map[string]int{}, pflag.NewFlagSet("", pflag.ContinueOnError)
+	for _, c := range all {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if count[f.Name+f.Usage]++; count[f.Name+f.Usage] == 12 && flags.Lookup(f.Name) == nil {
+				flags.AddFlag(f)
+			}
+		})
+	}
+	all[0].PersistentFlags().VisitAll(flags.AddFlag)
+	return flags
+}
+
+// TestManPages has man format every page.
+func TestManPages(t *testing.T) {
+	dir := t.TempDir()
+	root := rootCommand(&app{})
+	root.SetArgs([]string{"man", dir})
+	if err := root.Execute(); err != nil {
+		t.Fatal(err)
+	}
+	pages, err := filepath.Glob(filepath.Join(dir, "*.1"))
+	if err != nil || len(pages) < 40 {
+		t.Fatalf("%d pages, %v", len(pages), err)
+	}
+	man, err := exec.LookPath("man")
+	if err != nil {
+		t.Skip("no man here to format the pages")
+	}
+	cmd := exec.Command(man, "--warnings", "-l", filepath.Join(dir, "foci-put.1"))
+	cmd.Env = append(os.Environ(), "MANWIDTH=100", "LC_ALL=C.UTF-8", "PAGER=cat")
+	out, err := cmd.CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "SYNOPSIS") || strings.Contains(string(out), "warning") || !strings.Contains(string(out), "--timeout") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/transfer"
+)
+
+// A shell that completes a key waits so long at most, and shows so many.
+const (
+	completeWithin = 2 * time.Second
+	completeMost   = 100
+)
+
+// completeKeys has the shell complete buckets, and keys up to the next slash.
+func (r *remoteFlags) completeKeys(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	r.timeout = completeWithin
+	var found []string
+	err := r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, completeWithin)
+		defer cancel()
+		var err error
+		found, err = keysFrom(ctx, cl.Session(client.SessionOptions{}), typed)
+		return err
+	})
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	return found, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeInput completes a key, and then the file to store.
+func (r *remoteFlags) completeInput(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	return r.completeKeys(c, args, typed)
+}
+
+// completePlaces completes local files, and keys behind their scheme.
+func (r *remoteFlags) completePlaces(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if !strings.HasPrefix(typed, transfer.Scheme) {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	return r.completeKeys(c, args, typed)
+}
+
+// keysFrom lists what begins with what was typed.
+func keysFrom(ctx context.Context, s *client.Session, typed string) (found []string, err error) {
+	scheme := typed[:len(typed)-len(withoutScheme(typed))]
+	bucket, key, inBucket := strings.Cut(withoutScheme(typed), "/")
+	if !inBucket {
+		for b, err := range s.Buckets(ctx) {
+			if err != nil {
+				return nil, err
+			}
+			if strings.HasPrefix(b.Name, bucket) && len(found) < completeMost {
+				found = append(found, scheme+b.Name+"/")
+			}
+		}
+		return found, nil
+	}
+	for item, err := range s.List(ctx, bucket, client.ListOptions{Prefix: key, Delimiter: "/", Limit: completeMost}) {
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, scheme+bucket+"/"+item.Key)
+	}
+	return found, nil
+}

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+)
+
+// conditionFlags are the flags of a change that is made only if the object is as they say.
+type conditionFlags struct {
+	absent  bool
+	version string
+	fence   string
+}
+
+// add adds the flags; change is what the command does, for their help.
+func (f *conditionFlags) add(c *cobra.Command, change string, absent bool) {
+	if absent {
+		c.Flags().BoolVar(&f.absent, "if-absent", false, change+" only if there is no such object")
+	}
+	c.Flags().StringVar(&f.version, "if-version", "", change+" only if the object is of this version")
+	c.Flags().StringVar(&f.fence, "fence", "", change+" only if the object has seen no greater token of this lock, LOCK:TOKEN")
+}
+
+func (f *conditionFlags) parse(c *cobra.Command) (when client.Condition, err error) {
+	if c.Flags().Changed("fence") {
+		if when.Fence, err = client.ParseFence(f.fence); err != nil {
+			return when, usagef("--fence: %v", err)
+		}
+	}
+	when.IfAbsent = f.absent
+	if c.Flags().Changed("if-version") {
+		if f.absent {
+			return when, usagef("--if-absent and --if-version: an object that does not exist has no version")
+		}
+		when.IfVersion, err = parseVersion(f.version)
+	}
+	return when, err
+}

@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"cmp"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cli/contexts"
+)
+
+func contextCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "context",
+		Short: "Name the clusters that you use, and select one",
+		Long: `A context is a cluster by name: nodes to contact, a credential, route tables. Commands use the selected one,
+or that of --context or $FOCI_CONTEXT. foci up makes one for its cluster and selects it. Contexts are
+in foci/contexts.json of your configuration directory. Commands keep the addresses of other nodes there that they
+have met, and try those, too, when the named ones are down.
+
+  foci context add prod -R 10.0.0.17 -R 10.0.0.18 --credential client.credential
+  foci context use prod
+  foci context ls`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(contextAdd(a), contextList(a), contextShow(a), contextUse(a), contextRemove(a))
+	return c
+}
+
+func contextAdd(a *app) *cobra.Command {
+	var n contexts.Context
+	c := &cobra.Command{
+		Use:   "add NAME -R NODE",
+		Short: "Add a context, or replace it, and select it",
+		Args:  usageArgs(cobra.ExactArgs(1)),
+		RunE: func(_ *cobra.Command, args []string) error {
+			n.Name = args[0]
+			if _, err := parseTables(n.Tables); err != nil {
+				return err
+			}
+			if n.Credential != "" {
+				path, err := filepath.Abs(n.Credential)
+				if err != nil {
+					return err
+				}
+				n.Credential = path
+			}
+			if err := n.Validate(); err != nil {
+				return usage(err)
+			}
+			if err := contexts.Change(func(all *contexts.All) error { return all.Add(n) }); err != nil {
+				return err
+			}
+			return a.print(n, func() error { return a.line("context %s is selected", n.Name) })
+		},
+	}
+	f := c.Flags()
+	f.StringArrayVarP(&n.Remotes, "remote", "R", nil, "node to contact, host:port or srv:name; repeatable, best first")
+	f.StringVar(&n.Cluster, "cluster", "", "name of the cluster; nodes of any other refuse")
+	f.StringVar(&n.Tables, "tables", "", "route tables to use, best first")
+	f.StringVar(&n.Credential, "credential", "", "file with the credential of this client")
+	return c
+}
+
+func contextList(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List the contexts; * marks the selected one",
+		Args:  usageArgs(cobra.NoArgs),
+		RunE: func(*cobra.Command, []string) error {
+			all, err := contexts.Load()
+			if err != nil {
+				return err
+			}
+			return a.print(all, func() error {
+				rows := make([][]string, len(all.Contexts))
+				for i, c := range all.Contexts {
+					mark := ""
+					if c.Name == all.Selected {
+						mark = "*"
+					}
+					rows[i] = []string{mark, c.Name, cmp.Or(c.Cluster, "-"), strings.Join(c.Remotes, " "), cmp.Or(c.Credential, "-")}
+				}
+				return a.table("- NAME CLUSTER NODES CREDENTIAL", rows)
+			})
+		},
+	}
+}
+
+func contextShow(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:               "show [NAME]",
+		Short:             "Print the selected context, or another one, as JSON",
+		Args:              usageArgs(cobra.MaximumNArgs(1)),
+		ValidArgsFunction: completeContexts,
+		RunE: func(_ *cobra.Command, args []string) error {
+			all, err := contexts.Load()
+			if err != nil {
+				return err
+			}
+			name := append(args, all.Selected)[0]
+			c := all.Named(name)
+			if c == nil {
+				return noContext(name)
+			}
+			return writeJSON(a.stdout, c)
+		},
+	}
+}
+
+func contextUse(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:               "use NAME",
+		Short:             "Select a context",
+		Args:              usageArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: completeContexts,
+		RunE: func(_ *cobra.Command, args []string) error {
+			return contexts.Change(func(all *contexts.All) error {
+				if all.Named(args[0]) == nil {
+					return noContext(args[0])
+				}
+				all.Selected = args[0]
+				return nil
+			})
+		},
+	}
+}
+
+func contextRemove(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:               "rm NAME",
+		Short:             "Remove a context; the cluster stays as it is",
+		Args:              usageArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: completeContexts,
+		RunE: func(_ *cobra.Command, args []string) error {
+			return contexts.Change(func(all *contexts.All) error {
+				if !all.Remove(args[0]) {
+					return noContext(args[0])
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func noContext(name string) error {
+	if name == "" {
+		return foci.Errorf(foci.NotFound, "no context is selected: see foci context ls")
+	}
+	return foci.Errorf(foci.NotFound, "there is no context %q: see foci context ls", foci.Clip(name))
+}
+
+// completeContexts has the shell complete names of contexts.
+func completeContexts(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	if all, err := contexts.Load(); err == nil && len(args) == 0 {
+		for _, c := range all.Contexts {
+			names = append(names, c.Name)
+		}
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}

@@ -1,0 +1,191 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
+)
+
+func cpCommand(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	var recursive bool
+	var parallel int
+	var d description
+	c := &cobra.Command{
+		Use:   "cp [-r] SRC DST",
+		Short: "Copy files into the store, out of it or within it, whole folders with -r",
+		Long: `Copy between this machine and the store, or from one place of the store to another. foci://bucket/key is
+in the store, and any other URL, such as s3://, is refused. Everything else is a local path; - is standard input or output. With -r all files below SRC are copied, and keep
+their paths below DST.
+
+SRC itself may be a symbolic link to a file or folder: it is followed. Below SRC, links, pipes and
+devices are skipped and counted. A prefix without keys is not found (exit status 3). A key that would
+leave the target folder, or that is no file name, is an error; other files are still copied, and the
+exit status is 1 at the end. Files appear under their names only when they are whole.
+
+  foci cp report.pdf foci://docs/
+  foci cp -r ~/pictures foci://pictures/2026
+  foci cp -r foci://pictures/2026 /tmp/pictures
+  foci cp -r site foci://www --meta release=7
+  tar c . | foci cp - foci://backup/monday.tar`,
+		Args:              usageArgs(cobra.ExactArgs(2)),
+		ValidArgsFunction: r.completePlaces,
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := checkParallel(parallel); err != nil {
+				return err
+			}
+			from, to, err := transfer.ParseSides(args[0], args[1])
+			if err != nil {
+				return err
+			}
+			meta, err := d.encode()
+			if err != nil {
+				return err
+			}
+			if meta != nil && !to.Remote {
+				return usagef("--meta and --content-type: DST is a local path, which keeps neither")
+			}
+			if args[0] == "-" || args[1] == "-" {
+				return a.pipe(c, &r, args, meta)
+			}
+			return r.session(c.Context(), a, func(s *client.Session) error {
+				return a.copy(c.Context(), transfer.Options{Objects: transfer.Describing(s, meta), From: from, To: to, Recursive: recursive, Parallel: parallel})
+			})
+		},
+	}
+	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy all files below SRC")
+	addParallel(c, &parallel)
+	d.add(c)
+	r.add(a, c)
+	r.addLevels(c, true)
+	return c
+}
+
+// pipe copies between an object and standard input or output.
+func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte) error {
+	if args[0] == "-" {
+		return a.write(c, r, args[1:], func(s *client.Session, n foci.Name, in io.Reader, size int64) (client.Result, error) {
+			return s.Put(c.Context(), n, in, size, transfer.Described(meta))
+		})
+	}
+	name, err := parseName(args[0])
+	if err != nil {
+		return err
+	}
+	return r.session(c.Context(), a, func(s *client.Session) error {
+		_, err := a.copyObject(c.Context(), s, name, client.GetOptions{Length: -1}, a.stdout)
+		return err
+	})
+}
+
+// copy runs the whole command and prints its summary.
+func (a *app) copy(ctx context.Context, o transfer.Options) error {
+	var p transfer.Progress
+	if a.onTerminal() {
+		o.Objects = transfer.Watched(o.Objects, &p)
+	}
+	c, err := transfer.New(ctx, o)
+	if err != nil {
+		return err
+	}
+	many := o.Recursive || o.Sync
+	onFile, finish := a.showCopy(&p, many)
+	if o.DryRun {
+		onFile = a.planned(onFile)
+	}
+	sum, first := c.Run(ctx, func(e transfer.Event) {
+		if e.Err == nil || !many || ctx.Err() == nil {
+			onFile(e)
+		}
+	})
+	finish()
+	if many && ctx.Err() != nil { // in place of an error for each file
+		a.message("%v: files that were under way may have been copied or not; run it again for the rest", context.Cause(ctx))
+	}
+	err = a.print(sum, func() error {
+		if o.DryRun {
+			return a.line("nothing was changed: %s to copy, %d to remove, %d the same", plural(int(sum.Files), "file"), sum.Removed, sum.Same)
+		}
+		return a.line("%s", copied(sum))
+	})
+	switch {
+	case err != nil:
+		return err
+	case sum.Errors == 0:
+		return nil
+	case o.Recursive, o.Sync:
+		return errReported
+	}
+	return errors.Join(errReported, first) // one file: its own exit status
+}
+
+// copied is the summary of a copy for people.
+func copied(s transfer.Summary) string {
+	synced := ""
+	if s.Same+s.Removed > 0 {
+		synced = fmt.Sprintf(", %d the same, %d removed", s.Same, s.Removed)
+	}
+	return fmt.Sprintf("%s, %v%s, %d skipped, %s in %.1f s (%v/s)",
+		plural(int(s.Files), "file"), settings.Size(s.Bytes), synced, s.Skipped, plural(int(s.Errors), "error"), s.Took.Seconds(), settings.Size(float64(s.Bytes)/max(s.Took.Seconds(), 1e-3)))
+}
+
+// showCopy reports files that are skipped or fail and, on a terminal, shows how far the copy is
+// below these messages.
+func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.Event), finish func()) {
+	var files atomic.Int64
+	began := time.Now()
+	messages := a.stderr
+	finish = func() {}
+	if a.onTerminal() {
+		p := mpb.New(mpb.WithOutput(a.stderr))
+		b := p.New(0, mpb.NopStyle(), mpb.PrependDecorators(decor.Any(func(decor.Statistics) string {
+			if !many {
+				return underWay(so.Moved(), so.Size(), time.Since(began))
+			}
+			return plural(int(files.Load()), "file") + ", " + underWay(so.Moved(), 0, time.Since(began))
+		})))
+		messages, finish = p, func() {
+			b.Abort(true)
+			p.Wait()
+		}
+	}
+	onFile = func(e transfer.Event) {
+		switch {
+		case e.Err != nil:
+			text := a.withNodeNames(a.explained(e.Err))
+			if !strings.Contains(" "+text, " "+e.Path+": ") {
+				text = e.Path + ": " + text
+			}
+			tell(messages, "%s", text)
+		case e.Skipped != "":
+			tell(messages, "%s: skipped: %s", e.Path, e.Skipped)
+		default:
+			files.Add(1)
+		}
+	}
+	return onFile, finish
+}
+
+// underWay says how far a copy is, how fast, and for how long it will go on if its size is known.
+func underWay(moved, size int64, took time.Duration) string {
+	rate := float64(moved) / max(took.Seconds(), 1e-3)
+	text := fmt.Sprintf("%v, %v/s", settings.Size(moved), settings.Size(rate))
+	if size > 0 && moved > 0 {
+		left := time.Duration(float64(size-moved) / rate * float64(time.Second))
+		text = fmt.Sprintf("%v of %v, %v/s, %v left", settings.Size(moved), settings.Size(size), settings.Size(rate), left.Round(time.Second))
+	}
+	return text
+}

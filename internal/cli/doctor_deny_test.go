@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+func TestDoctorReportsUnusableDenyFile(t *testing.T) {
+	dir := t.TempDir()
+	key, deny, bob := filepath.Join(dir, "cluster.key"), filepath.Join(dir, "deny"), filepath.Join(dir, "bob")
+	write(t, key, auth.Key{1}.Text())
+	write(t, deny, []byte(byteOrderMark+"name client/bob\r\n"))
+	mustRun(t, "credential", "bob", "--key", key, "-o", bob)
+	startNodes(t, 1, func(_ int, cfg *node.Config) {
+		cfg.Auth = auth.WithKey(auth.Key{1})
+		if err := cfg.Auth.Deny(files.OS(), deny); err != nil {
+			t.Fatal(err)
+		}
+	})
+	t.Setenv("FOCI_CREDENTIAL", key)
+	expect := func(finding string) {
+		t.Helper()
+		testwait.True(t, 20*time.Second, "foci doctor to report "+finding, func() bool {
+			_, out, errs := fociCommand(t, "doctor")
+			if finding == "" {
+				return errs == "" && !strings.Contains(out, "deny list")
+			}
+			return strings.Contains(out, "deny list: n1: ") && strings.Contains(out, finding)
+		})
+		if status, _, errs := fociCommand(t, "put", "docs/a", "--credential", bob); status == statusDone || !strings.Contains(errs, "denied") {
+			t.Errorf("with the finding %q, bob's put ends with status %d: %s", finding, status, errs)
+		}
+	}
+	expect("")
+	write(t, deny, []byte("# typo\nnmae client/bob\n"))
+	expect("line 2")
+	if err := os.Remove(deny); err != nil {
+		t.Fatal(err)
+	}
+	expect("deleted")
+	if err := os.Mkdir(deny, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	expect("cannot be read")
+	if err := os.Remove(deny); err != nil {
+		t.Fatal(err)
+	}
+	write(t, deny, []byte("name client/bob\n"))
+	expect("")
+}

@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
+)
+
+// usedLine is what du prints with --json, for each folder and for all.
+type usedLine struct {
+	Key     string `json:"key"` // a folder, or an object; "" for all
+	Objects int64  `json:"objects"`
+	Bytes   int64  `json:"bytes"`
+}
+
+func duCommand(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	c := &cobra.Command{
+		Use:   "du BUCKET[/PREFIX]",
+		Short: "Count the objects below a prefix, and their bytes, by folder",
+		Long: `Count the objects below PREFIX and their bytes, for each folder and object directly below it, and in all. That is their
+content: on the disks each replica takes as much, and what was replaced or removed lately takes space, too.
+
+The exit status is 3 if there is none.
+
+  foci du pictures
+  foci du pictures/2026/ --json`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			p, err := transfer.ParsePlace(remotePlace(args[0]))
+			if err != nil {
+				return err
+			}
+			return r.session(c.Context(), a, func(s *client.Session) error {
+				var all, one usedLine
+				for item, err := range s.List(c.Context(), p.Bucket, client.ListOptions{Prefix: p.Prefix()}) {
+					if err != nil {
+						return err
+					}
+					part, _, folder := strings.Cut(item.Key[len(p.Prefix()):], "/")
+					if folder {
+						part += "/"
+					}
+					if part != one.Key && one.Objects > 0 {
+						if err := a.printUsed(one); err != nil {
+							return err
+						}
+						one = usedLine{}
+					}
+					one = usedLine{part, one.Objects + 1, one.Bytes + item.Size}
+					all.Objects, all.Bytes = all.Objects+1, all.Bytes+item.Size
+				}
+				if one.Objects > 0 {
+					if err := a.printUsed(one); err != nil {
+						return err
+					}
+				}
+				if all.Objects == 0 && (p.Key != "" || !s.Client().HasBucket(p.Bucket)) {
+					return noneBelow(p.Bucket + "/" + p.Prefix())
+				}
+				return a.printUsed(all)
+			})
+		},
+	}
+	r.add(a, c)
+	r.addLevels(c, false)
+	return c
+}
+
+func (a *app) printUsed(l usedLine) error {
+	return a.print(l, func() error {
+		name := printable(l.Key)
+		if l.Key == "" {
+			name = "all"
+		}
+		return a.line("%10v  %9d  %s", settings.Size(l.Bytes), l.Objects, name)
+	})
+}

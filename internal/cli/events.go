@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+func eventsCommand(a *app) *cobra.Command {
+	var r remoteFlags
+	var follow bool
+	c := &cobra.Command{
+		Use:   "events",
+		Short: "Show what has changed on the nodes: peers, disks, layout, roles, certificates",
+		Long: `Show the last changes of the state of all nodes, the oldest first: peers that were unreachable and
+returned, disks that filled up or failed, new layouts, starts, ends and votes of nodes, and certificates. A node
+remembers some 500 since its start; its log has them, too. The times are those of the nodes' clocks.
+
+  foci events
+  foci events --follow        # and go on until Ctrl-C
+  foci events --json`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			cl, err := r.dial(c.Context())
+			if err != nil {
+				return err
+			}
+			defer func() { _ = hangUp(c.Context(), cl) }()
+			return a.events(c.Context(), cl, r.timeout, follow)
+		},
+	}
+	r.add(a, c)
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on with new events until interrupted")
+	return c
+}
+
+// eventsEvery is how often nodes are asked for new events.
+const eventsEvery = time.Second
+
+// nodeEvent is an event with its node.
+type nodeEvent struct {
+	Node string `json:"node"`
+	client.Event
+}
+
+func (a *app) events(ctx context.Context, c *client.Client, timeout time.Duration, follow bool) error {
+	seen, silent := map[foci.NodeID]time.Time{}, map[foci.NodeID]bool{}
+	for {
+		limited, cancel := context.WithTimeout(ctx, timeout)
+		all, err := c.Events(limited, seen)
+		cancel()
+		if ctx.Err() != nil || err != nil && !follow {
+			return err
+		}
+		var news []nodeEvent
+		for i := range all {
+			p := &all[i]
+			if p.Is == nil {
+				if !silent[p.ID] {
+					a.message("node %s tells no events: %s", p.Name, p.Error)
+				}
+				silent[p.ID] = true
+				continue
+			}
+			silent[p.ID] = false
+			for _, e := range *p.Is {
+				news, seen[p.ID] = append(news, nodeEvent{p.Name, e}), e.At
+			}
+		}
+		slices.SortStableFunc(news, func(x, y nodeEvent) int { return x.At.Compare(y.At) })
+		for i := range news {
+			if err := a.print(&news[i], func() error { return a.line("%s", shown(news[i].String())) }); err != nil {
+				return err
+			}
+		}
+		if !follow {
+			if len(news) == 0 && len(silent) > 0 {
+				return errReported
+			}
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(eventsEvery):
+		}
+	}
+}
+
+// String is the event as one line.
+func (e *nodeEvent) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s  %-8s %-5s %-11s %s", e.At.Local().Format("2006-01-02 15:04:05"), e.Node, e.Level, e.Part, e.What)
+	for _, k := range slices.Sorted(maps.Keys(e.About)) {
+		if k != "err" {
+			fmt.Fprintf(&b, " %s=%s", k, e.About[k])
+		}
+	}
+	if err := e.About["err"]; err != "" {
+		b.WriteString(": " + err) // last: it may be long
+	}
+	return b.String()
+}

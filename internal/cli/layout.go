@@ -1,0 +1,205 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+func layoutCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "layout",
+		Short: "Show who stores what, and what moves",
+		Long: `The layout says which backend of which node stores what. foci backend and foci node change it while the
+cluster runs.
+
+  foci layout show
+  foci layout history
+  foci layout export > layout.json
+  foci layout recover --dry-run`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(layoutShow(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
+	return c
+}
+
+func layoutShow(a *app) *cobra.Command {
+	return a.ask(&cobra.Command{
+		Use:   "show",
+		Short: "Show the layout: keepers, nodes, backends, and what moves",
+		Long: `Show the keepers, which are the nodes that decide on changes of the layout, by majority; the nodes; the
+backends, with the share of their group's objects that they store; and what moves. A backend that takes
+objects over is copying first; then it is merging: it has taken their place, and does not vote before it has all.
+
+  foci layout show
+  foci layout show --json`,
+	}, func(ctx context.Context, cl *client.Client) error {
+		l, err := cl.Layout(ctx)
+		if err != nil {
+			return err
+		}
+		addDirectories(ctx, cl, l)
+		return a.print(l, func() error { return a.showLayout(l) })
+	})
+}
+
+// directoryTimeout bounds how long layout show waits for nodes to report their directories.
+const directoryTimeout = 2 * time.Second
+
+// addDirectories fills in each backend directory that the layout omits, by asking the backend's
+// node.
+func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStatus) {
+	awaited := map[foci.NodeID]bool{}
+	for _, b := range l.Backends {
+		if b.Dir == "" {
+			awaited[b.Node] = true
+		}
+	}
+	if len(awaited) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
+	defer cancel()
+	for n := range cl.NodeStates(ctx) {
+		for i := range l.Backends {
+			b := &l.Backends[i]
+			if report := statusOf(b, l, []client.NodeStatus{n}).Report; report != nil && b.Dir == "" {
+				b.Dir = report.Dir
+			}
+		}
+		if delete(awaited, n.ID); len(awaited) == 0 {
+			return
+		}
+	}
+}
+
+func layoutExport(a *app) *cobra.Command {
+	return a.ask(&cobra.Command{
+		Use:   "export",
+		Short: "Print the layout as nodes keep it in layout.json",
+		Long: `Print the layout as nodes keep it in layout.json: for a backup, or for a node that has lost it.
+
+  foci layout export > layout.json`,
+	}, func(ctx context.Context, cl *client.Client) error {
+		l, err := cl.Layout(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = a.stdout.Write(l.Text)
+		return err
+	})
+}
+
+func (a *app) showLayout(l *client.LayoutStatus) error {
+	if err := a.line("cluster %s, epoch %d, default groups %s", l.Cluster, l.Epoch, layout.GroupList(l.DefaultGroups)); err != nil {
+		return err
+	}
+	if err := a.line(""); err != nil {
+		return err
+	}
+	var keepers, nodes [][]string
+	up := 0
+	for _, k := range l.Keepers {
+		if k.Up {
+			up++
+		}
+		keepers = append(keepers, []string{k.Name, keeperState(&k)})
+	}
+	for _, n := range l.Nodes {
+		state := "in the layout"
+		if n.Leaving {
+			state = "leaving"
+		}
+		nodes = append(nodes, []string{n.Name, n.ID.Short(), state, strings.Join(n.Addrs, " ")})
+	}
+	if 2*up <= len(l.Keepers) {
+		a.message("only %d of %d keepers are up: the layout stays as it is, and moves wait, until most of them are", up, len(l.Keepers))
+	}
+	if err := a.tables(
+		section{"KEEPER STATE", keepers}, section{"NODE ID STATE ADDRESSES", nodes},
+		section{"BACKEND NODE GROUP WEIGHT SHARE DIRECTORY", backendRows(l)},
+	); err != nil || len(l.Moves) == 0 {
+		return err
+	}
+	if err := a.line(""); err != nil {
+		return err
+	}
+	return a.moves(l.Moves)
+}
+
+// section is a table among others.
+type section struct {
+	header string
+	rows   [][]string
+}
+
+// tables prints those that have rows, with an empty line between them.
+func (a *app) tables(all ...section) error {
+	for i, s := range all {
+		if len(s.rows) == 0 {
+			continue
+		}
+		if i > 0 {
+			if err := a.line(""); err != nil {
+				return err
+			}
+		}
+		if err := a.table(s.header, s.rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func keeperState(k *client.KeeperStatus) string {
+	switch {
+	case !k.Up:
+		return "down"
+	case k.Leader:
+		return "leader"
+	case !k.Joined:
+		return "joining"
+	}
+	return "up"
+}
+
+func backendRows(l *client.LayoutStatus) (rows [][]string) {
+	for _, b := range l.Backends {
+		dir := cmp.Or(b.Dir, "unknown") // its node does not answer
+		rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir})
+	}
+	return rows
+}
+
+// moves prints what moves, and what it waits for.
+func (a *app) moves(moves []client.MoveReport) error {
+	var rows [][]string
+	for _, m := range moves {
+		a.complainMove(m.Node, &m)
+		rows = append(rows, []string{m.Backend.Short(), m.Node, strconv.Itoa(int(m.Group)), moveState(&m), percent(m.Share), strconv.FormatInt(m.Objects, 10), orDash(m.Began)})
+	}
+	return a.table("TO NODE GROUP STATE SHARE OBJECTS SINCE", rows)
+}
+
+func moveState(m *client.MoveReport) string {
+	if m.Merging {
+		return "merging"
+	}
+	return "copying"
+}
+
+// complainMove prints what a move waits for.
+func (a *app) complainMove(node string, m *client.MoveReport) {
+	if m.Why != "" {
+		a.message("backend %s of node %s, group %d: waits: %s", m.Backend.Short(), node, m.Group, m.Why)
+	}
+}

@@ -1,0 +1,290 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+// changeFlags are the flags of a command that changes the layout.
+type changeFlags struct {
+	remoteFlags
+	dry, yes, wait bool
+}
+
+// request is what such a command asks for.
+type request struct {
+	client.LayoutChange
+	ends string // what the change removes or gives up, for the question whether to do it; empty: nothing
+}
+
+// change makes a command that changes the layout. ask makes the request from the present one.
+func (a *app) change(c *cobra.Command, ask func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*request, error)) *cobra.Command {
+	s := changeFlags{remoteFlags: remoteFlags{each: true}}
+	c.Long += `
+
+Objects move by themselves, and can be read and written meanwhile. It needs the credential of an
+administrator: admin.credential of foci init.`
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return s.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			l, err := s.layout(ctx, cl)
+			if err != nil {
+				return err
+			}
+			q, err := ask(ctx, cl, l, args)
+			if err != nil {
+				return err
+			}
+			q.Why = commandLine()
+			return a.changeLayout(ctx, cl, &s, l, q)
+		})
+	}
+	f := c.Flags()
+	f.BoolVar(&s.dry, "dry-run", false, "only show what would move")
+	f.BoolVar(&s.yes, "yes", false, "do not ask before something is removed")
+	f.BoolVar(&s.wait, "wait", false, "wait until all that moves has moved")
+	s.add(a, c)
+	return c
+}
+
+// withClient calls do with a client.
+func (r *remoteFlags) withClient(ctx context.Context, do func(context.Context, *client.Client) error) error {
+	cl, err := r.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = hangUp(ctx, cl) }()
+	return do(ctx, cl)
+}
+
+// layout asks for the layout.
+func (r *remoteFlags) layout(ctx context.Context, cl *client.Client) (*client.LayoutStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	return cl.Layout(ctx)
+}
+
+func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlags, l *client.LayoutStatus, q *request) error {
+	one := func(do func(context.Context, *client.LayoutChange) (*client.LayoutPlan, error)) (*client.LayoutPlan, error) {
+		ctx, cancel := context.WithTimeout(ctx, s.timeout)
+		defer cancel()
+		return do(ctx, &q.LayoutChange)
+	}
+	if asks := q.ends != "" && !s.yes; s.dry || asks {
+		plan, err := one(cl.PlanLayout)
+		switch {
+		case err != nil:
+			return err
+		case s.dry:
+			return a.printPlan(l, plan, "would move")
+		case !a.asksUser():
+			return usagef("%s: say --yes to do it, or --dry-run to see what would move", q.ends)
+		}
+		if err := a.printPlan(l, plan, "will move"); err != nil {
+			return err
+		}
+		if err := a.confirm(ctx, q.ends); err != nil {
+			return err
+		}
+	}
+	done, err := one(cl.ChangeLayout)
+	if err != nil {
+		return err
+	}
+	if err := a.printPlan(l, done, "moves now"); err != nil || !s.wait {
+		return err
+	}
+	return a.awaitMoves(ctx, cl, s, done, q)
+}
+
+// confirm asks a question on the terminal.
+func (a *app) confirm(ctx context.Context, ends string) error {
+	a.message("%s. Go on? [y/N]", ends)
+	answer := make(chan string, 1)
+	go func() {
+		text, _ := bufio.NewReader(a.stdin).ReadString('\n')
+		answer <- strings.ToLower(strings.TrimSpace(text))
+	}()
+	select {
+	case text := <-answer:
+		if text == "y" || text == "yes" {
+			return nil
+		}
+	case <-ctx.Done():
+	}
+	return foci.Errorf(foci.Canceled, "nothing was changed")
+}
+
+// printPlan prints what a change moves.
+func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, moves string) error {
+	return a.print(p, func() error {
+		if len(p.Transfers) == 0 {
+			return a.line("nothing %s; layout epoch %d", moves, p.Epoch)
+		}
+		var rows [][]string
+		var objects, bytes uint64
+		for _, t := range p.Transfers {
+			from := backendName(l, t.From)
+			if t.From == t.To {
+				from = "other groups"
+			}
+			objects, bytes = objects+t.Objects, bytes+t.Bytes
+			rows = append(rows, []string{
+				strconv.Itoa(int(t.Group)), from, backendName(l, t.To), percent(t.Share),
+				strconv.FormatUint(t.Objects, 10), settings.Size(t.Bytes).String(),
+			})
+		}
+		if err := a.table("GROUP FROM TO SHARE OBJECTS BYTES", rows); err != nil {
+			return err
+		}
+		return a.line("about %d objects, %v, %s; it takes some %s; layout epoch %d", objects, settings.Size(bytes), moves, formatAge(takes(l, p)), p.Epoch)
+	})
+}
+
+// A backend takes over about as much in a second while nothing else is known.
+const (
+	usualBytes   = 32 << 20
+	usualObjects = 2000
+)
+
+// takes estimates how long a plan takes: as long as the backend that gets most. Moves that
+// run say how fast that is.
+func takes(l *client.LayoutStatus, p *client.LayoutPlan) time.Duration {
+	objects, bytes := map[foci.BackendID]float64{}, map[foci.BackendID]float64{}
+	for _, t := range p.Transfers {
+		objects[t.To] += float64(t.Objects)
+		bytes[t.To] += float64(t.Bytes)
+	}
+	rate := 0.0
+	for _, m := range l.Moves {
+		if age := time.Since(m.Began); !m.Began.IsZero() && age > time.Second {
+			rate = max(rate, float64(m.Objects)/age.Seconds())
+		}
+	}
+	longest := 1.0
+	for to := range objects {
+		if rate > 0 {
+			longest = max(longest, objects[to]/rate)
+		} else {
+			longest = max(longest, objects[to]/usualObjects, bytes[to]/usualBytes)
+		}
+	}
+	return time.Duration(longest) * time.Second
+}
+
+// awaitMoves waits until a change is complete.
+func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags, done *client.LayoutPlan, q *request) error {
+	var total uint64
+	for _, t := range done.Transfers {
+		total += t.Objects
+	}
+	p := a.progress(int64(total))
+	defer p.done()
+	for {
+		l, err := s.layout(ctx, cl)
+		switch {
+		case ctx.Err() != nil:
+			return foci.Errorf(foci.Canceled, "given up: %w; the moves go on: foci layout show shows them", context.Cause(ctx))
+		case err != nil && !passes(err):
+			return err
+		case err == nil && l.Epoch >= done.Epoch:
+			left := pending(l, done, q)
+			if left == nil {
+				return nil
+			}
+			p.show(left)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(taskLook):
+		}
+	}
+}
+
+// passes reports whether an error may be gone soon: a node is being restarted.
+func passes(err error) bool {
+	k := foci.KindOf(err)
+	return k == foci.Unreachable || k == foci.Busy || k == foci.NotReady || errors.Is(err, context.DeadlineExceeded)
+}
+
+// pending is the moves of a change that are not done; nil: the change is complete.
+func pending(l *client.LayoutStatus, done *client.LayoutPlan, q *request) []client.MoveReport {
+	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m client.MoveReport) bool {
+		return !slices.ContainsFunc(done.Transfers, func(t client.Transfer) bool { return t.To == m.Backend })
+	})
+	stays := slices.ContainsFunc(l.Nodes, func(n client.LayoutNode) bool { return slices.Contains(q.RemoveNodes, n.ID) }) ||
+		slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool { return slices.Contains(q.Remove, b.ID) })
+	if len(left) == 0 && !stays {
+		return nil
+	}
+	return left
+}
+
+// findNode finds a node of the layout by its name, or by the beginning of its id.
+func findNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
+	var found []*client.LayoutNode
+	for i := range l.Nodes {
+		n := &l.Nodes[i]
+		if n.Name == text {
+			return n, nil
+		}
+		if begins(n.ID.String(), text) {
+			found = append(found, n)
+		}
+	}
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	return nil, unclear("node", text, len(found), "foci layout show lists the nodes; foci node add adds one")
+}
+
+// findBackend finds a backend of the layout by the beginning of its id.
+func findBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, error) {
+	var found []*client.LayoutBackend
+	for i := range l.Backends {
+		if begins(l.Backends[i].ID.String(), text) {
+			found = append(found, &l.Backends[i])
+		}
+	}
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	return nil, unclear("backend", text, len(found), "foci backend ls lists the backends")
+}
+
+// begins reports whether an id begins with some digits, with or without hyphens.
+func begins(id, text string) bool {
+	plain := strings.ReplaceAll(text, "-", "")
+	return plain != "" && strings.HasPrefix(strings.ReplaceAll(id, "-", ""), strings.ToLower(plain))
+}
+
+func unclear(what, text string, found int, fix string) error {
+	e := &foci.Error{Kind: foci.NotFound, Where: what + " " + foci.Clip(text), Msg: "is not in the layout", Fix: fix}
+	if found > 1 {
+		e.Kind, e.Msg, e.Fix = foci.Invalid, fmt.Sprintf("stands for %d of them", found), "write more digits of the id"
+	}
+	return e
+}
+
+// backendName is a backend for people.
+func backendName(l *client.LayoutStatus, id foci.BackendID) string {
+	for i := range l.Backends {
+		if b := &l.Backends[i]; b.ID == id {
+			return id.Short() + " (" + b.Name + ")"
+		}
+	}
+	return id.Short() + " (new)"
+}
+
+func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 1, 64) + "%" }

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// The layout of a test cluster names no directories, like the layout entry of a node that was
+// added without --dir.
+func TestLayoutShowsDirectoryThatNodeChose(t *testing.T) {
+	c := startNodes(t, 2, nil)
+	dir := func(i int) string {
+		at := slices.IndexFunc(c.Layout.Backends, func(b layout.Backend) bool { return b.Node == c.Nodes[i].ID() })
+		return filepath.Join(c.Dir(i), "backend-"+c.Layout.Backends[at].ID.Short())
+	}
+	if out, _ := mustRun(t, "layout", "show"); !strings.Contains(out, dir(0)) || !strings.Contains(out, dir(1)) {
+		t.Errorf("want %s and %s in\n%s", dir(0), dir(1), out)
+	}
+	if err := c.Stop(1); err != nil {
+		t.Fatal(err)
+	}
+	if out, _ := mustRun(t, "layout", "show"); !strings.Contains(out, dir(0)) || !strings.Contains(out, " unknown\n") {
+		t.Errorf("want %s and an unknown directory in\n%s", dir(0), out)
+	}
+}
+
+func TestEmptiedNodeAsksForLayoutExport(t *testing.T) {
+	initTLS(t)
+	if err := os.Remove("layout.json"); err != nil {
+		t.Fatal(err)
+	}
+	status, _, errs := fociCommand(t, "serve", "--cluster", "home", "--name", "a", "--dir", "node", "--key", "cluster.key")
+	if want := "foci layout export"; status == statusDone || !strings.Contains(errs, want) || !strings.Contains(errs, filepath.Join("node", "layout.json")) {
+		t.Errorf("status %d, want %q and the path of the layout in %s", status, want, errs)
+	}
+}

@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/otlp"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/s3"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// faces are the listeners of a node that are not the mesh's.
+type faces struct {
+	metrics *metrics.Server // nil: none
+	s3      *s3.Server      // nil: none
+
+	traces *otlp.Exporter // nil: none
+
+	pair *atomic.Pointer[tls.Certificate] // of s3; nil: it has none
+}
+
+// reload reads the certificate of S3 again.
+func (f *faces) reload(c *settings.Node) error {
+	if f.pair == nil || c.S3.Cert == "" {
+		return nil
+	}
+	pair, err := loadKeyPair(c.S3.Cert, c.S3.Key)
+	if err != nil {
+		return foci.Errorf(foci.Invalid, "s3: %w", err)
+	}
+	f.pair.Store(&pair)
+	return nil
+}
+
+// maxPEMFile bounds the certificate chain and the private key of the S3 gateway, in bytes.
+const maxPEMFile = 4 << 20
+
+// loadKeyPair is like [tls.LoadX509KeyPair], but also accepts byte order marks and UTF-16.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	var pem [2][]byte
+	for i, path := range []string{certFile, keyFile} {
+		var err error
+		if pem[i], err = files.ReadTextFile(files.OS(), path, maxPEMFile); err != nil {
+			return tls.Certificate{}, &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: vfs.Cause(err)}
+		}
+	}
+	return tls.X509KeyPair(pem[0], pem[1])
+}
+
+// openFaces opens those of the configuration, and S3 at ifFree if nothing else does and
+// that address is free.
+func openFaces(c *settings.Node, ifFree string, served *node.Node, token *metrics.Token, log *slog.Logger) (f faces, err error) {
+	n := &measured{Node: served}
+	if c.Metrics != "" {
+		var also []func(*http.ServeMux, *metrics.Token)
+		if c.Profiles {
+			also = append(also, metrics.Profiles)
+		}
+		if f.metrics, err = metrics.Serve(c.Metrics, token, n, log, also...); err != nil {
+			return f, err
+		}
+	}
+	at := *c
+	if at.S3.Listen == "" {
+		at.S3.Listen = ifFree
+	}
+	if at.S3.Listen == "" {
+		return f, nil
+	}
+	f.s3, err = f.serveS3(&at, n, log)
+	switch {
+	case err == nil:
+	case c.S3.Listen == "" && foci.KindOf(err) == foci.Busy:
+		log.Info("S3 is not served", "err", err)
+		err = nil
+	default:
+		err = errors.Join(err, f.Close())
+	}
+	return f, err
+}
+
+// serveS3 serves S3 by the node's own place in the mesh.
+func (f *faces) serveS3(c *settings.Node, n *measured, log *slog.Logger) (*s3.Server, error) {
+	keys, err := c.Keys(log)
+	if err != nil {
+		return nil, err
+	}
+	own, err := client.Of(n.Peer())
+	if err != nil {
+		return nil, err
+	}
+	if c.Traces != "" {
+		f.traces = otlp.New(c.Traces, own.Trace, log)
+		n.traces = f.traces
+	}
+	session := own.Session(client.SessionOptions{})
+	cfg := s3.Config{
+		Listen: c.S3.Listen, Domain: c.S3.Domain, Log: event.Of(log, event.S3),
+		Session: session, Ready: func() bool { return n.Peer().Layout() != nil },
+		Clients: account.NewBook(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
+	}
+	if c.S3.Cert != "" {
+		f.pair = new(atomic.Pointer[tls.Certificate])
+		if err := f.reload(c); err != nil {
+			return nil, err
+		}
+		current := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.pair.Load(), nil }
+		cfg.TLS = &tls.Config{GetCertificate: current, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	}
+	return s3.Serve(cfg)
+}
+
+// s3Addr is where S3 is served; "" for nowhere.
+func (f *faces) s3Addr() string {
+	if f.s3 == nil {
+		return ""
+	}
+	return f.s3.Addr().String()
+}
+
+// Close closes the listeners.
+func (f *faces) Close() error {
+	var errs []error
+	if f.s3 != nil {
+		errs = append(errs, f.s3.Close())
+	}
+	if f.traces != nil {
+		f.traces.Close()
+	}
+	if f.metrics != nil {
+		errs = append(errs, f.metrics.Close())
+	}
+	return errors.Join(errs...)
+}

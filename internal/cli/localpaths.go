@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci/internal/cli/transfer"
+)
+
+// pathFlags are the flags whose value is the path of a file or directory.
+var pathFlags = []string{"ca", "ca-key", "config", "credential", "dir", "key", "metrics-token", "nodes", "out", "secret"}
+
+// checkPathFlags refuses a URL in a flag that takes a path. It runs before every command.
+func checkPathFlags(c *cobra.Command, _ []string) (err error) {
+	c.Flags().Visit(func(f *pflag.Flag) {
+		isObjectKey := c.Name() == "route" && f.Name == "key"
+		if slices.Contains(pathFlags, f.Name) && !isObjectKey {
+			err = cmp.Or(err, checkLocalPath("--"+f.Name, f.Value.String()))
+		}
+	})
+	return err
+}
+
+// directoryArg accepts one argument, the path of a directory.
+func directoryArg(c *cobra.Command, args []string) error {
+	if err := usageArgs(cobra.ExactArgs(1))(c, args); err != nil {
+		return err
+	}
+	return checkLocalPath("DIR", args[0])
+}
+
+// checkLocalPath refuses a URL, which the operating system would take for a relative path.
+// The argument what names the path in the error.
+func checkLocalPath(what, path string) error {
+	if scheme := transfer.SchemeOf(path); scheme != "" {
+		return usagef("%s must be a local path, and %.40s is a URL scheme; if a local folder has that name, put ./ before it", what, scheme)
+	}
+	return nil
+}

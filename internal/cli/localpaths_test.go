@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+)
+
+func TestUnknownSchemeIsRefused(t *testing.T) {
+	startNodes(t, 1, nil)
+	mustRun(t, "put", "docs/dir/a")
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"cp foci://docs/dir/a URL", "cp -r foci://docs/dir URL", "cp URL foci://docs/b", "cp - URL", "cp URL -",
+		"sync foci://docs/dir URL", "sync URL foci://docs/dir", "mv docs/dir/a URL", "mv URL docs/b",
+		"get URL", "get docs/dir/a -o URL", "put URL", "put docs/b URL", "append docs/b URL",
+		"rm URL", "rm -r --yes URL", "ls URL", "du URL", "stat URL", "history URL",
+		"backup URL", "backup --verify URL", "restore URL", "man URL",
+		"init --nodes URL", "init --nodes - --out URL", "credential bob --key URL", "user add bob --secret URL",
+	} {
+		for _, url := range []string{"s3://docs/copy", "GS://docs/copy", "file:///docs/copy"} {
+			status, _, errs := fociCommand(t, strings.Fields(strings.ReplaceAll(line, "URL", url))...)
+			if scheme, _, _ := strings.Cut(url, "://"); status != statusUsage || !strings.Contains(errs, scheme+"://") {
+				t.Errorf("foci %s with %s: status %d: %s", line, url, status, errs)
+			}
+		}
+	}
+	for _, line := range []string{"backup foci://docs/saved", "get docs/dir/a -o foci://docs/b", "put docs/b foci://docs/dir/a"} {
+		if status, _, errs := fociCommand(t, strings.Fields(line)...); status != statusUsage || !strings.Contains(errs, "local path") {
+			t.Errorf("foci %s: status %d: %s", line, status, errs)
+		}
+	}
+	if made, err := os.ReadDir("."); err != nil || len(made) > 0 {
+		t.Errorf("the refused commands made %v, %v", made, err)
+	}
+}
+
+func TestURLInNodesFileIsRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "nodes.toml", []byte(strings.Replace(oneNode, "/srv/", "s3://", 1)))
+	if status, _, errs := fociCommand(t, "init", "--nodes", "nodes.toml"); status != statusUsage || !strings.Contains(errs, "s3://") {
+		t.Errorf("status %d: %s", status, errs)
+	}
+}
+
+func TestKeyMayContainAURL(t *testing.T) {
+	startNodes(t, 1, nil)
+	const key = "cache/https://example.com/page"
+	mustRun(t, "put", key)
+	mustRun(t, "cp", "foci://"+key, "FOCI://"+key+"2")
+	mustRun(t, "mv", key+"2", key+"3")
+	if out, _ := mustRun(t, "ls", "cache/https://example.com/"); !strings.Contains(out, "page3") {
+		t.Errorf("ls prints %q", out)
+	}
+	mustRun(t, "route", "--key", "foci://"+key)
+	mustRun(t, "rm", key)
+}
+
+// TestEveryPathFlagRefusesURLs finds the flags that take a local path by their help text.
+func TestEveryPathFlagRefusesURLs(t *testing.T) {
+	isPath := regexp.MustCompile(`\b(file|directory|folder)\b`)
+	found := 0
+	for _, c := range documented(rootCommand(&app{})) {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() != "string" || !isPath.MatchString(f.Usage) {
+				return
+			}
+			found++
+			if err := c.Flags().Set(f.Name, "s3://docs/a"); err != nil {
+				t.Fatal(err)
+			}
+			if hook := c.Root().PersistentPreRunE; hook == nil || hook(c, nil) == nil {
+				t.Errorf("%s --%s accepts a URL", c.CommandPath(), f.Name)
+			}
+			if err := c.Flags().Set(f.Name, ""); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	if found < 20 {
+		t.Errorf("found only %d flags that take a path", found)
+	}
+}

@@ -1,0 +1,193 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/lock"
+)
+
+func lockCommand(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	l := locking{app: a}
+	c := &cobra.Command{
+		Use:   "lock NAME -- COMMAND…",
+		Short: "Run a command while a lock is held",
+		Long: `Wait for the lock NAME, which is bucket/key, run a command while it is held, and exit with the status
+of the command. Its environment has FOCI_FENCE=NAME:TOKEN. Those that wait are served in order.
+
+If this process is killed or stopped, or reaches too few nodes, others take the lock over after --ttl. The command is
+then ended, but it may go on for a moment, or on a machine that was asleep. What it stores with --fence is safe:
+after another holder has stored an object, the older token is refused.
+
+  foci lock jobs/nightly -- ./report.sh
+  foci lock jobs/nightly --wait 0s -- ./report.sh         # exit with 1 if another one runs
+  foci lock jobs/nightly -- sh -c 'date | foci put --fence "$FOCI_FENCE" reports/last'`,
+		Args: func(c *cobra.Command, args []string) error {
+			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
+				return usagef("want NAME -- COMMAND…; see %s --help", c.CommandPath())
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := parseName(args[0])
+			if err != nil {
+				return err
+			}
+			l.waits = !c.Flags().Changed("wait")
+			return r.session(c.Context(), a, func(s *client.Session) error { return l.run(c.Context(), s, name, args[1:]) })
+		},
+	}
+	r.add(a, c)
+	c.Flags().DurationVar(&l.ttl, "ttl", 10*time.Second, "others take the lock over when this process was not heard of for so long, 1s to 1h")
+	c.Flags().DurationVar(&l.wait, "wait", 0, "how long to wait for the lock (default: as long as it takes)")
+	return c
+}
+
+// locking is one run of foci lock.
+type locking struct {
+	*app
+	ttl   time.Duration
+	wait  time.Duration
+	waits bool // without end
+}
+
+const (
+	unlockWithin = 5 * time.Second // then the lock is left to its TTL
+	killAfter    = 5 * time.Second // a command that goes on after the lock was lost
+)
+
+func (l *locking) run(ctx context.Context, store *client.Session, name foci.Name, command []string) error {
+	path, err := exec.LookPath(command[0])
+	if err != nil {
+		return usagef("%w", err)
+	}
+	s, err := lock.NewSession(ctx, store, name.Bucket, l.ttl)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockWithin)
+		defer cancel()
+		_ = s.Close(end) // if it fails the session ends after its TTL
+	}()
+	held, err := l.acquire(ctx, s.Mutex(name.Key))
+	if err != nil {
+		return err
+	}
+	status := l.child(held, path, command)
+	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockWithin)
+	defer cancel()
+	if err := held.Unlock(end); err != nil {
+		l.message("%v", err)
+	}
+	return status
+}
+
+func (l *locking) acquire(ctx context.Context, m *lock.Mutex) (*lock.Held, error) {
+	switch {
+	case l.waits:
+		return m.Lock(ctx)
+	case l.wait <= 0:
+		return m.TryLock(ctx)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, l.wait, errors.New("the time of --wait is over"))
+	defer cancel()
+	return m.Lock(ctx)
+}
+
+// child runs the command until it ends, and passes signals on to it.
+func (l *locking) child(held *lock.Held, path string, command []string) error {
+	l.allow(24 * 365 * time.Hour) // after a signal the command decides when it ends
+	signals := make(chan os.Signal, 8)
+	signal.Notify(signals, forwardedSignals...)
+	defer signal.Stop(signals)
+	cmd := &exec.Cmd{Path: path, Args: command, Stdin: l.stdin, Stdout: l.stdout, Stderr: l.stderr, SysProcAttr: endsWithParent()}
+	cmd.Env = append(os.Environ(), "FOCI_FENCE="+held.Fence().String())
+	ended, started := make(chan error, 1), make(chan error)
+	var guarded guardedProcess
+	go func() {
+		runtime.LockOSThread() // the command is told when this thread ends, not the process
+		var err error
+		guarded, err = startGuarded(cmd)
+		started <- err
+		if err == nil {
+			ended <- cmd.Wait()
+		}
+	}()
+	if err := <-started; err != nil {
+		return usagef("%w", err)
+	}
+	defer guarded.release()
+	lost := held.Done()
+	for {
+		select {
+		case s := <-signals:
+			signal.Notify(signals, forwardedSignals...) // main resets them after the first
+			if s != os.Interrupt || !onTerminal() {
+				_ = cmd.Process.Signal(s) // it may have ended
+			}
+		case <-lost:
+			l.message("the lock is lost, so the command is ended: this process reached too few nodes for %v", l.ttl)
+			lost = nil
+			guarded.terminate()
+			defer time.AfterFunc(killAfter, func() { _ = cmd.Process.Kill() }).Stop()
+		case err := <-ended:
+			var exit *exec.ExitError
+			switch {
+			case errors.As(err, &exit):
+				return commandEnded(childStatus(exit))
+			case err == nil && lost == nil:
+				return errReported
+			}
+			return err
+		}
+	}
+}
+
+// startGuarded starts a command. If guardProcess fails, startGuarded kills the command, because the
+// command could otherwise keep running after the lock is lost.
+func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
+	if err := cmd.Start(); err != nil {
+		return guardedProcess{}, err
+	}
+	guarded, err := guardProcess(cmd.Process)
+	if err != nil {
+		_ = cmd.Process.Kill() // it may have ended
+		_ = cmd.Wait()         // reports the kill
+		return guarded, fmt.Errorf("%s was stopped, because foci could not ensure that it stops when the lock is lost: %w", cmd.Path, err)
+	}
+	return guarded, nil
+}
+
+// onTerminal reports whether a terminal has sent Ctrl-C to the command as well.
+func onTerminal() bool {
+	in, err := os.Stdin.Stat()
+	null, none := os.Stat(os.DevNull)
+	return err == nil && in.Mode()&os.ModeCharDevice != 0 && (none != nil || !os.SameFile(in, null))
+}
+
+// commandEnded is the exit status of a command that foci has run, if that is not 0.
+type commandEnded int
+
+func (e commandEnded) Error() string {
+	return fmt.Sprintf("the command has ended with status %d", int(e))
+}
+
+func childStatus(e *exec.ExitError) int {
+	if w, ok := e.Sys().(syscall.WaitStatus); ok && w.Signaled() {
+		return statusSignal + int(w.Signal())
+	}
+	return e.ExitCode()
+}

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// description is the metadata that put and cp give to objects, as S3 clients know it.
+type description struct {
+	contentType string
+	pairs       []string // name=value
+}
+
+func (d *description) add(c *cobra.Command) {
+	c.Flags().StringVar(&d.contentType, "content-type", "", "media type of the content, like text/html; S3 clients see it")
+	c.Flags().StringArrayVar(&d.pairs, "meta", nil, "metadata of the object, NAME=VALUE; repeatable; S3 clients see x-amz-meta-NAME")
+}
+
+// maxMetadata is how many bytes of names and values S3 clients accept.
+const maxMetadata = 2 << 10
+
+// encode returns the metadata as it is stored; nil if there is none.
+func (d *description) encode() ([]byte, error) {
+	if d.contentType == "" && len(d.pairs) == 0 {
+		return nil, nil
+	}
+	if strings.ContainsFunc(d.contentType, unprintable) {
+		return nil, usagef("--content-type %.80q: want printable characters", d.contentType)
+	}
+	a := objmeta.Attributes{ContentType: d.contentType, Metadata: map[string]string{}}
+	size := 0
+	for _, p := range d.pairs {
+		name, value, ok := strings.Cut(p, "=")
+		name = strings.ToLower(name) // names are parts of HTTP headers
+		if !ok || name == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_.-") != "" || strings.ContainsFunc(value, unprintable) {
+			return nil, usagef("--meta %.80q: want NAME=VALUE, the name of letters, digits, '.', '_' and '-'", p)
+		}
+		a.Metadata[name] = value
+		size += len(name) + len(value)
+	}
+	if size > maxMetadata {
+		return nil, usagef("--meta: %d bytes of names and values, at most %d", size, maxMetadata)
+	}
+	return a.Encode()
+}
+
+// described is the part of an object's metadata that foci stat shows.
+type described struct {
+	ContentType        string            `json:"content_type,omitempty"`
+	ContentEncoding    string            `json:"content_encoding,omitempty"`
+	ContentLanguage    string            `json:"content_language,omitempty"`
+	ContentDisposition string            `json:"content_disposition,omitempty"`
+	CacheControl       string            `json:"cache_control,omitempty"`
+	Expires            string            `json:"expires,omitempty"`
+	Tags               string            `json:"tags,omitempty"`
+	Metadata           map[string]string `json:"metadata,omitempty"`
+}
+
+func describe(info *client.Info) described {
+	a := objmeta.Of(info)
+	return described{
+		a.ContentType, a.ContentEncoding, a.ContentLanguage, a.ContentDisposition,
+		a.CacheControl, a.Expires, a.Tags, a.Metadata,
+	}
+}
+
+// rows are the lines of foci stat, for what is set.
+func (d *described) rows() (rows [][]string) {
+	for _, r := range [][]string{
+		{"content-type", d.ContentType},
+		{"content-encoding", d.ContentEncoding},
+		{"content-language", d.ContentLanguage},
+		{"content-disposition", d.ContentDisposition},
+		{"cache-control", d.CacheControl},
+		{"expires", d.Expires},
+		{"tags", d.Tags},
+	} {
+		if r[1] != "" {
+			rows = append(rows, r)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.Metadata)) {
+		rows = append(rows, []string{"meta", name + "=" + d.Metadata[name]})
+	}
+	return rows
+}

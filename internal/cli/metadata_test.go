@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"bytes"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// TestBothDoorsShowTheSameMetadata: S3 clients see what foci put gave an object, and foci stat what
+// an S3 client did.
+func TestBothDoorsShowTheSameMetadata(t *testing.T) {
+	d := description{contentType: "text/html", pairs: []string{"Author=ada", "note=a=b, c"}}
+	meta, err := d.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := http.Header{}
+	objmeta.Of(&client.Info{Meta: meta}).Show(h, &client.Info{}, nil)
+	name := "author" // S3 clients see it as it is, not as headers are written
+	if got := h["X-Amz-Meta-"+name]; h.Get("Content-Type") != "text/html" || len(got) != 1 || got[0] != "ada" {
+		t.Errorf("an S3 client sees %v", h)
+	}
+	a, err := objmeta.FromHeaders(http.Header{"Content-Type": {"text/css"}, "Cache-Control": {"no-store"}, "X-Amz-Meta-Author": {"bob"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if meta, err = a.Encode(); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	show := &app{stdout: &out}
+	if err := show.printInfo(foci.Name{Bucket: "docs", Key: "a"}, client.Info{Meta: meta}); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"content-type   text/css", "cache-control  no-store", "meta           author=bob"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("foci stat shows %q, want %q", out.String(), want)
+		}
+	}
+}
+
+// TestMetadataThatNoHeaderCanCarryIsRefused: an S3 client could not read the object.
+func TestMetadataThatNoHeaderCanCarryIsRefused(t *testing.T) {
+	for _, pair := range []string{"", "a", "=b", "a b=c", "a:=c", "a=b\nc", "a=" + strings.Repeat("x", maxMetadata)} {
+		d := description{pairs: []string{pair}}
+		if _, err := d.encode(); exitStatus(err) != statusUsage {
+			t.Errorf("%.20q: %v", pair, err)
+		}
+	}
+	if meta, err := (&description{}).encode(); meta != nil || err != nil {
+		t.Errorf("without flags: %q, %v", meta, err)
+	}
+}
+
+// tried is an error that knows its attempts.
+type tried struct{}
+
+func (tried) Error() string  { return "it did not answer" }
+func (tried) Detail() string { return "attempt 1 after 0s by table 7" }
+
+// TestVerboseShowsEveryAttempt: the short error has one line for each replica.
+func TestVerboseShowsEveryAttempt(t *testing.T) {
+	err := &foci.Error{Kind: foci.NoQuorum, Op: "put", Err: foci.Replicas{{Group: 1}, {Group: 2, Err: tried{}}}}
+	for verbose, want := range map[bool]string{
+		false: "",
+		true:  "\n  attempts at group 2: attempt 1 after 0s by table 7\n",
+	} {
+		var out bytes.Buffer
+		a := &app{stderr: &out, verbose: verbose}
+		a.failed(err, statusFailed)
+		if got := out.String(); !strings.HasSuffix(got, want) || strings.Contains(got, "attempt") != verbose {
+			t.Errorf("verbose %v: %q", verbose, got)
+		}
+	}
+}

@@ -1,0 +1,23 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestErrorsNameNodes(t *testing.T) {
+	c := startNodes(t, 2, nil)
+	mustRun(t, "put", "docs/a")
+	if err := c.Stop(1); err != nil {
+		t.Fatal(err)
+	}
+	id := c.Layout.Nodes[1].ID.Short()
+	for _, line := range []string{"get docs/a -v", "get docs/a --json", "ls docs", "get docs/a --trace"} {
+		status, _, errs := fociCommand(t, append(strings.Fields(line), "--timeout", "1s")...)
+		errs, _, _ = strings.Cut(errs, `"replicas":`) // each replica has its name in a field
+		rest := strings.ReplaceAll(errs, "n2 ("+id+")", "")
+		if status == statusDone || strings.Contains(rest, id) {
+			t.Errorf("foci %s: status %d, and node %s has no name in\n%s", line, status, id, errs)
+		}
+	}
+}

@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+// ask makes a command that asks the cluster one question and prints the answer.
+func (a *app) ask(c *cobra.Command, do func(context.Context, *client.Client) error) *cobra.Command {
+	var r remoteFlags
+	c.Args = usageArgs(cobra.NoArgs)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		ctx, cancel := context.WithTimeout(c.Context(), max(r.timeout, 0))
+		defer cancel()
+		cl, err := r.dial(ctx)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = hangUp(ctx, cl) }()
+		return do(ctx, cl)
+	}
+	r.add(a, c)
+	return c
+}
+
+func nodesCommand(a *app) *cobra.Command {
+	return a.ask(&cobra.Command{
+		Use:   "nodes",
+		Short: "List the nodes, their roles and groups, and whether they answer",
+		Long: `List the nodes with their roles, groups and addresses, and the state of those that answer:
+what they store, what is free on the fullest of their disks, the versions of their binary and of the protocol,
+like 1-2, for an upgrade node by node, how many requests for objects they have served since their start, the time
+within which 99 of 100 were answered, and the epoch of their layout. Of a node that does not answer it says for how
+long, and why. A node that is filling takes over objects from others, as foci layout show tells.
+
+Below the nodes of the layout are members that store nothing: those with the role client, such as S3 gateways, and
+nodes that are not added yet. The exit status is 1 when a node of the layout does not answer.
+
+  foci nodes
+  foci nodes --json`,
+	}, a.nodes)
+}
+
+func (a *app) nodes(ctx context.Context, c *client.Client) error {
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	guests, err := c.Guests(ctx)
+	if err != nil {
+		return err
+	}
+	var rows [][]string
+	down, stores := 0, len(nodes)
+	nodes = append(nodes, guests...)
+	for i := range nodes {
+		if !nodes[i].Up && i < stores {
+			down++
+		}
+		if a.json {
+			if err := a.print(nodes[i], nil); err != nil {
+				return err
+			}
+			continue
+		}
+		a.complain(&nodes[i])
+		rows = append(rows, nodeRow(&nodes[i]))
+	}
+	if !a.json {
+		if err := a.table("NODE ROLE GROUP ADDRESSES STATE UPTIME OBJECTS DATA FREE ~VERSION ~SERVED ~P99 ~EPOCH ~ID", rows); err != nil {
+			return err
+		}
+	}
+	if down > 0 {
+		return foci.Errorf(foci.Unreachable, "%d of %d nodes do not answer", down, stores)
+	}
+	return nil
+}
+
+// worse combines a node's state with that of one more backend.
+func worse(state string, b *client.BackendReport) string {
+	switch {
+	case b.Hung || state == diskHung:
+		return diskHung
+	case b.NotReady != "":
+		return "not ready"
+	case b.ReadOnly != "" && state == "up":
+		return "read only"
+	default:
+		return state
+	}
+}
+
+// diskHung is the state of a node or backend whose disk does not respond.
+const diskHung = "disk hung"
+
+// complain prints why a reachable node does not vote, or a backend of it is not ready
+// or read-only.
+func (a *app) complain(n *client.NodeStatus) {
+	if n.Node == nil {
+		return
+	}
+	if why := n.Node.NotVoting; why != "" {
+		a.message("node %s: %s", n.Name, why)
+	}
+	if why := n.Node.DirHung; why != "" {
+		a.message("node %s: %s", n.Name, why)
+	}
+	for i := range n.Node.Moves {
+		a.complainMove(n.Name, &n.Node.Moves[i])
+	}
+	for _, b := range n.Node.Backends {
+		switch {
+		case b.NotReady != "":
+			a.message("node %s, group %d: %s", n.Name, b.Group, b.NotReady)
+		case b.ReadOnly != "":
+			a.message("node %s, group %d: %s", n.Name, b.Group, b.ReadOnly)
+		}
+		if b.Damaged > 0 || b.IndexWrong != "" {
+			a.message("node %s, group %d: a scrub has found damage: see foci scrub --status", n.Name, b.Group)
+		}
+	}
+}
+
+// servedClients are the requests of the classes that carry objects for clients.
+func servedClients(s *client.NodeReport) (n uint64, took client.Latencies) {
+	for i := range s.Served {
+		if c := &s.Served[i]; c.Class == foci.Reg || c.Class == foci.Bulk {
+			n += c.Done + c.Failed
+			took.Add(&c.Took)
+		}
+	}
+	return n, took
+}
+
+func nodeRow(n *client.NodeStatus) []string {
+	groups := make([]string, len(n.Groups))
+	for i, g := range n.Groups {
+		groups[i] = strconv.Itoa(int(g))
+	}
+	row := []string{n.Name, n.Role.String(), cmp.Or(strings.Join(groups, ","), "-"), strings.Join(n.Addrs, " ")}
+	s := n.Node
+	switch {
+	case s == nil && n.Lost.IsZero():
+		return append(row, "down: "+n.Error)
+	case s == nil:
+		return append(row, "down for "+formatAge(time.Since(n.Lost))+": "+n.Error)
+	}
+	state := "up"
+	if s.DirHung != "" {
+		state = diskHung
+	}
+	var count, bytes uint64
+	least := uint64(math.MaxUint64) // of its disks: the fullest one stops it
+	for _, b := range s.Backends {
+		count, bytes, least = count+b.Objects, bytes+b.Bytes, min(least, b.Free)
+		state = worse(state, &b)
+	}
+	if len(s.Moves) > 0 && state == "up" {
+		state = "filling"
+	}
+	if s.NotVoting != "" {
+		state = "not voting"
+	}
+	free := "-"
+	if len(s.Backends) > 0 && least > 0 {
+		free = settings.Size(least).String()
+	}
+	served, took := servedClients(s)
+	return append(row, state, formatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
+		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), within(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short())
+}

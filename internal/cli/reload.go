@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/node"
+)
+
+// hangups are the SIGHUPs that the process is sent from now on: without it they would end it.
+func hangups() (_ <-chan os.Signal, stop func()) {
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGHUP)
+	return c, func() { signal.Stop(c) }
+}
+
+// reload reads the settings again at each SIGHUP, takes over what can change while a node serves,
+// and logs which other ones need a restart.
+func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now settings.Node, n *node.Node, f *faces, log *slog.Logger, levels *event.Filter) {
+	log = event.Of(log, event.Role)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-asked:
+		}
+		next, err := s.settings()
+		if err == nil {
+			err = f.reload(&next)
+		}
+		if err != nil {
+			log.Error("the settings are not read again: the node goes on with the old ones", "err", err)
+			continue
+		}
+		taken, restart := now.TakeOver(&next)
+		levels.Set(now.Log)
+		n.SetRates(int64(now.Scrub.Rate), int64(now.Repair.Rate), int64(now.Compaction.Rate))
+		// Keys, certificates and the deny list are read again whenever their files change.
+		log := log.With("in_effect", strings.Join(taken, ", "))
+		if len(restart) > 0 {
+			log.Warn("the settings are read again, but some that have changed need a restart", "restart_for", strings.Join(restart, ", "))
+			continue
+		}
+		log.Info("the settings are read again")
+	}
+}

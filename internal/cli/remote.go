@@ -1,0 +1,245 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/otlp"
+	"github.com/foci-store/foci/internal/cli/contexts"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
+)
+
+// remoteFlags are the flags that say which cluster a client command uses, and how.
+type remoteFlags struct {
+	app *app // set by add
+
+	remotes    []string
+	context    string
+	tables     string
+	cluster    string
+	sniff      bool
+	credential string
+	ack        levelFlag
+	read       levelFlag
+	timeout    time.Duration
+	stall      time.Duration
+	resends    int
+	ask        string
+	traced     bool
+	trace      foci.TraceID // once the command runs, when traced or a span
+	span       *otlp.Call   // the command in the trace of its caller; nil: it is in none
+
+	each    bool            // --timeout bounds each of many operations, not the command
+	given   bool            // --timeout was given
+	bounded bool            // --timeout was given, and bounds the command
+	signals context.Context // of the command, without the bound of --timeout
+
+	used    contexts.Context // whose nodes are tried; without a name: none
+	nowhere bool             // no node was named: the default is tried
+	damaged error            // why the contexts cannot be read; nil: they can, or are needed
+}
+
+// The defaults of --stall and --resends: those of a session.
+const (
+	defaultStall   = 2 * time.Second
+	defaultResends = 5
+)
+
+// askModes are the values of --ask; without it a command uses the default mode.
+var askModes = map[string]client.AskMode{"": 0, "nearest": client.AskNearest, "all": client.AskAll}
+
+// defaultTimeout is a session's deadline for one operation.
+const defaultTimeout = 30 * time.Second
+
+// add gives a client command its flags, and wraps what it runs.
+func (r *remoteFlags) add(a *app, c *cobra.Command) {
+	r.app, c.RunE = a, r.command(a, c.RunE)
+	f := c.Flags()
+	f.StringArrayVarP(&r.remotes, "remote", "R", nil, "node to contact, host:port or srv:name; repeatable (default $FOCI_REMOTE, else those of the context)")
+	f.StringVar(&r.context, "context", "", "the cluster by its name in foci context ls (default $FOCI_CONTEXT, else the selected one)")
+	_ = c.RegisterFlagCompletionFunc("context", func(c *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
+		return completeContexts(c, nil, begun)
+	}) // it fails for an unknown flag only
+	f.StringVar(&r.tables, "tables", "", "route tables to use, best first, like 2,0: the next one serves while one fails; 0+1,2: long transfers use 0 and 1 together (default that of the context, else those in which the named nodes answer, in their order)")
+	f.StringVar(&r.cluster, "cluster", "", "name of the cluster; nodes of any other refuse (default $FOCI_CLUSTER, else that of the context)")
+	f.StringVar(&r.credential, "credential", "", "file with the credential of this client, as foci init makes it (default $FOCI_CREDENTIAL, else that of the context)")
+	f.BoolVar(&r.sniff, "sniff", true, "use all nodes of the cluster; false: use only those of --remote, which relay to the others")
+	timeout := "how long the command may take, its input included; unless given, each operation may take"
+	if r.each {
+		timeout = "how long each operation may take"
+	}
+	f.DurationVar(&r.timeout, "timeout", defaultTimeout, timeout)
+	f.DurationVar(&r.stall, "stall", defaultStall, "a request without an answer for this long is sent again, then after twice as long, up to 8 times")
+	f.IntVar(&r.resends, "resends", defaultResends, "how often a request without an answer is sent again before it fails; 0 = never")
+}
+
+// command wraps what a command runs. A given --timeout bounds the whole command with
+// its input. The default bounds each operation only: slow input, as in
+// tar c . | foci put, must not fail the command.
+func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		r.signals = c.Context()
+		r.given = c.Flags().Changed("timeout")
+		if r.each || !r.given || r.timeout <= 0 {
+			return run(c, args)
+		}
+		ctx, cancel := context.WithTimeoutCause(r.signals, r.timeout, errTimeout)
+		defer cancel()
+		r.bounded = true
+		c.SetContext(ctx)
+		defer a.follow(ctx, r.afterTimeout)()
+		return run(c, args)
+	}
+}
+
+// operationTimeout returns the client's timeout. Without --timeout it is zero, the client's
+// default, which does not end an upload that makes progress.
+func (r *remoteFlags) operationTimeout() time.Duration {
+	if !r.given && r.timeout == defaultTimeout {
+		return 0
+	}
+	return r.timeout
+}
+
+// afterTimeout returns how long a command may continue after its --timeout.
+func (r *remoteFlags) afterTimeout() time.Duration {
+	if r.traced || r.span != nil {
+		return traceWait + endWithin
+	}
+	return endWithin
+}
+
+// addLevels adds the flags of commands that read or write objects.
+func (r *remoteFlags) addLevels(c *cobra.Command, writes bool) {
+	if writes {
+		c.Flags().Var(&r.ack, "ack", "groups that must have stored a write before it is done: one, quorum or all")
+	}
+	c.Flags().Var(&r.read, "read", "groups that must have voted before a read is answered: one, quorum or all")
+	c.Flags().StringVar(&r.ask, "ask", "nearest", "which groups are asked first: nearest, and one more when one is late; or all at once")
+	c.Flags().BoolVar(&r.traced, "trace", false, "show every step that the operation took, on all nodes")
+	if c.ValidArgsFunction == nil && len(c.ValidArgs) == 0 {
+		c.ValidArgsFunction = r.completeKeys
+	}
+	c.PreRun = func(c *cobra.Command, _ []string) {
+		if r.span = callersSpan(c.CommandPath()); r.span != nil {
+			r.trace = r.span.Parent.ID()
+		} else if r.traced {
+			r.trace = foci.TraceID(rand.Uint64()).Note()
+		}
+		if r.trace != 0 {
+			c.SetContext(client.WithTrace(c.Context(), r.trace))
+		}
+	}
+}
+
+// levelFlag is a foci.Level as a flag.
+type levelFlag struct{ foci.Level }
+
+// Set reads one, quorum or all.
+func (l *levelFlag) Set(s string) error { return l.UnmarshalText([]byte(s)) }
+
+// Type names the flag's value in help texts.
+func (l *levelFlag) Type() string { return "level" }
+
+// config returns the configuration from the flags and the environment.
+func (r *remoteFlags) config() (client.Config, error) {
+	if _, ok := askModes[r.ask]; !ok {
+		return client.Config{}, usagef("--ask %.80q: want nearest or all", r.ask)
+	}
+	if r.timeout <= 0 {
+		return client.Config{}, usagef("--timeout %v: want more than 0", r.timeout)
+	}
+	if r.stall < settings.MinStall || r.stall > settings.MaxStall {
+		return client.Config{}, usagef("--stall %v: want %v to %v", r.stall, settings.MinStall, settings.MaxStall)
+	}
+	if r.resends < 0 || r.resends > settings.MaxResends {
+		return client.Config{}, usagef("--resends %d: want 0 to %d", r.resends, settings.MaxResends)
+	}
+	resends := r.resends
+	if resends == 0 {
+		resends = -1 // 0 in the configuration means the default
+	}
+	t, err := r.target()
+	if err != nil {
+		return client.Config{}, err
+	}
+	tables, err := parseTables(t.Tables)
+	if err != nil {
+		return client.Config{}, err
+	}
+	return client.Config{Remotes: append(t.Remotes, t.Members...), Tables: tables, Cluster: t.Cluster, Credential: t.Credential, Timeout: r.operationTimeout(), Stall: r.stall, Resends: resends, Stay: !r.sniff}, nil
+}
+
+// parseTables reads --tables.
+func parseTables(s string) (foci.Tables, error) {
+	tables, err := foci.ParseTables(s)
+	if err != nil {
+		return nil, usagef("--%w", err)
+	}
+	return tables, nil
+}
+
+// dial connects to the cluster.
+func (r *remoteFlags) dial(ctx context.Context) (*client.Client, error) {
+	cfg, err := r.config()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	c, err := client.Dial(ctx, cfg)
+	switch {
+	case r.nowhere && foci.KindOf(err) == foci.Unreachable:
+		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no cluster is selected, and none runs at " + defaultRemote, Fix: "foci up starts one there; foci context selects and adds others", Err: foci.Cause(err)}
+	case err != nil && r.used.Name != "":
+		return nil, fmt.Errorf("context %s: %w", r.used.Name, err)
+	case err != nil && r.damaged != nil:
+		return nil, fmt.Errorf("%w\nwithout what the contexts may know of this node: %w", err, r.damaged)
+	}
+	if err == nil {
+		r.met(c)
+		r.app.learnNodeNames(c)
+	}
+	return c, err
+}
+
+// session runs do with a session on the cluster.
+func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Session) error) error {
+	c, err := r.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = hangUp(ctx, c) }()
+	if r.ack.Level == foci.One {
+		a.message("--ack one: this write may be lost with one disk, and reads may miss it for a while")
+	}
+	if r.read.Level == foci.One {
+		a.message("--read one: what is read may be old")
+	}
+	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask]}))
+	if r.traced && r.signals.Err() == nil {
+		a.showTrace(r.signals, c, r.trace)
+	}
+	if r.span != nil && r.signals.Err() == nil {
+		r.sendSpan(a, c, err)
+	}
+	return err
+}
+
+// parseName reads a key on the command line, which may be written as foci cp has it.
+func parseName(s string) (foci.Name, error) {
+	n, err := foci.ParseName(withoutScheme(s))
+	return n, usage(err)
+}
+
+func withoutScheme(s string) string {
+	rest, _ := transfer.CutScheme(s)
+	return rest
+}

@@ -1,0 +1,245 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/transfer"
+)
+
+// removed is what rm prints with --json: the version of what it has stored.
+type removed struct {
+	Key     string `json:"key"`
+	Version string `json:"version"`
+}
+
+func rmCommand(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	var version string
+	var when conditionFlags
+	var recursive, yes bool
+	c := &cobra.Command{
+		Use:   "rm KEY…",
+		Short: "Remove objects, or one version of an object",
+		Long: `Remove the objects KEY…, each bucket/key, and print the versions of the removals. Removing an object
+that does not exist prints a warning and is no error. Patterns such as *.css are not expanded. The content stays in the object's history for as long as it is kept.
+
+With --version it takes that version of one object away, and the others stay. If it is the current one the
+content before it becomes current, or the object is removed when there is none. A put takes the appends
+above it along. To take a version away twice is no error.
+
+With --if-version it removes one object only if that is still of the version that foci stat prints. With --fence
+it does so only if the object has seen no greater token of that lock: see foci lock.
+
+With -r it removes all objects below each KEY, which is then BUCKET or bucket/prefix. It counts them, and asks before it removes any.
+
+  foci rm docs/hello.txt docs/old.txt
+  foci rm -r pictures/2026
+  foci rm docs/hello.txt --version 01k9...   # as foci history prints them`,
+		Args: usageArgs(cobra.MinimumNArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			only, err := when.parse(c)
+			switch {
+			case err != nil:
+				return err
+			case only != client.Condition{} && (recursive || len(args) > 1 || version != ""):
+				return usagef("--if-version and --fence are of the removal of one object: name one KEY, without -r and --version")
+			}
+			if recursive {
+				return a.removeBelow(c.Context(), &r, args, yes)
+			}
+			names := make([]foci.Name, len(args))
+			for i, arg := range args {
+				var err error
+				if names[i], err = parseName(arg); err != nil {
+					return usagef("%w; -r removes all below a bucket or prefix", err) // before any is removed
+				}
+			}
+			if c.Flags().Changed("version") {
+				return a.void(c.Context(), &r, names, version)
+			}
+			return a.remove(c.Context(), &r, names, only)
+		},
+	}
+	r.add(a, c)
+	r.addLevels(c, true)
+	when.add(c, "remove it", false)
+	c.Flags().StringVar(&version, "version", "", "take away this version alone")
+	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove all objects below each KEY")
+	c.Flags().BoolVar(&yes, "yes", false, "with -r: do not ask")
+	return c
+}
+
+// remove removes objects, one after the other.
+func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, when client.Condition) error {
+	return r.session(ctx, a, func(s *client.Session) error {
+		var probe existenceProbe
+		for _, name := range names {
+			if err := notAFolder(ctx, s, name); err != nil {
+				return err
+			}
+			missing := probe.missing(ctx, s, name)
+			v, err := s.RemoveIf(ctx, name, when)
+			if err != nil {
+				return err
+			}
+			if missing {
+				a.message("%s: no such object, so nothing was removed; foci rm -r removes the objects below a prefix%s", printable(name.String()), patternHint(name.Key))
+			}
+			err = a.print(removed{name.String(), v.String()}, func() error { return a.line("%v", v) })
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// probeTimeout bounds the lookup before a removal. The lookup only decides whether to print a
+// warning.
+const probeTimeout = 2 * time.Second
+
+// existenceProbe finds keys without an object. A removal can succeed where a read cannot, with a
+// write-only credential or with --ack one, so the probe gives up after its first failure.
+type existenceProbe struct{ failed bool }
+
+// missing reports whether the object is known not to exist.
+func (p *existenceProbe) missing(ctx context.Context, s *client.Session, n foci.Name) bool {
+	if p.failed {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(client.WithTrace(ctx, 0), probeTimeout) // --trace shows only the removal
+	defer cancel()
+	_, err := s.Stat(ctx, n)
+	missing := foci.KindOf(err) == foci.NotFound
+	p.failed = err != nil && !missing
+	return missing
+}
+
+// patternHint returns an addition to a message about a key that looks like a shell pattern.
+func patternHint(key string) string {
+	if !strings.ContainsAny(key, "*?[") {
+		return ""
+	}
+	return "; foci does not expand patterns such as *"
+}
+
+// notAFolder refuses a key that ends with a slash and is no object: the caller means what is below.
+func notAFolder(ctx context.Context, s *client.Session, n foci.Name) error {
+	if !strings.HasSuffix(n.Key, "/") {
+		return nil
+	}
+	_, err := s.Stat(ctx, n)
+	if foci.KindOf(err) == foci.NotFound {
+		return foci.Errorf(foci.NotFound, "%s is no object: foci rm -r removes what is below it", printable(n.String()))
+	}
+	return err
+}
+
+// void takes one version of an object away.
+func (a *app) void(ctx context.Context, r *remoteFlags, names []foci.Name, version string) error {
+	if len(names) != 1 {
+		return usagef("--version is of one object: name one KEY")
+	}
+	of, err := parseVersion(version)
+	if err != nil {
+		return err
+	}
+	name := names[0]
+	return r.session(ctx, a, func(s *client.Session) error {
+		v, err := s.Void(ctx, name, of)
+		if err != nil {
+			return err
+		}
+		return a.print(removed{name.String(), v.String()}, func() error { return a.line("%v", v) })
+	})
+}
+
+// maxRemovals is how many objects rm -r removes at a time.
+const maxRemovals = 64
+
+// removedBelow is what rm -r prints with --json, for each prefix.
+type removedBelow struct {
+	Prefix  string `json:"prefix"`
+	Objects int64  `json:"objects"`
+	Bytes   int64  `json:"bytes"`
+}
+
+// removeBelow removes all objects below prefixes.
+func (a *app) removeBelow(ctx context.Context, r *remoteFlags, args []string, yes bool) error {
+	var all []transfer.Place
+	for _, arg := range args {
+		p, err := transfer.ParsePlace(remotePlace(arg))
+		if err != nil {
+			return err
+		}
+		all = append(all, p)
+	}
+	if !yes && !a.asksUser() {
+		return usagef("rm -r asks before it removes anything: say --yes where nobody can answer")
+	}
+	return r.session(ctx, a, func(s *client.Session) error {
+		for _, p := range all {
+			if err := a.removeAll(ctx, s, p, yes); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place, yes bool) error {
+	below := removedBelow{Prefix: p.Bucket + "/" + p.Prefix()}
+	o := client.ListOptions{Prefix: p.Prefix()}
+	for item, err := range s.List(ctx, p.Bucket, o) {
+		if err != nil {
+			return err
+		}
+		below.Objects, below.Bytes = below.Objects+1, below.Bytes+item.Size
+	}
+	if below.Objects == 0 {
+		return noneBelow(below.Prefix)
+	}
+	if !yes {
+		if err := a.confirm(ctx, "This removes "+counted(below.Objects, below.Bytes)+" below "+printable(below.Prefix)); err != nil {
+			return err
+		}
+	}
+	below.Objects, below.Bytes = 0, 0
+	g, removing := errgroup.WithContext(ctx)
+	g.SetLimit(maxRemovals)
+	var listed error
+	for item, err := range s.List(removing, p.Bucket, o) {
+		if listed = err; err != nil {
+			break
+		}
+		below.Objects, below.Bytes = below.Objects+1, below.Bytes+item.Size
+		g.Go(func() error {
+			_, err := s.Remove(removing, foci.Name{Bucket: p.Bucket, Key: item.Key})
+			return err
+		})
+	}
+	if err := cmp.Or(g.Wait(), listed); err != nil {
+		return fmt.Errorf("at most %s below %s were removed: %w", counted(below.Objects, below.Bytes), below.Prefix, err)
+	}
+	return a.print(below, func() error {
+		return a.line("%s below %s removed", counted(below.Objects, below.Bytes), printable(below.Prefix))
+	})
+}
+
+// counted is a number of objects and their size, for people.
+func counted(objects, bytes int64) string {
+	if objects == 1 {
+		return "1 object, " + settings.Size(bytes).String()
+	}
+	return fmt.Sprintf("%d objects, %v", objects, settings.Size(bytes))
+}

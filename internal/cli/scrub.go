@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+func scrubCommand(a *app) *cobra.Command {
+	var s taskFlags
+	c := &cobra.Command{
+		Use:   "scrub",
+		Short: "Have all nodes read and verify all that they store, and show the bad records",
+		Long: `Have every node read all that it stores now and verify it: each record against its checksums, and the
+index against the log. Nodes do that by themselves every 14 days, and slowly; asked for, it still takes
+no more than the rate in [scrub] of their foci.toml, and waits for regular work. It goes on when the
+command has ended, and after a restart of the node. The records that are known to be bad are shown:
+they answer Corrupt, and their other replicas serve in their place. An index that is wrong is rebuilt when its
+node is restarted. It needs the credential of an administrator: admin.credential of foci init; --status
+does not. The exit status is 1 if anything is bad, or a node gives no report or does not scrub.
+
+  foci scrub
+  foci scrub --status         # ask for nothing
+  foci scrub --wait           # until it is done
+  foci scrub --status --json`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return a.scrub(ctx, cl, &s) })
+		},
+	}
+	s.addTask(a, c, "only show how it is, and the bad records", "wait until it is done")
+	return c
+}
+
+// scrubs is what all nodes report.
+type scrubs = []client.ProcessStatus[[]client.ScrubReport]
+
+func (a *app) scrub(ctx context.Context, c *client.Client, s *taskFlags) error {
+	t := task[client.ScrubReport]{c.Scrubs, scrubRun}
+	all, err := t.follow(ctx, s)
+	if err != nil {
+		return err
+	}
+	var bad [][]string
+	err = t.print(a, all, "NODE GROUP PASS STATE READ OF RECORDS BAD LIMIT/S LAST NEXT", func(node string, r *client.ScrubReport) []string {
+		a.complainScrub(node, r)
+		bad = append(bad, badRows(node, r)...)
+		return scrubRow(node, r)
+	})
+	if err == nil && len(bad) > 0 {
+		err = errors.Join(a.line(""), a.table("NODE GROUP SEGMENT OFFSET ID VERSION FOUND", bad))
+	}
+	if err != nil {
+		return err
+	}
+	if err := sound(all); err != nil {
+		return err
+	}
+	return t.undone(all)
+}
+
+func scrubRun(r *client.ScrubReport) taskRun {
+	return taskRun{backend: r.Backend, asked: r.Asked, ended: r.Ended, why: &r.Error}
+}
+
+// complainScrub prints what is wrong besides single records.
+func (a *app) complainScrub(node string, r *client.ScrubReport) {
+	for _, why := range []string{r.Error, r.IndexWrong} {
+		if why != "" {
+			a.message("node %s, group %d: %s", node, r.Group, why)
+		}
+	}
+	if r.Late {
+		a.message("node %s, group %d: the limit of %s a second is too low to scrub all in time: raise rate or every in [scrub]", node, r.Group, settings.Size(r.Limit))
+	}
+}
+
+func scrubRow(node string, r *client.ScrubReport) []string {
+	state := r.Phase
+	if r.Asked && state == "idle" {
+		state = "asked"
+	}
+	return []string{
+		node, strconv.Itoa(int(r.Group)), strconv.FormatUint(r.Pass, 10), state, settings.Size(r.Done).String(), settings.Size(r.Total).String(),
+		strconv.FormatUint(r.Records, 10), strconv.FormatUint(uint64(len(r.Bad))+r.MoreBad, 10), settings.Size(r.Limit).String(),
+		orDash(r.Ended), orDash(r.Next),
+	}
+}
+
+func orDash(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return formatTime(t)
+}
+
+// shortID is how many digits of an id are shown to people.
+const shortID = 16
+
+func badRows(node string, r *client.ScrubReport) (rows [][]string) {
+	for i := range r.Bad {
+		b := &r.Bad[i]
+		id, version, offset := "-", "-", strconv.FormatUint(uint64(b.Offset), 10)
+		if b.ID != "" {
+			id, version = b.ID[:min(len(b.ID), shortID)], b.Version
+		}
+		if b.Offset == 0 {
+			offset = "all"
+		}
+		rows = append(rows, []string{node, strconv.Itoa(int(r.Group)), strconv.FormatUint(b.Segment, 10), offset, id, version, formatTime(b.Seen)})
+	}
+	if r.MoreBad > 0 {
+		rows = append(rows, []string{node, strconv.Itoa(int(r.Group)), fmt.Sprintf("and %d more", r.MoreBad)})
+	}
+	return rows
+}
+
+// sound is an error if anything is bad.
+func sound(all scrubs) error {
+	bad := uint64(0)
+	for i := range all {
+		if all[i].Is == nil {
+			continue
+		}
+		for _, r := range *all[i].Is {
+			if bad += uint64(len(r.Bad)) + r.MoreBad; r.IndexWrong != "" {
+				return foci.Errorf(foci.Corrupt, "an index is wrong: restart its node, which rebuilds it from the log")
+			}
+		}
+	}
+	if bad > 0 {
+		return foci.Errorf(foci.Corrupt, "%d records are bad", bad)
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+// modified is the time of a version.
+func modified(v foci.Version) time.Time { return time.Unix(0, v.Time) }
+
+// objectInfo is what stat prints with --json.
+type objectInfo struct {
+	Key      string    `json:"key"`
+	Version  string    `json:"version"`
+	Base     string    `json:"base,omitempty"`
+	Size     int64     `json:"size"`
+	Appends  int       `json:"appends"`
+	Modified time.Time `json:"modified"`
+	described
+}
+
+func statCommand(a *app) *cobra.Command {
+	var r remoteFlags
+	c := &cobra.Command{
+		Use:   "stat KEY",
+		Short: "Print an object's size, version, time and metadata",
+		Long: `Print size, version and time of the object KEY, which is bucket/key, how many appends its content has
+since the put that it begins with (the base), and its metadata, whether foci put or an S3 client gave it.
+
+  foci stat docs/hello.txt --json`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := parseName(args[0])
+			if err != nil {
+				return err
+			}
+			return r.session(c.Context(), a, func(s *client.Session) error {
+				info, err := s.Stat(c.Context(), name)
+				if err != nil {
+					return err
+				}
+				return a.printInfo(name, info)
+			})
+		},
+	}
+	r.add(a, c)
+	r.addLevels(c, false)
+	return c
+}
+
+func (a *app) printInfo(name foci.Name, info client.Info) error {
+	o := objectInfo{
+		Key: name.String(), Version: info.Version.String(), Size: info.Size,
+		Appends: info.Appends, Modified: modified(info.Version).UTC(),
+		described: describe(&info),
+	}
+	if !info.Base.IsZero() {
+		o.Base = info.Base.String()
+	}
+	return a.print(o, func() error {
+		rows := [][]string{
+			{"key", printable(o.Key)},
+			{"size", fmt.Sprintf("%d (%v)", o.Size, settings.Size(o.Size))},
+			{"version", o.Version},
+		}
+		if o.Base != "" {
+			rows = append(rows, []string{"base", o.Base})
+		}
+		rows = append(rows, []string{"appends", strconv.Itoa(o.Appends)}, []string{"modified", formatTime(o.Modified)})
+		return a.columns(append(rows, o.rows()...))
+	})
+}
+
+// historyLine is what history prints with --json, one for each transaction.
+type historyLine struct {
+	Version string    `json:"version"`
+	Op      string    `json:"op"`
+	Size    int64     `json:"size"`
+	Time    time.Time `json:"time"`
+	Voids   string    `json:"voids,omitempty"` // the version that it took away
+	Void    bool      `json:"void,omitempty"`  // it was taken away
+}
+
+func historyCommand(a *app) *cobra.Command {
+	var r remoteFlags
+	c := &cobra.Command{
+		Use:   "history KEY",
+		Short: "Print the transactions of an object, oldest first",
+		Long: `Print the transactions of the object KEY, which is bucket/key, oldest first: every put,
+append and remove that is kept. foci get --version reads the content as of one of them; foci rm --version
+takes one away. That shows as void (of an older version), restore (the content before it became current) or
+retract (there was none), with the version that it took away, which shows as gone.
+
+  foci history docs/hello.txt`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := parseName(args[0])
+			if err != nil {
+				return err
+			}
+			return r.session(c.Context(), a, func(s *client.Session) error {
+				found := false
+				for e, err := range s.History(c.Context(), name) {
+					if err != nil {
+						return err
+					}
+					found = true
+					line := historyLine{Version: e.Version.String(), Op: e.Op.String(), Size: e.Size, Time: modified(e.Version).UTC(), Void: e.Void}
+					if e.Voids != nil {
+						line.Voids = e.Voids.String()
+					}
+					if err := a.printHistory(line); err != nil {
+						return err
+					}
+				}
+				if !found {
+					return &foci.Error{Kind: foci.NotFound, Op: "history", Where: name.String(), Msg: "there is no such object"}
+				}
+				return nil
+			})
+		},
+	}
+	r.add(a, c)
+	r.addLevels(c, false)
+	return c
+}
+
+func (a *app) printHistory(l historyLine) error {
+	return a.print(l, func() error {
+		note := ""
+		switch {
+		case l.Voids != "":
+			note = "  of " + l.Voids
+		case l.Void:
+			note = "  gone"
+		}
+		return a.line("%s  %s  %-7s  %d%s", l.Version, formatTime(l.Time), l.Op, l.Size, note)
+	})
+}

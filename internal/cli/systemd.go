@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+)
+
+// supervised tells systemd, if that has started this process, that the node serves, and then
+// that it is alive, until ctx ends. alive returns as long as it is.
+func supervised(ctx context.Context, alive func(), log *slog.Logger) {
+	tellSystemd(log, daemon.SdNotifyReady)
+	defer tellSystemd(log, daemon.SdNotifyStopping)
+	every, err := daemon.SdWatchdogEnabled(false)
+	if err != nil || every == 0 {
+		<-ctx.Done()
+		return
+	}
+	tick := time.NewTicker(every / 3)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			alive()
+			tellSystemd(log, daemon.SdNotifyWatchdog)
+		}
+	}
+}
+
+func tellSystemd(log *slog.Logger, state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		log.Warn("systemd cannot be told of this node's state", "state", state, "err", err)
+	}
+}

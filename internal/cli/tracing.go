@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/otlp"
+	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
+)
+
+// measured is a node with the calls of its S3 clients, which it counts and, with a collector,
+// traces.
+type measured struct {
+	*node.Node
+	calls  latency.Keyed[metrics.S3Call]
+	traces *otlp.Exporter // nil: none
+}
+
+// S3Calls implements metrics.S3Source.
+func (m *measured) S3Calls() map[metrics.S3Call]latency.Counts { return m.calls.Counts() }
+
+type parentKey struct{}
+
+// begin gives the operations of a call the trace of its caller.
+func (m *measured) begin(r *http.Request) *http.Request {
+	if m.traces == nil {
+		return r
+	}
+	p, err := foci.ParseTraceParent(r.Header.Get("Traceparent"))
+	if err != nil || !p.Sampled {
+		return r
+	}
+	return r.WithContext(context.WithValue(client.WithTrace(r.Context(), p.ID()), parentKey{}, p))
+}
+
+func (m *measured) answered(ctx context.Context, operation string, status int, began time.Time) {
+	now := time.Now()
+	m.calls.Observe(metrics.S3Call{Operation: operation, Status: status}, now.Sub(began))
+	if p, ok := ctx.Value(parentKey{}).(foci.TraceParent); ok {
+		m.traces.Send(otlp.Call{
+			Parent: p, By: m.NameOf(m.Status().ID), Name: "S3 " + operation, Result: strconv.Itoa(status), Failed: status >= http.StatusInternalServerError,
+			Began: began, Ended: now,
+		})
+	}
+}
+
+// collector is the variable with which programs are told where to send their traces.
+const collector = "OTEL_EXPORTER_OTLP_ENDPOINT"
+
+// callersSpan is a command as a part of a trace: a program that has sampled it says so in the
+// environment. nil: none has.
+func callersSpan(command string) *otlp.Call {
+	p, err := foci.ParseTraceParent(os.Getenv("TRACEPARENT"))
+	if err != nil || !p.Sampled || os.Getenv(collector) == "" {
+		return nil
+	}
+	return &otlp.Call{Parent: p, By: "client", Made: true, Name: command, Began: time.Now()}
+}
+
+// sendSpan sends what the command has done, with the steps that nodes have recorded.
+func (r *remoteFlags) sendSpan(a *app, c *client.Client, result error) {
+	ctx, cancel := context.WithTimeout(r.signals, traceWait)
+	defer cancel()
+	r.span.End(result)
+	steps, _ := c.Trace(ctx, r.trace) // what some nodes do not tell is missing
+	if err := otlp.Post(ctx, os.Getenv(collector), r.span, steps); err != nil {
+		a.message("the trace lacks this command: %v", err)
+	}
+}

@@ -1,0 +1,239 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"sync"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+func upCommand(a *app) *cobra.Command {
+	var l localcluster.Spec
+	insecure := false
+	respawn := false
+	c := &cobra.Command{
+		Use:   "up",
+		Short: "Run a local cluster, one process per node, until Ctrl-C",
+		Long: `Run a cluster on this machine, one process per node, for trying out and for tests.
+The first run makes it; later runs find its data in --dir again. It prints a table of its
+nodes and then ready; with --json one object per line, the last one {"event":"ready",…}.
+
+The first node also serves S3 clients; the table is followed by the address, a key pair, and the lines that
+configure aws, rclone and mc.
+
+The first run also makes a cluster key, which signs members and clients: other users of this
+machine are neither. Each run makes new client.credential and admin.credential in --dir, and selects
+this cluster for the commands of this user, as foci context use does: as its administrator. A directory
+that was made without a key, by --insecure or an older version, stays without one.
+
+A node that dies is reported. It is started again only with --respawn; or by hand with
+foci serve --config DIR/NODE/foci.toml. Ctrl-C stops the nodes in order, within 20 s; a second one
+ends up at once, and its nodes end on their own.
+
+  foci up
+  foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000`,
+		Args:    usageArgs(cobra.NoArgs),
+		PreRunE: requireServerPlatform,
+		RunE: func(c *cobra.Command, _ []string) error {
+			l.Key = !insecure
+			if err := l.Validate(); err != nil {
+				return usage(err)
+			}
+			return a.up(c.Context(), &l, respawn)
+		},
+	}
+	f := c.Flags()
+	f.IntVar(&l.Nodes, "nodes", 3, "how many nodes")
+	f.IntVar(&l.Groups, "groups", 3, "how many groups, each one replica of everything; nodes are dealt to them in turn")
+	f.IntVar(&l.Port, "port", 1025, "port of the first node; the next ones follow")
+	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
+	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")
+	f.StringVar(&l.S3, "s3", "127.0.0.1:9000", "IP:port at which the first node serves S3 clients, if it is free; \"\" for none")
+	f.BoolVar(&insecure, "insecure", false, "make the cluster without a key: every user of this machine may read and write everything, and join")
+	f.BoolVar(&respawn, "respawn", false, "start a node again when it dies")
+	return c
+}
+
+func downCommand(a *app) *cobra.Command {
+	dir := ""
+	c := &cobra.Command{
+		Use:   "down",
+		Short: "End a local cluster that runs in another terminal",
+		Long: `End the cluster that foci up runs in --dir, and wait until its nodes have ended. Its data stays: foci up starts it again.
+
+  foci down --dir /tmp/six`,
+		Args:    usageArgs(cobra.NoArgs),
+		PreRunE: requireServerPlatform,
+		RunE: func(c *cobra.Command, _ []string) error {
+			ctx, cancel := context.WithTimeout(c.Context(), upWithin+endWithin)
+			defer cancel()
+			return localcluster.Down(ctx, dir)
+		},
+	}
+	c.Flags().StringVar(&dir, "dir", defaultDir, "directory of the cluster")
+	return c
+}
+
+// defaultDir is the directory of a local cluster.
+const defaultDir = "foci-data"
+
+func (a *app) up(ctx context.Context, l *localcluster.Spec, respawn bool) error {
+	a.allow(upWithin)
+	a.stderr = &lockedWriter{w: a.stderr}
+	r := localcluster.Runner{
+		Respawn: respawn, Command: func(n localcluster.Node) *exec.Cmd { return serveProcess(n, l.S3) }, Config: localConfig,
+		OnEvent: func(e localcluster.Event) error { return a.localEvent(l, e, respawn) },
+		OnLine:  a.childLine,
+	}
+	return r.Run(ctx, l)
+}
+
+// serveProcess returns the command that runs this program as foci serve. The first node
+// serves S3 clients at an address.
+func serveProcess(n localcluster.Node, s3 string) *exec.Cmd {
+	self, err := os.Executable()
+	if err != nil {
+		self = os.Args[0]
+	}
+	cmd := exec.Command(self, "serve", "--json", "--stop-at-eof", "--config", filepath.Join(n.Dir, settings.File))
+	if s3 != "" && n.Name == localcluster.First {
+		cmd.Args = append(cmd.Args, "--s3-if-free", s3)
+	}
+	cmd.Env = append(os.Environ(), processors(os.Getenv("GOMAXPROCS")))
+	return cmd
+}
+
+// processors gives a local node half of the machine's processors, unless the
+// environment says otherwise: several nodes share them, and idle threads of one Go
+// process, which spin in search of work, would take them from busy ones of another.
+func processors(given string) string {
+	if given == "" {
+		given = strconv.Itoa(max(1, runtime.NumCPU()/2))
+	}
+	return "GOMAXPROCS=" + given
+}
+
+// localConfig is foci.toml of a local node.
+func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
+	key := ""
+	if l.Key {
+		key = filepath.Join("..", credential.KeyFile)
+	}
+	return toml.Marshal(settings.Node{
+		Cluster:   l.Cluster,
+		Key:       key,
+		Name:      n.Name,
+		Log:       event.Levels{Rest: slog.LevelWarn}, // nodes that start one after the other miss each other for a moment
+		Addresses: []settings.Address{{Addr: n.Addr.String()}},
+		Backends:  []settings.Backend{{Dir: "data", Group: n.Group}},
+	})
+}
+
+// readyEvent is what up prints with --json once all nodes serve.
+type readyEvent struct {
+	Event   string              `json:"event"`
+	Nodes   []localcluster.Node `json:"nodes"`
+	Context string              `json:"context,omitempty"` // by which commands know the cluster
+	S3      *s3Access           `json:"s3,omitempty"`      // nil: no node serves S3 clients
+}
+
+// childEvent is what up prints with --json when a node ends or starts again.
+type childEvent struct {
+	Event  string `json:"event"`
+	Node   string `json:"node"`
+	PID    int    `json:"pid"`
+	Reason string `json:"reason,omitempty"`
+}
+
+// localEvent prints what happened to the cluster.
+func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bool) error {
+	if e.Kind == localcluster.Ready {
+		return a.printReady(l, e)
+	}
+	if e.Kind == localcluster.Failed {
+		a.message("%v", e.Err)
+		return nil
+	}
+	n := e.Nodes[0]
+	line := childEvent{Event: e.Kind, Node: n.Name, PID: n.PID}
+	if e.Kind == localcluster.Exit {
+		line.Reason = localcluster.Reason(e.Err)
+	}
+	return a.print(line, func() error {
+		switch {
+		case e.Kind == localcluster.Respawn:
+			a.message("node %s started again, pid %d", n.Name, n.PID)
+		case respawns:
+			a.message("node %s (pid %d) died: %s", n.Name, n.PID, line.Reason)
+		default:
+			a.message("node %s (pid %d) died: %s (foci serve --config %s starts it again)", n.Name, n.PID, line.Reason, nearby(filepath.Join(n.Dir, settings.File)))
+		}
+		return nil
+	})
+}
+
+// printReady prints the nodes and that they serve.
+func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
+	switch {
+	case !l.Key:
+		a.message("this cluster has no key: every user of this machine may read and write everything, and join it; a new --dir gets one")
+	case e.Unknown != nil:
+		a.message("commands do not find this cluster by themselves (%v): say -R %s --credential %s", e.Unknown, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
+	}
+	access := s3Of(l, e.Nodes)
+	return a.print(readyEvent{e.Kind, e.Nodes, e.Context, access}, func() error {
+		rows := make([][]string, len(e.Nodes))
+		for i, n := range e.Nodes {
+			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), strconv.Itoa(int(n.Group)), nearby(n.Dir)}
+		}
+		if err := a.table("NODE PID ADDRESS GROUP DIRECTORY", rows); err != nil {
+			return err
+		}
+		if err := a.printS3(access, l.S3); err != nil {
+			return err
+		}
+		if e.Unknown == nil {
+			err := errors.Join(a.line("Context %s is selected. In another terminal, try", e.Context), a.line("  echo hello | foci put docs/hello.txt"))
+			if err != nil {
+				return err
+			}
+		}
+		return a.line("ready")
+	})
+}
+
+// nearby is a path as seen from the working directory, if it is below that.
+func nearby(path string) string {
+	if here, err := os.Getwd(); err == nil {
+		if rel, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(rel) {
+			return rel
+		}
+	}
+	return path
+}
+
+// lockedWriter serializes the writes of several children.
+type lockedWriter struct {
+	mu sync.Mutex
+	w  io.Writer // guarded by mu
+}
+
+func (l *lockedWriter) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(b)
+}

@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// s3Access is what an S3 client needs to know of a local cluster.
+type s3Access struct {
+	Endpoint string `json:"endpoint"`
+	account.Pair
+}
+
+// localClient is the name of the S3 client of a local cluster.
+const localClient = "foci"
+
+// s3Of is where a local cluster serves S3 clients; nil: nowhere.
+func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
+	for _, n := range nodes {
+		if n.S3 == "" {
+			continue
+		}
+		key := account.Open
+		if l.Key {
+			var err error
+			if key, err = auth.LoadKey(files.OS(), filepath.Join(l.Dir, credential.KeyFile)); err != nil {
+				return nil // the nodes, which have read it, go on
+			}
+		}
+		pair, err := account.NewPair(key, localClient, rights.Data())
+		if err != nil {
+			return nil
+		}
+		return &s3Access{"http://" + n.S3, pair}
+	}
+	return nil
+}
+
+// printS3 prints how to configure S3 clients, or that the wanted address is not served.
+func (a *app) printS3(s *s3Access, wanted string) error {
+	switch {
+	case s == nil && wanted == "":
+		return nil
+	case s == nil:
+		return a.line("S3 is not served, because %s is in use: --s3 names another address", wanted)
+	}
+	for _, line := range []string{
+		"",
+		"S3 clients are served at %[1]s:",
+		"",
+		"  export AWS_ENDPOINT_URL=%[1]s AWS_DEFAULT_REGION=us-east-1",
+		"  export AWS_ACCESS_KEY_ID=%[2]s",
+		"  export AWS_SECRET_ACCESS_KEY=%[3]s",
+		"",
+		"aws (from version 2.13) and the SDKs take these variables; rclone and mc do by",
+		"",
+		"  rclone config create foci s3 provider=Other env_auth=true \\",
+		"    endpoint=$AWS_ENDPOINT_URL",
+		"  mc alias set foci $AWS_ENDPOINT_URL $AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY",
+		"",
+	} {
+		if strings.Contains(line, "%") {
+			line = fmt.Sprintf(line, s.Endpoint, s.AccessKey, s.SecretKey)
+		}
+		if err := a.line("%s", line); err != nil {
+			return err
+		}
+	}
+	return nil
+}

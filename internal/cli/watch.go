@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/lock"
+)
+
+func watchCommand(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	var changes int
+	c := &cobra.Command{
+		Use:   "watch KEY",
+		Short: "Show an object's changes as they happen",
+		Long: `Show the version and size of the object KEY, which is bucket/key, now and after each change. Of changes that
+follow each other quickly only the last may be shown.
+
+  foci watch config/web
+  foci watch config/web --changes 1 && foci get config/web -o web.conf     # wait for the next change`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := parseName(args[0])
+			if err != nil {
+				return err
+			}
+			return r.session(c.Context(), a, func(s *client.Session) error { return a.watch(c.Context(), s, name, changes) })
+		},
+	}
+	r.add(a, c)
+	c.ValidArgsFunction = r.completeKeys
+	c.Flags().IntVar(&changes, "changes", 0, "end after so many changes; 0: go on until interrupted")
+	return c
+}
+
+// watchLine is one state of an object.
+type watchLine struct {
+	Key     string    `json:"key"`
+	At      time.Time `json:"at"` // when this process was told
+	Version string    `json:"version,omitempty"`
+	Size    int64     `json:"size"`
+	Removed bool      `json:"removed,omitempty"`
+}
+
+func (a *app) watch(ctx context.Context, s *client.Session, n foci.Name, changes int) error {
+	shown := 0
+	for c, err := range lock.Watch(ctx, s, n) {
+		if err != nil {
+			return err
+		}
+		w := watchLine{Key: n.String(), At: time.Now(), Size: c.Size, Removed: c.Removed}
+		if !c.Removed {
+			w.Version = c.Version.String()
+		}
+		err := a.print(&w, func() error {
+			if w.Removed {
+				return a.line("%s  there is no such object", formatTime(w.At))
+			}
+			return a.line("%s  %s  %d bytes", formatTime(w.At), w.Version, w.Size)
+		})
+		if err != nil || shown == changes && changes > 0 {
+			return err
+		}
+		shown++
+	}
+	return nil
+}
