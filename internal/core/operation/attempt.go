@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Attempt is one sending of a leg.
+// Attempt is one transmission of a replica request.
 type Attempt struct {
 	Op     *Operation
 	Number uint32 // counts from 1
@@ -29,11 +29,11 @@ type Attempt struct {
 	canceled  bool
 	delivered bool
 
-	// Of long attempts: see Look.
+	// The remaining fields track the progress of long attempts: see Look.
 	sent   time.Duration // sent is when the attempt was sent.
-	last   time.Duration // when moved has changed; at first, when it was sent
-	moved  int64         // as in the last Progress
-	others int64         // as in the last Progress
+	last   time.Duration // when moved last changed; initially the send time
+	moved  int64         // the own argument of the last Progress call
+	others int64         // the others argument of the last Progress call
 	place  int           // index in watch.all; -1 = not there
 }
 
@@ -61,7 +61,7 @@ func (m *Machine) send(l *leg, e *txn.Effect) {
 	l.open = append(l.open, a)
 	l.op.out++
 	if l.long {
-		if l.op.answered && a.Number == 1 { // its turn has come late
+		if l.op.answered && a.Number == 1 { // the request left the send window after the caller was answered
 			l.op.progress = true
 		}
 		a.sent, a.last = m.now, m.now
@@ -70,10 +70,10 @@ func (m *Machine) send(l *leg, e *txn.Effect) {
 	m.out = append(m.out, Effect{Do: Send, Attempt: a})
 }
 
-// replace cancels the earlier copies of a query that is resent. None of them made
-// progress for a stall time, and the peer does the work of each copy anew: every
-// copy makes a busy peer slower. The copies of a mutation go on, because the peer
-// applies a mutation only once.
+// replace cancels the earlier attempts of a query that is being resent. Those attempts made no
+// progress for a whole stall time, and the peer executes every copy, so each copy slows a busy
+// peer further. Attempts of a mutation are not canceled, because the peer applies a mutation
+// only once.
 func (m *Machine) replace(l *leg) {
 	if l.mutation || mutant.On(mutant.ResendsFeed) {
 		return
@@ -90,15 +90,15 @@ func (m *Machine) cancel(a *Attempt) {
 	}
 }
 
-// Sent observes the channel and table of an attempt. The next attempt avoids that
-// channel. others is as in Progress. The call may come late, or never.
+// Sent records the channel and route table of an attempt, so that the next attempt can avoid
+// the channel. See Progress for others. The shell may call Sent late or not at all.
 func (m *Machine) Sent(a *Attempt, ch txn.Channel, table foci.Table, others int64) {
 	m.txns.Sent(a.leg.id, a.Number, ch, table)
 	a.others = others
 }
 
-// Delivered observes the fate of an attempt, whose body is not read any more. The
-// shell calls it exactly once for each Send.
+// Delivered records the outcome of an attempt. The shell calls it exactly once for each Send
+// effect, and must not read the attempt's body afterwards.
 func (m *Machine) Delivered(out []Effect, now time.Duration, a *Attempt, d *txn.Delivery) []Effect {
 	invariant.Check(!a.delivered, "an attempt is delivered once")
 	a.delivered = true

@@ -1,10 +1,22 @@
-// Package operation runs the operations of one process, each from its start to its
-// single answer. It connects the quorum machine of each operation with the transaction
-// machine that sends the legs of all operations.
+// Package operation runs a process's operations from start to result. It connects each
+// operation's quorum machine, which decides what to request, to the shared transaction machine,
+// which delivers the replica requests ("legs").
 //
-// The [Machine] is pure: no goroutine, lock or clock. It takes events and the time,
-// and appends effects to a slice. The shell calls it under one lock and carries out
-// the effects in any order, without the lock. Production and the simulator share it.
+// The [Machine] has no goroutines, locks or clock. Its methods take an event and the time, and
+// append effects to a slice. Production and the simulator use the same machine. The caller (the
+// shell) holds one lock around every call, and does the following, in order:
+//
+//  1. Create the machine with [New], and report each change of reachability with
+//     [Machine.PeerUp], [Machine.PeerDown] or [Machine.RouteChanged].
+//  2. Call [Machine.Start] for each operation.
+//  3. Release the lock and carry out the returned effects, in any order.
+//  4. For each [Send] effect, call [Machine.Delivered] exactly once. For a [NeedLayout] effect,
+//     fetch the layout and call [Machine.Replan].
+//  5. At the time that [Machine.NextWake] returns, call [Machine.Progress] for each attempt
+//     that [Machine.Look] returns, and then call [Machine.Tick].
+//  6. On [Answer], return the result to the requester. Keep the payload until [Idle].
+//  7. At shutdown, call [Machine.Closing] to cut background requests short, and then
+//     [Machine.Close].
 //
 // # Events
 //
@@ -29,10 +41,10 @@
 // An operation ends at its deadline. An operation that stores a long payload may also have a
 // [ProgressTimeout], which starts over while enough replicas make progress.
 //
-// # The fate of an attempt
+// # The outcome of an attempt
 //
-// A link reports one of four fates of each attempt ([txn.Fate]): not sent, refused,
-// lost or answered. Only the fate and, for a refusal, [foci.Kind.NotApplied] decide
-// whether a mutation may have been applied. An answer to any attempt ends the leg. A
-// stalled leg is resent by another channel.
+// A link reports one of four outcomes for each attempt ([txn.Fate]): not sent, refused, lost or
+// answered. Whether a mutation may have been applied depends only on that outcome and, for a
+// refusal, on [foci.Kind.NotApplied]. A response to any attempt finishes the replica request. A
+// stalled request is resent on another channel.
 package operation

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// leg is one question of an operation to one replica.
+// leg is an operation's request to one replica.
 type leg struct {
 	op       *Operation
 	ask      quorum.Leg
@@ -16,25 +16,26 @@ type leg struct {
 	msg      codec.Message
 	method   wire.Method
 	group    foci.Group
-	size     int64      // of its body
-	long     bool       // the transfer of its body, or of its answer's, may exceed the stall time
-	hint     bool       // it stores a hint: it goes on after the caller is answered
+	size     int64      // body size in bytes
+	long     bool       // transferring the request or response may take longer than the stall time
+	hint     bool       // the request stores a hint, and continues after the caller is answered
 	mutation bool       // it stores a record
 	open     []*Attempt // attempts that are not delivered
 
-	// Memory in one piece with the leg, for what it nearly always needs once.
+	// Most requests need only one attempt, so its storage is inline.
 	first Attempt     // the first attempt
-	one   [1]*Attempt // of open
+	one   [1]*Attempt // initial backing array of open
 }
 
-// together is how many legs share an allocation at most. One that has ended stays in memory,
-// with its payload, until the others have ended, too. So legs of different phases share none.
+// together is the maximum number of requests in one allocation. A finished request and its
+// payload stay in memory until the others in its allocation finish, so requests of different
+// phases never share an allocation.
 const together = 3
 
-// short is the longest body, in bytes, whose progress is not watched.
+// short is the largest body, in bytes, for which progress is not tracked.
 const short = 64 << 10
 
-// ask makes a leg of each question and submits it.
+// ask submits the quorum machine's requests to the transaction machine.
 func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 	var room []leg
 	for i := range asks {
@@ -63,7 +64,7 @@ func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 	}
 }
 
-// init completes a question to a replica, makes a leg of it and returns its target.
+// init sets up l from a, adds the trace and scope to the message, and returns the target.
 func (l *leg) init(o *Operation, a *quorum.Ask) txn.Target {
 	q := a.Msg.(wire.Aimed)
 	to := q.Aim()
@@ -92,7 +93,7 @@ func (l *leg) init(o *Operation, a *quorum.Ask) txn.Target {
 	return txn.Target{Group: to.Group, Backend: to.Backend, ID: q.About()}
 }
 
-// have asks whether the record of the leg has arrived.
+// have builds the request that checks whether the replica already has the record.
 func (l *leg) have() *wire.Have {
 	s := l.msg.(*wire.Store)
 	return &wire.Have{Target: s.Target, ID: s.Record.ID, Version: s.Record.Version, Hash: s.Record.Hash, Scope: l.op.Scope}
@@ -106,7 +107,7 @@ func (l *leg) rereads() bool {
 
 // ended passes the outcome of a leg to the quorum machine.
 func (m *Machine) ended(l *leg, o *txn.Outcome) {
-	l.op.forget(l) // or its payload stays in memory as long as the operation
+	l.op.forget(l) // otherwise its payload would stay in memory as long as the operation
 	for _, a := range l.open {
 		m.cancel(a)
 	}
@@ -127,5 +128,5 @@ func (m *Machine) ended(l *leg, o *txn.Outcome) {
 	m.event(l.op, l.op.Quorum.Answer(m.now, l.ask, a))
 }
 
-// Group is the group that an attempt's question is for.
+// Group returns the group that the attempt is addressed to.
 func (a *Attempt) Group() foci.Group { return a.leg.group }

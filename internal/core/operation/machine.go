@@ -10,19 +10,19 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Config fixes a machine's limits and defaults.
+// Config holds a machine's limits, defaults and callbacks.
 type Config struct {
 	Txn txn.Config // how legs find their replicas, and are resent
-	// Linger is how long legs go on after their caller is answered, so that a slow
-	// replica gets the record too; while a body makes progress, 15 times as long.
-	// Then a hint is stored for the replica. 0 = 2 s.
+	// Linger is how long replica requests continue after the caller has its result, so that a
+	// slow replica also gets the record. A request whose body is making progress gets up to 15
+	// times as long. After that, a hint is stored for the replica. 0 = 2 s.
 	Linger time.Duration
 	// WhyDown returns why no channel to a node is open; nil if one is open or the
 	// reason is unknown. It is called under the shell's lock. It may be nil.
 	WhyDown func(node foci.NodeID) error
-	// Channel returns the channel of an attempt that had to wait for one, for which
-	// Sent was not called. 0 = none. It is called under the shell's lock. It may be
-	// nil.
+	// Channel returns the channel of an attempt that had to wait for a channel, so that Sent
+	// was not called. It returns 0 if there is none. It is called under the shell's lock, and
+	// may be nil.
 	Channel func(a *Attempt) txn.Channel
 	// Ended is called with the outcome of each leg, under the shell's lock. It may
 	// be nil.
@@ -34,9 +34,9 @@ type Config struct {
 const (
 	// DefaultLinger is the default of [Config.Linger].
 	DefaultLinger = 2 * time.Second
-	// lingerMost is how many times Linger a leg goes on that makes progress. A hint
-	// would have the body sent again by another replica, and add to the load that
-	// made it slow.
+	// lingerMost limits, in multiples of Linger, how long a request that is making progress
+	// continues. Falling back to a hint would make another replica send the body again, adding
+	// to the load that slowed the request.
 	lingerMost = 15
 	// HintPatience is the deadline of a request that stores a hint.
 	HintPatience = 2 * time.Second
@@ -54,7 +54,7 @@ const (
 	NeedLayout
 )
 
-// Effect is one thing to do.
+// Effect is an action for the shell to carry out.
 type Effect struct {
 	Do      Action
 	Op      *Operation    // of Answer, Idle and NeedLayout
@@ -70,12 +70,12 @@ type Machine struct {
 	cfg       Config
 	txns      *txn.Machine
 	now       time.Duration
-	closing   bool // no leg lingers because of its progress
+	closing   bool // progress does not extend the linger time
 	closed    bool
 	lingering int // operations that are answered and not idle
 	wakes     wakes
 	long      watch
-	work      []txn.Effect // effects of the transaction machine, to be handled from next on
+	work      []txn.Effect // effects of the transaction machine; work[next:] is unhandled
 	next      int
 	out       []Effect // of the present event
 }
@@ -104,7 +104,7 @@ func (m *Machine) leave() []Effect {
 	return out
 }
 
-// drain handles the effects of the transaction machine, and those that follow.
+// drain handles the transaction machine's effects, including any that handling produces.
 func (m *Machine) drain() {
 	for m.next < len(m.work) {
 		e := m.work[m.next] // a copy: work grows
@@ -140,8 +140,8 @@ func (m *Machine) RouteChanged(out []Effect, now time.Duration) []Effect {
 	return m.leave()
 }
 
-// Tick runs what is due. The shell reports the progress of long attempts before:
-// see Look.
+// Tick runs the timers that are due. The shell must first report the progress of the attempts
+// that Look returns.
 func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	m.enter(out, now)
 	m.work = m.txns.Tick(m.work, m.now)
@@ -152,8 +152,8 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	return m.leave()
 }
 
-// Closing makes legs of answered operations end after Linger although they make
-// progress, and those for unreachable nodes at once: the process does not want to wait for them.
+// Closing prepares for shutdown. Requests of answered operations end after Linger even if they
+// are making progress, and end at once if their node is unreachable.
 func (m *Machine) Closing(out []Effect, now time.Duration) []Effect {
 	m.enter(out, now)
 	m.closing = true
@@ -177,7 +177,7 @@ func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	return m.leave()
 }
 
-// NextWake is when Tick is due; false when nothing is.
+// NextWake returns when Tick must be called next. It returns false if no timer is set.
 func (m *Machine) NextWake() (time.Duration, bool) {
 	at, ok := m.txns.NextWake()
 	if w := m.wakes.next(); w != never && (!ok || w < at) {

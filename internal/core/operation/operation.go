@@ -15,7 +15,7 @@ import (
 // Op describes an operation.
 type Op struct {
 	Quorum   quorum.Machine
-	Scope    wire.Scope // what the id is made of; empty: the questions contain it, or need none
+	Scope    wire.Scope // the names that the ID is derived from; empty if the requests carry them or need none
 	Class    foci.Class
 	Deadline time.Duration // on the clock of the events
 	Trace    foci.TraceID
@@ -33,16 +33,16 @@ type Op struct {
 type Operation struct {
 	Op
 	legs     []*leg         // open legs
-	few      [together]*leg // memory of legs, while they are few
+	few      [together]*leg // initial backing array of legs
 	out      int            // attempts that were sent and not delivered
 	answered bool           // the Answer effect was emitted
 	idle     bool
 	progress bool          // an attempt made progress since the last wake of the quorum machine
-	arrives  bool          // a part of an answer arrived since then
+	arrives  bool          // part of a response has arrived since that wake
 	wake     time.Duration // time of the next wake; 0 = none
 	wanted   time.Duration // wanted is when the quorum machine wants to be woken; 0 = never
 	acks     int           // acks counts the replicas that have acknowledged the long payload that was sent last
-	lingers  time.Duration // once answered: how long legs may go on that make progress
+	lingers  time.Duration // latest time until which progress extends lingering; set when answered
 	place    int           // index in the heap of wakes; -1 = not in it
 }
 
@@ -52,7 +52,7 @@ func (m *Machine) Start(out []Effect, now time.Duration, op Op) ([]Effect, *Oper
 	return m.Begin(out, now, o), o
 }
 
-// Begin is Start for an operation in the caller's memory, of which Op is set.
+// Begin is like Start for an Operation that the caller allocated. o.Op must be set.
 func (m *Machine) Begin(out []Effect, now time.Duration, o *Operation) []Effect {
 	m.enter(out, now)
 	o.place, o.legs = -1, o.few[:0]
@@ -157,10 +157,10 @@ func (m *Machine) woken(o *Operation) {
 	m.event(o, o.Quorum.Wake(m.now))
 }
 
-// settle ends the legs that an answered operation does not need: queries, and
-// records for a node that is unreachable or far behind, which gets a hint instead
-// (hinted handoff); with all, every leg. Legs that store hints have
-// a deadline of their own and stay.
+// settle cancels the requests that an answered operation does not need: queries, and writes to
+// a node that is unreachable or far behind. Such a node gets a hint instead (hinted handoff).
+// If all is set, settle cancels the other writes too. Requests that store hints have their own
+// deadline and are never canceled here.
 func (m *Machine) settle(o *Operation, all bool) {
 	for _, l := range o.legs {
 		if !l.hint && (all || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id)) {
@@ -169,7 +169,7 @@ func (m *Machine) settle(o *Operation, all bool) {
 	}
 }
 
-// checkIdle emits Idle once nothing of an operation is open.
+// checkIdle emits Idle once an operation has no open request or attempt.
 func (m *Machine) checkIdle(o *Operation) {
 	if o.idle || !o.answered || o.out > 0 || !o.Quorum.Idle() {
 		return

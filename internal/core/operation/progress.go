@@ -8,11 +8,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// watch is the set of long attempts. An attempt that makes progress is not stalled:
-// else every large body would be sent twice over a slow link.
+// watch is the set of long attempts. An attempt that is making progress does not count as
+// stalled. Otherwise every large body would be sent twice over a slow link.
 type watch struct {
 	all    []*Attempt
-	due    []*Attempt    // memory of the last Look
+	due    []*Attempt    // reused for the result of Look
 	looked time.Duration // time of the last Look that returned all attempts
 	stall  time.Duration // the least Op.Stall of their operations; 0 = none is set
 }
@@ -40,9 +40,10 @@ func (w *watch) remove(a *Attempt) {
 	}
 }
 
-// Up to fewLong long attempts are examined before each Tick, so that progress is
-// seen before a leg is judged as stalled. Of more, all are examined at most looksPerStall
-// times in a stall time, and before each Tick those whose operation it wakes.
+// With up to fewLong long attempts, Look returns all of them before every Tick, so progress is
+// always seen before a request is declared stalled. With more, Look returns all of them at most
+// looksPerStall times per stall time. In between, it returns only the attempts whose operation
+// the Tick will wake.
 const (
 	fewLong       = 64
 	looksPerStall = 8
@@ -75,14 +76,15 @@ func (w *watch) woken(now time.Duration) []*Attempt {
 	return w.due
 }
 
-// queueStalls bounds how long, in stall times, the progress of other attempts on the
-// channel counts for an attempt that makes none: the peer may never serve that one.
+// queueStalls limits, in stall times, how long other traffic on the channel keeps an idle
+// attempt alive. The limit is needed because the peer may never serve that attempt.
 const queueStalls = 8
 
-// Progress observes the bytes that were transferred: own of an attempt's bodies,
-// others of other attempts on its channel while it queues behind them (0 when it does
-// not). Growth of own shows that the attempt is alive; growth of others does so for a
-// limited time, but not for a vote, which most often is short.
+// Progress records transferred bytes. own counts the attempt's request and response bodies.
+// others counts the attempts ahead of it on its channel, and is 0 if it is not queued.
+//
+// Growth of own shows that the attempt is alive. Growth of others does so for a limited time,
+// and never for a version query, whose response is usually small.
 func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
 	stall := cmp.Or(a.Op.Stall, m.cfg.Txn.Stall)
 	if own != a.moved {

@@ -15,23 +15,23 @@ type Attempt struct {
 	At     time.Duration // after the leg was submitted
 	Peer   foci.NodeID
 	Relay  foci.NodeID
-	Table  foci.Table // when Sent
-	Sent   bool       // a channel took it
-	Ask    bool       // it asked Have
-	Open   bool       // nothing came back
-	Result foci.Kind  // what came back, unless Open
+	Table  foci.Table // route table used, if Sent
+	Sent   bool       // a channel accepted the attempt
+	Ask    bool       // the attempt was a Have request
+	Open   bool       // no result has arrived
+	Result foci.Kind  // the result, unless Open
 }
 
-// History has the attempts of a failed leg: of many only the first and the last ones.
-// It is the cause in the leg's error. Last is the last error of the replica or the
-// router; nil if there was none.
+// History lists the attempts of a failed request, and is the cause in the request's error. If
+// there were many attempts, only the first and last few are kept. Last is the last error from
+// the replica or the router, or nil.
 type History struct {
 	Attempts []Attempt
-	Omitted  int // between the first and the last ones
+	Omitted  int // number of attempts dropped from the middle
 	Last     error
 }
 
-// Error counts the attempts, for people. Detail lists them.
+// Error returns the number of attempts as text. [History.Detail] lists them.
 func (h *History) Error() string {
 	switch n := len(h.Attempts) + h.Omitted; n {
 	case 0:
@@ -93,11 +93,11 @@ const (
 // attemptLog keeps the first and the last attempts in 196 bytes.
 type attemptLog struct {
 	entries [firstKept + lastKept]attemptEntry
-	n       uint32 // attempts ever
+	n       uint32 // total number of attempts
 }
 
 type attemptEntry struct {
-	at          uint32 // milliseconds after submission; the last value means so or later
+	at          uint32 // milliseconds after submission, saturating
 	peer, relay uint16
 	table       uint16
 	result      foci.Kind

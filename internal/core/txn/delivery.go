@@ -6,18 +6,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Fate is the end of one attempt, as far as the sender can tell.
+// Fate is the outcome of one attempt, as far as the sender can tell.
 type Fate uint8
 
-// The fates.
+// The outcomes of an attempt.
 const (
 	// NotSent: no channel took the attempt. The replica will never receive it.
 	NotSent Fate = iota + 1
-	// Refused: the replica answered with an error, whose kind says whether it may
-	// have applied the mutation all the same: [foci.Kind.NotApplied].
+	// Refused: the replica responded with an error. [foci.Kind.NotApplied] reports whether the
+	// error rules out that the mutation was applied.
 	Refused
-	// Lost: a channel took the attempt and was lost, or the relay lost the replica.
-	// The replica may have applied it, or may still.
+	// Lost: the channel failed after accepting the attempt, or the relay lost its channel to
+	// the replica. The replica may have applied the mutation, or may apply it later.
 	Lost
 	// Answered: the replica answered without an error.
 	Answered
@@ -25,16 +25,16 @@ const (
 
 var fateNames = [...]string{"none", "not sent", "refused", "lost", "answered"}
 
-// String is the name of the fate.
+// String returns the name of the outcome.
 func (f Fate) String() string { return fateNames[min(int(f), len(fateNames)-1)] }
 
 // Delivery is a link's report of one attempt. There is exactly one for each attempt.
 type Delivery struct {
 	Fate  Fate
 	Msg   codec.Message // with Answered
-	Body  []byte        // that came with Msg
+	Body  []byte        // the response body
 	Err   error         // unless Answered
-	Epoch foci.Epoch    // of the layout of who refused, with StaleLayout
+	Epoch foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
 	// Overload is the kind of overload that the replica reported with Busy, or zero.
 	Overload wire.Overload
 	// Relayed: the relay itself failed, not the replica behind it.

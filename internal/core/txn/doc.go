@@ -1,24 +1,35 @@
-// Package txn sends legs to their replicas over an unreliable network.
+// Package txn delivers replica requests over an unreliable network.
 //
-// A leg is the request of one transaction or query to one replica. It is stalled when
-// no answer arrives in time, and then resent until its resend counter is zero. It waits
-// while its peer is unreachable, and is resent when the peer is reachable again. A leg
-// always has a deadline and is finished exactly once: with the answer, or with an error
-// that lists the attempts.
+// A [Leg] is a replica request: the part of one transaction or query that goes to one replica.
+// Each transmission of the request is an attempt. A request stalls when no response arrives in
+// time, and is then resent until its resend counter reaches zero. While its peer is unreachable
+// the request is parked, and it is resent when the peer returns. Every request has a deadline
+// and finishes exactly once, with a response or with an error that lists the attempts.
 //
-// Resending is safe because every request is idempotent: a store that already has the
-// version with the same content acknowledges it again. So a resend may take any path,
-// and replicas keep no window of recent requests.
+// Resending is safe because every request is idempotent: a store that already has the version
+// with the same content acknowledges it again. A resend may therefore take any path, and
+// replicas need not remember recent requests.
 //
-// Long payloads take turns in a send window for each peer and class. A leg that waits
-// for its turn does not stall. The window shrinks while the peer reports overload.
-// A [Line] decides which upload of a process submits its next chunk.
+// Large payloads queue in a send window for each peer and class. A queued request does not
+// stall. The window shrinks while the peer reports overload. A [Line] decides which upload of a
+// process submits its next chunk.
 //
-// The [Machine] is pure: no goroutine, lock or clock. It takes events and the time, and
-// appends effects to a slice. The shell calls it under one lock, carries out the
-// effects in any order, and calls Tick at the time of NextWake.
+// The [Machine] has no goroutines, locks or clock. Its methods take an event and the time, and
+// append effects to a slice. The caller (the shell) holds one lock around every call, and does
+// the following, in order:
 //
-// # How a leg ends
+//  1. Create the machine with [New]. Report reachability with [Machine.PeerUp],
+//     [Machine.PeerDown] and [Machine.RouteChanged] whenever it changes.
+//  2. Call [Machine.Submit] for each request.
+//  3. Carry out the returned effects, in any order. For [Transmit] and [Ask], send the message
+//     and call [Machine.Sent].
+//  4. Report transferred bytes with [Machine.Progress] and [Machine.Advanced], and the result
+//     of each attempt with [Machine.Delivered].
+//  5. Call [Machine.Tick] at the time that [Machine.NextWake] returns.
+//  6. On a [Finish] effect, pass the [Outcome] to the requester.
+//  7. Call [Machine.Close] at shutdown.
+//
+// # How a request ends
 //
 //	answer, or Have says stored     success
 //	the replica refuses             its error: StaleLayout, NotReady, Conflict, …

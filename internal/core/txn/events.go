@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Sent reports that an attempt may arrive from now on. Later resends avoid its channel,
-// if known; the table is only shown in status.
+// Sent records that an attempt may reach the replica from now on. Resends avoid the channel ch,
+// if it is not zero. The table is used only in status output.
 func (m *Machine) Sent(id LegID, attempt uint32, ch Channel, table foci.Table) {
 	p := m.find(id)
 	if p == nil || attempt == 0 || attempt > p.attempt {
@@ -36,9 +36,10 @@ func (m *Machine) Sent(id LegID, attempt uint32, ch Channel, table foci.Table) {
 	}
 }
 
-// Progress reports that bytes of an attempt have moved: of its body or of its answer. It
-// restarts the stall timer of the leg, so that the body is not sent twice over a slow
-// link; the deadline stays. Any attempt counts, as the answer to any ends the leg.
+// Progress records that bytes of an attempt's request or response were transferred. It restarts
+// the stall timer, so that a body is not sent twice over a slow link. The deadline does not
+// change. Progress on any attempt counts, because a response to any attempt finishes the
+// request.
 func (m *Machine) Progress(now time.Duration, id LegID, attempt uint32) {
 	m.advance(now)
 	p := m.find(id)
@@ -48,8 +49,8 @@ func (m *Machine) Progress(now time.Duration, id LegID, attempt uint32) {
 	m.schedule(p, m.now+p.patience())
 }
 
-// Delivered ends an attempt. An answer to any attempt ends the leg; deliveries to
-// finished legs are counted and ignored.
+// Delivered records the outcome of an attempt. A successful response to any attempt finishes
+// the request. Deliveries for finished requests are counted and ignored.
 func (m *Machine) Delivered(out []Effect, now time.Duration, id LegID, attempt uint32, d *Delivery) []Effect {
 	m.advance(now)
 	p := m.find(id)
@@ -71,7 +72,7 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, id LegID, attempt u
 	return m.failed(out, p, attempt, d)
 }
 
-// haveAnswered continues a leg whose replica has answered a Have.
+// haveAnswered handles the replica's response to a Have request.
 func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wire.HaveState) []Effect {
 	if has == wire.HaveStored {
 		m.acknowledged(p)
@@ -89,7 +90,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 		p.state = storing
 		if (p.refunds < maxRefunds || mutant.On(mutant.EndlessWork)) && !mutant.On(mutant.WorkIsSilence) {
 			p.refunds++
-			p.left = min(p.left+1, maxResends) // it was not silent: that attempt costs nothing
+			p.left = min(p.left+1, maxResends) // the replica is working, so refund the resend
 		}
 		m.schedule(p, m.now+p.patience())
 		return out
@@ -98,7 +99,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 	}
 }
 
-// failed continues a leg whose attempt was not answered, or was refused:
+// failed handles an attempt that was lost, refused or not sent. The error kind decides:
 //
 //	Busy                  resent after RetryAfter, or after a growing delay; costs no resend
 //	Closed                the channel was lost: resent at once by another one; costs no resend
@@ -121,7 +122,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	case foci.Busy:
 		if d.Overload != 0 && p.room == hasRoom {
 			m.overloaded(p, d.Overload)
-			m.backOff(p, retryAfter(d.Err)) // the leg keeps its room, because a leg sent in its place would be refused too
+			m.backOff(p, retryAfter(d.Err)) // keep the window space: a request sent instead would be refused too
 			return out
 		}
 		return m.retryLater(out, p, retryAfter(d.Err))
@@ -188,7 +189,7 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// stalled resends a leg that had no answer in time, and counts the resend.
+// stalled resends a request that timed out, and decrements its resend counter.
 func (m *Machine) stalled(out []Effect, p *pending) []Effect {
 	m.stats.Stalls++
 	p.cause = foci.Stalled

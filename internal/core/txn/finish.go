@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// finish ends a leg: its only Finish effect.
+// finish ends a request and emits its only Finish effect.
 func (m *Machine) finish(out []Effect, p *pending, o Outcome) []Effect {
 	invariant.Check(m.find(p.id) == p, "a leg finishes once, and is pending until then")
 	o.Peer = m.peers[p.peer].id
@@ -50,7 +50,7 @@ func (m *Machine) refused(out []Effect, p *pending, d *Delivery) []Effect {
 	return out
 }
 
-// explain is the text for a kind of error of a leg without an answer.
+// explain returns the error message and remedy for a request that got no response.
 func (m *Machine) explain(p *pending, kind foci.Kind) (msg, fix string) {
 	took := (m.now - p.submitted).Round(time.Millisecond)
 	switch kind {

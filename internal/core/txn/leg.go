@@ -14,10 +14,10 @@ type Target struct {
 	ID      foci.ID
 }
 
-// Path is how a request reaches its target.
+// Path
 type Path struct {
-	Peer  foci.NodeID // that serves the target
-	Relay foci.NodeID // that passes requests on to Peer; zero: none, the path is direct
+	Peer  foci.NodeID // the node that serves the target
+	Relay foci.NodeID // the node that forwards requests to Peer; zero for a direct path
 }
 
 // first is the first node of the path: the relay, if any, else the peer.
@@ -28,34 +28,39 @@ func (h Path) first() foci.NodeID {
 	return h.Relay
 }
 
-// Router finds the path of a class of requests to a target, at each send. It is called
-// under the shell's lock: it must be quick and must not call the machine. An error of
-// kind Unreachable (with the Path's Peer set) parks the leg until that peer is up. If it
-// has a RetryAfter, one of the legs that wait for the peer asks the Router again after
-// that time; if that finds a path, the shell calls RouteChanged. The package's comment
-// describes NoRoute; every other kind finishes the leg.
+// Router returns the path to a target for a class of requests. The machine calls it for every
+// send, under the shell's lock, so it must be fast and must not call the machine.
+//
+// An Unreachable error, with Path.Peer set, parks the request until that peer is up. If the
+// error has a RetryAfter, one of the requests parked on the peer calls the Router again after
+// that time. If that call finds a path, the shell calls RouteChanged. The package comment
+// describes NoRoute. Every other error finishes the request.
 type Router func(Target, foci.Class) (Path, error)
 
-// Channel names the channel that took an attempt, for the shell; 0 is none.
+// Channel is the shell's identifier for the channel that carried an attempt. Zero means none.
 type Channel uint64
 
-// LegID names a leg in one machine; never 0, never used again.
+// LegID identifies a request within one machine. IDs are never zero and never reused.
 type LegID uint64
 
-// Leg is the request of one transaction or query to one replica.
+// Leg is a replica request: the part of one transaction or query that goes to one replica.
 type Leg struct {
 	Target   Target
 	Class    foci.Class
-	Mutation bool // it changes something; else it is a query
+	Mutation bool // false for a query
 	// CanAsk lets the machine ask the replica whether it has the mutation, before a
 	// large body is resent.
-	CanAsk   bool
-	Size     int           // bytes of payload
-	Reread   bool          // the payload is read anew for each attempt; else it stays in memory until the leg ends
-	Stall    time.Duration // without an answer for so long it is stalled, and twice as long each further time, up to 8 times; 0 = the machine's
-	Resends  int           // how often a stalled leg is sent again; 0 = the machine's, < 0 = never
-	Deadline time.Duration // on the clock of now; required
-	Ref      any           // the shell's own; comes back with every effect
+	CanAsk bool
+	Size   int // bytes of payload
+	// Reread reports that the payload is read again for each attempt. Otherwise the payload
+	// stays in memory until the request finishes.
+	Reread bool
+	// Stall is the response timeout. It doubles after each stall, at most Config.Growth times.
+	// Zero selects Config.Stall.
+	Stall    time.Duration
+	Resends  int           // maximum resends after stalls; 0 = Config.Resends, < 0 = none
+	Deadline time.Duration // required; on the same clock as the now arguments
+	Ref      any           // for the shell's use; returned in every effect
 }
 
 // Action is the kind of an effect.
@@ -68,8 +73,8 @@ const (
 	Finish                     // call the leg's caller back; exactly one for each leg
 )
 
-// Effect is one thing to do. Effects of different legs are independent; those
-// of one leg carry the attempt's number, so that stale ones do no harm.
+// Effect is an action for the shell to carry out. Effects of different requests are
+// independent. Each effect carries its attempt number, so a stale effect is harmless.
 type Effect struct {
 	Do      Action
 	Class   foci.Class
@@ -78,15 +83,15 @@ type Effect struct {
 	Ref     any
 	Peer    foci.NodeID
 	Relay   foci.NodeID
-	Avoid   Channel // the channel of the last attempt: another one is better; 0 = none
+	Avoid   Channel // the previous attempt's channel, to avoid if possible; 0 = none
 	Outcome Outcome // with Finish
 }
 
-// Outcome is the end of a leg.
+// Outcome is the result of a replica request.
 type Outcome struct {
-	Msg      codec.Message // the answer; nil with Stored
-	Body     []byte        // that came with Msg
-	Stored   bool          // Have said that the replica has it: as good as an acknowledgement
+	Msg      codec.Message // the response; nil if Stored
+	Body     []byte        // the response body
+	Stored   bool          // a Have response confirmed the record, which counts as an acknowledgement
 	Err      error         // nil: success; else a *foci.Error whose cause is a *History
 	Epoch    foci.Epoch    // of the layout of a replica that refused with StaleLayout
 	MayApply bool          // with Err: the mutation may have been, or may still be, applied
@@ -95,16 +100,16 @@ type Outcome struct {
 	Took     time.Duration
 }
 
-// Config fixes a machine's router, limits and defaults.
+// Config holds a machine's router, limits and defaults.
 type Config struct {
 	Route    Router
-	MaxLegs  int           // pending legs; 0 = 65,536
-	MaxBytes int64         // their payload, as far as it stays in memory; 0 = 256 MiB
+	MaxLegs  int           // limit on pending requests; 0 = 65,536
+	MaxBytes int64         // limit on their payload bytes in memory; 0 = 256 MiB
 	Stall    time.Duration // 0 = 2 s; at least 1 ms
 	Resends  int           // 0 = 5; < 0 = none
-	Growth   int           // how often the stall time of a leg doubles at most; 0 = 3; < 0 = never
-	AskAbove int           // bytes of payload above which Have is asked first; 0 = 16 KiB
-	Window   int64         // bytes of long payloads of one class that a peer has not answered; 0 = 32 MiB
+	Growth   int           // maximum doublings of a request's stall time; 0 = 3; < 0 = none
+	AskAbove int           // payload bytes above which a resend starts with Have; 0 = 16 KiB
+	Window   int64         // limit on unacknowledged large-payload bytes per peer and class; 0 = 32 MiB
 }
 
 // The defaults of [Config], and the bounds of waiting after Busy.
@@ -120,11 +125,11 @@ const (
 	minStall      = time.Millisecond
 	firstBackoff  = 10 * time.Millisecond
 	maxBackoff    = time.Second
-	maxRetryAfter = 5 * time.Second // however long a replica asks us to wait
+	maxRetryAfter = 5 * time.Second // caps the delay that a replica can request
 	maxResends    = 1 << 12
-	maxRefunds    = 3 // resends that a replica which says that it is storing saves a leg: its disk may hang
+	maxRefunds    = 3 // resends refunded while a replica reports "storing"; bounded because its disk may hang
 	maxGrowth     = 6
-	quickResends  = 3 // resends at once after lost channels; then with backoff
+	quickResends  = 3 // immediate resends after lost channels, before backoff starts
 )
 
 func (c Config) withDefaults() Config {

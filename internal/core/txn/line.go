@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Line orders the chunks of the uploads of one process. It lets a few chunks be stored at a
-// time, and gives a free place to the upload with the earliest [Place.Since]. So uploads finish one
-// after the other, and an interrupted batch leaves few chunks that belong to no object.
+// Line schedules the chunks of all uploads in a process. It limits how many chunks are in
+// flight, and gives a free slot to the upload with the earliest [Place.Since]. Uploads
+// therefore finish one after another, and an interrupted batch leaves few orphaned chunks.
 //
 // The line holds chunks back only while others are being stored. When no chunk has been stored
 // for [LinePatience], every waiting chunk is sent and is bounded only by its own timeout. Chunks

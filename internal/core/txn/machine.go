@@ -19,32 +19,34 @@ type Machine struct {
 	count  int
 	bytes  int64
 	slots  []slot
-	// generation is the first generation of new slots: above those of freed slots.
+	// generation is the initial generation of a new slot. It exceeds that of every discarded
+	// slot.
 	generation uint64
 	vacant     []uint32   // indices of free slots
-	spare      []*pending // finished legs to be used again
+	spare      []*pending // finished requests, kept for reuse
 	timers     []*pending // heap by due; holds every pending leg
 	peers      []*peer    // peers[noPeer] is where legs without a path wait
 	index      map[foci.NodeID]uint16
 	down       int        // peers that are not up
-	scratch    []*pending // of one call
+	scratch    []*pending // temporary storage within one call
 	stats      Counters
 }
 
-// slot makes leg ids: its generation tells a reused slot from that of a finished leg.
+// slot holds one pending request. A LegID combines the slot's index and generation, so the ID
+// of a finished request never matches a reused slot.
 type slot struct {
 	leg        *pending
 	generation uint64
 }
 
 const (
-	slotBits = 24 // of a leg id; the rest is the generation
+	slotBits = 24 // low bits of a LegID; the high bits are the generation
 	slotMask = 1<<slotBits - 1
 )
 
 const maxSpare = 1024
 
-// New makes a machine. It knows no peer to be up until PeerUp says so.
+// New returns a machine. Every peer counts as down until PeerUp is called for it.
 func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg.withDefaults(), index: make(map[foci.NodeID]uint16)}
 	m.peers = append(m.peers, &peer{})
@@ -52,9 +54,10 @@ func New(cfg Config) *Machine {
 	return m
 }
 
-// Submit accepts a leg and sends it, or parks it while its peer is unreachable. If it
-// fails, the leg is not accepted and no Finish follows: Busy above the limits, Canceled
-// when the deadline has passed, Closed, Invalid, or the router's error.
+// Submit accepts a request and sends it, or parks it while its peer is unreachable. If Submit
+// returns an error, the request was not accepted and no Finish effect follows. The error is
+// Busy if a limit is reached, Canceled if the deadline has passed, Closed, Invalid, or the
+// router's error.
 func (m *Machine) Submit(out []Effect, now time.Duration, leg Leg) ([]Effect, LegID, error) {
 	m.advance(now)
 	if err := m.admit(&leg); err != nil {
@@ -160,7 +163,7 @@ func (m *Machine) free(p *pending) {
 	}
 }
 
-// idle frees memory that only a burst needed.
+// idle releases the memory left over from a burst of requests.
 func (m *Machine) idle() {
 	m.scratch = nil
 	if len(m.slots) > maxSpare {

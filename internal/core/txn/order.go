@@ -12,7 +12,7 @@ import (
 type Order[K, T comparable] struct {
 	limit   int
 	waiting int
-	lines   map[K]*line[T] // of keys in use; nil: nothing waits
+	lines   map[K]*line[T] // queues of the keys in use; a nil queue has no waiters
 }
 
 // line is a queue; head is the index of its first element.
@@ -46,7 +46,7 @@ func (o *Order[K, T]) Acquire(key K, op T) (now bool, err error) {
 	return false, nil
 }
 
-// Release ends the running operation of a key; next, if any, runs now.
+// Release ends the running operation on key, and returns the operation to run next, if any.
 func (o *Order[K, T]) Release(key K) (next T, ok bool) {
 	l := o.lines[key]
 	if l == nil || l.head == len(l.ops) {

@@ -20,15 +20,16 @@ const (
 type peer struct {
 	id   foci.NodeID
 	up   bool
-	legs *pending // those whose path begins with it
-	// scout is the leg that asks the router again after a delay; the others wait for
-	// its result.
+	legs *pending // list of the requests whose path starts at this peer
+	// scout is the one waiting request that calls the router again after a delay. The other
+	// requests stay parked until the scout finds a path.
 	scout *pending
 
-	windows [foci.NumClasses]window // of the legs that it serves
+	windows [foci.NumClasses]window // send windows, by class
 }
 
-// intern is a node's index in peers; false if there are too many.
+// intern returns a node's index in peers, adding the node if needed. It returns false if the
+// table is full.
 func (m *Machine) intern(id foci.NodeID) (uint16, bool) {
 	if at, ok := m.index[id]; ok {
 		return at, true
@@ -112,8 +113,8 @@ func (m *Machine) relieve(p *pending) {
 	}
 }
 
-// inOrder copies the legs of a list that pass, in the order of submission: handling them
-// changes the lists.
+// inOrder returns a copy of the requests in a list that satisfy pass, in submission order. The
+// copy is needed because handling a request changes the lists.
 func (m *Machine) inOrder(from *pending, pass func(*pending) bool) []*pending {
 	legs := m.scratch[:0]
 	for p := from; p != nil; p = p.next {

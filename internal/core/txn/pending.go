@@ -20,8 +20,8 @@ const (
 
 var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backoff", "queued"}
 
-// pending is a leg that has not ended. There may be many, so it is smaller than 512 bytes
-// and refers to peers by index.
+// pending is the state of an unfinished request. There can be many, so the struct stays below
+// 512 bytes and refers to peers by index.
 type pending struct {
 	id         LegID
 	seq        uint64 // order of submission
@@ -30,35 +30,35 @@ type pending struct {
 	submitted  time.Duration
 	deadline   time.Duration
 	stall      time.Duration
-	due        time.Duration // of its timer
+	due        time.Duration // when its timer fires
 	moved      time.Duration // see Machine.LastProgress
 	size       int64
 	channel    Channel  // of the last attempt that a channel took
-	prev, next *pending // among the legs of first
-	sent       uint64   // bit n-1: attempt n left with the request
+	prev, next *pending // links in the request list of peers[first]
+	sent       uint64   // bit n-1: attempt n was sent with the full request
 	undone     uint64   // bit n-1: attempt n certainly changed nothing
 	attempt    uint32
 	heapAt     int32
-	left       int16  // resends
-	peer       uint16 // that serves the target
-	first      uint16 // whose list it is in: peer, or the relay
+	left       int16  // resends remaining
+	peer       uint16 // index of the node that serves the target
+	first      uint16 // index of the first hop: peer, or the relay
 	bodyAt     uint16 // the peer that was last sent the request
 	class      foci.Class
 	state      state
 	room       room
-	cause      foci.Kind // what kept it last
+	cause      foci.Kind // the most recent obstacle
 	backoffs   uint8
 	losses     uint8 // channels lost
 	grown      uint8 // how often its stall time has doubled
-	refunds    uint8 // resends that cost nothing, as the replica was storing
+	refunds    uint8 // resends refunded because the replica was storing
 	setbacks   uint8 // failed attempts: see maxSetbacks
 	shrinks    uint8 // shrinks is the value of window.shrinks when the leg was last sent.
 	advanced   bool  // bytes of the present attempt have moved
 	mutation   bool
 	reread     bool // its payload is not in memory
 	canAsk     bool
-	asked      bool // the attempt in question was an Ask
-	beyond     bool // an attempt that the bits do not tell of may have been applied
+	asked      bool // the latest attempt was a Have request
+	beyond     bool // an attempt that sent and undone do not track may have been applied
 	log        attemptLog
 }
 
@@ -76,11 +76,11 @@ func (p *pending) mayApply() bool {
 	return p.mutation && (p.beyond || p.sent&^p.undone != 0)
 }
 
-// patience is the present timeout of an answer: the stall time, doubled with each stall.
-// A busy peer gets more time instead of more copies of the same work.
+// patience returns the current response timeout: the stall time, doubled after each stall. A
+// busy peer thus gets more time instead of more copies of the same work.
 func (p *pending) patience() time.Duration { return p.stall << p.grown }
 
-// held is the memory of its payload, in bytes.
+// held returns the payload bytes that the request holds in memory.
 func (p *pending) held() int64 {
 	if p.reread {
 		return 0

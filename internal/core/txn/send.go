@@ -8,7 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// send routes a leg and dispatches it; ask requests a Have first, if the leg allows it.
+// send routes a request and dispatches it. If ask is set and the request allows it, a Have
+// request is sent instead of the body.
 func (m *Machine) send(out []Effect, p *pending, ask bool) []Effect {
 	if m.now >= p.deadline {
 		return m.expire(out, p)
@@ -20,8 +21,8 @@ func (m *Machine) send(out []Effect, p *pending, ask bool) []Effect {
 	return m.noPath(out, p, path, err)
 }
 
-// another routes a leg whose path has just failed: by another path at once, a few times,
-// and by the same one after a delay.
+// another reroutes a request whose path has just failed. If the router offers a different path,
+// the request is resent at once, up to quickResends times. Otherwise it backs off.
 func (m *Machine) another(out []Effect, p *pending) []Effect {
 	if m.now >= p.deadline {
 		return m.expire(out, p)
@@ -45,7 +46,7 @@ func (m *Machine) noPath(out []Effect, p *pending, path Path, err error) []Effec
 	case p.cause == foci.Unreachable:
 		return m.awaitRoute(out, p, path, retryAfter(err))
 	case p.cause == foci.NoRoute && p.mayApply():
-		// Giving up now would leave the outcome open although a path may appear.
+		// Failing now would leave the outcome unknown, although a path may still appear.
 		m.park(p, noPeer)
 		return out
 	}
@@ -121,12 +122,12 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	return append(out, e)
 }
 
-// park makes a leg wait for a peer, or for routes; only its deadline runs.
+// park makes a request wait for a peer or a route. Only its deadline timer runs.
 func (m *Machine) park(p *pending, at uint16) {
 	m.leaveWindow(p)
 	m.assign(p, at)
 	p.state, p.asked = parked, false
-	p.backoffs, p.grown = 0, 0 // it begins anew when its peer is back
+	p.backoffs, p.grown = 0, 0 // backoff and stall time start over when the peer returns
 	m.stats.Parked++
 	m.schedule(p, p.deadline)
 }

@@ -10,9 +10,9 @@ import (
 // Counters count what happened since the machine was made.
 type Counters struct {
 	Submitted   uint64 `json:"submitted"`
-	Refused     uint64 `json:"refused"`     // by Submit
+	Refused     uint64 `json:"refused"`     // rejected by Submit
 	Transmitted uint64 `json:"transmitted"` // requests, the resent ones included
-	Asked       uint64 `json:"asked"`       // Have before a body
+	Asked       uint64 `json:"asked"`       // Have requests sent before resending a body
 	Resent      uint64 `json:"resent"`      // attempts after the first
 	Stalls      uint64 `json:"stalls"`
 	Backoffs    uint64 `json:"backoffs"` // waits after Busy and the like
@@ -20,8 +20,8 @@ type Counters struct {
 	Unparked    uint64 `json:"unparked"` // sent because the peer came back
 	Done        uint64 `json:"done"`
 	Failed      uint64 `json:"failed"`
-	Expired     uint64 `json:"expired"` // of the failed: by deadline
-	Late        uint64 `json:"late"`    // answers to noPeer
+	Expired     uint64 `json:"expired"` // failures caused by the deadline
+	Late        uint64 `json:"late"`    // responses to finished requests or superseded attempts
 }
 
 // Counters returns the counters.
@@ -39,7 +39,7 @@ type Status struct {
 	Size     int64         `json:"size"`
 	Age      time.Duration `json:"age_ns"`
 	Attempts int           `json:"attempts"`
-	Left     int           `json:"left"` // resends
+	Left     int           `json:"left"` // resends remaining
 	Ref      any           `json:"-"`
 }
 
@@ -53,7 +53,7 @@ func (m *Machine) Pending(now time.Duration) iter.Seq[Status] {
 				Size: p.size, Age: max(now, m.now) - p.submitted, Attempts: int(p.attempt), Left: int(p.left), Ref: p.ref,
 			}
 			if p.lacksPath() {
-				s.State = stateNames[parked] // for people it is the same
+				s.State = stateNames[parked] // the difference does not matter to an operator
 			}
 			if p.first != p.peer {
 				s.Relay = m.peers[p.first].id

@@ -2,12 +2,12 @@ package txn
 
 import "time"
 
-// The timers are a 4-ary heap of the legs themselves: each knows its place, so
-// that moving or removing its timer allocates and searches nothing.
+// The timers form a 4-ary heap of the requests themselves. Each request stores its heap index,
+// so moving or removing a timer needs no allocation or search.
 
 const arity = 4
 
-// NextWake is when Tick is due; false when nothing is pending.
+// NextWake returns when Tick must be called next. It returns false if nothing is pending.
 func (m *Machine) NextWake() (time.Duration, bool) {
 	if len(m.timers) == 0 {
 		return 0, false

@@ -9,9 +9,10 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// window is the send window of one class to one peer: it bounds the long payloads that the
-// peer has not answered (backpressure). The other payloads wait here, where they cost the
-// peer nothing. The window shrinks when the peer reports overload: see progress.go.
+// window is the send window for one class and peer. It applies backpressure by limiting the
+// bytes of large payloads that the peer has not acknowledged. Further payloads queue at the
+// sender, where they cost the peer nothing. The window shrinks when the peer reports overload:
+// see progress.go.
 type window struct {
 	used    int64         // bytes of the legs that have room
 	queue   []*pending    // legs that wait for room, oldest first
@@ -20,9 +21,9 @@ type window struct {
 	moved   time.Duration // when a leg last made progress
 }
 
-// room is the relation of a leg to the window of its replica's node, by whichever path. A leg
-// has room for one attempt: one that stalls or is refused must not hold up the legs for the
-// node's other backends.
+// room records whether a request holds, or waits for, space in the window of its replica's
+// node. The path to the node does not matter. Space is held for one attempt only, so that a
+// stalled or refused request does not block requests to the node's other backends.
 type room uint8
 
 const (
@@ -32,17 +33,17 @@ const (
 )
 
 const (
-	// longPayload is the length in bytes above which a payload needs room. Shorter ones
-	// never wait behind long ones.
+	// longPayload is the size in bytes above which a payload needs window space. Smaller
+	// payloads never queue behind large ones.
 	longPayload = 64 << 10
 
-	// farBehind is how many windows of payload wait before a leg that is [Machine.Behind].
+	// farBehind is the queue depth, in windows, at which [Machine.Behind] reports true.
 	farBehind = 2
 )
 
 func (m *Machine) windowOf(p *pending) *window { return &m.peers[p.peer].windows[p.class] }
 
-// fits reports whether a window has room for a leg. An empty one takes any.
+// fits reports whether a window has space for a request. An empty window accepts any size.
 func (m *Machine) fits(w *window, p *pending) bool {
 	return w.used == 0 || w.used+p.size <= m.cfg.Window-w.cut
 }
@@ -108,7 +109,8 @@ func (w *window) give(p *pending) {
 	p.room = hasRoom
 }
 
-// remove takes a leg out of the queue. It moves the older ones, of which there are mostly none.
+// remove deletes a request from the queue. It shifts the older entries, because there are
+// usually none.
 func (w *window) remove(at int) {
 	copy(w.queue[1:], w.queue[:at])
 	w.queue[0] = nil
