@@ -5,21 +5,22 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// AsOf finds an object's content as of a version in its log: the union of what a quorum
-// holds, to the end, since a void is newer than what it covers.
+// AsOf computes an object's content as of a given version. Its input is the union of a quorum's
+// logs. The caller must add the log to its end, because a void record is newer than the version
+// it removes.
 type AsOf struct {
 	at    foci.Version
-	found *record.Vote // as a read resolved it before; nil: unknown
+	found *record.Vote // replica state from an earlier read; nil if unknown
 	vote  record.Vote
 	known bool
 	void  foci.Version // the record that covers the content; zero: none
 	named foci.Version // the record that names the version itself; zero: none
 
-	base, newest bool // the log has those of found; or has any, if found has none
+	base, newest bool // the log contains found's base and newest version (or any, if found has none)
 }
 
-// NewAsOf begins before the first transaction. found is the vote on the object as a read
-// resolved it before the log was read; nil if there was no such read.
+// NewAsOf returns an AsOf for version at. found is the state that a read resolved before the
+// log was listed, or nil if there was no such read.
 func NewAsOf(at foci.Version, found *record.Vote) *AsOf { return &AsOf{at: at, found: found} }
 
 // Add takes the next newer transaction. meta is as in [Voids.Add].
@@ -55,11 +56,13 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 	return nil
 }
 
-// Result is the vote on the transactions up to the version, but for the voids among them:
-// no group needs to have all of those. It fails with NotFound if
-// there is no such version, if it left nothing, and if it is void. It fails with Gone if
-// the log is not of the object that was found: it was destroyed as it was read, perhaps
-// after a page with what was void and before one with the void.
+// Result returns the replica state for the transactions up to the version. Void records are
+// left out, because no single group needs to hold all of them.
+//
+// Result fails with NotFound if the version does not exist, removed the object, or was voided.
+// It fails with Gone if the log does not match found. In that case the object was destroyed
+// while its log was read, possibly between a page with a voided version and the page with its
+// void record.
 func (a *AsOf) Result() (record.Vote, error) {
 	switch {
 	case a.Void():
@@ -76,8 +79,8 @@ func (a *AsOf) Result() (record.Vote, error) {
 	return a.vote, nil
 }
 
-// Void reports whether a record names the version as taken away. That is so even if the
-// version and what was below it are reclaimed.
+// Void reports whether a void record names the version. This holds even after the version and
+// everything older has been reclaimed.
 func (a *AsOf) Void() bool { return !a.named.IsZero() }
 
 func (a *AsOf) whole() bool {

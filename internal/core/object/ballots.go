@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// ballots are the newest records of compare-and-set in a history, with what they stand for.
+// ballots holds the newest compare-and-set records of a history, with their lineage.
 type ballots []ballot
 
 type ballot struct {
@@ -15,7 +15,8 @@ type ballot struct {
 	record.Lineage
 }
 
-// mostBallots bounds the memory of a history: what is void is mostly the newest.
+// mostBallots bounds a history's memory. Old ballots can be dropped because voids usually
+// target recent versions.
 const mostBallots = 1 << 10
 
 func (b *ballots) add(e *record.Entry, meta []byte) error {
@@ -30,9 +31,9 @@ func (b *ballots) add(e *record.Entry, meta []byte) error {
 	return nil
 }
 
-// counted reports whether a transaction took effect, as far as that is known. Another ballot may
-// have been faster: then some replicas have the record in their history all the same, and a later
-// ballot does not list it.
+// counted reports whether a transaction took effect, as far as the history shows. A transaction
+// that lost to another ballot stays in some replicas' logs, but later ballots do not list it as
+// done.
 func (b ballots) counted(e *record.Entry) bool {
 	for i := len(b) - 1; i >= 0 && e.Version.Less(b[i].version); i-- {
 		if b[i].Since.Less(e.Version) {
@@ -42,8 +43,8 @@ func (b ballots) counted(e *record.Entry) bool {
 	return true
 }
 
-// of is the newest transaction of the content that a ballot has confirmed; zero: the entry is a
-// change of its own.
+// of returns the newest transaction of the content that ballot v confirmed. It returns zero if
+// v is a change in its own right.
 func (b ballots) of(v foci.Version) foci.Version {
 	i, found := slices.BinarySearchFunc(b, v, func(b ballot, v foci.Version) int { return b.version.Compare(v) })
 	if !found {
@@ -52,8 +53,9 @@ func (b ballots) of(v foci.Version) foci.Version {
 	return b[i].Of.Newest
 }
 
-// confirmed is where content began that the current base, at index i, stores again under a newer
-// ballot, and where its newest transaction is. Both are i if it does not, or if that is reclaimed.
+// confirmed handles a current base, at index i, that stores earlier content again under a newer
+// ballot. It returns the indexes of that content's first and newest transactions. It returns i
+// for both if the base is no such copy, or if the earlier content has been reclaimed.
 func (h *History) confirmed(i int) (first, last int) {
 	if i < 0 {
 		return i, i

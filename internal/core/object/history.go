@@ -11,20 +11,21 @@ import (
 // MaxHistory is the most transactions of an object that a [History] takes.
 const MaxHistory = 1 << 18
 
-// Voids are the records of an object's log that take versions away.
+// Voids holds the records of an object's log that remove (void) individual versions.
 type Voids struct{ all []voiding }
 
-// voiding is one of them.
+// voiding is one record that removes a version.
 type voiding struct {
 	record.Void
 	by       foci.Version
-	replaces bool // it took the place of the current content
+	replaces bool // the record replaced the current content
 }
 
-// takes reports whether the transaction v is taken away; base is as in [record.Void.Covers].
-// All appends between the version and the record that took the place of the content went
-// with it. A base between them arrived later: it changes nothing about that. What is newer than the
-// record itself is on another base, even if that is destroyed by now.
+// takes reports whether w removes transaction v. See [record.Void.Covers] for base.
+//
+// If w replaced the current content, it also removes all appends between the voided version and
+// w. A base in that interval arrived later, and does not change this. A transaction newer than
+// w is never removed: it belongs to another base, even if that base has since been destroyed.
 func (w *voiding) takes(v, base foci.Version) bool {
 	if w.by.Less(v) {
 		return false
@@ -33,9 +34,9 @@ func (w *voiding) takes(v, base foci.Version) bool {
 	return late || w.Covers(v, base)
 }
 
-// Add adds the next newer transaction of the log, if it takes a version away. meta is
-// the record's metadata, or its beginning if the operation [record.Op.Voids]; of others it
-// is not looked at.
+// Add takes the log's next transaction, in ascending order, and keeps it if it removes a
+// version. meta is the record's metadata or a prefix of it, and is read only if
+// [record.Op.Voids] is true.
 func (s *Voids) Add(e *record.Entry, meta []byte) error {
 	if !e.Op.Voids() {
 		return nil
@@ -47,7 +48,7 @@ func (s *Voids) Add(e *record.Entry, meta []byte) error {
 	return err
 }
 
-// voidOf is what a transaction takes away whose operation [record.Op.Voids].
+// voidOf decodes what a transaction removes. [record.Op.Voids] must be true for it.
 func voidOf(e *record.Entry, meta []byte) (voiding, error) {
 	void, err := record.VoidOf(meta)
 	w := voiding{void, e.Version, e.Op != record.OpVoid}
@@ -57,8 +58,8 @@ func voidOf(e *record.Entry, meta []byte) (voiding, error) {
 	return w, nil
 }
 
-// By is the newest record that takes the transaction v away; zero: none does. base is
-// as in [record.Void.Covers].
+// By returns the newest record that removes transaction v, or zero. See [record.Void.Covers]
+// for base.
 func (s *Voids) By(v, base foci.Version) (by foci.Version) {
 	for i := range s.all {
 		if w := &s.all[i]; w.takes(v, base) {
@@ -88,20 +89,20 @@ func (h *History) Add(e *record.Entry, meta []byte) error {
 	return h.voids.Add(e, meta)
 }
 
-// VoidedBy is the newest record that takes the transaction v away; zero: none does.
-// Nothing takes a void away.
+// VoidedBy returns the newest record that removes transaction v, or zero. A void record cannot
+// itself be voided.
 func (h *History) VoidedBy(v foci.Version) (by foci.Version) {
 	i, ok := h.find(v)
 	switch {
 	case !ok:
-		return h.voids.By(v, v) // it may be reclaimed: then the record that names it is left
+		return h.voids.By(v, v) // v may have been reclaimed while its void record remains
 	case h.all[i].Op == record.OpVoid:
 		return by
 	}
 	return h.voids.By(v, h.base(i))
 }
 
-// Vote is a replica's vote on the transactions up to a version, inclusive.
+// Vote returns the replica state for the transactions up to and including a version.
 func (h *History) Vote(to foci.Version) (v record.Vote) {
 	for i := range h.all {
 		e := &h.all[i]
@@ -132,21 +133,22 @@ func (h *History) base(i int) foci.Version {
 	return foci.Version{}
 }
 
-// Voiding is how a version is taken away.
+// Voiding is the plan for removing one version.
 type Voiding struct {
-	Done  foci.Version   // it is void already, by this record; else zero
-	Op    record.Op      // else the operation of the record that does it
-	Void  record.Void    // what that record says
+	Done  foci.Version   // the record that already voids the version, or zero
+	Op    record.Op      // the operation of the record to write, if Done is zero
+	Void  record.Void    // the void data of that record
 	Parts []record.Entry // the content that a restore stores again, the oldest first
 	Taken []foci.Version // what a restore or retract takes away
 }
 
-// Plan decides how the transaction v is taken away, in a history that ends with the
-// object's current content, which a quorum holds from its base up. It fails with
-// NotFound, and with TooLarge when what becomes current does not fit one record.
+// Plan decides how to remove transaction v. The history must end with the object's current
+// content, and a quorum must hold that content from its base up. Plan fails with NotFound, or
+// with TooLarge if the content that would become current does not fit in one record.
 //
-// The current content goes with its base or with its newest transaction. What takes its
-// place is the newest earlier content that is not void; a tombstone, or nothing, is none.
+// Voiding the current base or the newest transaction removes the current content. The newest
+// earlier content that is not voided replaces it. If that is a tombstone, or there is none, the
+// object is left without content.
 func (h *History) Plan(v foci.Version) (p Voiding, err error) {
 	at, ok := h.find(v)
 	current := h.base(len(h.all) - 1)
@@ -157,7 +159,7 @@ func (h *History) Plan(v foci.Version) (p Voiding, err error) {
 		return p, foci.Errorf(foci.NotFound, "a quorum has no version %v of it, see foci history", v)
 	}
 	p.Void = record.Void{Version: v, Above: h.all[at].Op.IsBase()}
-	before := at // what may take its place is below
+	before := at // the replacement is older than this index
 	if now, found := h.find(current); found {
 		switch first, last := h.confirmed(now); at {
 		case now, first:
@@ -191,7 +193,7 @@ func (h *History) Plan(v foci.Version) (p Voiding, err error) {
 	return p, Joinable(p.Parts)
 }
 
-// Joinable fails with TooLarge unless one record can have the content of these.
+// Joinable fails with TooLarge unless the content of parts fits in one record.
 func Joinable(parts []record.Entry) error {
 	length, manifest, first := 0, false, true
 	for i := range parts {
@@ -236,8 +238,8 @@ func (h *History) parts(i int) (all []record.Entry) {
 	return all
 }
 
-// Record is the record that takes the version away, without a version of its own. recs
-// are the records of the Parts. It fails with TooLarge when they do not fit one record.
+// Record builds the record that removes the version, leaving its own version unset. recs are
+// the records of Parts. Record fails with TooLarge if they do not fit in one record.
 func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.Record, error) {
 	rec := record.Record{Entry: record.Entry{Op: p.Op}, ID: id, Name: n, Meta: p.Void.Append(nil)}
 	if len(recs) > 0 {
@@ -253,7 +255,7 @@ func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.
 	return rec, err
 }
 
-// Join gives a record the content of several, which are [Joinable], and seals it.
+// Join concatenates the content of recs, which must be [Joinable], into rec and seals rec.
 func Join(rec *record.Record, recs []record.Record) error {
 	for i := range recs {
 		r := &recs[i]

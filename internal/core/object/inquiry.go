@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/version"
 )
 
-// Inquiry is a replica's search for evidence for a record whose time is ahead of the
-// replica's clock and of all that the replica holds. It asks the other owners of the
-// object for their votes; one that holds a time as high is enough.
+// Inquiry validates a record whose timestamp is ahead of the replica's clock and of every
+// version that the replica holds. The replica queries the object's other owners, and accepts
+// the record if any of them holds an equally high timestamp.
 type Inquiry struct {
 	at     int64 // time of the record's version
 	owners int   // number of owners asked
@@ -25,8 +25,8 @@ func NewInquiry(at int64, owners int) Inquiry {
 	return Inquiry{at: at, owners: owners, open: owners}
 }
 
-// Answer counts one owner's answer: the newest version that it knows of; nil means that the
-// owner could not be asked.
+// Answer records one owner's response: the newest version it knows, or nil if the owner could
+// not be reached.
 func (q *Inquiry) Answer(seen *foci.Version) {
 	q.open--
 	switch {
@@ -41,10 +41,10 @@ func (q *Inquiry) Answer(seen *foci.Version) {
 // the last answer.
 func (q *Inquiry) Done() bool { return q.found || q.open <= 0 }
 
-// Result returns the evidence, once Done. Without evidence the record is not stored:
-// the error is ClockAhead if every owner answered that it holds no time as high, and
-// Busy if some owner could not be asked, which may hold the evidence. Nothing was
-// applied then, and the sender may try again.
+// Result returns the timestamp that justifies the record. Call it once Done reports true. If
+// there is none, the record must not be stored. The error is then ClockAhead if every owner
+// responded, or Busy if an unreachable owner might hold such a timestamp. After Busy nothing
+// has been applied, and the sender may retry.
 func (q *Inquiry) Result(now int64) (held int64, err error) {
 	ahead := time.Duration(q.at - now).Round(time.Second)
 	switch {
@@ -63,6 +63,5 @@ func (q *Inquiry) Result(now int64) (held int64, err error) {
 	}
 }
 
-// askAgain is how long a sender should wait before it sends its record, which may be
-// long, again.
+// askAgain is the delay before a sender should resend its record, which may be large.
 const askAgain = 500 * time.Millisecond

@@ -41,7 +41,7 @@ func SameContent(have, got *record.Entry) error {
 	return foci.Errorf(foci.Conflict, "version %v is stored with other content: two transactions share a version, which must never happen", got.Version)
 }
 
-// Vote is the replica's vote on the object.
+// Vote returns the replica's state for the object.
 func (l *Log) Vote() record.Vote { return l.vote }
 
 // Get returns the record of a version.

@@ -5,15 +5,15 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// Missed says from which version on a replica may lack transactions of an object. Without it the delivery
-// of a hint would compare the whole history: thousands of versions, if the object changes often. The zero
-// value: it lacks none.
+// Missed records the oldest version of an object that a replica may be missing. It saves hint
+// delivery from comparing the whole history, which can have thousands of versions. The zero
+// value means that nothing is missing.
 type Missed struct {
 	Any  bool
-	From foci.Version // zero: it may lack any
+	From foci.Version // zero: any version may be missing
 }
 
-// Add adds a transaction; zero: it is not known which one.
+// Add records a missed transaction. Pass zero if its version is unknown.
 func (m *Missed) Add(v foci.Version) {
 	if !m.Any || v.Less(m.From) && !mutant.On(mutant.NewestMissed) {
 		m.From = v

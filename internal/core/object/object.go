@@ -1,7 +1,17 @@
-// Package object is the state machine of one object on one replica: how its vote
-// changes with each transaction, and which records a replica accepts. It does not
-// store transactions; [Log] keeps them in memory, for the simulator and as the model
-// that stores are tested against.
+// Package object defines how one replica's state for an object ([record.Vote]) changes with
+// each transaction, and which records a replica accepts. To store a record, the caller does the
+// following, in order:
+//
+//  1. Call [Admit] to validate the record's timestamp. If the timestamp is ahead of the clock,
+//     an [Inquiry] can look for evidence on the other owners.
+//  2. If the log already has the version, call [SameContent] and store nothing.
+//  3. Call [Apply], and store the record together with the new state.
+//
+// [History] and [AsOf] interpret the merged log of a quorum. Add its transactions oldest first,
+// then call [History.Plan] or [AsOf.Result].
+//
+// The package does no I/O and has no goroutines or locks. [Log] keeps transactions in memory,
+// for the simulator and as the model that stores are tested against.
 package object
 
 import (
@@ -44,7 +54,8 @@ func Admit(s *wire.Store, newest foci.Version, watermark record.Watermark, now i
 	return version.Accept(v.Time, e, now)
 }
 
-// Apply returns the vote after e, which must be new, as [Applied] does, if it [Fits].
+// Apply checks e with [Fits] and then returns the result of [Applied]. e must not be in the log
+// yet.
 func Apply(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) (record.Vote, error) {
 	if err := Fits(&v, e); err != nil {
 		return v, err
@@ -52,8 +63,8 @@ func Apply(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) (record
 	return Applied(v, e, newer), nil
 }
 
-// Fits fails with TooLarge when an append exceeds the number that a replica holds.
-// Writers stop long before: see [record.MaxCount].
+// Fits fails with TooLarge if e would exceed the number of appends that a replica can hold.
+// Writers stop well before this limit: see [record.MaxCount].
 func Fits(v *record.Vote, e *record.Entry) error {
 	content := !e.Version.Less(v.Base) && !e.Op.IsBase() && e.Op != record.OpVoid
 	if content && v.Count-baseCount(v) >= record.MaxCount-1 { // a base may arrive later, and must fit
@@ -97,7 +108,7 @@ func rebase(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) record
 	return including(n, newer)
 }
 
-// including is apart from rebase, which most often needs no memory of the heap.
+// including is separate from rebase so that the common case of rebase does not allocate.
 func including(v record.Vote, newer iter.Seq[record.Entry]) record.Vote {
 	for e := range newer {
 		v.Include(&e)

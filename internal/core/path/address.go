@@ -9,31 +9,30 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Addresses is the paths to one peer: its addresses with the result of the last dial of
-// each, and the health of each of its route tables. Everything that picks an address or
-// a table for the peer asks it: [Addresses.Choose] which address to dial, and
-// [Addresses.Better] whether an open channel should be replaced.
+// Addresses tracks the paths to one peer: the last dial result of each address, and the health
+// of each route table. [Addresses.Choose] selects the address to dial, and [Addresses.Better]
+// decides whether an open channel should be replaced.
 type Addresses struct {
 	classes Classes
 	back    time.Duration // how long a failure counts
 	list    []address
-	tables  []table       // each has its place for ever
+	tables  []table       // a table's index never changes
 	proven  route.Address // of the last successful dial; zero: none
 }
 
 type address struct {
 	route.Address
-	old      bool // the peer has not told it, or does not any more
+	old      bool // the peer does not currently advertise the address
 	failed   bool // the last dial failed
 	failedAt time.Duration
 
-	stall   time.Duration // how long the last stall counts; 0: there was none
-	stalled time.Duration // the end of that time
+	stall   time.Duration // length of the last stall penalty; 0 if there was none
+	stalled time.Duration // when that penalty ends
 }
 
-// NewAddresses makes an empty list. classes are the tables that each class prefers; back
-// is how long a table that has failed must be healthy before they return to it, and a failed
-// dial counts against an address; 0 = [DefaultReturn].
+// NewAddresses returns an empty address list. classes gives each class's table preferences.
+// back is how long a failed table must be healthy before classes return to it, and how long a
+// failed dial counts against an address. Zero selects [DefaultReturn].
 func NewAddresses(classes Classes, back time.Duration) *Addresses {
 	if back == 0 {
 		back = DefaultReturn
@@ -102,8 +101,9 @@ func (a *Addresses) Opened(addr route.Address) {
 	a.addTable(addr.Table)
 }
 
-// Failed observes that a dial of an address failed. Without a ping channel its table has
-// failed, too. An old address is dropped when another has been dialled since.
+// Failed records a failed dial. If the address's table has no open ping channel, the table is
+// marked failed too. An address that is not advertised is dropped once another address has been
+// dialled successfully.
 func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 	if known := a.find(addr); known != nil {
 		known.failed, known.failedAt = true, now
@@ -119,10 +119,10 @@ func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 // maxStall is the longest time for which a stalled channel counts against an address.
 const maxStall = 5 * time.Minute
 
-// Stalled observes that a channel, opened at a time, has fallen silent while pings are
-// answered in its table. Soon after the channel was opened that means that large packets
-// are lost there: the address is avoided, for twice as long each time that this happens
-// again soon after a return.
+// Stalled records that a channel opened at born went silent while pings in its table still
+// succeed. If the channel is young, the path probably drops large packets, so the address is
+// avoided for a while. The penalty doubles each time the stall recurs soon after the previous
+// penalty ended.
 func (a *Addresses) Stalled(addr route.Address, born, now time.Duration) {
 	v := a.find(addr)
 	if v == nil || now-born >= a.back || now < v.stalled {
@@ -156,9 +156,9 @@ func (a *Addresses) List() []route.Address {
 	return list
 }
 
-// Choose picks the address to dial for the n-th channel of a class: of the healthiest, that
-// in the table which the class prefers; among addresses whose last dials failed, the one
-// whose failure is oldest. Tables whose backoff has not ended are left out.
+// Choose returns the address to dial for the n-th channel of a class. Among the healthiest
+// addresses it picks the one in the class's preferred table. If the last dial of every address
+// failed, it picks the oldest failure. Tables in backoff are skipped.
 func (a *Addresses) Choose(class foci.Class, n int, now time.Duration) (route.Address, bool) {
 	return a.pick(class, n, now, func(t *table) bool { return t.RetryAt <= now })
 }
@@ -173,7 +173,7 @@ func (a *Addresses) ChooseIn(id foci.Table, now time.Duration) (route.Address, b
 	return a.pick(foci.Ping, 0, now, func(t *table) bool { return t.id == id && t.RetryAt <= now })
 }
 
-// pick is choose for a caller that wants an address only.
+// pick is like choose, but returns only the address.
 func (a *Addresses) pick(class foci.Class, n int, now time.Duration, may func(*table) bool) (route.Address, bool) {
 	best, _ := a.choose(class, n, now, may)
 	if best == nil {
@@ -182,10 +182,10 @@ func (a *Addresses) pick(class foci.Class, n int, now time.Duration, may func(*t
 	return best.Address, true
 }
 
-// Better picks the address by which the n-th channel of a class, which is open, should be
-// replaced; false if the channel should stay. It is in a healthy table that the class
-// prefers to the present one, or uses together with it, or in any healthy one if the
-// present one has failed.
+// Better returns the address to which the open n-th channel of a class should move, or false if
+// the channel should stay. The address is in a healthy table that the class prefers to the
+// current table or uses together with it. If the current table has failed, any healthy table
+// qualifies.
 func (a *Addresses) Better(class foci.Class, n int, present foci.Table, now time.Duration) (route.Address, bool) {
 	best, is := a.choose(class, n, now, func(t *table) bool { return t.up && t.RetryAt <= now })
 	if best == nil || is != healthy || best.Table == present || mutant.On(mutant.FirstTable) {
@@ -210,8 +210,8 @@ func (a *Addresses) Hangs(class foci.Class, dialled route.Address, now time.Dura
 	return best != nil && is == healthy && best.Table != dialled.Table
 }
 
-// NextDial is the time from which an address may be dialled: one of a table, or any if all
-// is true. It is false if there is none.
+// NextDial returns the earliest time at which an address in table id, or in any table if all is
+// set, may be dialled. It returns false if there is no such address.
 func (a *Addresses) NextDial(id foci.Table, all bool) (at time.Duration, ok bool) {
 	for i := range a.list {
 		if t := a.table(a.list[i].Table); t != nil && (all || t.id == id) && (!ok || t.RetryAt < at) {

@@ -4,13 +4,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Classes ranks the route tables for each class. Those not listed are equally good: a
-// class leaves one only when it has failed.
+// Classes ranks the route tables for each class. Unlisted tables rank equally, and a class
+// leaves such a table only when it fails.
 type Classes [foci.NumClasses]foci.Tables
 
-// shares reports whether a class uses its equally good tables together. Its messages are
-// long, so that the rate of a path decides; for others its round trip does, and they stay
-// with the first.
+// shares reports whether a class uses equally ranked tables together. Classes with large
+// messages do, because throughput limits them. Other classes are limited by latency and stay on
+// the first table.
 func shares(class foci.Class) bool { return class == foci.Bulk || class == foci.Recovery }
 
 // alike lists the tables that a class uses together with this one; nil if there are none.

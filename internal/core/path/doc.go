@@ -1,31 +1,45 @@
-// Package path chooses the path of a message: direct, by a common route table, or
-// through a relay. It also orders the replicas of an object, the nearest first.
+// Package path chooses how a message reaches a node: directly over a shared route table, or
+// through a relay. It also sorts an object's replicas, nearest first.
 //
-// Both machines are pure: no goroutine, lock or clock. They take events and the time.
+// The package has two state machines. Neither has goroutines, locks or a clock.
 //
-// The [Machine] of a process knows which links are up, which relays work, and how fast
-// nodes answer. [Machine.Find] chooses the path to one node, [Machine.Order] orders
-// replicas.
+// A process has one [Machine], which tracks links, relays and response times. Its caller does
+// the following, in order:
 //
-// The [Addresses] of a peer, one for each link, know the health of the path by each route
-// table, from the pings of that table: a broken path demotes the path and not the peer.
+//  1. Create it with [New].
+//  2. Report link events with [Machine.Linked], [Machine.Up], [Machine.Down] and
+//     [Machine.Unlinked], and route or layout changes with [Machine.Changed].
+//  3. Call [Machine.Order] to sort replicas, and [Machine.Find] to route each request.
+//  4. Report response times with [Machine.Observe], and the result of each relayed request with
+//     [Machine.Relayed].
+//
+// Each link has one [Addresses], which tracks the health of each route table from that table's
+// pings. A broken path therefore demotes the path, not the peer. Its caller does the following,
+// in order:
+//
+//  1. Call [NewAddresses], and [Addresses.Set] whenever the peer's addresses change.
+//  2. Dial the address that [Addresses.Choose] returns, and report the result with
+//     [Addresses.Opened] or [Addresses.Failed].
+//  3. Report pings with [Addresses.Pinging], [Addresses.Pinged] and [Addresses.Silent].
+//  4. Call [Addresses.Better] to learn whether an open channel should move.
 //
 // # Tables
 //
-// A class takes the first of its tables that is healthy. A table has failed when its pings
-// are not answered for the liveness time, when half of them are answered late, or when it
-// cannot be dialled. It counts as healthy again when it was for a while (hysteresis), so
-// that a path that comes and goes does not take all channels along. If no channel to the
-// peer was left, the peer had failed and not its paths: they count as healthy at once.
+// A class uses its most preferred healthy table. A table fails when its pings go unanswered for
+// the liveness time, when half of them are answered late, or when it cannot be dialled. A
+// failed table must stay healthy for a while before it is used again (hysteresis), so that a
+// flapping path does not drag all channels back and forth. If all channels to the peer were
+// lost, the peer failed rather than its paths, and the tables count as healthy as soon as the
+// peer returns.
 //
-// Classes of long messages use equally good tables together. Their channels take turns in
-// these tables, and [Pick] chooses the table of each request, by the requests under way there
-// and the measured rate.
+// Classes with large messages use equally preferred tables together. Their channels are spread
+// round-robin over those tables, and [Pick] chooses a table for each request from the requests
+// in flight and the measured throughput.
 //
 // # Relays
 //
-// If a node has no direct path, requests take a relay: a linked node with an address
-// in one of the node's tables. A path has at most one relay, which refuses a request if
-// it has no channel to the node. A relay that refused is not used for that node for a
-// while, longer each time; then a single request probes it.
+// If there is no direct path to a node, requests go through a relay: a linked node with an
+// address in one of the destination's tables. A path has at most one relay. A relay refuses a
+// request if it has no channel to the destination. After a refusal the relay is avoided for
+// that destination with exponential backoff, and then probed with a single request.
 package path

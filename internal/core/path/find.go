@@ -25,11 +25,13 @@ func (p Path) First() foci.NodeID {
 	return p.Relay
 }
 
-// Find chooses the path of one request: direct when a channel to the node is
-// open, else through a relay. Without either it returns the direct path: without an
-// error when a link to the node is kept; with Unreachable when relays exist but none can
-// be used now (RetryAfter is the time until one may be probed). It fails with NoRoute
-// when neither a link nor a relay is possible.
+// Find chooses the path for one request: direct if a channel to the node is open, otherwise
+// through a relay. If neither is usable, the result depends on the reason:
+//
+//   - Relays exist but none is usable: Find returns the direct path and Unreachable. RetryAfter
+//     is the time until a relay may be probed.
+//   - There is no relay, but a link to the node is kept: Find returns the direct path.
+//   - There is neither a relay nor a link: Find fails with NoRoute.
 func (m *Machine) Find(node foci.NodeID, now time.Duration) (Path, error) {
 	if m.IsUp(node) {
 		return Path{Node: node}, nil

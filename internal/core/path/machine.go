@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Network is the state that a machine does not keep itself.
+// Network gives a machine access to state that it does not keep itself.
 type Network interface {
 	// Tables lists the route tables in which a node has addresses.
 	Tables(node foci.NodeID) []foci.Table
@@ -31,7 +31,7 @@ type Machine struct {
 	cfg     Config
 	peers   map[foci.NodeID]*peer
 	targets map[foci.NodeID]*target // nodes that need a relay
-	changes uint64                  // counts what may change a choice
+	changes uint64                  // counts the events that invalidate cached relay choices
 }
 
 // peer is a node that this process has, or had, a link to, or that has answered.

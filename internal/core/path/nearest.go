@@ -22,13 +22,13 @@ const (
 const (
 	// halfLife is the half-life of the measured slowness of a node.
 	halfLife = 2 * time.Second
-	// nearness is the first step of distance: nodes that answer faster are equally
-	// near. Each further step doubles it. It exceeds what a busy processor or disk
-	// adds, so that nodes side by side share the load.
+	// nearness is the width of the first distance step: all nodes that respond faster count as
+	// equally near. Each further step is twice as wide. The value exceeds the delay that a
+	// busy CPU or disk adds, so that neighbouring nodes share the load.
 	nearness = 8 * time.Millisecond
 )
 
-// Steps of distance beside powers of two of [nearness].
+// Distance penalties, in the same steps as the doublings of [nearness].
 const (
 	behindRelay = 32 // added for a node behind a relay
 	noPath      = 64 // of a node without a path
@@ -53,8 +53,8 @@ func (t *timing) observe(took, now time.Duration) {
 		return
 	}
 	t.mean += (took - t.mean) / 8
-	// A quantile estimated by steps alone (Ma, Muthukrishnan and Sandler, "Frugal
-	// streaming", 2013): 19 parts up and 1 down balance where one of 20 is above.
+	// Estimate the quantile with fixed-ratio steps (Ma, Muthukrishnan and Sandler, "Frugal
+	// streaming", 2013). Steps of 19 up and 1 down balance when one sample in 20 is higher.
 	if took > t.p95 {
 		t.p95 += max(t.p95*19/320, time.Microsecond)
 	} else {
@@ -88,14 +88,14 @@ type ranked struct {
 	affinity uint64        // of the object: see [Machine.affinity]
 }
 
-// Order sorts the replicas of the object at a point of the ring, nearest first. Those
-// without a path come last, as asking them first would cost every operation the hedging
-// delay. It returns that delay: how long to wait for one replica before the next is asked
-// as well.
+// Order sorts the replicas of the object at a ring point, nearest first. Replicas without a
+// path come last, because trying them first would add the hedging delay to every operation.
+// Order returns the hedging delay: how long to wait for one replica before also querying the
+// next.
 //
-// The first replica sends the content. Among replicas that are about equally near it is the
-// same one for each read of an object, so that the object is in the cache of one node and not
-// of all. The others follow at random, so that a read that is repeated has other voters.
+// The first replica sends the content. Among equally near replicas, every read of an object
+// picks the same one, so that the object is cached on one node instead of all. The other
+// replicas follow in random order, so that a repeated read uses a different quorum.
 func (m *Machine) Order(point uint64, replicas []Replica, now time.Duration) (hedge time.Duration) {
 	var room [foci.MaxGroups]ranked
 	list := room[:0]

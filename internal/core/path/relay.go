@@ -14,12 +14,12 @@ const (
 	// that node. It doubles with each further refusal, up to MaxRest.
 	Rest    = time.Second
 	MaxRest = 8 * time.Second
-	// A choice holds for choiceTime and choiceUses requests at most: consecutive
-	// requests take one path, and yet the load is spread.
+	// A relay choice is cached for at most choiceTime and choiceUses requests. Consecutive
+	// requests thus share a path, while load is still spread.
 	choiceTime = 100 * time.Millisecond
 	choiceUses = 64
-	// spill is the load in bytes above that of the least loaded relay up to which
-	// the present relay is kept.
+	// spill is how many more bytes the current relay may have in flight than the least loaded
+	// relay before it is replaced.
 	spill = 1 << 20
 )
 
@@ -36,14 +36,14 @@ const (
 type target struct {
 	relay   foci.NodeID
 	state   relayState
-	changes uint64        // of the machine, when the choice was made
+	changes uint64        // Machine.changes when the choice was made
 	until   time.Duration // the choice holds until then
 	uses    int
 	resting map[foci.NodeID]*resting // relays that refused
 }
 
-// resting is the state of a relay that refused. After its rest a single request probes
-// it.
+// resting is the backoff state of a relay that refused a request. When the backoff ends, a
+// single request probes the relay.
 type resting struct {
 	until   time.Duration
 	next    time.Duration // the length of the next rest
@@ -77,9 +77,9 @@ type candidate struct {
 	load int64
 }
 
-// choose chooses the relay for a node. It keeps the last one while that is not much
-// busier than another. Else it takes the less loaded of two random relays (the power
-// of two choices): all processes would choose the least loaded of all.
+// choose selects the relay for a node. It keeps the previous relay unless that relay is much
+// busier than another. Otherwise it takes the less loaded of two random relays (power of two
+// choices). Always taking the least loaded would send every process to the same relay.
 func (m *Machine) choose(node foci.NodeID, t *target, now time.Duration) (foci.NodeID, relayState) {
 	state, random := noRelay, m.cfg.Rand()
 	var usable []candidate
@@ -142,7 +142,7 @@ func (t *target) retryAfter(now time.Duration) time.Duration {
 	return after
 }
 
-// refused observes that a relay refused a request: it rests.
+// refused records a relay's refusal and starts its backoff.
 func (t *target) refused(relay foci.NodeID, now time.Duration) {
 	r := t.resting[relay]
 	if r == nil {

@@ -8,13 +8,13 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// rateSpan is how long the highest sample of a rate counts, at least, and at most twice that.
-// After that the table gets requests as if it were the fastest, and is measured again.
+// rateSpan is the measurement window for throughput. The highest sample counts for between one
+// and two windows. After that the table is treated as the fastest, so that it gets requests and
+// is measured again.
 const rateSpan = 10 * time.Second
 
-// rate is what a table carries while it is busy, in bytes a second: the highest of the last
-// samples. Lower ones show that the requests ended, or waited for a disk, as often as that
-// the table is slow.
+// rate is a table's throughput while busy, in bytes per second. It is the maximum of the recent
+// samples, because a low sample may only mean that requests finished or waited for a disk.
 type rate struct {
 	now, before float64       // the highest in this span, and in the one before it
 	since       time.Duration // the beginning of this span; 0: nothing was measured
@@ -38,8 +38,8 @@ func (r *rate) at(now time.Duration) float64 {
 	return max(r.now, r.before)
 }
 
-// Carried observes how many bytes a table moved, in both directions, in a time in which
-// long requests were under way there.
+// Carried records that a table transferred bytes, counting both directions, during an interval
+// of length in while large requests were in flight.
 func (a *Addresses) Carried(id foci.Table, bytes int64, in, now time.Duration) {
 	if t := a.table(id); t != nil && in > 0 {
 		t.rate.add(float64(bytes)/in.Seconds(), now)
@@ -52,9 +52,9 @@ type Lane struct {
 	Rate  float64 // bytes a second; 0: unknown
 }
 
-// Lanes returns those tables in which a class has open channels that get requests now, with
-// their rates. A table that has failed is not among them, nor one that the class does not
-// use together with others. It returns nil if nothing is to be chosen.
+// Lanes returns the tables among open that should receive a class's requests, with their
+// throughput. It omits failed tables and tables that the class does not use together with
+// others. It returns nil if there is no choice to make.
 func (a *Addresses) Lanes(class foci.Class, open []foci.Table, now time.Duration) []Lane {
 	var lanes []Lane
 	for _, id := range open {
@@ -70,13 +70,14 @@ func (a *Addresses) Lanes(class foci.Class, open []foci.Table, now time.Duration
 	return lanes
 }
 
-// alikeRates is how much longer a request may take in a lane that is used in turn with the
-// best one. Measured rates of equal tables differ by as much.
+// alikeRates is the factor by which a lane may be slower than the best lane and still take
+// turns with it. Measurements of identical tables differ by this much.
 const alikeRates = 1.25
 
-// Pick returns the lane in which one more request would end first: load counts the
-// requests on each, -1 if it takes none. Lanes that are alike take turns: requests that
-// come one at a time would else all go to the first. It returns -1 if no lane takes any.
+// Pick returns the index of the lane in which one more request would finish first, or -1 if no
+// lane accepts requests. load is the number of requests in each lane, or -1 for a lane that
+// accepts none. Similar lanes take turns, because otherwise sequential requests would all use
+// the first lane.
 func Pick(lanes []Lane, load []int, turn uint32) int {
 	fastest := 0.0
 	for _, l := range lanes {
@@ -103,9 +104,9 @@ func Pick(lanes []Lane, load []int, turn uint32) int {
 	return -1
 }
 
-// home picks, among the healthy addresses of the tables that a class uses together with
-// that of best, the one for its n-th channel: the channels take turns. A table that fails
-// moves its own channels only.
+// home returns the address for the n-th channel of a class. Channels are assigned round-robin
+// to the healthy tables that the class uses together with the table of best. When a table
+// fails, only its own channels move.
 func (a *Addresses) home(class foci.Class, n int, best *address, now time.Duration, may func(*table) bool) *address {
 	alike := a.classes.alike(class, best.Table)
 	if alike == nil {

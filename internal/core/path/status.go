@@ -13,7 +13,7 @@ import (
 type TableStatus struct {
 	Table foci.Table    `json:"table"`
 	State string        `json:"state"`         // healthy, returning, failed, or unknown: no ping was answered yet
-	Why   string        `json:"why,omitempty"` // it is not healthy
+	Why   string        `json:"why,omitempty"` // the reason, if the table is not healthy
 	RTT   time.Duration `json:"rtt_ns"`        // smoothed
 	Loss  float64       `json:"loss"`          // share of the last pings that were answered late or not at all, as when packets are lost
 	Heard time.Duration `json:"heard_ns"`      // since the last answer; 0: none

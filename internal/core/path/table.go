@@ -12,13 +12,13 @@ const (
 	// DefaultReturn is how long a path that has failed must be healthy before classes
 	// that prefer it return to it.
 	DefaultReturn = 10 * time.Second
-	// hope is how long a table that is dialled for the first time, or again, counts as
-	// healthy: other channels need not wait for its ping channel.
+	// hope is how long a table counts as healthy after dialling starts, so that other channels
+	// need not wait for its ping channel.
 	hope = 100 * time.Millisecond
 	// lossy is the share of late pings at which a path counts as failed.
 	lossy = 0.5
-	// dropping is the share of slow pings at which a path counts as failed, if another drops
-	// much less. A path that loses one packet in twenty stays below it.
+	// dropping is the fraction of slow pings at which a path fails, provided that another path
+	// loses far fewer packets. A path with 5% packet loss stays below it.
 	dropping = 0.15
 )
 
@@ -28,9 +28,9 @@ type table struct {
 	id      foci.Table
 	present bool          // the peer has an address in it
 	up      bool          // a ping channel is open
-	since   time.Duration // of up, and of the last loss above lossy
-	failed  bool          // it has failed, and was not healthy for long enough since
-	why     string        // it failed
+	since   time.Duration // when up last changed, or loss was last too high
+	failed  bool          // the table failed and has not been healthy for long enough since
+	why     string        // the reason for the failure
 	rtt     time.Duration // of pings, smoothed; 0: none was answered
 	heard   time.Duration // time of the last answer
 	loss    float64       // share of late pings, smoothed over about eight
@@ -66,7 +66,7 @@ func (a *Addresses) place(id foci.Table) int {
 	return slices.IndexFunc(a.tables, func(t table) bool { return t.id == id })
 }
 
-// addTable makes a table present. Tables keep their places, as each has its ping channels.
+// addTable marks a table as present. Indexes stay fixed, because ping channels refer to them.
 func (a *Addresses) addTable(id foci.Table) {
 	t := a.table(id)
 	if t == nil && len(a.tables) >= foci.MaxAddrs {
@@ -85,7 +85,8 @@ func (a *Addresses) addTable(id foci.Table) {
 	t.present = true
 }
 
-// Tables is how many tables there are, with those in which the peer has no address any more.
+// Tables returns the number of tables, including those in which the peer has no address any
+// more.
 func (a *Addresses) Tables() int { return len(a.tables) }
 
 // Table returns a table by its place, and whether the peer has an address in it.
@@ -99,7 +100,7 @@ func (a *Addresses) Table(i int) (id foci.Table, present bool) {
 // Place is the place of a table; 0 if it is unknown.
 func (a *Addresses) Place(id foci.Table) int { return max(0, a.place(id)) }
 
-// Backoff is that of the dials in a table. The caller updates it.
+// Backoff returns a table's dial backoff, for the caller to update.
 func (a *Addresses) Backoff(id foci.Table) *Backoff {
 	if t := a.table(id); t != nil {
 		return &t.Backoff
@@ -127,8 +128,9 @@ func (a *Addresses) Pinging(id foci.Table, open bool, now time.Duration) {
 	}
 }
 
-// Pinged observes the pings of one of a table's channels: those until the last time, those
-// so far, and whether anything was heard there in between.
+// Pinged records the ping statistics of one of a table's channels. last holds the totals at the
+// previous call and p the current totals. heard reports whether anything was received in
+// between.
 func (a *Addresses) Pinged(id foci.Table, last, p Pings, heard bool, now time.Duration) {
 	t := a.table(id)
 	if t == nil {
@@ -152,9 +154,9 @@ func (a *Addresses) Pinged(id foci.Table, last, p Pings, heard bool, now time.Du
 	}
 }
 
-// drops reports whether a table loses many packets and another is much better. When all are
-// alike, the peer or this process is busy and answers late. A table that has failed must lose
-// half as many to be good again.
+// drops reports whether a table loses many packets while another table is much better. If all
+// tables look alike, the cause is a busy peer or process rather than the path. A failed table
+// must get below half the limit to recover.
 func (a *Addresses) drops(t *table) bool {
 	limit := dropping
 	if t.failed {
@@ -172,8 +174,8 @@ func (a *Addresses) Silent(id foci.Table, now time.Duration) {
 	}
 }
 
-// Renew observes that the peer is reachable again, after no channel to it was open: its
-// failures were not of its paths.
+// Renew records that the peer is reachable again after all its channels were lost. It clears
+// the tables' failures, because the peer failed rather than the paths.
 func (a *Addresses) Renew(now time.Duration) {
 	for i := range a.tables {
 		t := &a.tables[i]
@@ -184,8 +186,8 @@ func (a *Addresses) Renew(now time.Duration) {
 	}
 }
 
-// blind is how long a table without a ping channel is believed in: it may have been
-// reset, and be dialled again in a moment.
+// blind is how long a table without a ping channel is still trusted. The channel may only have
+// been reset, and be redialled shortly.
 const blind = time.Second
 
 // broken reports whether channels should leave a table.

@@ -6,19 +6,19 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Verdict is the meaning of the answer to a relayed request.
+// Verdict interprets the response to a relayed request.
 type Verdict struct {
-	Err     error // with the kind that it has for the request; nil: success
+	Err     error // the error as the requester should see it; nil on success
 	ByRelay bool  // Err is the relay's own, not of the node behind it
 	NotSent bool  // the relay did not forward the request
-	Lost    bool  // the relay does not know the fate of the request
+	Lost    bool  // the relay does not know the outcome of the request
 	// Again reports that a resting relay works again: requests that wait for a relay
 	// can be sent.
 	Again bool
 }
 
-// Relayed records the result of a request sent through a relay. author is the node
-// that answered err; zero if err is of this process, like that of a lost channel.
+// Relayed records the result of a request sent through a relay. author is the node that
+// returned err, or zero for a local error such as a lost channel.
 func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.Duration) Verdict {
 	v, works := judge(relay, author, err)
 	t := m.targets[node]
@@ -35,7 +35,7 @@ func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.D
 	return v
 }
 
-// works is what an answer shows about the relay.
+// works is what a response shows about the state of the relay.
 type works uint8
 
 const (
