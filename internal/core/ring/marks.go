@@ -64,7 +64,7 @@ func ownerAt(marks []mark, prefix uint64) int {
 	return marks[(i+len(marks)-1)%len(marks)].owner
 }
 
-// Handover is a range whose owner changes.
+// Handover is a token range whose owner changes.
 type Handover struct {
 	Range
 	Old, New int // indexes into the group
@@ -99,7 +99,7 @@ func Handovers(before, after []Backend) ([]Handover, error) {
 	return slices.DeleteFunc(out, func(h Handover) bool { return h.Old == h.New }), nil
 }
 
-// Owned returns what a backend of a group owns, in ascending order of From.
+// Owned returns the token ranges of backend i of a group, in ascending order of From.
 func Owned(group []Backend, i int) ([]Range, error) {
 	marks, err := marksOf(group)
 	if err != nil {

@@ -7,22 +7,22 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Piece is a part of the ring whose ids all have the same owners.
+// Piece is a fragment of the ring whose IDs all have the same owners.
 type Piece struct {
 	Arcs   []Arc    // ascending
 	Owners []Member // by group
 }
 
-// Held is a range of one group's ring and the backend that held it before; zero: nobody
-// has its content any more.
+// Held is a token range in one group's ring, with its previous owner. By is zero if no backend
+// has the range's content any more.
 type Held struct {
 	Range
 	By foci.BackendID
 }
 
-// Pieces cuts ranges where the owner changes in any group. The owner in group g is the one
-// that Held names; in other groups it is the present one. Pieces are in the order of
-// their first arcs.
+// Pieces splits ranges wherever the owner changes in any group. In group g the owner is
+// Held.By, and in other groups it is the current owner. The fragments are sorted by their first
+// token range.
 func (r *Ring) Pieces(g foci.Group, ranges []Held) []Piece {
 	type part struct {
 		Arc

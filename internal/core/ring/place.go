@@ -10,19 +10,19 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// usualPoints is the number of points of a backend of average weight: enough that a
-// newcomer takes a little from many. Clusters of very many backends use fewer, so that
-// all points together stay near mostPoints: a layout is sent whole.
+// usualPoints is the number of points for a backend of average weight. It is high enough that a
+// new backend takes a little from many others. Very large clusters use fewer points, to keep
+// the total near mostPoints, because a layout is always sent in full.
 const (
 	usualPoints = 64
 	mostPoints  = 1 << 18
 )
 
-// Place divides the ring among the backends of one group, in proportion to their
-// weights. A backend of weight 0 gives away all that it owns. If no backend has points,
-// all of the ring is divided; else as little as possible changes its owner (see share).
-// Points are computed, not random, so that the load is even and the same backends always
-// get the same points. all is the number of backends in all groups.
+// Place divides the ring among the backends of one group in proportion to their weights. A
+// backend of weight 0 gives up all its ranges. If no backend has points yet, Place divides the
+// whole ring. Otherwise it moves as little as possible (see share). Points are computed rather
+// than random, so that load is even and the same backends always get the same points. all is
+// the number of backends in all groups.
 func Place(group []Backend, all int) error {
 	if all = max(all, len(group)); all > foci.MaxBackends {
 		return foci.Errorf(foci.TooLarge, "%d backends, want at most %d", all, foci.MaxBackends)
@@ -53,8 +53,8 @@ func Place(group []Backend, all int) error {
 	return nil
 }
 
-// Redraw gives one backend of a group other points: the others take over all that it owns,
-// and it takes its part from them again, elsewhere. where is random.
+// Redraw moves backend i of a group to new points. The other backends take over its ranges, and
+// it then takes its share back at other positions. where is a random number.
 func Redraw(group []Backend, i, all int, where uint64) error {
 	b := &group[i]
 	weight := b.Weight
@@ -74,10 +74,10 @@ func pointCount(weight uint32, weights uint64, n, all int) int {
 	return int(min(max(k, 1), foci.MaxPoints))
 }
 
-// deal lays the arcs of all backends around the ring in a pseudo-random order. All
-// arcs of a backend are equally long, so its share is exact. Every group begins at
-// zero: groups of the same number of equal backends then have the same points, which
-// keeps the number of ranges small.
+// deal places the token ranges of all backends around the ring in pseudo-random order. All
+// ranges of a backend have the same length, so its share is exact. Every group starts at zero,
+// so groups with the same number of equal backends have the same points, which keeps the number
+// of distinct ranges small.
 func deal(group []Backend, weights uint64, all int) {
 	type turn struct {
 		order   uint64

@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// Range is an arc of the ring: the prefixes from From up to, not including, To.
-// It may wrap; if From equals To it is the whole ring.
+// Range is a token range: the ID prefixes from From up to, but not including, To. It may wrap
+// around. If From equals To, it is the whole ring.
 type Range struct{ From, To uint64 }
 
 // Contains reports whether a prefix lies in the range.

@@ -6,21 +6,23 @@ import (
 	"slices"
 )
 
-// crumb is a number of prefixes too small to matter: one object in 10¹². Shares are
-// floating-point numbers, so that sums are off by less than this.
+// crumb is a negligible number of prefixes: one object in 10¹². It exceeds the rounding error
+// in sums of floating-point shares.
 const crumb = 1 << 24
 
-// span is a part of the ring while it is divided anew.
+// span is a token range during rebalancing.
 type span struct {
 	from, length uint64
 	owner        int
 }
 
-// rebalance moves as little of the ring as makes the load even. Backends hand over whole
-// arcs, or their ends; skip, 0 to below 1, moves the cuts away from the ends. If there are
-// many arcs, the borders between neighbours move first: that needs no new point, so the
-// number of points does not grow with the number of changes. If there are few, cuts are
-// welcome: the more arcs, the more backends of other groups refill a lost directory.
+// rebalance evens out the load while moving as little of the ring as possible. Backends give up
+// whole ranges or their ends. skip, in [0, 1), shifts the cuts away from the ends.
+//
+// If there are many ranges, rebalance first moves the borders between neighbours. That adds no
+// points, so the number of points does not grow with each change. If there are few ranges,
+// cutting is preferred: with more ranges, more backends of other groups take part in refilling
+// a lost directory.
 func rebalance(group []Backend, pieces int, skip float64) error {
 	marks, err := marksOf(group)
 	if err != nil {
@@ -43,7 +45,7 @@ func rebalance(group []Backend, pieces int, skip float64) error {
 	spans = handOver(spans, want, skip)
 	marks = marks[:0]
 	for _, s := range spans {
-		// What a leaving backend has left is a crumb. It falls to the neighbour.
+		// A leaving backend has only a negligible remainder, which goes to its neighbour.
 		if group[s.owner].Weight > 0 {
 			marks = append(marks, mark{s.from, s.owner})
 		}
@@ -52,8 +54,8 @@ func rebalance(group []Backend, pieces int, skip float64) error {
 	return nil
 }
 
-// moveBorders moves the border between two neighbours if one is to lose and the other to
-// gain. It takes from want what it has moved.
+// moveBorders shifts the border between two neighbours if one must shrink and the other must
+// grow. It updates want by the amounts moved.
 func moveBorders(spans []span, want []float64) []span {
 	for range 8 { // each round makes new neighbours
 		before := len(spans)
@@ -73,7 +75,7 @@ func moveBorders(spans []span, want []float64) []span {
 	return spans
 }
 
-// sum adds two lengths. The whole ring is one too long for a number.
+// sum adds two lengths, saturating because the whole ring's length overflows a uint64.
 func sum(a, b uint64) uint64 {
 	if a+b < a {
 		return math.MaxUint64
@@ -81,7 +83,7 @@ func sum(a, b uint64) uint64 {
 	return a + b
 }
 
-// movable is how much of a span another backend is to take, and notes that it did.
+// movable returns how much of a span backend to should take, and updates want accordingly.
 func movable(want []float64, s *span, to int) uint64 {
 	most := min(-want[s.owner], want[to])
 	if most <= crumb || s.length == 0 {
@@ -96,8 +98,8 @@ func movable(want []float64, s *span, to int) uint64 {
 	return n
 }
 
-// handOver gives arcs to the backends that still want some. The one that wants most takes
-// from the one that has most to give: few arcs are cut.
+// handOver gives ranges to the backends that still need more. The backend with the largest
+// deficit takes from the one with the largest surplus, so that few ranges are cut.
 func handOver(spans []span, want []float64, skip float64) []span {
 	held := make([][]int, len(want)) // spans by owner
 	for i, s := range spans {

@@ -4,6 +4,13 @@
 // of an id is the backend with the greatest point that is not above the id's
 // prefix; below the first point the ring wraps to the last one. A [Ring] is
 // built once from a layout and never changes, so that it is read without a lock.
+//
+// The caller does the following, in order:
+//
+//  1. When the backends of a group change, call [Place] to assign their points. [Handovers]
+//     lists the token ranges that change owner.
+//  2. Call [New] with the backends of all groups.
+//  3. Call [Ring.Owner] to find an ID's replica in each group.
 package ring
 
 import (

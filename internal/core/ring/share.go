@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// uneven is how far the load of a backend may be from its part by weight before a change
-// of the group evens it out. Without it each change would move a little of everything.
+// uneven is the tolerated deviation of a backend's share from its fair share by weight. Without
+// this tolerance, every change to a group would move a little data on every backend.
 const uneven = 0.05
 
 // whole is the number of prefixes.
 const whole = 1 << 64
 
-// share returns how many prefixes each backend should gain (above 0) or lose (below 0).
-// A backend that is uneven, has joined or leaves gets exactly its part by weight. What is
-// then missing or left over is split among the others: those that are furthest from their
-// part, and no more than pieces of them if that keeps them even.
+// share returns how many prefixes each backend should gain (positive) or lose (negative). A
+// backend that is out of tolerance, joining or leaving gets exactly its fair share. The
+// resulting deficit or surplus is split among the other backends that are furthest from their
+// fair share. At most pieces of them take part, if that keeps them within tolerance.
 func share(group []Backend, owned []float64, pieces int) []float64 {
 	total := 0.0
 	for i := range group {

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Arc is the prefixes from First to Last, both included. It does not wrap.
+// Arc is a token range that does not wrap: the prefixes from First to Last inclusive.
 type Arc = wire.Arc
 
 // Member is a backend and its group.
@@ -18,8 +18,8 @@ type Member struct {
 	Backend foci.BackendID
 }
 
-// Shared returns the ids that two backends own, each in its group, as the fewest arcs in
-// ascending order: what they have in common, and can compare.
+// Shared returns the IDs that both backends own, each in its group, as a minimal ascending list
+// of token ranges. The two backends can compare these ranges.
 func (r *Ring) Shared(one, other Member) []Arc {
 	theirs := r.circle(other.Group)
 	if theirs == nil {
@@ -41,8 +41,8 @@ func (r *Ring) Shared(one, other Member) []Arc {
 	return joined
 }
 
-// Alike returns the arc from a prefix on in which all ids have the same owners in every
-// group. It ends at the top of the ring at the latest.
+// Alike returns the token range, starting at first, in which all IDs have the same owners in
+// every group. The range does not wrap.
 func (r *Ring) Alike(first uint64) Arc {
 	a := Arc{First: first, Last: math.MaxUint64}
 	for i := range r.circles {
@@ -99,7 +99,7 @@ func Outside(arcs []Arc) (left []Arc) {
 	return append(left, Arc{First: next, Last: math.MaxUint64})
 }
 
-// Owned is what a backend owns in its group.
+// Owned returns the token ranges that a backend owns in its group.
 func (r *Ring) Owned(m Member) (all []Arc) {
 	c := r.circle(m.Group)
 	if c == nil {

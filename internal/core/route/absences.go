@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// MaxAbsence is after how long out of reach a node that is not in the layout is
-// dialled no more. It returns with a newer entry, by a beacon, or by dialling us.
+// MaxAbsence is how long a node outside the layout may be unreachable before dialling stops.
+// Dialling resumes after a newer entry, a beacon, or a connection from that node.
 const MaxAbsence = 10 * time.Minute
 
 // Absences records since when nodes have been out of reach. The zero value is
@@ -38,5 +38,5 @@ func (a *Absences) Observe(id foci.NodeID, absent bool, now time.Duration) (expi
 	return true
 }
 
-// Forget starts a node's absence anew, as when there is a newer entry of it.
+// Forget resets a node's absence timer, for example when a newer entry for it arrives.
 func (a *Absences) Forget(id foci.NodeID) { delete(a.since, id) }

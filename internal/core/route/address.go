@@ -18,7 +18,7 @@ const (
 	IPv6      Family = 10
 )
 
-// Network is the network of package net to dial and listen on.
+// Network returns the network name for package net, such as "tcp4".
 func (f Family) Network() string {
 	switch f {
 	case IPv4:
@@ -47,7 +47,7 @@ func (a Address) String() string {
 	return a.HostPort() + ":" + strconv.Itoa(int(a.Family)) + "-" + strconv.Itoa(int(a.Table))
 }
 
-// HostPort is the address of package net to dial, on the network of the family.
+// HostPort returns the host:port string for dialling with package net.
 func (a Address) HostPort() string { return joinHostPort(a.Host, a.Port) }
 
 // AddressOf is the address of an IP and port in table 0.
@@ -113,8 +113,8 @@ func ParseAddress(s string) (Address, error) {
 	return a, nil
 }
 
-// refusal makes the errors of parsing one text: each quotes the text and says what
-// form is wanted.
+// refusal returns a constructor for parse errors that quote the text and state the expected
+// form.
 func refusal(what, text, want string) func(format string, args ...any) error {
 	return func(format string, args ...any) error {
 		cause := foci.Errorf(foci.Invalid, format, args...)
@@ -160,7 +160,7 @@ func ParseBind(addr, listen string) (Bind, error) {
 	return b, nil
 }
 
-// ListenOn is the address of package net to listen on, on the network of the family.
+// ListenOn returns the host:port string for listening with package net.
 func (b Bind) ListenOn() string {
 	if b.Listen.IsValid() {
 		return b.Listen.String()

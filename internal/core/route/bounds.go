@@ -9,10 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// MaxAhead is how far an incarnation, in milliseconds since 1970, may be ahead of
-// the clock of the process that receives it: enough for a clock that is wrong by a
-// time zone, and little enough that the damage of a forged incarnation ends within
-// a day.
+// MaxAhead is how far an incarnation, in milliseconds since 1970, may be ahead of the
+// receiver's clock. It tolerates a clock that is off by a time zone, and limits the damage of a
+// forged incarnation to one day.
 const MaxAhead = 24 * time.Hour
 
 // MaxCounter is the highest counter of an entry. A node that changes its entry a
@@ -25,9 +24,9 @@ func Latest(now int64) foci.Incarnation {
 	return foci.Incarnation(max(now, 0)/int64(time.Millisecond)) + foci.Incarnation(MaxAhead/time.Millisecond)
 }
 
-// Believable reports whether an incarnation is in bounds. Every incarnation that a
-// peer tells is checked: in entries of the route table, hello, welcome and beacons.
-// So a forged incarnation cannot take a node's id away for good.
+// Believable reports whether an incarnation is within bounds. Every incarnation from a peer is
+// checked, in route entries, hello, welcome and beacons, so that a forged incarnation cannot
+// take over a node's ID permanently.
 func Believable(inc foci.Incarnation, now int64) bool { return inc <= Latest(now) }
 
 // inBounds reports whether a node may have an entry of a version.
@@ -39,10 +38,10 @@ func inBounds(v wire.RouteVersion, now int64) bool {
 // MaxStarts is how many earlier incarnations a node remembers.
 const MaxStarts = 8
 
-// NextIncarnation is the incarnation of a node's next start: above all remembered
-// ones that are in bounds, and not below the clock. reset reports that the last one
-// is out of bounds and was ignored: the clock was far ahead at that start, or is
-// far behind now.
+// NextIncarnation returns the incarnation for a node's next start. It is above every past
+// incarnation that is within bounds, and not below the clock. reset reports that the last
+// incarnation was out of bounds and ignored, which means that the clock was far ahead at that
+// start or is far behind now.
 func NextIncarnation(past []foci.Incarnation, now int64) (next foci.Incarnation, reset bool) {
 	next = foci.Incarnation(max(now, 0) / int64(time.Millisecond))
 	for _, p := range past {
@@ -54,9 +53,9 @@ func NextIncarnation(past []foci.Incarnation, now int64) (next foci.Incarnation,
 	return next, reset
 }
 
-// AddStart adds an incarnation to the remembered ones, the newest last. One that is
-// the last plus one replaces it, so that many starts under a wrong clock do not
-// displace those under a right one.
+// AddStart appends an incarnation to the remembered list. If inc is the last entry plus one, it
+// replaces that entry, so that many restarts with a wrong clock do not push out the starts with
+// a correct clock.
 func AddStart(past []foci.Incarnation, inc foci.Incarnation) []foci.Incarnation {
 	out := slices.Clone(past)
 	if n := len(out); n > 0 && inc == out[n-1]+1 {

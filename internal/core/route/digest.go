@@ -7,12 +7,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// perSum is about how many entries one sum of a digest covers: few, so that one
-// change lists few versions; not too few, or the sums outweigh them.
+// perSum is roughly how many entries one checksum of a digest covers. A small value keeps the
+// version list for one change short, but too small a value makes the digest larger than the
+// versions.
 const perSum = 16
 
-// Digest is sums over the versions of all entries, the more of them the more
-// entries there are. It does not depend on the order of entries.
+// Digest returns checksums over the versions of all entries. A larger table has more checksums.
+// The order of entries does not matter.
 func (r *Routes) Digest() []uint64 {
 	n := 1
 	for n < wire.MaxSums && n*perSum < len(r.nodes) {
@@ -60,12 +61,12 @@ func (r *Routes) under(marked []bool) []*node {
 			out = append(out, n)
 		}
 	}
-	slices.SortFunc(out, func(a, b *node) int { return compareIDs(a.entry.Node, b.entry.Node) }) // a seed decides everything
+	slices.SortFunc(out, func(a, b *node) int { return compareIDs(a.entry.Node, b.entry.Node) }) // keeps simulation runs deterministic
 	return out
 }
 
-// Versions answers a digest: as many sums of this table, and the versions of the
-// entries that the differing ones cover.
+// Versions builds the response to a digest: the same number of checksums for this table, and
+// the versions of the entries under the checksums that differ.
 func (r *Routes) Versions(theirs []uint64) wire.Versions {
 	if len(theirs) == 0 {
 		theirs = r.fold(1)
@@ -78,10 +79,10 @@ func (r *Routes) Versions(theirs []uint64) wire.Versions {
 	return v
 }
 
-// Compare evaluates the answer to a digest: news are the entries that the peer
-// lacks, as many as fit in one message, and want the nodes of which it has newer
-// ones. Versions out of bounds are in neither. proofs says that the peer refuses
-// entries without proofs.
+// Compare evaluates the response to a digest. news holds the entries that the peer lacks, as
+// many as fit in one message. want lists the nodes for which the peer has newer entries.
+// Out-of-bounds versions appear in neither. Set proofs if the peer rejects entries without
+// proofs.
 func (r *Routes) Compare(v *wire.Versions, proofs bool, now int64) (news []wire.Route, want []foci.NodeID) {
 	if len(v.Sums) == 0 {
 		return nil, nil
@@ -103,8 +104,8 @@ func (r *Routes) Compare(v *wire.Versions, proofs bool, now int64) (news []wire.
 	return wire.FitRoutes(news), want
 }
 
-// Answer is the entries that a peer gets which has told some and wants some: those
-// that it wants, and newer ones of those that it told; with proofs or without.
+// Answer returns the entries to send in response to q: those that the peer requested, and newer
+// versions of those that it sent. proofs selects whether the entries carry proofs.
 func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
 	var out []wire.Route
 	if q.All {

@@ -1,13 +1,24 @@
-// Package route knows where nodes are: the grammar of addresses, and the table of
-// every node's addresses.
+// Package route defines the address syntax and keeps the table of every node's addresses.
 //
 // An address has two forms: its text, in configurations, in layouts and on the
 // wire, and the parsed [Address], everywhere else. It carries the number of a
 // logical route table: addresses with the same number can reach one another. Tables
 // are sparse: a node may have an address in table 0 only, another one in 0 and 2.
 //
-// A node's entry in [Routes] is versioned by (incarnation, counter). A newer entry
-// replaces an older one as a whole, whichever peer tells it. Only the node itself
-// writes its entry. Entries spread by gossip ([Spread]) and by anti-entropy, the
-// comparison of digests ([Routes.Digest]).
+// A node's entry in [Routes] is versioned by (incarnation, counter). Only the node itself
+// writes its entry. A newer entry replaces an older one entirely, whichever peer sends it.
+// Entries spread by gossip ([Spread]) and by anti-entropy ([Routes.Digest]).
+//
+// The package does no I/O and has no goroutines or locks. The caller serializes all calls, and
+// does the following, in order:
+//
+//  1. Create the table with [New], and call [Routes.SignBy] if entries are signed.
+//  2. Dial the initial peers when [Seeds] says so. Report links with [Spread.PeerUp] and
+//     [Spread.PeerDown].
+//  3. When a peer sends entries, verify the proofs of those that [Routes.Unproved] returns.
+//     Pass the valid entries to [Routes.Merge], and its result to [Spread.Learned].
+//  4. Call [Routes.Want] for each changed node, and dial or close its link.
+//  5. Send the messages that [Spread.Flush] returns, and call [Spread.Finished] for each.
+//  6. Periodically send [Routes.Digest] to a [Spread.Partner]. The partner responds with
+//     [Routes.Versions], and [Routes.Compare] returns the entries to exchange.
 package route

@@ -13,10 +13,10 @@ func uintText(n uint64) string { return strconv.FormatUint(n, 10) }
 
 // Changes is the result of a merge.
 type Changes struct {
-	Nodes []foci.NodeID // whose entries are new or newer: to be pushed on, and dialled
-	// Self: our own entry was raised, because another process spread one that we did
-	// not write; push it. Impostor says why; a second process with our data
-	// directory looks like this.
+	Nodes []foci.NodeID // nodes with new or newer entries, to gossip and to dial
+	// Self reports that this node raised its own entry's version because another process
+	// spread a conflicting entry. The caller must gossip the new entry. Impostor gives the
+	// reason. A second process that uses the same data directory has this effect.
 	Self     bool
 	Impostor string
 	Refused  []error // at most MaxRefused
@@ -26,10 +26,10 @@ type Changes struct {
 // MaxRefused is how many errors one merge reports at most.
 const MaxRefused = 8
 
-// Merge takes in entries that a peer told: newer ones replace older ones. It
-// refuses those that break a limit or do not parse, roles that no node dials, and
-// new nodes above [foci.MaxNodes]; the rest is taken. now is the wall clock, in
-// nanoseconds since 1970, by which incarnations are held to their bound.
+// Merge adds the entries that a peer sent, replacing older ones. It rejects entries that exceed
+// a limit, do not parse or have a role that is never dialled, and new nodes beyond
+// [foci.MaxNodes]. now is the wall clock in nanoseconds since 1970, and bounds the
+// incarnations.
 func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Changes {
 	var c Changes
 	for i := range entries {
@@ -94,10 +94,10 @@ func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 	return addrs, CheckAddrs(addrs)
 }
 
-// defend raises this node's own entry above one under its id that it did not write.
-// It ignores a version out of bounds, which no process accepts. When the raised
-// entry would be out of bounds it stays as it is; the next comparison tries again,
-// as the clock moves the bound.
+// defend raises this node's entry above an entry with its ID that it did not write. It ignores
+// out-of-bounds versions, which no process accepts. If the raised entry would be out of bounds,
+// the entry stays unchanged. The next digest comparison tries again, because the bound advances
+// with the clock.
 func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	if !inBounds(e.Version(), now) || !r.counts(e, now) {
 		return
@@ -110,9 +110,9 @@ func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	c.Self = true
 }
 
-// contest answers a newer entry that gives one of our addresses to another
-// node: ours is raised, so that a node that hears of both hears of ours last. A
-// dialler learns in the welcome which node is really there.
+// contest handles a newer entry that assigns one of this node's addresses to another node. It
+// raises this node's entry, so that peers receive it after the conflicting entry. A dialler
+// learns from the welcome message which node really has the address.
 func (r *Routes) contest(n *node, now int64, c *Changes) {
 	me := r.nodes[r.self.Node]
 	if me == nil {

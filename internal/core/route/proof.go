@@ -16,7 +16,7 @@ func (r *Routes) SignBy(sign func(*wire.Route) wire.RouteProof) {
 	}
 }
 
-// own makes the fields of self, with a proof, this node's entry.
+// own signs r.self and stores it as this node's entry.
 func (r *Routes) own(addrs []Address) {
 	r.self.Proof = wire.RouteProof{}
 	if r.sign != nil {
@@ -25,15 +25,15 @@ func (r *Routes) own(addrs []Address) {
 	r.put(&node{entry: r.self, addrs: addrs})
 }
 
-// Renew makes this node's entry newer, so that it is signed and told again. It
-// reports false when that would need an incarnation out of bounds.
+// Renew raises the version of this node's entry, so that it is signed and gossiped again. It
+// returns false if that would need an out-of-bounds incarnation.
 func (r *Routes) Renew(now int64) bool {
 	return r.raise(r.self.Version(), r.nodes[r.self.Node].addrs, now)
 }
 
-// Unproved lists the entries of a peer that [Routes.Merge] would add, of each node
-// the newest: their proofs are to be verified first. So each version of an entry is
-// verified once.
+// Unproved returns the entries whose proofs must be verified before [Routes.Merge]: for each
+// node, the newest entry that would change the table. Each version of an entry is thus verified
+// only once.
 func (r *Routes) Unproved(entries []wire.Route, now int64) []wire.Route {
 	newest := make(map[foci.NodeID]int, len(entries))
 	var out []wire.Route
@@ -59,8 +59,8 @@ func (r *Routes) counts(e *wire.Route, now int64) bool {
 	return r.news(e.Version(), now)
 }
 
-// Tellable reports whether members that verify proofs would accept an entry from
-// this process: where entries have proofs, only its node may tell one without.
+// Tellable reports whether members that verify proofs would accept an entry from this process.
+// In a cluster with proofs, only the entry's own node may send it without one.
 func (r *Routes) Tellable(e *wire.Route) bool { return r.sign == nil || !e.Proof.IsZero() }
 
 // cloneProof copies a proof out of its message.
@@ -68,8 +68,8 @@ func cloneProof(p wire.RouteProof) wire.RouteProof {
 	return wire.RouteProof{Cert: bytes.Clone(p.Cert), Sig: bytes.Clone(p.Sig)}
 }
 
-// bare removes the proofs of entries for transport clients: the nodes that these
-// dial authenticate themselves.
+// bare strips the proofs from entries for transport clients. Those clients need no proofs,
+// because the nodes that they dial authenticate themselves.
 func bare(entries []wire.Route) []wire.Route {
 	for i := range entries {
 		entries[i].Proof = wire.RouteProof{}

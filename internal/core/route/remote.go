@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Remote is a peer to contact, by a process that does not know its tables yet:
-// the welcome tells. Either Service is set, or Host and Port.
+// Remote is a peer to contact whose route tables are not yet known. The peer's welcome message
+// supplies them. Either Service is set, or Host and Port.
 type Remote struct {
 	Host    string // an IP without brackets, or a DNS name in lower case
 	Port    uint16
@@ -25,7 +25,7 @@ func (r Remote) String() string {
 	return r.HostPort() + ":" + strconv.Itoa(int(r.Family))
 }
 
-// HostPort is the address of package net to dial, on the network of the family.
+// HostPort returns the host:port string for dialling with package net.
 func (r Remote) HostPort() string { return joinHostPort(r.Host, r.Port) }
 
 // MarshalText is the form of a remote in JSON and TOML.

@@ -22,8 +22,8 @@ type Routes struct {
 type node struct {
 	entry wire.Route
 	addrs []Address   // entry.Addrs, parsed
-	from  foci.NodeID // that told it; zero: this process itself, or a peer without an id
-	gone  bool        // given up, as it was out of reach for long: not dialled until there is a newer entry
+	from  foci.NodeID // the peer that sent the entry; zero for this process or a peer without an ID
+	gone  bool        // unreachable for too long; not dialled until a newer entry arrives
 }
 
 // put replaces the entry of a node.
@@ -77,10 +77,10 @@ func (r *Routes) Move(addrs []Address, now int64) error {
 	return nil
 }
 
-// raise makes this node's entry, with some addresses, newer than a version of it.
-// When the counter is used up the incarnation goes up by one. It reports false, and
-// changes nothing, when that incarnation would be out of bounds, as no process
-// accepts it. The node's next start has a new incarnation and counts from 1.
+// raise gives this node's entry the addresses addrs and a version newer than above. If the
+// counter is exhausted, raise increments the incarnation. If that incarnation would be out of
+// bounds, no process would accept it, so raise changes nothing and returns false. The node's
+// next start has a new incarnation and counts from 1.
 func (r *Routes) raise(above wire.RouteVersion, addrs []Address, now int64) bool {
 	inc, counter := above.Incarnation, above.Counter+1
 	if counter > MaxCounter || counter == 0 {
@@ -94,8 +94,8 @@ func (r *Routes) raise(above wire.RouteVersion, addrs []Address, now int64) bool
 	return true
 }
 
-// Self is this node's own entry. Its incarnation versions the entry only; it is
-// above the process's when another process spread a newer entry under our id.
+// Self returns this node's own entry. The entry's incarnation only versions the entry. It
+// exceeds the process's incarnation if another process spread a newer entry with this ID.
 func (r *Routes) Self() wire.Route { return r.self }
 
 // Len is the number of known nodes, this one included.
@@ -133,8 +133,8 @@ func (r *Routes) entries(which func(*node) bool) []wire.Route {
 	return all
 }
 
-// ToldBy is the node that told a node's entry; zero for our own, and for one told
-// by a peer without an id.
+// ToldBy returns the peer that sent a node's entry. It returns zero for this node's own entry,
+// and for an entry from a peer without an ID.
 func (r *Routes) ToldBy(id foci.NodeID) foci.NodeID {
 	if n := r.nodes[id]; n != nil {
 		return n.from
@@ -142,9 +142,8 @@ func (r *Routes) ToldBy(id foci.NodeID) foci.NodeID {
 	return foci.NodeID{}
 }
 
-// GiveUp records that a node has been out of reach for long. Its entry
-// stays, so that it is not taken for news when others tell it, but counts as
-// absent until there is a newer one.
+// GiveUp marks a node as absent after a long time unreachable, until a newer entry arrives. The
+// entry stays in the table, so that gossip about it is not mistaken for an update.
 func (r *Routes) GiveUp(id foci.NodeID) {
 	if n := r.nodes[id]; n != nil && id != r.self.Node {
 		n.gone = true

@@ -9,20 +9,20 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// How long a seed rests between two dials.
+// Delays between dials of a seed.
 const (
 	minSeedPause  = 100 * time.Millisecond // after the first failure; doubled by each further one
 	maxSeedPause  = 10 * time.Second
-	seedLookEvery = 2 * time.Second // whether a seed that has answered is needed again
+	seedLookEvery = 2 * time.Second // interval for checking whether a seed that responded is needed again
 )
 
-// Seeds decides when to dial the peers that a process contacts first. All are
-// dialled at once, so that a dead one delays none of the others; a seed that
-// fails is dialled again after a growing pause, and one that has answered only
-// when no link is up any more. Seeds is a machine: not safe for concurrent use.
+// Seeds decides when to dial a process's initial peers. All seeds are dialled in parallel, so
+// that a dead seed does not delay the others. A seed that fails is redialled with exponential
+// backoff. A seed that responded is redialled only when no link is up. Seeds is not safe for
+// concurrent use.
 type Seeds struct {
 	all      []seed
-	answered bool // one of them has, ever
+	answered bool // some seed has responded at least once
 }
 
 type seed struct {
@@ -41,8 +41,8 @@ func (s *Seeds) Add(r Remote, spare bool) int {
 	return len(s.all) - 1
 }
 
-// Dialled records the result of dialling a seed. It returns how long the seed
-// rests; random yields a number below its argument.
+// Dialled records the result of dialling a seed, and returns the delay before the caller should
+// call Due. random must return a number below its argument.
 func (s *Seeds) Dialled(n int, err error, random func(time.Duration) time.Duration) (pause time.Duration) {
 	d := &s.all[n]
 	d.err = err
@@ -56,8 +56,8 @@ func (s *Seeds) Dialled(n int, err error, random func(time.Duration) time.Durati
 	return pause
 }
 
-// Reached records the table in which a seed has answered. It returns the tables of all
-// that have, in the order of the seeds: the caller prefers the first.
+// Reached records the table in which a seed responded. It returns the tables of all seeds that
+// have responded, in seed order. The caller prefers the first.
 func (s *Seeds) Reached(n int, table foci.Table) []foci.Table {
 	s.all[n].reached, s.all[n].table = true, table
 	var tables []foci.Table
@@ -72,15 +72,14 @@ func (s *Seeds) Reached(n int, table foci.Table) []foci.Table {
 	return tables
 }
 
-// Due reports whether a seed that has rested is to be dialled; alone says that no
-// link is up. Otherwise the seed rests once more.
+// Due reports whether to dial a seed whose delay has passed. alone means that no link is up. If
+// Due returns false, the caller waits again.
 func (s *Seeds) Due(n int, alone bool) bool {
 	d := &s.all[n]
 	return alone || d.err != nil && !d.spare
 }
 
-// Hopeless is the error when every seed was dialled and none has ever answered;
-// nil while there is hope.
+// Hopeless returns an error if every seed has been dialled and none has ever responded.
 func (s *Seeds) Hopeless() error {
 	if s.answered || len(s.all) == 0 {
 		return nil

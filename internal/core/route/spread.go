@@ -6,39 +6,39 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Fanout is to how many random peers a process passes on what it has learnt.
-// The origin tells every peer by itself; passing on is for those it cannot reach.
+// Fanout is the number of random peers to which a process forwards an update. The origin sends
+// the update to all its peers, so forwarding serves only those it cannot reach.
 const Fanout = 3
 
-// MaxTells is how many messages may be on their way to one peer. What a slow peer
-// is not told it finds when it compares digests.
+// MaxTells limits the gossip messages in flight to one peer. A slow peer catches up on skipped
+// updates when it compares digests.
 const MaxTells = 4
 
-// Spread decides which peers are told of what has changed (gossip), and with which
-// one to compare (anti-entropy). It is a machine: not safe for concurrent use.
+// Spread decides which peers receive updates (gossip), and which peer to compare digests with
+// (anti-entropy). It is not safe for concurrent use.
 //
-// Our own entry goes to every peer that is up, and to each that comes up. An entry
-// that was news to us goes on to a few, never to the peer that told it; a peer
-// that knows it already passes nothing on. What is lost on these paths is found by
-// comparing digests with one random peer after the other.
+// This node's own entry goes to every peer that is up, and to each peer that comes up. A new
+// entry from another node is forwarded to a few peers, never to its sender. A peer that already
+// knows the entry does not forward it. Comparing digests with random peers repairs any lost
+// updates.
 type Spread struct {
 	up    []foci.NodeID
 	at    map[foci.NodeID]int         // where each of them is in up
 	self  bool                        // our own entry is to be told to every peer
 	fresh []foci.NodeID               // peers that came up and have not been told our own entry
-	news  map[foci.NodeID]foci.NodeID // nodes whose entries are to be passed on, and the peers that told them
+	news  map[foci.NodeID]foci.NodeID // nodes whose entries must be forwarded, mapped to the sender
 
-	leaving  bool                // every peer is told, however many messages are on their way
+	leaving  bool                // send to every peer, ignoring MaxTells
 	underway map[foci.NodeID]int // messages to a peer that were not answered yet
 }
 
-// Tell says which peer is sent which nodes' entries.
+// Tell is one gossip message: its recipient, and the nodes whose entries it carries.
 type Tell struct {
 	To    foci.NodeID
 	Nodes []foci.NodeID
 }
 
-// PeerUp notes that a peer can be told.
+// PeerUp records that a peer is reachable.
 func (s *Spread) PeerUp(id foci.NodeID) {
 	s.fresh = append(s.fresh, id)
 	if _, known := s.at[id]; known {
@@ -51,7 +51,7 @@ func (s *Spread) PeerUp(id foci.NodeID) {
 	s.up = append(s.up, id)
 }
 
-// PeerDown notes that a peer cannot be told any more.
+// PeerDown records that a peer is unreachable.
 func (s *Spread) PeerDown(id foci.NodeID) {
 	s.fresh = slices.DeleteFunc(s.fresh, func(c foci.NodeID) bool { return c == id })
 	i, known := s.at[id]
@@ -65,7 +65,7 @@ func (s *Spread) PeerDown(id foci.NodeID) {
 	delete(s.at, id)
 }
 
-// Learned notes what a merge did. It reports whether there is something to tell.
+// Learned records the result of a merge, and reports whether there is anything to send.
 func (s *Spread) Learned(from foci.NodeID, c *Changes) bool {
 	for _, id := range c.Nodes {
 		if s.news == nil {
@@ -80,7 +80,7 @@ func (s *Spread) Learned(from foci.NodeID, c *Changes) bool {
 // Moved notes that our own entry has changed.
 func (s *Spread) Moved() { s.self = true }
 
-// Leave notes that our own entry says that we have left: the last thing to be told.
+// Leave records that this node's entry announces its departure, which is its last message.
 func (s *Spread) Leave() { s.self, s.leaving = true, true }
 
 // Finished notes that a message of Flush was answered, was lost or could not be
@@ -91,12 +91,12 @@ func (s *Spread) Finished(to foci.NodeID) {
 	}
 }
 
-// Waiting reports whether there is something to tell.
+// Waiting reports whether there is anything to send.
 func (s *Spread) Waiting() bool { return s.self || len(s.news)+len(s.fresh) > 0 }
 
-// Flush is what is to be told now, one message for each peer. The caller decides
-// how often: what is learnt meanwhile goes into the same messages. self is our
-// own id; random yields a number below its argument.
+// Flush returns the pending gossip, one message for each peer. The caller chooses how often to
+// flush, and updates in between are batched. self is this node's ID. random must return a
+// number below its argument.
 func (s *Spread) Flush(self foci.NodeID, random func(n int) int) []Tell {
 	told := make(map[foci.NodeID][]foci.NodeID)
 	first := s.fresh
@@ -112,7 +112,7 @@ func (s *Spread) Flush(self foci.NodeID, random func(n int) int) []Tell {
 	for id := range s.news {
 		ids = append(ids, id)
 	}
-	slices.SortFunc(ids, compareIDs) // a seed decides everything
+	slices.SortFunc(ids, compareIDs) // keeps simulation runs deterministic
 	for _, id := range ids {
 		for _, to := range s.some(id, s.news[id], random) {
 			told[to] = append(told[to], id)
@@ -137,7 +137,7 @@ func (s *Spread) start(to foci.NodeID) {
 	s.underway[to]++
 }
 
-// some are at most Fanout random peers, without two that need not be told.
+// some returns up to Fanout random peers, excluding about and from.
 func (s *Spread) some(about, from foci.NodeID, random func(n int) int) []foci.NodeID {
 	var out []foci.NodeID
 	for range 4 * Fanout { // some draws hit what is not wanted
@@ -160,7 +160,7 @@ func (s *Spread) Partner(random func(n int) int) (foci.NodeID, bool) {
 	return s.up[random(len(s.up))], true
 }
 
-// Up lists the peers that can be told.
+// Up returns the reachable peers.
 func (s *Spread) Up() []foci.NodeID { return slices.Clone(s.up) }
 
 func compareIDs(a, b foci.NodeID) int { return slices.Compare(a[:], b[:]) }

@@ -2,12 +2,11 @@ package route
 
 import "github.com/foci-store/foci"
 
-// upLogSize is how many of the links that came up last can still be named.
+// upLogSize is the number of recent link-up events that an UpLog keeps.
 const upLogSize = 64
 
-// UpLog numbers the links that come up, so that a client that watches learns
-// which did since it asked last. The zero value is ready; it is not safe for
-// concurrent use.
+// UpLog numbers link-up events, so that a watching client can learn which links came up since
+// its last request. The zero value is ready to use. It is not safe for concurrent use.
 type UpLog struct {
 	count uint64
 	last  [upLogSize]foci.NodeID // by number
@@ -22,8 +21,8 @@ func (u *UpLog) Add(id foci.NodeID) {
 // Count is how many links came up so far.
 func (u *UpLog) Count() uint64 { return u.count }
 
-// Since lists the nodes whose links came up after the first count ones, as far as
-// they can still be named. A count of 0, or of an earlier run, has none.
+// Since returns the nodes of the retained events after the first count events. It returns nil
+// if count is 0 or is ahead of the log, as a count from an earlier run can be.
 func (u *UpLog) Since(count uint64) []foci.NodeID {
 	if count == 0 || count > u.count {
 		return nil

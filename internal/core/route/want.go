@@ -2,24 +2,24 @@ package route
 
 import "github.com/foci-store/foci"
 
-// Want is what a process wants of the link to a node.
+// Want is the desired state of the link to a node.
 type Want uint8
 
-// What a process may want of a link.
+// The desired states of a link.
 const (
 	Ignore Want = iota // the link stays as it is, if there is one
 	Dial               // a link is kept at the node's addresses
 	HangUp             // no link is kept: the node has left
 )
 
-// Placed is what the layout says of a node. The zero value: it is not in there.
+// Placed describes a node's entry in the layout. The zero value means that it has none.
 type Placed struct {
 	Is    bool
 	Addrs []Address
 }
 
-// Want says what a process with some tables wants of the link to a node, and at
-// which addresses: those that the node has told, else those of the layout.
+// Want returns the desired state of the link to a node for a process that uses tables, and the
+// addresses to dial: see [Routes.Usable].
 func (r *Routes) Want(id foci.NodeID, layout Placed, tables []foci.Table) (Want, []Address) {
 	n := r.nodes[id]
 	switch {
@@ -36,8 +36,8 @@ func (r *Routes) Want(id foci.NodeID, layout Placed, tables []foci.Table) (Want,
 	return Ignore, nil
 }
 
-// Usable lists the addresses of a node in some tables: those that it has told,
-// else those of the layout.
+// Usable returns a node's advertised addresses in the given tables. If there are none, it
+// returns the node's addresses from the layout.
 func (r *Routes) Usable(id foci.NodeID, layout Placed, tables []foci.Table) []Address {
 	known, err := r.Reach(id, tables)
 	if err == nil {
@@ -53,8 +53,8 @@ func (r *Routes) Usable(id foci.NodeID, layout Placed, tables []foci.Table) []Ad
 	return known
 }
 
-// Remotes lists where the other nodes that are present can be dialled in some
-// tables: what a process remembers for its next run.
+// Remotes returns the addresses, in the given tables, of the other present nodes. A process
+// saves them as seeds for its next run.
 func (r *Routes) Remotes(tables []foci.Table) []Remote {
 	var all []Remote
 	for _, e := range r.Present() {
