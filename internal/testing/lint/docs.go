@@ -16,8 +16,8 @@ const (
 	Decisions    = "docs/adr/"
 )
 
-// The least number of symbols that a page names: fewer would mean that its rule
-// no longer sees them. Of the contributors' page that is one for each question.
+// The minimum numbers of symbols that ARCHITECTURE.md and CONTRIBUTING.md must name.
+// A lower count suggests that symbolRef has stopped matching the page's notation.
 const (
 	minSymbols = 5
 	minAnswers = 10
@@ -27,9 +27,8 @@ var symbolRef = regexp.MustCompile("`([a-z][a-z0-9]*)\\.([A-Z]\\w*)(?:\\.(\\w+))
 
 var fileRef = regexp.MustCompile(`\b[a-z][\w/]*/\w+\.go\b`)
 
-// ArchitectureSymbols wants every `package.Symbol` and every file of the
-// architecture page to exist, so that a reader who follows it never ends in
-// nothing.
+// ArchitectureSymbols checks that every `package.Symbol` and every Go file that
+// ARCHITECTURE.md names exists.
 func ArchitectureSymbols(m *Module) []Finding {
 	out := m.symbols(Architecture, minSymbols)
 	for i, line := range strings.Split(string(m.read(Architecture)), "\n") {
@@ -42,7 +41,7 @@ func ArchitectureSymbols(m *Module) []Finding {
 	return out
 }
 
-// ContributingSymbols wants the same of the page for contributors.
+// ContributingSymbols checks that every `package.Symbol` in CONTRIBUTING.md exists.
 func ContributingSymbols(m *Module) []Finding { return m.symbols(Contributing, minAnswers) }
 
 func (m *Module) symbols(page string, least int) []Finding {
@@ -62,7 +61,7 @@ func (m *Module) symbols(page string, least int) []Finding {
 	return out
 }
 
-// declares looks for pkg.name, or for the method or field member of it.
+// declares reports whether pkg declares name or, if member is set, that method or field of name.
 func (m *Module) declares(pkg, name, member string) bool {
 	for _, p := range m.Packages {
 		if p.Name != pkg {
@@ -101,7 +100,7 @@ func specDeclares(s ast.Spec, name, member string) bool {
 	return false
 }
 
-// memberNames are the fields of a struct or the methods of an interface.
+// memberNames returns the fields of a struct or the methods of an interface.
 func memberNames(t ast.Expr) []string {
 	var fields *ast.FieldList
 	switch t := t.(type) {
@@ -123,53 +122,64 @@ func memberNames(t ast.Expr) []string {
 
 var testRef = regexp.MustCompile(`\b(?:Test|Fuzz)[A-Z]\w*`)
 
-// checkedBy heads the tables whose rows each name a test.
-const checkedBy = "checked by"
+// promiseHeading starts the section of one guarantee.
+const promiseHeading = "### "
 
-// PromisesHaveTests wants every row of the promises' table to name a test that
-// exists: a promise that nothing checks is a wish.
+// promiseID matches the ID at the end of a guarantee's heading, as in "Title (P1a)".
+var promiseID = regexp.MustCompile(`\((\w+)\)$`)
+
+// PromisesHaveTests checks the page of guarantees. Each third-level section must
+// have a unique ID and name at least one test, and every test on the page must exist.
 func PromisesHaveTests(m *Module) []Finding {
 	text := m.read(Promises)
 	if text == nil {
-		return []Finding{{File: Promises, Msg: "missing: what Foci promises, and the test of each promise"}}
+		return []Finding{{File: Promises, Msg: "missing: the page that lists the guarantees and their tests"}}
 	}
+	lines := strings.Split(string(text), "\n")
 	tests := m.tests()
+	ids := map[string]bool{}
 	var out []Finding
-	rows, head, inBody := 0, "", false
-	for i, line := range strings.Split(string(text), "\n") {
-		switch {
-		case !strings.HasPrefix(line, "|"):
-			head, inBody = "", false
-		case head == "":
-			head = line
-		case strings.Trim(line, "|-: ") == "":
-			inBody = true
-		case inBody && strings.Contains(head, checkedBy):
-			rows++
-			out = append(out, promiseRow(line, i+1, tests)...)
+	for i, line := range lines {
+		for _, name := range testRef.FindAllString(line, -1) {
+			if !tests[name] {
+				out = append(out, Finding{Promises, i + 1, name + " does not exist"})
+			}
+		}
+		if !strings.HasPrefix(line, promiseHeading) {
+			continue
+		}
+		if !sectionNamesTest(lines[i+1:]) {
+			out = append(out, Finding{Promises, i + 1, "this section names no test"})
+		}
+		switch id := promiseID.FindStringSubmatch(line); {
+		case id == nil:
+			out = append(out, Finding{Promises, i + 1, "this heading does not end with an ID in parentheses"})
+		case ids[id[1]]:
+			out = append(out, Finding{Promises, i + 1, "the ID " + id[1] + " is used twice"})
+		default:
+			ids[id[1]] = true
 		}
 	}
-	if rows == 0 {
-		out = append(out, Finding{File: Promises, Msg: "has no table with a column " + checkedBy})
+	if len(ids) == 0 {
+		out = append(out, Finding{File: Promises, Msg: "has no section of the form " + promiseHeading + "Title (ID)"})
 	}
 	return out
 }
 
-func promiseRow(row string, line int, tests map[string]bool) []Finding {
-	named := testRef.FindAllString(row, -1)
-	if len(named) == 0 {
-		return []Finding{{Promises, line, "this row names no test"}}
-	}
-	var out []Finding
-	for _, n := range named {
-		if !tests[n] {
-			out = append(out, Finding{Promises, line, n + " does not exist"})
+// sectionNamesTest reports whether lines name a test before the next heading.
+func sectionNamesTest(lines []string) bool {
+	for _, line := range lines {
+		if strings.HasPrefix(line, "#") {
+			break
+		}
+		if testRef.MatchString(line) {
+			return true
 		}
 	}
-	return out
+	return false
 }
 
-// tests are the names of all test and fuzz functions of the module.
+// tests returns the names of all test and fuzz functions of the module.
 func (m *Module) tests() map[string]bool {
 	names := map[string]bool{}
 	for s := range m.sources() {

@@ -70,8 +70,12 @@ func TestRulesCanFail(t *testing.T) {
 			"client: links a storage engine: client imports internal/node imports internal/storage/store",
 			"client/lock: links a storage engine: client/lock imports github.com/cockroachdb/pebble/v2/vfs",
 		},
-		"promises have tests": {"TestThatWasDeleted does not exist", "promises.md:4: this row names no test"},
-		"words":               {"notes.md:1: \"TO" + "DO:\"", "a path of one machine", "give the reason itself"},
+		"promises have tests": {
+			"TestThatWasDeleted does not exist", "TestOfAnotherSection does not exist",
+			"promises.md:4: this section names no test", "promises.md:5: this section names no test", "promises.md:6: this section names no test",
+			"promises.md:5: the ID P1 is used twice", "promises.md:6: this heading does not end with an ID",
+		},
+		"words": {"notes.md:1: \"TO" + "DO:\"", "a path of one machine", "give the reason itself"},
 	} {
 		t.Run(rule, func(t *testing.T) { wantFindings(t, check(t, m, rule), wants) })
 	}
