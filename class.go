@@ -1,9 +1,10 @@
 package foci
 
-// Class is the purpose of a message. Each class has its own channels in a link.
+// Class is the kind of traffic that a message belongs to. A link between two processes has separate
+// channels (connections) for each class.
 type Class uint8
 
-// The classes, named after Elasticsearch's. They are purposes, not priorities.
+// The classes, named after Elasticsearch's. A class describes a purpose, not a priority.
 const (
 	Ping     Class = iota // liveness
 	State                 // routes, layout, status queries
@@ -37,7 +38,7 @@ func (c *Class) UnmarshalText(t []byte) error {
 	return Errorf(Invalid, "class %q: want ping, state, reg, bulk or recovery", Clip(string(t)))
 }
 
-// Role is what a process is to the mesh.
+// Role is the part that a process plays in the mesh.
 type Role uint8
 
 // The roles.
@@ -72,14 +73,16 @@ func (r *Role) UnmarshalText(t []byte) error {
 	return Errorf(Invalid, "role %q: want transport, client or data", Clip(string(t)))
 }
 
-// Level is how many groups must answer before an operation succeeds. The zero
-// Level means the default of the session or the client, which is Quorum unless set.
+// Level is a consistency level: the number of groups that must respond before an operation
+// succeeds. The zero Level selects the default of the session or client, which is Quorum unless
+// configured otherwise.
 type Level uint8
 
-// The levels. Only Quorum and All keep promise P1.
+// The consistency levels. Puts, removes and gets of a key are linearizable only with Quorum and
+// All.
 const (
 	Quorum Level = iota + 1 // n/2+1 groups
-	One                     // the first group that answers; outside P1
+	One                     // the first group that responds; not linearizable
 	All                     // every group
 )
 
@@ -104,7 +107,7 @@ func (l *Level) UnmarshalText(t []byte) error {
 	return Errorf(Invalid, "level %q: want one, quorum or all", Clip(string(t)))
 }
 
-// Need is the number of groups out of n that the level requires.
+// Need returns how many of n groups must respond at this level.
 func (l Level) Need(n int) int {
 	switch l {
 	case One:

@@ -7,36 +7,36 @@ import (
 	"time"
 )
 
-// Kind classifies an error. The list is closed, and kinds are sent over the wire:
-// programs decide by the kind, never by the text. Upspin's error kinds are the model.
+// Kind classifies an error. The set of kinds is fixed, and kinds are sent over the wire. Programs
+// should test an error's kind, never its text. The design follows Upspin's error kinds.
 type Kind uint8
 
-// The kinds. Their numbers are part of the protocol: add at the end only.
+// The error kinds. Their numbers are part of the protocol, so add new kinds only at the end.
 const (
 	Internal           Kind = iota // a bug, or an error of no other kind
 	Invalid                        // the request breaks a rule; a retry cannot succeed
 	NotFound                       // a quorum has no such object or version
-	TooLarge                       // over a limit
+	TooLarge                       // the request exceeds a limit
 	Busy                           // a bounded queue is full; nothing was done, retry after RetryAfter
-	Canceled                       // the caller gave up before anything was sent
+	Canceled                       // the caller canceled before anything was sent
 	OutcomeUnknown                 // a write ended without a quorum: it may have been applied, or may still be
 	NoQuorum                       // a read could not reach enough groups
-	NoRoute                        // the owner has no address in a usable route table, and no relay
-	Unreachable                    // no channel to the peer now
-	Stalled                        // the resend counter reached zero
+	NoRoute                        // the replica has no address in a usable route table, and no relay exists
+	Unreachable                    // no channel to the peer is open
+	Stalled                        // the request got no response and has no resends left
 	StaleLayout                    // the request names an older layout than the node's
-	NotReady                       // the backend cannot vote yet: no layout, or not compared with its peers
+	NotReady                       // the backend is out of quorum: it has no layout, or has not been compared with its peers
 	Corrupt                        // stored bytes do not match their checksum
 	ClockAhead                     // the version's time is too far above the replica's clock
 	BelowWatermark                 // the version is not above the GC watermark of its range
-	Conflict                       // the same version with other content
+	Conflict                       // the replica has the same version with different content
 	Gone                           // the version was superseded and its content destroyed
-	ReadOnly                       // the backend takes no writes: a failed fsync, or a full disk
-	Denied                         // not allowed, or wrong cluster, wrong node, wrong credential
-	Protocol                       // the peer broke the protocol, or has no version of it in common
+	ReadOnly                       // the backend refuses writes after a failed fsync or on a full disk
+	Denied                         // permission denied, or the cluster, node or credential is wrong
+	Protocol                       // the peer violated the protocol, or supports no common protocol version
 	Closed                         // the client, node or channel is closed
-	Outbid                         // a replica has promised to take nothing older: a compare-and-set was faster
-	PreconditionFailed             // the object is not what the condition of a change says; nothing was done
+	Outbid                         // a replica refused the version because it has promised a newer one to a compare-and-set
+	PreconditionFailed             // the condition of a write was not met; nothing was changed
 	NumKinds
 )
 
@@ -55,9 +55,9 @@ func (k Kind) String() string {
 	return "internal"
 }
 
-// NotApplied reports whether a replica that answers a mutation with this kind has
-// not applied the mutation, and will not. It is false for ReadOnly: a record whose
-// fsync failed may be on the disk after a restart.
+// NotApplied reports whether a replica that responds to a write with this kind has not applied the
+// write and never will. It returns false for ReadOnly, because a record whose fsync failed may be
+// on disk after a restart.
 func (k Kind) NotApplied() bool {
 	switch k {
 	case Invalid, TooLarge, Busy, NoRoute, StaleLayout, NotReady, ClockAhead, BelowWatermark, Conflict, Denied, Outbid, PreconditionFailed:
@@ -72,19 +72,19 @@ func (k Kind) Error() string { return k.String() }
 // MarshalText makes kinds readable in JSON.
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// Error is an error with its kind.
+// Error is the error type of Foci. It carries a [Kind], the failed operation and a remedy.
 type Error struct {
 	Kind       Kind
 	Op         string        // the operation: "put", "dial", …; may be empty
-	Where      string        // its object, peer, address or file; may be empty
+	Where      string        // the object, peer, address or file concerned; may be empty
 	Msg        string        // what is wrong
 	Fix        string        // the remedy; may be empty
 	RetryAfter time.Duration // for Busy: the delay before a retry; 0: none
 	Err        error         // the cause; may be nil
 }
 
-// Error prints "op where: message: cause (remedy)". If the cause is [Replicas],
-// each replica that failed follows, on a line of its own if there are several.
+// Error formats e as "op where: message: cause (remedy)". If the cause is [Replicas], the failed
+// replicas follow, one per line if there are several.
 func (e *Error) Error() string {
 	s := e.Msg
 	if s == "" {
@@ -118,9 +118,9 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Is lets [errors.Is] match a [Kind]: errors.Is(err, foci.NotFound). It matches
-// the kinds of causes too: a write of kind OutcomeUnknown is also Busy if one
-// replica was. To decide what to do next, use [KindOf].
+// Is lets [errors.Is] match a [Kind], as in errors.Is(err, foci.NotFound). errors.Is also matches
+// the kinds of causes: an OutcomeUnknown write matches Busy if one replica was busy. Use [KindOf]
+// to decide how to handle an error.
 func (e *Error) Is(target error) bool {
 	k, ok := target.(Kind)
 	return ok && k == e.Kind
@@ -135,7 +135,7 @@ func (e *Error) As(target any) bool {
 	return ok
 }
 
-// Errorf makes an error of a kind; %w in the format keeps the cause.
+// Errorf returns an error of kind k. As with [fmt.Errorf], the %w verb wraps a cause.
 func Errorf(k Kind, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	return &Error{Kind: k, Msg: err.Error(), Err: hidden(errors.Unwrap(err))}
@@ -145,7 +145,7 @@ func Errorf(k Kind, format string, args ...any) error {
 // the chain has none.
 func KindOf(err error) Kind {
 	if err == nil {
-		return Internal // before the variables below go to the heap
+		return Internal // Returning here avoids the heap allocation in kindOf.
 	}
 	return kindOf(err)
 }

@@ -2,8 +2,8 @@ package foci
 
 import "fmt"
 
-// Fenced is the cause of errors of kind PreconditionFailed when a change has a fencing token and
-// the object has seen a greater one of that lock. [errors.As] finds it.
+// Fenced is the cause of a PreconditionFailed error when a write carries a stale fencing token.
+// Token is the greater token that the object has seen for the same lock. Use [errors.As] to get it.
 type Fenced struct{ Token uint64 }
 
 // Error says which token the object has seen.

@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 )
 
-// ID is a place on the ring: 512 bits, compared as a big-endian number.
+// ID is a position on the ring: 512 bits, compared as a big-endian number.
 type ID [sha512.Size]byte
 
 // ObjectID is the id of an object: SHA-512 over bucket, a zero byte and key.
@@ -19,7 +19,7 @@ func ObjectID(n Name) ID {
 	return sha512.Sum512(b)
 }
 
-// UploadID names one upload of one large object; its chunks belong to it alone.
+// UploadID identifies one upload of a large object. Uploads never share chunks.
 type UploadID [16]byte
 
 // ChunkID is the id of one chunk: SHA-512 over bucket, 0x01, upload and index.

@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// Group is the number of a ring of backends. The backends of a group together
-// hold one replica of each object of its buckets. Groups count from 1.
+// Group identifies a replica group: a ring of backends that together hold one replica of every
+// object in the group's buckets. Groups are numbered from 1.
 type Group uint32
 
-// Table is the number of a logical route table: addresses with the same number
-// can reach one another.
+// Table identifies a route table, which stands for one network. Addresses in the same table can
+// reach each other.
 type Table uint32
 
-// Epoch is the number of a layout; 0 means no layout.
+// Epoch is the version number of a cluster layout. Zero means no layout.
 type Epoch uint64
 
-// Incarnation numbers the starts of a node; each is larger than the one before.
+// Incarnation identifies one run of a node. It increases with every restart.
 type Incarnation uint64
 
 // NodeID identifies a server process across restarts and changes of address.
@@ -26,8 +26,8 @@ type NodeID [16]byte
 // BackendID identifies one directory on one disk of a node.
 type BackendID [16]byte
 
-// Birth identifies one life of a backend: the directory that holds it. A directory that
-// is made anew for the same backend has another birth.
+// Birth is a disk generation: it identifies the directory that holds a backend. If the directory is
+// recreated, the backend keeps its ID but gets a new Birth.
 type Birth [16]byte
 
 // IsZero reports whether the id names no node.
@@ -36,7 +36,7 @@ func (n NodeID) IsZero() bool { return n == NodeID{} }
 // IsZero reports whether the id names no backend.
 func (b BackendID) IsZero() bool { return b == BackendID{} }
 
-// IsZero reports whether the birth is unknown.
+// IsZero reports whether the disk generation is unknown.
 func (b Birth) IsZero() bool { return b == Birth{} }
 
 // String is the usual form of a UUID.
@@ -60,7 +60,7 @@ func (n NodeID) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 // MarshalText makes ids readable in JSON.
 func (b BackendID) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// MarshalText makes births readable in JSON.
+// MarshalText makes disk generations readable in JSON.
 func (b Birth) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
 // UnmarshalText reads the usual form of a UUID.
@@ -72,8 +72,8 @@ func (b *BackendID) UnmarshalText(t []byte) error { return parseUUID((*[16]byte)
 // UnmarshalText reads the usual form of a UUID.
 func (b *Birth) UnmarshalText(t []byte) error { return parseUUID((*[16]byte)(b), t) }
 
-// NewUUID draws a random UUID, version 4, for a [NodeID], [BackendID] or [Birth]. Production
-// code passes crypto/rand.Reader. NewUUID fails only if random does.
+// NewUUID returns a random version 4 UUID for a [NodeID], [BackendID] or [Birth]. Production code
+// passes crypto/rand.Reader. NewUUID fails only if reading from random fails.
 func NewUUID(random io.Reader) ([16]byte, error) {
 	var u [16]byte
 	if _, err := io.ReadFull(random, u[:]); err != nil {

@@ -10,7 +10,7 @@ const (
 	MaxKeyLen    = 1024     // bytes of UTF-8
 	MaxMetaLen   = 8 << 10  // bytes of metadata of one transaction
 	MaxPayload   = 4 << 20  // bytes of one transaction or one chunk; larger content is cut into chunks
-	MaxAppends   = 1 << 22  // appends above one base
+	MaxAppends   = 1 << 22  // appends since the last put or remove
 	MaxGroups    = 15       // replicas of a bucket
 	MaxPoints    = 256      // ring points of one backend
 	MaxTable     = 1 << 16  // highest route table number, exclusive
@@ -24,11 +24,11 @@ const (
 	// 1970 (year 2116). A clock beyond it is broken.
 	MaxTime = 1 << 62
 
-	// MaxClockAhead is how far a version's time may be ahead of a replica's clock,
-	// unless an owner of the object is known to hold a time as high.
+	// MaxClockAhead is how far a version's timestamp may be ahead of a replica's clock. The limit
+	// does not apply if a replica of the object is known to store a timestamp that high.
 	MaxClockAhead = 60 * time.Second
 
-	// MaxUnprovedAhead is how far the time of a version from an unauthenticated
-	// client may be ahead of a replica's clock, whatever the evidence.
+	// MaxUnprovedAhead is how far the timestamp of a version from an unauthenticated client may be
+	// ahead of a replica's clock, regardless of what other replicas store.
 	MaxUnprovedAhead = 24 * time.Hour
 )

@@ -84,7 +84,7 @@ func ValidateKey(k string) error {
 	return nil
 }
 
-// Clip cuts a received string to 80 bytes, for error messages.
+// Clip truncates an untrusted string to 80 bytes for use in an error message.
 func Clip(s string) string {
 	const most = 80
 	if len(s) <= most {

@@ -11,22 +11,22 @@ import (
 type Replica struct {
 	Group Group
 	Node  NodeID // zero: no request was sent
-	Name  string // of the node in the layout; may be empty
+	Name  string // the node's name in the layout; may be empty
 	Err   error  // nil: success
 }
 
-// Replicas is the cause of errors of kind NoQuorum and OutcomeUnknown: the outcome
-// at each replica of the object. [errors.As] finds it.
+// Replicas lists the outcome at each replica of an object. It is the cause of NoQuorum and
+// OutcomeUnknown errors. Use [errors.As] to get it.
 type Replicas []Replica
 
-// Found is the cause of errors of kind PreconditionFailed: what the object is instead.
-// [errors.As] finds it.
+// Found describes the actual state of an object whose condition was not met. It is the cause of
+// PreconditionFailed errors. Use [errors.As] to get it.
 type Found struct {
-	Version Version // of its newest transaction; zero: there is no such object
-	Appends bool    // it has some: then no version identifies its content
+	Version Version // Version is the newest transaction, or zero if the object does not exist.
+	Appends bool    // Appends reports whether the object has appends, so that no version identifies its content.
 }
 
-// Error says what is there.
+// Error describes the state of the object.
 func (f Found) Error() string {
 	switch {
 	case f.Version.IsZero():
@@ -37,8 +37,8 @@ func (f Found) Error() string {
 	return fmt.Sprintf("its version is %v", f.Version)
 }
 
-// maxReplicaText bounds one replica's line, in bytes. All attempts that a
-// transaction remembers fit.
+// maxReplicaText limits the length of one replica's line, in bytes. It is long enough for all the
+// attempts that a transaction records.
 const maxReplicaText = 1500
 
 // Error has one line for each replica that failed.
@@ -85,11 +85,11 @@ func (r Replica) text() string {
 	text := r.Err.Error()
 	if e, ok := r.Err.(*Error); ok {
 		bare := *e
-		bare.Fix = "" // the whole error has one
+		bare.Fix = "" // The enclosing error has its own remedy.
 		text = bare.Error()
 	}
 	text = strings.TrimPrefix(text, "node "+r.Node.Short()+": ")
-	text = strings.ReplaceAll(text, "\n", "; ") // what a peer said may have lines
+	text = strings.ReplaceAll(text, "\n", "; ") // A peer's message may span lines.
 	return clipped(text)
 }
 
@@ -100,11 +100,11 @@ func clipped(text string) string {
 	return text
 }
 
-// detailed is an error that can say more than most want to read.
+// detailed is an error with extra detail that is too verbose for its message.
 type detailed interface{ Detail() string }
 
-// Attempts lists what was sent to the replica, when, by which path, and what came back; empty if
-// nothing failed there.
+// Attempts lists the requests that were sent to the replica, each with its time, path and result.
+// It returns "" if the replica did not fail.
 func (r Replica) Attempts() string {
 	var d detailed
 	if !errors.As(r.Err, &d) {

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Tables ranks route tables, the best first. Those in one element are equally good:
-// {{0, 1}, {2}} prefers tables 0 and 1 alike, and then 2.
+// Tables lists route tables in order of preference. Tables in the same element have equal rank:
+// {{0, 1}, {2}} uses tables 0 and 1 equally and falls back to table 2.
 type Tables [][]Table
 
-// TablesInOrder ranks each table below the one before it.
+// TablesInOrder returns a ranking in which each table is preferred to the next.
 func TablesInOrder(tables ...Table) Tables {
 	var all Tables
 	for _, t := range tables {
@@ -19,7 +19,7 @@ func TablesInOrder(tables ...Table) Tables {
 	return all
 }
 
-// Rank is the place of a table; len(t) if it is not listed.
+// Rank returns the index of the element that contains table, or len(t) if table is not listed.
 func (t Tables) Rank(table Table) int {
 	for i, alike := range t {
 		if slices.Contains(alike, table) {
@@ -29,7 +29,7 @@ func (t Tables) Rank(table Table) int {
 	return len(t)
 }
 
-// Widest is the highest number of tables that are equally good; 1 if there are none.
+// Widest returns the largest number of tables that share a rank, and at least 1.
 func (t Tables) Widest() int {
 	widest := 1
 	for _, alike := range t {
@@ -58,8 +58,8 @@ func (t Tables) String() string {
 	return b.String()
 }
 
-// ParseTables reads tables separated by commas, the best first, with + between those that
-// are equally good: 0+1,2. An empty text lists none.
+// ParseTables parses a ranking such as "0+1,2". Commas separate ranks, best first, and + joins
+// tables of equal rank. The empty string yields no tables.
 func ParseTables(s string) (Tables, error) {
 	if s == "" {
 		return nil, nil
@@ -79,8 +79,8 @@ func ParseTables(s string) (Tables, error) {
 	return all, all.Check()
 }
 
-// Check refuses more tables than a node has addresses, unknown numbers, and a table that
-// is listed twice.
+// Check returns an [Invalid] error if t has more than [MaxAddrs] tables, a table number of
+// [MaxTable] or more, or a duplicate.
 func (t Tables) Check() error {
 	list := t.List()
 	if len(list) > MaxAddrs {

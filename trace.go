@@ -5,15 +5,15 @@ import (
 	"strconv"
 )
 
-// TraceID identifies an operation in all processes that take part in it. They
-// record every step of operations with an odd id; of the others they record only
-// slow requests and resends. 0: no trace.
+// TraceID identifies an operation across all processes that take part in it. If the ID is odd, the
+// processes record every step of the operation. If it is even, they record only slow requests and
+// resends. Zero means no trace.
 type TraceID uint64
 
 // Noted reports whether every step is recorded.
 func (t TraceID) Noted() bool { return t&1 == 1 }
 
-// Note is the id of the same operation with every step recorded.
+// Note returns the ID of the same operation with recording of every step turned on.
 func (t TraceID) Note() TraceID { return t | 1 }
 
 // Same reports whether t and o identify the same operation.

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// TraceParent is the header traceparent of W3C Trace Context: the span of another program that
-// an operation belongs to.
+// TraceParent is a parsed W3C Trace Context traceparent header. It identifies the caller's span
+// that an operation belongs to.
 type TraceParent struct {
 	Trace   [16]byte
 	Span    [8]byte
 	Sampled bool
 }
 
-// ParseTraceParent reads "00-TRACE-SPAN-FLAGS", or what a later version of the header begins
-// with.
+// ParseTraceParent parses "00-TRACE-SPAN-FLAGS". For later versions of the header it parses the
+// same four fields and ignores the rest. It fails with [Invalid] if s is malformed.
 func ParseTraceParent(s string) (p TraceParent, err error) {
 	parts := strings.Split(s, "-")
 	if len(parts) >= 4 && len(parts[0]) == 2 && len(parts[1]) == 32 && len(parts[2]) == 16 && len(parts[3]) == 2 &&
@@ -33,8 +33,8 @@ func ParseTraceParent(s string) (p TraceParent, err error) {
 	return TraceParent{}, Errorf(Invalid, "traceparent %q: want 00-TRACE-SPAN-FLAGS, of 32, 16 and 2 hexadecimal digits", Clip(s))
 }
 
-// ID is the id by which Foci knows the operations of the trace: its last 64 bits. If the trace is
-// sampled, every step is recorded.
+// ID returns the TraceID for the operations of this trace, derived from the last 64 bits of
+// p.Trace. If the trace is sampled, the ID turns on recording of every step.
 func (p *TraceParent) ID() TraceID {
 	id := TraceID(binary.BigEndian.Uint64(p.Trace[8:])) &^ 1
 	if id == 0 {

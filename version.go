@@ -30,7 +30,7 @@ func (v Version) Compare(w Version) int {
 // Less reports whether v is older than w.
 func (v Version) Less(w Version) bool { return v.Compare(w) < 0 }
 
-// Next is the smallest version above v, from which a reader of a log continues.
+// Next returns the smallest version above v. Use it to continue reading a log after v.
 func (v Version) Next() Version {
 	if v.Nonce++; v.Nonce == 0 {
 		v.Time++

@@ -25,7 +25,7 @@ func OpenBucket(s *client.Session, bucket string) *blob.Bucket {
 type store struct {
 	s      *client.Session
 	bucket string
-	close  func() error // of what it has opened itself; may be nil
+	close  func() error // close closes a client that the driver dialed itself. It may be nil.
 }
 
 var _ driver.Bucket = (*store)(nil)
@@ -84,7 +84,7 @@ func as[T any](v T, i any) bool {
 	return ok
 }
 
-// before runs a callback that may ask for a value of the driver; there is none.
+// before runs a Before callback of gocloud.dev. The driver has no specific types to offer it.
 func before(f func(func(any) bool) error) error {
 	if f == nil {
 		return nil
@@ -109,7 +109,7 @@ func (b *store) Attributes(ctx context.Context, key string) (*driver.Attributes,
 
 // ListPaged implements driver.Bucket.
 func (b *store) ListPaged(ctx context.Context, opts *driver.ListOptions) (*driver.ListPage, error) {
-	if strings.ContainsAny(opts.Delimiter, "\x01\x02") { // it would be found in the middle of an escaped character
+	if strings.ContainsAny(opts.Delimiter, "\x01\x02") { // The delimiter would match inside an escape sequence.
 		return nil, fmt.Errorf("a delimiter with U+0001 or U+0002 is %w", errUnsupported)
 	}
 	if err := before(opts.BeforeList); err != nil {

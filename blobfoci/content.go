@@ -24,7 +24,7 @@ type attributes struct {
 	ContentLanguage    string            `json:"content_language,omitempty"`
 	Metadata           map[string]string `json:"metadata,omitempty"`
 	MD5                []byte            `json:"md5,omitempty"`
-	Size               *int64            `json:"size,omitempty"` // of the content that has this MD5
+	Size               *int64            `json:"size,omitempty"` // Size is the length of the content that MD5 covers.
 }
 
 const unknownType = "application/octet-stream"
@@ -74,7 +74,8 @@ func (a *attributes) encode(sum *digest) ([]byte, error) {
 	return json.Marshal(a)
 }
 
-// md5 is the MD5 of the content; nil if something was appended to what it is of.
+// md5 returns the MD5 of the content, or nil if the object was appended to after the MD5 was
+// stored.
 func (a *attributes) md5(info *client.Info) []byte {
 	if info.Appends > 0 || a.Size != nil && *a.Size != info.Size {
 		return nil
@@ -88,7 +89,7 @@ func modified(info *client.Info) time.Time { return time.Unix(0, info.Version.Ti
 func (b *store) NewRangeReader(ctx context.Context, key string, offset, length int64, opts *driver.ReaderOptions) (driver.Reader, error) {
 	o := client.GetOptions{Offset: offset, Length: length}
 	if length == 0 {
-		o.Length = 1 // for Get it would be all that there is
+		o.Length = 1 // Get treats length 0 as the whole object.
 	}
 	r, err := b.s.Get(ctx, b.name(key), o)
 	if err != nil {
@@ -159,8 +160,8 @@ type writer struct {
 	sum  *digest
 
 	feed *io.PipeWriter // nil: nothing was written
-	put  chan error     // its outcome
-	done bool           // by Upload
+	put  chan error     // put receives the result of the put.
+	done bool           // done reports whether Upload was called.
 }
 
 // Upload implements driver.Uploader.
@@ -183,7 +184,7 @@ func (w *writer) Write(p []byte) (int, error) {
 			stop := context.AfterFunc(w.ctx, func() { _ = content.CloseWithError(w.ctx.Err()) })
 			err := w.Upload(content)
 			stop()
-			_ = content.CloseWithError(err) // what is written from now on fails
+			_ = content.CloseWithError(err) // Later writes fail.
 			w.put <- err
 		}()
 	}

@@ -10,17 +10,19 @@ import (
 )
 
 const (
-	tellSlack = 5 * time.Second       // for the answers of replicas, over what they were asked to wait
-	tellLast  = 50 * time.Millisecond // is too short for another request
-	tellAgain = time.Second           // after a wait that failed
+	tellSlack = 5 * time.Second       // tellSlack is the time allowed for a response on top of the requested wait.
+	tellLast  = 50 * time.Millisecond // tellLast is the shortest remaining time that is worth another request.
+	tellAgain = time.Second           // tellAgain is the delay before a failed wait is retried.
 )
 
 // Await waits until an object has a transaction newer than after, and returns its version. The
-// replicas tell of it; nothing is polled. Each acknowledged change ends the wait, but for a
-// short one while replicas are down, or owners change: then it may take up to 20 seconds.
+// replicas hold the request until the object changes, so Await does not poll. Every acknowledged
+// change ends the wait. While replicas are down or data is being rebalanced, Await may take up to
+// 20 seconds to notice the change.
 //
-// A Get that follows returns what the object is at that version, or at a later one. Await fails with
-// Denied without the right to read, and when ctx ends.
+// A subsequent Get returns the object at the returned version or a later one. Await fails with
+// Denied if the client may not read the bucket, with Canceled when ctx ends, with Closed if the
+// client is closed, and with Invalid if n is not a valid name.
 func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (foci.Version, error) {
 	if err := n.Validate(); err != nil {
 		return after, err
@@ -62,8 +64,9 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 	}
 }
 
-// reached waits until a read finds a version that a replica has, or a later one, which it returns. The
-// replica may have told of it before the others had it. If they never get it, repairs bring it in the end.
+// reached waits until a read returns version v or a later one, and returns that version. A replica
+// may report v before the other replicas have it. If the write never reaches them, repair
+// eventually does. reached returns the zero version when ctx ends.
 func (s *Session) reached(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
 	for rest := time.Millisecond; ctx.Err() == nil; rest = min(2*rest, tellAgain) {
 		found, err := s.find(ctx, n, readVote, nil)

@@ -13,51 +13,52 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// Bucket is a bucket and where its objects are.
+// Bucket describes a bucket and the groups that store its objects.
 type Bucket struct {
 	Name   string       `json:"name"`
 	Groups []foci.Group `json:"groups"`
-	// Retention is how much history is kept of its objects. Nil: what each node is configured to.
+	// Retention is how much history the bucket keeps. If nil, each node's configuration applies.
 	Retention *Retention `json:"retention,omitempty"`
-	// Creating: it is getting other groups, or another retention, and can neither be read nor
-	// written yet.
+	// Creating reports whether the bucket's groups or retention are still being set up. Until then,
+	// the bucket cannot be read or written.
 	Creating bool `json:"creating,omitempty"`
-	// Unknown says in a list why it is not known whether the bucket has objects. It was not
-	// created, or was removed. Empty: it exists.
+	// Unknown is the error that kept [Session.Buckets] from checking whether the bucket has
+	// objects. It is set only for buckets that were removed or never explicitly created. If it is
+	// empty, the bucket exists.
 	Unknown string `json:"unknown,omitempty"`
 }
 
 // Retention is how much history is kept of each object of a bucket.
 type Retention struct {
-	Versions int           `json:"versions"` // earlier puts or removes, with their appends
-	Age      time.Duration `json:"age_ns"`   // what was replaced is kept for so long at least
+	Versions int           `json:"versions"` // Versions is the number of earlier puts or removes to keep, with their appends.
+	Age      time.Duration `json:"age_ns"`   // Age is the minimum time for which replaced content is kept.
 }
 
-// BucketOptions are what a bucket is created with. They stay as they are as long as there
-// is something in the bucket.
+// BucketOptions are the options for creating a bucket. A bucket's groups and retention cannot
+// change while it holds data.
 type BucketOptions struct {
-	Groups    []foci.Group // none: the default groups or, of a bucket that was removed, those that it had
-	Retention *Retention   // nil: what each node is configured to
+	Groups    []foci.Group // Groups defaults to the default groups, or to the former groups of a removed bucket.
+	Retention *Retention   // Retention defaults to each node's configuration.
 	// DryRun only checks whether the bucket can be created.
 	DryRun bool
-	Why    string // for the history of the layout; up to 200 bytes
-	// NoWait returns when the creation has begun. [Client.AwaitBucket] waits for its end.
+	Why    string // Why is recorded in the layout history; up to 200 bytes.
+	// NoWait returns as soon as the creation has started. Use [Client.AwaitBucket] to wait for it.
 	NoWait bool
 }
 
-// CreateBucket creates a bucket. Only one that is to have groups or a retention of its own needs
-// that: others come into being with their first object. It needs the right of an
-// administrator, and a majority of the keepers.
+// CreateBucket creates a bucket. Only a bucket with its own groups or retention needs this call;
+// any other bucket is created implicitly by its first object. CreateBucket requires administrator
+// rights and a majority of the keepers (see [KeeperStatus]).
 //
-// It fails with Invalid if the bucket exists, or has objects, or had some whose removal is not
-// forgotten yet, or has S3 versions. In these cases it changes nothing. The new bucket inherits no
-// S3 settings from a removed bucket of the same name.
+// It fails with Invalid, and changes nothing, if the bucket exists or has objects, tombstones of
+// removed objects, or S3 versions. The new bucket inherits no S3 settings from a removed bucket of
+// the same name.
 func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions) error {
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
 	}
 	_, known := c.layout.Load().Buckets[name]
-	if !known { // else a node says more
+	if !known { // For a known bucket, the node gives a more precise error.
 		if err := c.emptied(ctx, name, false, "exists", "use another name"); err != nil {
 			return err
 		}
@@ -117,7 +118,7 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 		}
 		until := c.peer.Now() + awaitAgain
 		err := c.peer.AwaitLayout(ctx, l.Epoch+1, until)
-		if ctx.Err() != nil || err != nil && c.peer.Now() < until { // or the client is closed
+		if ctx.Err() != nil || err != nil && c.peer.Now() < until { // The wait also ends early if the client is closed.
 			return &foci.Error{
 				Kind: foci.KindOf(err), Where: "bucket " + name, Err: err,
 				Msg: "is still being created: too few groups have said that they have nothing of it",
@@ -127,7 +128,7 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 	}
 }
 
-// awaitAgain is how long a client searches for one layout.
+// awaitAgain is how long one attempt to get the next layout may take.
 const awaitAgain = 5 * time.Second
 
 // RemoveBucket removes an empty bucket that this package or an S3 client created, or cancels a
@@ -197,7 +198,7 @@ func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o 
 	return records.awaitGateways(ctx)
 }
 
-// emptied returns an error that names some keys of a bucket if it has any.
+// emptied returns nil if the bucket is empty, and otherwise an error that names some of its keys.
 func (c *Client) emptied(ctx context.Context, name string, removed bool, msg, fix string) error {
 	const shown = 3
 	page, err := c.Session(SessionOptions{}).ListPage(ctx, name, ListOptions{Limit: shown, Removed: removed})
@@ -218,7 +219,7 @@ func (c *Client) emptied(ctx context.Context, name string, removed bool, msg, fi
 	return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: msg + ": it has " + strings.Join(keys, ", "), Fix: fix}
 }
 
-// changeBucket has a node change the layout, and waits for the new one.
+// changeBucket asks a node to change the layout, and waits until the client has the new layout.
 func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions) error {
 	var done *status.Change
 	err := c.anyNode(func(n foci.NodeID) (err error) {
@@ -231,11 +232,12 @@ func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *B
 	return c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+defaultTimeout)
 }
 
-// Bucket returns what the layout says of a bucket, whether it has objects or not.
+// Bucket returns a bucket's placement and retention according to the layout. The bucket need not
+// exist.
 func (c *Client) Bucket(name string) Bucket { return bucketOf(c.layout.Load(), name) }
 
-// HasBucket reports whether a bucket was created, or is being created, and was not removed
-// since. Others exist while they have objects.
+// HasBucket reports whether a bucket was explicitly created, or is being created, and has not been
+// removed since. It returns false for buckets that exist only because they have objects.
 func (c *Client) HasBucket(name string) bool { return wasCreated(c.layout.Load(), name) }
 
 func wasCreated(l *layout.Snapshot, name string) bool {

@@ -15,9 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Buckets yields the buckets that were created or have objects, by name. Of those with objects
-// it leaves out what the client may not read. When no quorum of groups answers, Buckets yields
-// an error last.
+// Buckets yields, in order of name, the buckets that were explicitly created or have objects. It
+// omits implicitly created buckets that the client may not read. If no quorum of groups responds,
+// the last pair that Buckets yields has a NoQuorum error.
 func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 	return func(yield func(Bucket, error) bool) {
 		for after := ""; ; {
@@ -40,8 +40,9 @@ func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 	}
 }
 
-// bucketNames returns the names above one of which the layout or a quorum of the default groups
-// has something, up to next; "": to the end. Buckets elsewhere are in the layout.
+// bucketNames returns one page of bucket names greater than after. The page ends at next, which is
+// "" on the last page. The names come from a quorum of the default groups and from the layout,
+// which lists all buckets on other groups.
 func (s *Session) bucketNames(ctx context.Context, l *layout.Snapshot, after string) (names []string, next string, err error) {
 	deadline := s.deadline(ctx)
 	for {
@@ -64,11 +65,11 @@ func (s *Session) bucketNames(ctx context.Context, l *layout.Snapshot, after str
 	return slices.Compact(names), next, nil
 }
 
-// groupNames is what the backends of a group answered.
+// groupNames is the combined response of the backends of one group.
 type groupNames struct {
 	foci.Replica
 	names []string
-	next  string // up to which all of them have answered; "": to the end
+	next  string // next is the name up to which names is complete, or "" if it is complete to the end.
 }
 
 // askBuckets asks all default groups, until a quorum has answered.
@@ -96,7 +97,7 @@ func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, after stri
 	return nil, "", stale, tooFew(got, need, "buckets", told)
 }
 
-// sooner is the lesser of two names, where "" is the end.
+// sooner returns the lesser of two names, where "" sorts last.
 func sooner(a, b string) string {
 	if a == "" || b != "" && b < a {
 		return b
@@ -136,10 +137,11 @@ func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group,
 	return a
 }
 
-// lookTimeout bounds how long a list of buckets waits for one of them.
+// lookTimeout limits how long Buckets spends checking whether one bucket has objects.
 const lookTimeout = 5 * time.Second
 
-// existing leaves out the buckets that were not created and have no objects: removed ones.
+// existing returns the named buckets that were explicitly created or have objects. This filters out
+// removed buckets.
 func (s *Session) existing(ctx context.Context, l *layout.Snapshot, names []string) []Bucket {
 	all := make([]Bucket, len(names))
 	quick := s.With(SessionOptions{Timeout: lookTimeout})
@@ -152,7 +154,8 @@ func (s *Session) existing(ctx context.Context, l *layout.Snapshot, names []stri
 		}
 		eg.Go(func() error {
 			page, err := quick.ListPage(ctx, name, ListOptions{Limit: 1})
-			// A removed bucket is in the layout, which names it to everybody.
+			// Every client sees removed buckets in the layout, so Denied does not imply that the
+			// bucket exists.
 			if err != nil && foci.KindOf(err) != foci.Denied || len(page.Items) > 0 {
 				all[i] = bucketOf(l, name)
 			}
@@ -162,6 +165,6 @@ func (s *Session) existing(ctx context.Context, l *layout.Snapshot, names []stri
 			return nil
 		})
 	}
-	_ = eg.Wait() // none fails
+	_ = eg.Wait() // The goroutines return no errors.
 	return slices.DeleteFunc(all, func(b Bucket) bool { return b.Name == "" })
 }

@@ -15,53 +15,54 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Config says how to reach a cluster. Only Remotes is required; each other zero
-// field selects the default that its comment names.
+// Config says how to reach a cluster. Only Remotes is required. The zero value of every other field
+// selects a default.
 type Config struct {
-	// Remotes are the nodes to contact first, host:port or srv:name; at least one.
+	// Remotes are the nodes to contact first, as host:port or srv:name. At least one is required.
 	Remotes []string
-	// Tables are the route tables to use, best first: the next one serves while one fails.
-	// Long content goes by equally good ones together: {{0, 1}, {2}}. None: those in
-	// which Remotes answer, in their order.
+	// Tables lists the route tables to use, best first. The client fails over to the next table
+	// while one is down, and spreads large content over tables of equal rank, such as 0 and 1 in
+	// {{0, 1}, {2}}. The default is the tables in which Remotes respond, in the order of Remotes.
 	Tables foci.Tables
-	// Cluster is the expected name of the cluster; another cluster's nodes are
-	// refused. Empty: the cluster of the first node.
+	// Cluster is the expected name of the cluster. Nodes of any other cluster are refused. The
+	// default is the cluster of the first node contacted.
 	Cluster string
-	// Stay restricts the client to the nodes of Remotes, which relay requests for
-	// all others. False: the client dials every node.
+	// Stay makes the client connect only to Remotes, which then relay its requests to the other
+	// nodes. By default the client dials every node.
 	Stay bool
-	// Credential is a file made by foci init or foci credential: a client key or a
-	// bundle of certificates. Empty: the client is unauthenticated, which nodes may
-	// accept on loopback.
+	// Credential is the path of a client key or certificate bundle made by foci init or foci
+	// credential. If it is empty, the client is unauthenticated, which nodes may accept on
+	// loopback.
 	Credential string
-	// Stall is the time without an answer after which a request is resent; at
-	// least 1 ms. Zero: 2 s. A session may override Stall, Resends and Timeout.
+	// Stall is how long to wait for a response before resending a request. It must be at least 1 ms
+	// and defaults to 2 s. A session may override Stall, Resends and Timeout.
 	Stall time.Duration
-	// Resends is how often one stalled request is resent. Zero: 5; Off: never.
+	// Resends is how many times a stalled request is resent. The default is 5. Off disables
+	// resends.
 	Resends int
 	// Timeout limits one operation. With Off, only the context limits the operation. Zero selects
 	// the default of 30 s, which restarts whenever a write of more than 64 KiB makes progress, or
 	// is queued behind other writes that make progress.
 	Timeout time.Duration
-	// Pending is the maximum of pending operations; more are refused with Busy
-	// (backpressure). Zero: 65,536.
+	// Pending is the maximum number of pending operations. Further operations fail with Busy
+	// (backpressure). The default is 65,536.
 	Pending int
-	// MaxHeld is the maximum of bytes of content that pending operations hold in
-	// memory; more are refused with Busy. Zero: 256 MiB.
+	// MaxHeld is the maximum number of content bytes that pending operations hold in memory.
+	// Further operations fail with Busy. The default is 256 MiB.
 	MaxHeld int64
-	// Logger receives messages for operators. Nil: nothing is logged.
+	// Logger receives messages for operators. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
 const defaultTimeout = 30 * time.Second
 
-// Client is this process in a cluster: a transport client, made by [Dial], or a
-// node client, made by [Join]. It is safe for concurrent use.
+// Client is a connection to a cluster. [Dial] returns a transport client, and [Join] returns a node
+// client. A Client is safe for concurrent use.
 type Client struct {
 	peer         *peer.Peer
-	borrowed     bool // peer belongs to a node of this process, which closes it
+	borrowed     bool // borrowed reports whether a node in this process owns peer and closes it.
 	layout       *layout.Holder
-	defaults     SessionOptions // of its sessions; none is zero
+	defaults     SessionOptions // defaults are the default session options; no field is zero.
 	fixedTimeout bool           // fixedTimeout reports whether Config.Timeout was set.
 	lasts        lasts
 
@@ -69,14 +70,14 @@ type Client struct {
 	line      chunkLine
 
 	callbacks callbacks
-	readers   callbacks     // of GetAsync: they begin to read what the votes did not bring
-	ahead     int           // pieces that a download fetches at a time
-	uploads   chan struct{} // of PutAsync: a token for each that reads large content
+	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.
+	ahead     int           // ahead is the number of fragments that a download prefetches.
+	uploads   chan struct{} // uploads is a semaphore for PutAsync calls that read large content.
 }
 
-// Dial connects to a cluster as a transport client and learns its layout. It fails
-// with Unreachable when no node can be reached, and with Denied when the cluster has
-// another name.
+// Dial connects to a cluster as a transport client and fetches the cluster's layout. It fails with
+// Invalid if cfg is invalid, with Unreachable if no node can be reached, and with Denied if the
+// cluster's name differs from cfg.Cluster.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Remotes) == 0 {
 		return nil, foci.Errorf(foci.Invalid, "no remote: name a node as host:port, like 127.0.0.1:1025")
@@ -111,7 +112,7 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 		return nil, err
 	}
 	if err := c.peer.Ready(ctx); err != nil {
-		_ = c.peer.Close() // the reason is known already
+		_ = c.peer.Close() // The error from Ready is the one to report.
 		return nil, err
 	}
 	return c, nil
@@ -137,7 +138,7 @@ func (cfg *Config) defaults() SessionOptions {
 	return o
 }
 
-// minStall is the least time, in nanoseconds, that an answer can be waited for.
+// minStall is the smallest allowed value of Stall.
 const minStall = time.Millisecond
 
 func (c *Config) validate() error {
@@ -150,10 +151,9 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// Close ends pending operations, with Closed or OutcomeUnknown, and closes all
-// connections. When it returns all futures have ended; callbacks may still run. A
-// callback may call Close, and it may be called twice. A client made by [Of] stays open
-// until its process ends.
+// Close fails pending operations with Closed or OutcomeUnknown and closes all connections. When it
+// returns, all futures have completed, but their callbacks may still be running. Close may be
+// called more than once, and from a callback. It has no effect on a client returned by [Of].
 func (c *Client) Close() error {
 	if c.borrowed {
 		return nil
@@ -161,13 +161,13 @@ func (c *Client) Close() error {
 	return c.peer.Close()
 }
 
-// Process returns the process in the mesh that the client is. It is for other packages of
-// this module, which know its type.
+// Process returns the client's underlying mesh peer. It is meant for other packages of this module,
+// which know the peer's type.
 func (c *Client) Process() any { return c.peer }
 
-// Of returns a client that runs its operations in a process of the mesh which exists
-// already, such as a node's. It is for other packages of this module, as Process is, and
-// fails with Invalid for anything but such a process.
+// Of returns a client that runs its operations on an existing mesh peer, such as a node's. Like
+// Process, it is meant for other packages of this module. It fails with Invalid if process is not a
+// mesh peer.
 func Of(process any) (*Client, error) {
 	p, ok := process.(*peer.Peer)
 	if !ok {

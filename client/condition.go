@@ -9,14 +9,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Condition is what an object must be for a change to be made. The zero value is none.
+// Condition is a precondition for a write, which turns the write into a compare-and-set (also known
+// as compare-and-swap, CAS). The zero value makes the write unconditional.
 type Condition struct {
-	// IfAbsent: there is no such object.
+	// IfAbsent requires that the object does not exist.
 	IfAbsent bool
-	// IfVersion: the object is of this version, that of an [Info] or of the [Result] of a change.
-	// An object with appends is of no version, but for appends that were made under a condition.
+	// IfVersion requires that the object has this version, taken from an [Info] or from the
+	// [Result] of a write. An object with appends matches no version, unless the appends were
+	// conditional.
 	IfVersion foci.Version
-	// Fence: the object has seen no greater token of this lock. It goes together with the others.
+	// Fence requires that the object has seen no greater token of the same lock. It may be combined
+	// with IfAbsent or IfVersion.
 	Fence Fence
 }
 
@@ -24,14 +27,16 @@ func (c *Condition) judged() paxos.Condition {
 	return paxos.Condition{Absent: c.IfAbsent, Version: c.IfVersion, Fence: c.Fence.judged()}
 }
 
-// AppendIf is [Session.Append] under a condition, and fails as a Put with one does. The whole
-// content becomes one record, so that it has a version again: it fails with TooLarge if that
-// is over 4 MiB, or in chunks.
+// AppendIf is a conditional [Session.Append]. It fails as a conditional [Session.Put] does.
+// AppendIf rewrites the whole content as one record, so that a version identifies the content
+// again. It therefore fails with TooLarge if the result exceeds 4 MiB or the object is stored in
+// chunks.
 func (s *Session) AppendIf(ctx context.Context, n foci.Name, r io.Reader, size int64, c Condition) (Result, error) {
 	return s.write(ctx, &change{op: record.OpAppend, name: n, from: r, size: size, when: c.judged()})
 }
 
-// RemoveIf is [Session.Remove] under a condition, and fails as a Put with one does.
+// RemoveIf is a conditional [Session.Remove]. It fails as a conditional [Session.Put] does, and
+// with Invalid if c.IfAbsent is set.
 func (s *Session) RemoveIf(ctx context.Context, n foci.Name, c Condition) (foci.Version, error) {
 	if c.IfAbsent {
 		return foci.Version{}, about("remove", n, foci.Errorf(foci.Invalid, "an object that is absent cannot be removed"))

@@ -9,7 +9,7 @@ import (
 // part is a fetched range of content.
 type part struct {
 	b   []byte
-	own *peer.Bodies // of b
+	own *peer.Bodies // own owns the buffer behind b.
 	err error
 }
 
@@ -26,8 +26,8 @@ func fetched(p part) fetching {
 	return fetching{ready, func() bool { return true }}
 }
 
-// Read implements [io.Reader]. It fails with Gone when the content was destroyed
-// meanwhile; the bytes read before are correct.
+// Read implements [io.Reader]. It fails with Gone if the version is garbage-collected during the
+// read. The bytes returned before that error are correct.
 func (c *content) Read(p []byte) (int, error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
@@ -54,8 +54,8 @@ func (c *content) wait() error {
 	return nil
 }
 
-// release releases all that was fetched. What is still being fetched is left to the
-// collector.
+// release releases all fetched buffers. Buffers that are still being fetched are left to the
+// garbage collector.
 func (c *content) release() {
 	c.now.own.Release()
 	c.now = part{}
@@ -95,7 +95,7 @@ func (c *content) Close() error {
 	if c.end != nil {
 		c.end()
 	}
-	if c.reading.TryLock() { // else a read is going on, which the end of the context ends
+	if c.reading.TryLock() { // If a read holds the lock, the canceled context ends that read.
 		defer c.reading.Unlock()
 		c.err = errObjectClosed
 		c.release()

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// Event is a change of the state of a node, as its log has it.
+// Event is a state change that a node has logged.
 type Event struct {
 	At    time.Time         `json:"at"`
 	Part  string            `json:"part"`  // peer, disk, layout, role or certificate
@@ -20,8 +20,9 @@ type Event struct {
 	About map[string]string `json:"about,omitempty"`
 }
 
-// Events reports the last events of every node, the oldest first, a few hundred at most. after
-// has the time of the last event that the caller knows, by node; nil: none.
+// Events returns the recent events of every node, oldest first, at most a few hundred per node. To
+// get only new events, set after to the time of the last event seen from each node. after may be
+// nil.
 func (c *Client) Events(ctx context.Context, after map[foci.NodeID]time.Time) ([]ProcessStatus[[]Event], error) {
 	snap := c.layout.Load()
 	all := make([]ProcessStatus[[]Event], len(snap.Nodes))
@@ -45,10 +46,10 @@ func (c *Client) Events(ctx context.Context, after map[foci.NodeID]time.Time) ([
 	return all, ctx.Err()
 }
 
-// witnesses is how many nodes are asked for those that do not answer.
+// witnesses is how many live nodes are asked about the nodes that do not respond.
 const witnesses = 2
 
-// lost says of nodes that do not answer since when, and why, as others remember it.
+// lost fills in when and why each unresponsive node was lost, using the events of live nodes.
 func (c *Client) lost(ctx context.Context, all []NodeStatus) {
 	silent := func(s NodeStatus) bool { return !s.Up }
 	if !slices.ContainsFunc(all, silent) {
@@ -62,7 +63,7 @@ func (c *Client) lost(ctx context.Context, all []NodeStatus) {
 		}
 		asked++
 		if c.peer.Ask(ctx, all[i].ID, status.AskEvents+"0", &events) != nil {
-			continue // what it knows is missing
+			continue // The report does without this node's events.
 		}
 		last := map[string]*Event{} // by peer
 		for j := range events {

@@ -8,21 +8,26 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Fence is a fencing token: the number under which a lock was acquired. Of two holders the later
-// one has the greater token. Promise K2: after a change with a token took effect on an object, none
-// with a smaller token of that lock does, whatever its holder believes.
+// Fence is a fencing token: the sequence number with which a lock was acquired. A later holder of
+// the lock always has a greater token. Once a write with a token has taken effect on an object, no
+// write with a smaller token of the same lock takes effect on that object, even if its sender
+// believes that it still holds the lock. Such a write fails with PreconditionFailed, and the cause
+// is a [foci.Fenced].
 //
-// An object remembers the greatest token of up to three locks, also when it was removed. Changes
-// without a fence are made as always, and leave the tokens as they are. See also [Strict].
+// An object remembers the greatest token of up to three locks, even after it is removed. Writes
+// without a fence are not checked and leave the tokens unchanged. See also [Strict].
 type Fence struct {
-	Lock  string // its name
-	Token uint64 // from 1 on
+	Lock  string // Lock is the name of the lock.
+	Token uint64 // Token starts at 1.
 }
 
-// Strict is the fence that makes an object strict, once it goes with a change: from then on the object is changed
-// by compare-and-set alone. A client that puts or removes it again under a condition, within five seconds, needs one
-// round trip instead of two, unless another client has changed it since. Changes without a condition need one more, and
-// appends store the whole content again. Locks are such objects.
+// Strict returns a fence that makes object n strict when it is passed with a write. From then on,
+// every write to the object runs as a compare-and-set.
+//
+// A client that conditionally puts or removes a strict object again within five seconds needs one
+// round trip instead of two, unless another client has changed the object in between. In exchange,
+// unconditional writes need one extra round trip, and appends rewrite the whole content. Package
+// lock stores its locks as strict objects.
 func Strict(n foci.Name) Fence { return Fence{Lock: n.String(), Token: 1} }
 
 // String is the fence as LOCK:TOKEN, which [ParseFence] reads.
@@ -41,7 +46,7 @@ func ParseFence(s string) (f Fence, err error) {
 	return f, nil
 }
 
-// judged is the fence as replicas know it.
+// judged converts the fence to the form that replicas store.
 func (f *Fence) judged() (r record.Fence) {
 	if f.Lock != "" {
 		r.Lock = record.LockIDOf(f.Lock)
@@ -50,7 +55,7 @@ func (f *Fence) judged() (r record.Fence) {
 	return r
 }
 
-// checkFence reports a fence of which a part is missing.
+// checkFence returns an error if f has a lock but no token, or a token but no lock.
 func checkFence(f *record.Fence) error {
 	if *f != (record.Fence{}) && (f.IsZero() || f.Lock == record.LockID{}) {
 		return foci.Errorf(foci.Invalid, "a fence is the name of a lock and a token from 1 on")

@@ -14,15 +14,15 @@ import (
 // freeWindow is how many chunks are freed at a time.
 const freeWindow = 16
 
-// free frees chunks that no head names. Records are immutable, so free writes an empty
-// record above each chunk; compaction then destroys the superseded one. The version of
-// the empty record is derived from the chunk's, so freeing is idempotent.
+// free deletes chunks that no head record references. Records are immutable, so free supersedes
+// each chunk with an empty record, and compaction later reclaims the chunk. The empty record's
+// version is derived from the chunk's, so free is idempotent.
 func (s *Session) free(caller context.Context, n foci.Name, all []record.Manifest) error {
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(freeWindow)
 	for _, m := range all {
 		if m.Size == 0 {
-			continue // no chunk of it was begun
+			continue // No chunk of this upload was sent.
 		}
 		for i := range m.Chunks() {
 			if ctx.Err() != nil {

@@ -12,14 +12,14 @@ import (
 // Future is a pending operation. It ends exactly once, by its deadline at the latest.
 type Future[T any] struct {
 	done     chan struct{}
-	value    T     // once done
-	err      error // once done
+	value    T     // value is valid once done is closed.
+	err      error // err is valid once done is closed.
 	callback func(T, error)
 	ended    atomic.Bool
-	stop     atomic.Pointer[func(error)] // ends the operation; nil before it can be, and when there is nothing to end
-	stopped  atomic.Pointer[error]       // why it is to end
-	settled  func()                      // called when the callback has returned; may be nil
-	payload  *peer.Payload               // released then; may be nil
+	stop     atomic.Pointer[func(error)] // stop cancels the operation. It is nil unless the operation is running.
+	stopped  atomic.Pointer[error]       // stopped is the reason for the cancellation.
+	settled  func()                      // settled, if not nil, is called after the callback returns.
+	payload  *peer.Payload               // payload, if not nil, is released after the callback returns.
 	run      *callbacks
 }
 
@@ -42,9 +42,9 @@ func (f *Future[T]) Result() (T, error) {
 	return f.value, f.err
 }
 
-// Wait waits for the end of the operation or of ctx. When ctx ends first Wait fails
-// with OutcomeUnknown, and the operation continues: the callback and later calls of
-// Wait get its outcome. To end the operation, call Cancel.
+// Wait waits until the operation completes or ctx ends. If ctx ends first, Wait fails with
+// OutcomeUnknown and the operation continues; the callback and later calls of Wait get its result.
+// To stop the operation, call Cancel.
 func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 	select {
 	case <-f.done:
@@ -64,9 +64,9 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 
 var errCancelCalled = foci.Errorf(foci.Canceled, "Cancel was called")
 
-// Cancel asks the operation to end, as if its context had ended, and does not wait.
-// A change that was already sent may be applied: its outcome is then of kind
-// OutcomeUnknown. After the end of the operation Cancel has no effect.
+// Cancel stops the operation as if its context had ended, and returns without waiting. A write that
+// was already sent may still be applied, and then fails with OutcomeUnknown. Cancel has no effect
+// on a completed operation.
 func (f *Future[T]) Cancel() { f.cancel(errCancelCalled) }
 
 func (f *Future[T]) cancel(why error) {
@@ -124,7 +124,7 @@ func (f *Future[T]) settle() {
 		f.settled()
 	}
 	if p := f.payload; p != nil {
-		f.payload = nil // a caller may keep the future
+		f.payload = nil // The caller may keep the future, which must not pin the payload.
 		p.Release()
 	}
 }
@@ -138,7 +138,7 @@ const maxWorkers = 64
 type callbacks struct {
 	mu      sync.Mutex
 	queue   []func()
-	at      int // of the first that waits
+	at      int // at is the index of the next callback in queue.
 	workers int
 }
 

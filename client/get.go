@@ -18,14 +18,14 @@ import (
 // Info describes an object.
 type Info struct {
 	Name    foci.Name
-	Version foci.Version // of the newest transaction of its content, or of a void above its appends
-	Base    foci.Version // of the put below the appends; zero: there is none
+	Version foci.Version // Version is the newest transaction of the content, or a void that follows its appends.
+	Base    foci.Version // Base is the put that the appends follow, or zero if there is none.
 	Size    int64        // bytes
-	Appends int          // above the base
+	Appends int          // Appends is the number of appends since Base.
 	Meta    []byte       // metadata of the put
 }
 
-// GetOptions choose what to get; the zero value is all of the newest content.
+// GetOptions select a version and a byte range. The zero value selects all of the newest content.
 type GetOptions struct {
 	Version foci.Version // content as of this version; zero: the newest
 	Offset  int64        // first byte
@@ -37,7 +37,7 @@ type GetOptions struct {
 type Reader struct {
 	Info
 	content
-	votes peer.Bodies // with which small content comes
+	votes peer.Bodies // votes owns the buffers of content that arrived with the version responses.
 }
 
 var (
@@ -45,10 +45,18 @@ var (
 	_ io.WriterTo   = (*Reader)(nil)
 )
 
-// Get resolves an object and begins to read it: promise P1. The content is that of
-// one version, whatever is written meanwhile. The end of ctx also ends reading. Get
-// fails with NotFound when a quorum has no such object, and with Busy when appends
-// arrive faster than Get can resolve them. To read at several offsets use Open.
+// Get returns a Reader for an object's content. At the default level, Get is linearizable with puts
+// and removes of the same key, so it sees every write that was acknowledged before the call. The
+// Reader returns a single version, regardless of concurrent writes. When ctx ends, reading stops
+// too. To read at several offsets, use [Session.Open].
+//
+// Get fails with:
+//   - NotFound if the object, or the requested version, does not exist.
+//   - Gone if the requested version has been garbage-collected.
+//   - NoQuorum if too few groups respond.
+//   - Busy if appends arrive faster than Get can resolve them.
+//   - Invalid if the name is invalid or the offset is outside the object.
+//   - Denied if the client may not read the bucket.
 func (s *Session) Get(ctx context.Context, n foci.Name, o GetOptions) (*Reader, error) {
 	if err := o.check(n); err != nil {
 		return nil, err
@@ -67,7 +75,7 @@ func (o *GetOptions) check(n foci.Name) error {
 	return n.Validate()
 }
 
-// finder is the machine that finds the object for a get.
+// finder chooses how much content the version query of a get asks for.
 func (o *GetOptions) finder() finder {
 	if !o.Version.IsZero() || o.Offset > 0 || o.Length > 0 && o.Length < wire.MaxInline {
 		return readSmall
@@ -75,8 +83,8 @@ func (o *GetOptions) finder() finder {
 	return readWhole
 }
 
-// get makes r read found, which it resolves first if nil. Otherwise r.votes has a reference
-// for it.
+// get prepares r to read an object. If found is nil, get resolves the object first. Otherwise the
+// caller must already hold a reference on r.votes for found.
 func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions, found *quorum.Found) error {
 	return s.pin(ctx, n, o.Version, found, o.finder(), &r.votes, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
@@ -133,8 +141,8 @@ func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *
 	}
 }
 
-// Stat describes an object without reading its content: promise P1. It fails as Get
-// does.
+// Stat describes an object without reading its content. It has the same consistency and errors as
+// [Session.Get].
 func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 	if err := n.Validate(); err != nil {
 		return Info{}, err
@@ -166,7 +174,7 @@ func infoOf(n foci.Name, f *quorum.Found) Info {
 	return i
 }
 
-// appends is how many there are above the base.
+// appends returns the number of appends since the base.
 func appends(v *record.Vote) int {
 	if v.Base.IsZero() {
 		return int(v.Count)
@@ -174,8 +182,8 @@ func appends(v *record.Vote) int {
 	return int(v.Count) - 1
 }
 
-// newest is the newest transaction of an object's content. Of content with appends it may
-// be a void above them, as of which the content is the same.
+// newest returns the newest transaction of an object's content. For content with appends, this may
+// be a later void that left the content unchanged.
 func newest(v *record.Vote) foci.Version {
 	if v.Count == 1 && !v.Base.IsZero() {
 		return v.Base
@@ -183,8 +191,8 @@ func newest(v *record.Vote) foci.Version {
 	return v.Newest
 }
 
-// resolve finds the newest version of an object, or its state at a version. votes owns the
-// content that comes with it.
+// resolve finds the state of an object at version at, or its newest state if at is zero. votes owns
+// any content that arrives with the version responses.
 func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by finder, votes *peer.Bodies) (quorum.Found, error) {
 	const tries = 16
 	for try := 1; ; try++ {
@@ -200,8 +208,8 @@ func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by 
 	}
 }
 
-// find runs one of the machines that find the newest version of an object. votes owns what
-// the votes bring; it may be nil.
+// find runs a version query for an object. votes, if not nil, owns any content that arrives with
+// the responses.
 func (s *Session) find(ctx context.Context, n foci.Name, by finder, votes *peer.Bodies) (quorum.Found, error) {
 	m, op, err := s.question(ctx, n, by)
 	if err != nil {
@@ -212,11 +220,11 @@ func (s *Session) find(ctx context.Context, n foci.Name, by finder, votes *peer.
 	return s.answer(ctx, n, m)
 }
 
-// finder makes a machine that finds the newest version of an object.
+// finder creates the state machine of a version query.
 type finder func(quorum.Config, foci.ID) *quorum.Read
 
-// readWhole brings along as much content as a vote may carry; readSmall what costs little even if
-// only a part of it is wanted; readVote none.
+// readWhole asks for as much inline content as a version response can carry. readSmall asks for an
+// amount that is cheap even if the caller wants only a part of it. readVote asks for the minimum.
 func readWhole(cfg quorum.Config, id foci.ID) *quorum.Read {
 	return quorum.NewRead(cfg, id, wire.MaxInline)
 }
@@ -224,7 +232,7 @@ func readWhole(cfg quorum.Config, id foci.ID) *quorum.Read {
 func readSmall(cfg quorum.Config, id foci.ID) *quorum.Read { return quorum.NewRead(cfg, id, 64<<10) }
 func readVote(cfg quorum.Config, id foci.ID) *quorum.Read  { return quorum.NewRead(cfg, id, 1) }
 
-// question is the operation that finds the newest version of an object.
+// question builds the version query for an object.
 func (s *Session) question(ctx context.Context, n foci.Name, by finder) (*quorum.Read, peer.Op, error) {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, s.opts.Read)
@@ -236,7 +244,7 @@ func (s *Session) question(ctx context.Context, n foci.Name, by finder) (*quorum
 	return by(cfg, id), op, nil
 }
 
-// answer is the result of a question. With NotFound it still returns what was found.
+// answer returns the result of a version query. The result is also valid if the error is NotFound.
 func (s *Session) answer(ctx context.Context, n foci.Name, m *quorum.Read) (quorum.Found, error) {
 	found, err := m.Result()
 	if err = givenUp(ctx, err); err != nil {
@@ -248,14 +256,14 @@ func (s *Session) answer(ctx context.Context, n foci.Name, m *quorum.Read) (quor
 	return found, nil
 }
 
-// asOf is the state of an object right after the transaction of version at: as a quorum
-// knows it, for any group may lack the transaction, or the void that took it away. since
-// is as in log.
+// asOf returns the state of an object right after the transaction with version at. It reads the log
+// from a quorum, because any one group may lack that transaction or a void that deleted it. For
+// since, see [Session.log].
 func (s *Session) asOf(ctx context.Context, n foci.Name, now quorum.Found, at foci.Version, since *foci.Version) (quorum.Found, error) {
 	was := quorum.Found{Holders: now.Holders, Past: true}
 	resolved := &now.Vote
 	if s.opts.Read == foci.One {
-		resolved = nil // no quorum needs to have it
+		resolved = nil // A version that was read from one group need not exist on a quorum.
 	}
 	log := object.NewAsOf(at, resolved)
 	for e, err := range s.log(ctx, n, since) {

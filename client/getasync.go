@@ -8,10 +8,12 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 )
 
-// GetAsync begins a Get and returns at once; it calls done as PutAsync does. The
-// caller must close the Reader. The end of ctx also ends reading; Cancel does so
-// until the future has ended. Content up to 256 KiB arrives with the votes and takes
-// no goroutine; for larger content at most 64 goroutines begin to read.
+// GetAsync starts a [Session.Get] and returns immediately. It calls done as [Session.PutAsync]
+// does. The caller must close the Reader. When ctx ends, reading stops too; Cancel has that effect
+// only until the future completes.
+//
+// Content of up to 256 KiB arrives with the version responses and needs no goroutine. Larger reads
+// are started by a pool of at most 64 goroutines.
 func (s *Session) GetAsync(ctx context.Context, n foci.Name, o GetOptions, done func(*Reader, error)) *Future[*Reader] {
 	f := newFuture(s.client, done)
 	free, err := s.client.peer.Admit(0)
@@ -39,9 +41,9 @@ type asyncGet struct {
 	o      GetOptions
 	f      *Future[*Reader]
 	r      *Reader
-	ctx    context.Context // of the reading
+	ctx    context.Context // ctx also covers reading from r.
 	end    context.CancelCauseFunc
-	giveUp atomic.Pointer[func()] // ends the question for votes; nil: it has not begun
+	giveUp atomic.Pointer[func()] // giveUp cancels the version query. It is nil until the query starts.
 }
 
 func (g *asyncGet) cancel(why error) {
@@ -70,7 +72,7 @@ func (g *asyncGet) start() {
 		case err != nil:
 			g.complete(err)
 		case found.Inline:
-			g.begin(&found) // it does not wait
+			g.begin(&found) // Inline content does not block.
 		default:
 			g.s.client.readers.add(func() { g.begin(&found) })
 		}
@@ -78,7 +80,7 @@ func (g *asyncGet) start() {
 	giveUp := g.s.client.peer.Run(m, op)
 	g.giveUp.Store(&giveUp)
 	if g.ctx.Err() != nil {
-		giveUp() // cancel may have come before
+		giveUp() // cancel may have run before giveUp was stored.
 	}
 }
 

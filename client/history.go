@@ -14,10 +14,14 @@ import (
 // Op is what a transaction did to its object.
 type Op uint8
 
-// The operations. All but an append and a void replace all transactions before them. A
-// void takes an older version away, a restore or a retract the current one: a restore
-// stores again what was before it, a retract leaves nothing. A swap is a put under a condition,
-// or content that was confirmed for one; a clear is the same without content.
+// The operations. Every operation except OpAppend and OpVoid replaces all earlier transactions.
+//
+// [Session.Void] writes one of three operations. OpVoid deletes an older version. OpRestore deletes
+// the current version and stores the previous content again. OpRetract deletes the current version
+// and leaves no content.
+//
+// OpSwap is a conditional put, or content that was confirmed on behalf of one. OpClear is an OpSwap
+// without content.
 const (
 	OpPut     = Op(record.OpPut)
 	OpAppend  = Op(record.OpAppend)
@@ -28,7 +32,7 @@ const (
 	OpSwap    = Op(record.OpSwap)
 	OpClear   = Op(record.OpClear)
 
-	// The same of an object that has seen a [Fence].
+	// These are OpSwap and OpClear for an object that has seen a [Fence].
 	OpFencedSwap  = Op(record.OpFencedSwap)
 	OpFencedClear = Op(record.OpFencedClear)
 	OpStrictSwap  = Op(record.OpStrictSwap)
@@ -46,14 +50,14 @@ type HistoryEntry struct {
 	Version foci.Version  `json:"version"`
 	Op      Op            `json:"op"`
 	Size    int64         `json:"size"`            // bytes of content
-	Voids   *foci.Version `json:"voids,omitempty"` // the version that it took away; nil: none
-	Void    bool          `json:"void,omitempty"`  // it was taken away
+	Voids   *foci.Version `json:"voids,omitempty"` // Voids is the version that this transaction deleted, or nil.
+	Void    bool          `json:"void,omitempty"`  // Void reports whether a later transaction deleted this one.
 }
 
-// History yields the transactions of an object, the oldest first: the union of the
-// logs of a quorum of groups. It yields nothing for an object that never existed.
-// Versions that the cluster does not keep any more (retention in foci.toml) are left
-// out. When it fails it yields the error last.
+// History yields the transactions of an object, oldest first, merged from the logs of a quorum of
+// groups. It yields nothing for an object that never existed, and omits versions that are past
+// their retention (see retention in foci.toml). If History fails, for example with NoQuorum or
+// Denied, the last pair that it yields has the error.
 func (s *Session) History(ctx context.Context, n foci.Name) iter.Seq2[HistoryEntry, error] {
 	return func(yield func(HistoryEntry, error) bool) {
 		if err := n.Validate(); err != nil {
@@ -66,8 +70,8 @@ func (s *Session) History(ctx context.Context, n foci.Name) iter.Seq2[HistoryEnt
 	}
 }
 
-// history reads the log once for the voids, which are newer than what they take away, and
-// passes its entries on as it reads it again. A log of one page is read once.
+// history reads the log twice. The first pass collects the voids, because a void is newer than the
+// version it deletes. The second pass yields the entries. A log of one page is fetched once.
 func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEntry) bool) error {
 	var voids object.Voids
 	var since foci.Version
@@ -115,8 +119,8 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 	return err
 }
 
-// log yields the entries of an object's log, the oldest first: the union of a quorum. It
-// raises since to the version below which some may be missing.
+// log yields the entries of an object's log, oldest first, merged from a quorum. It raises *since
+// to the version below which entries may be missing.
 func (s *Session) log(ctx context.Context, n foci.Name, since *foci.Version) iter.Seq2[quorum.SurveyedEntry, error] {
 	return func(yield func(quorum.SurveyedEntry, error) bool) {
 		var pages quorum.Pager
@@ -147,7 +151,7 @@ func (s *Session) surveyed(ctx context.Context, n foci.Name, from foci.Version) 
 	return s.survey(ctx, n, nil, func(cfg quorum.Config, id foci.ID) *quorum.Survey { return quorum.NewSurvey(cfg, id, from) })
 }
 
-// survey runs the machine of one page, among some groups or, if among is nil, all.
+// survey fetches one page of a log from the groups in among, or from all groups if among is nil.
 func (s *Session) survey(ctx context.Context, n foci.Name, among []foci.Group, machine func(quorum.Config, foci.ID) *quorum.Survey) (quorum.Surveyed, error) {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, foci.Quorum)

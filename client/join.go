@@ -19,7 +19,7 @@ type Member struct {
 	Config
 	// Addresses are the addresses at which other members dial this one; at least one.
 	Addresses []Address
-	Key       string // file with the cluster key; empty: none
+	Key       string // Key is the path of the cluster key, or empty.
 	// Cert, CertKey and CA are the files of a member's certificate, its private key
 	// and the trusted authorities; all or none.
 	Cert, CertKey, CA string

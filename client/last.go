@@ -7,17 +7,18 @@ import (
 	"github.com/foci-store/foci/internal/core/paxos"
 )
 
-// lasts are what the client's last changes of objects by compare-and-set have left: see
-// [paxos.Proposer.Last]. Each goes to one change alone.
+// lasts caches the state that the client's last compare-and-set left on each object (see
+// [paxos.Proposer.Last]). Each entry is used by at most one later write.
 type lasts struct {
 	mu  sync.Mutex // guards the field below
 	all map[foci.ID]paxos.Last
 }
 
-// maxLasts bounds lasts: a change of another object costs one more round trip. One takes some 1 KiB, or with the longest metadata 16.
+// maxLasts limits the size of lasts. A cache miss costs one extra round trip. An entry takes about
+// 1 KiB, or 16 KiB with the longest metadata.
 const maxLasts = 1024
 
-// take is what the last change of an object has left; zero: that is not known.
+// take removes and returns an object's entry, or returns the zero value if there is none.
 func (l *lasts) take(id foci.ID) paxos.Last {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -26,7 +27,7 @@ func (l *lasts) take(id foci.ID) paxos.Last {
 	return last
 }
 
-// note keeps what a change has left, in place of any other if there are too many.
+// note stores an object's entry, and evicts an arbitrary entry if the cache is full.
 func (l *lasts) note(id foci.ID, last paxos.Last) {
 	if last.Promises == nil && !last.Lost {
 		return

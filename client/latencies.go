@@ -8,16 +8,16 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 )
 
-// Latencies counts durations by their length.
+// Latencies is a histogram of durations.
 type Latencies struct {
-	// Buckets are the numbers of those up to 100 µs, 300 µs, 1 ms, 3 ms and so on to 10 s; the
-	// last is of longer ones.
+	// Buckets counts the durations up to 100 µs, 300 µs, 1 ms, 3 ms and so on up to 10 s. The last
+	// bucket counts longer durations. The counts are not cumulative.
 	Buckets []uint64      `json:"buckets"`
 	Sum     time.Duration `json:"sum_ns"`
 }
 
-// Quantile is a duration that a share q of them did not exceed: the upper end of a bucket. It
-// is 0 if there are none, and [math.MaxInt64] for more than 10 s.
+// Quantile returns the upper bound of the bucket that contains quantile q. It returns 0 for an
+// empty histogram, and [math.MaxInt64] if the quantile is above 10 s.
 func (l *Latencies) Quantile(q float64) time.Duration {
 	total := uint64(0)
 	for _, n := range l.Buckets {
@@ -35,7 +35,7 @@ func (l *Latencies) Quantile(q float64) time.Duration {
 	return 0
 }
 
-// Add adds other durations.
+// Add merges o into l.
 func (l *Latencies) Add(o *Latencies) {
 	l.Buckets = append(l.Buckets, make([]uint64, max(0, len(o.Buckets)-len(l.Buckets)))...)
 	for i, n := range o.Buckets {
@@ -44,8 +44,7 @@ func (l *Latencies) Add(o *Latencies) {
 	l.Sum += o.Sum
 }
 
-// ServedClass is the requests of one class that a process has answered to its peers since its
-// start.
+// ServedClass counts the requests of one class that a process has served since it started.
 type ServedClass struct {
 	Class  foci.Class `json:"class"`
 	Done   uint64     `json:"done"`
@@ -53,8 +52,8 @@ type ServedClass struct {
 	Took   Latencies  `json:"took"`
 }
 
-// ServedStatus is the requests of one method and class that a process has answered with
-// one result, since its start.
+// ServedStatus counts the requests with one method, class and result that a process has served
+// since it started.
 type ServedStatus struct {
 	Class  foci.Class `json:"class"`
 	Method string     `json:"method"`

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// LayoutStatus is the layout: which backend stores what, and which nodes decide on the
-// next layout.
+// LayoutStatus describes the cluster layout: which backends store which token ranges, and which
+// nodes decide on layout changes.
 type LayoutStatus struct {
 	Cluster       string          `json:"cluster"`
 	Epoch         foci.Epoch      `json:"epoch"`
@@ -25,16 +25,16 @@ type LayoutStatus struct {
 	Backends      []LayoutBackend `json:"backends"`
 	Moves         []MoveReport    `json:"moves"`
 	History       []LayoutEvent   `json:"history"` // the last changes, oldest first
-	Text          []byte          `json:"-"`       // the layout as nodes keep it, in JSON
+	Text          []byte          `json:"-"`       // the layout in JSON, as nodes store it
 }
 
-// KeeperStatus is one of the nodes that decide on the next layout. A majority of them must
-// be up for a change.
+// KeeperStatus describes a keeper: a member of the consensus group that decides on layout changes.
+// A change needs a majority of the keepers.
 type KeeperStatus struct {
 	ID     foci.NodeID `json:"id"`
 	Name   string      `json:"name"`
 	Up     bool        `json:"up"`
-	Joined bool        `json:"joined"` // it has a copy of the log of layouts, and votes
+	Joined bool        `json:"joined"` // Joined reports whether the keeper has the layout log and votes.
 	Leader bool        `json:"leader"`
 }
 
@@ -43,31 +43,31 @@ type LayoutNode struct {
 	ID      foci.NodeID `json:"id"`
 	Name    string      `json:"name"`
 	Addrs   []string    `json:"addrs"`
-	Leaving bool        `json:"leaving,omitempty"` // it is removed once its backends are empty
+	Leaving bool        `json:"leaving,omitempty"` // Leaving means that the node is removed once its backends are empty.
 }
 
 // LayoutBackend is a backend of the layout.
 type LayoutBackend struct {
 	ID     foci.BackendID `json:"id"`
 	Node   foci.NodeID    `json:"node"`
-	Name   string         `json:"name"` // of the node
+	Name   string         `json:"name"` // the node's name
 	Group  foci.Group     `json:"group"`
 	Weight uint32         `json:"weight"`
-	Dir    string         `json:"dir,omitempty"` // if the layout gives it one
-	Share  float64        `json:"share"`         // of its group's objects; 0 to 1
+	Dir    string         `json:"dir,omitempty"` // empty unless the layout sets the directory
+	Share  float64        `json:"share"`         // fraction of the group's objects, 0 to 1
 }
 
-// MoveReport is a backend that takes over a part of what its group stores.
+// MoveReport describes a range transfer, in which a backend takes over a part of its group's data.
 type MoveReport struct {
 	Backend foci.BackendID `json:"backend"`
-	Node    string         `json:"node,omitempty"` // its name; only in a LayoutStatus
+	Node    string         `json:"node,omitempty"` // Node is the name of the backend's node. It is set only in a LayoutStatus.
 	Group   foci.Group     `json:"group"`
-	Share   float64        `json:"share,omitempty"`   // of the group's objects; only in a LayoutStatus
-	Lost    bool           `json:"lost,omitempty"`    // its former directory is: it takes over all that it had
-	Merging bool           `json:"merging,omitempty"` // it owns the part, and does not vote there yet; false: it copies
-	Began   time.Time      `json:"began,omitzero"`    // or began again, when its node started; zero: it has not
-	Objects int64          `json:"objects"`           // brought since then
-	Why     string         `json:"why,omitempty"`     // what it waits for
+	Share   float64        `json:"share,omitempty"`   // Share is the fraction of the group's objects. It is set only in a LayoutStatus.
+	Lost    bool           `json:"lost,omitempty"`    // Lost means that the backend lost its directory and is being refilled.
+	Merging bool           `json:"merging,omitempty"` // Merging means that the backend owns the ranges but is out of quorum for them. Otherwise it is copying.
+	Began   time.Time      `json:"began,omitzero"`    // Began is when the transfer started or resumed after a restart, or zero.
+	Objects int64          `json:"objects"`           // Objects is the number of objects transferred since Began.
+	Why     string         `json:"why,omitempty"`     // Why says what the transfer is waiting for.
 }
 
 // Layout returns the layout of a node that can be reached, with the progress of its moves.
@@ -97,7 +97,7 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 	return out, nil
 }
 
-// anyNode asks one node after the other, reachable ones first, until one has answered.
+// anyNode calls ask for one node after another, reachable nodes first, until a node responds.
 func (c *Client) anyNode(ask func(foci.NodeID) error) error {
 	var near, far []foci.NodeID
 	for _, n := range c.layout.Load().Nodes {
@@ -142,7 +142,7 @@ func describeLayout(l *layout.Snapshot, s *status.Layout) *LayoutStatus {
 	return out
 }
 
-// sharesOf is the part of its group's objects that each backend owns.
+// sharesOf returns the fraction of its group's objects that each backend owns.
 func sharesOf(l *layout.Snapshot) map[foci.BackendID]float64 {
 	shares := map[foci.BackendID]float64{}
 	for g := range l.Ring.Groups() {
@@ -175,31 +175,32 @@ func (c *Client) addProgress(ctx context.Context, s *LayoutStatus, l *layout.Sna
 	}
 }
 
-// LayoutChange is a change of which backend stores what. Objects then move by themselves,
-// and can be read and written meanwhile. Either one of Cancel, GiveUp and Refill is set, or any
-// of the other fields.
+// LayoutChange describes a change to the cluster layout. The cluster then rebalances automatically,
+// and objects stay readable and writable meanwhile. Cancel, GiveUp and Refill cannot be combined
+// with each other, or with adding, removing, reweighting or redrawing.
 type LayoutChange struct {
 	AddNodes    []NewNode
 	AddBackends []NewBackend
-	Remove      []foci.BackendID          // their content moves to the other backends of their groups first
-	RemoveNodes []foci.NodeID             // with all their backends
-	Weights     map[foci.BackendID]uint32 // new ones; a backend's load is in proportion
-	Redraw      []foci.BackendID          // they get other places on the ring: other objects
+	Remove      []foci.BackendID          // Remove lists backends to drain into the rest of their groups and then remove.
+	RemoveNodes []foci.NodeID             // RemoveNodes lists nodes to remove with all their backends.
+	Weights     map[foci.BackendID]uint32 // Weights sets new weights. A backend's load is proportional to its weight.
+	Redraw      []foci.BackendID          // Redraw lists backends that get new ring positions, and thus other objects.
 
-	Cancel foci.BackendID // end the move to it, and those of the same change in its group, unless it merges
-	GiveUp foci.BackendID // it will never return: those that take over from it go on with what they and other groups have
-	Refill foci.BackendID // fill its directory, which is new, from the other groups
-	// AcceptLoss lets Refill begin although buckets have no other group, and end, also if it
-	// has begun, although most groups have lost what they had: that is gone.
+	Cancel foci.BackendID // Cancel stops the transfer to this backend and those of the same change in its group, unless it is merging.
+	GiveUp foci.BackendID // GiveUp declares a backend lost. Its successors continue with their own and other groups' data.
+	Refill foci.BackendID // Refill fills this backend's new directory from the other groups.
+	// AcceptLoss allows a Refill that loses data. The refill may then start although some buckets
+	// have no other group. It may also finish, even if it is already running, although most groups
+	// have lost their data.
 	AcceptLoss bool
 
-	Why string // for the history of the layout; up to 200 bytes
+	Why string // Why is recorded in the layout history; up to 200 bytes.
 }
 
-// NewNode is a node that joins the layout. It runs already.
+// NewNode is a node to add to the layout. The node must be running.
 type NewNode struct {
 	ID    foci.NodeID
-	Name  string   // for people; unique
+	Name  string   // a unique, human-readable name
 	Addrs []string // host:port:family-table
 }
 
@@ -207,35 +208,36 @@ type NewNode struct {
 type NewBackend struct {
 	Node   foci.NodeID
 	Group  foci.Group
-	Dir    string // empty: a free configured one, or one in the node's own directory
-	Weight uint32 // 0: 100
+	Dir    string // Dir defaults to an unused configured directory, or one inside the node's directory.
+	Weight uint32 // Weight defaults to 100.
 }
 
-// LayoutPlan is what a change of the layout moves.
+// LayoutPlan lists the data transfers that a layout change causes.
 type LayoutPlan struct {
-	Epoch     foci.Epoch `json:"epoch"` // of the layout with the change
+	Epoch     foci.Epoch `json:"epoch"` // epoch of the layout that includes the change
 	Transfers []Transfer `json:"transfers"`
 }
 
-// Transfer is what one backend takes over from another.
+// Transfer is the data that one backend takes over from another.
 type Transfer struct {
 	Group   foci.Group     `json:"group"`
-	From    foci.BackendID `json:"from"` // To itself: its content is lost, and comes from the other groups
+	From    foci.BackendID `json:"from"` // From equals To if lost data is refilled from the other groups.
 	To      foci.BackendID `json:"to"`
-	Share   float64        `json:"share"`   // of the group's objects; 0 to 1
+	Share   float64        `json:"share"`   // fraction of the group's objects, 0 to 1
 	Objects uint64         `json:"objects"` // an estimate, as is Bytes
 	Bytes   uint64         `json:"bytes"`
 }
 
-// PlanLayout checks a change of the layout and returns what it would move.
+// PlanLayout validates a layout change and returns the transfers that it would cause. It changes
+// nothing.
 func (c *Client) PlanLayout(ctx context.Context, ch *LayoutChange) (*LayoutPlan, error) {
 	return c.changeLayout(ctx, ch, true)
 }
 
-// ChangeLayout changes the layout. It needs the right of an administrator, and a majority of
-// the keepers. When it returns the moves have begun; [Client.Layout] shows them. Changes
-// that several clients make at once are made one after the other, each from the newest
-// layout. After an error of kind OutcomeUnknown, look at the layout.
+// ChangeLayout changes the layout. It requires administrator rights and a majority of the keepers.
+// It returns once the transfers have started; [Client.Layout] shows their progress. Concurrent
+// changes are applied one after another, each to the newest layout. If ChangeLayout fails with
+// OutcomeUnknown, check the layout before you retry.
 func (c *Client) ChangeLayout(ctx context.Context, ch *LayoutChange) (*LayoutPlan, error) {
 	return c.changeLayout(ctx, ch, false)
 }
@@ -261,8 +263,8 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 	return c.estimate(ctx, done), nil
 }
 
-// concerned is the node that must judge a change, because only it knows its directories;
-// zero: any node can.
+// concerned returns the node that must validate a change because only that node knows its
+// directories. It returns the zero ID if any node can validate the change.
 func (c *Client) concerned(ch *LayoutChange) (n foci.NodeID) {
 	l := c.layout.Load()
 	if b := l.Backend(ch.Refill); b != nil {
@@ -274,8 +276,8 @@ func (c *Client) concerned(ch *LayoutChange) (n foci.NodeID) {
 	return n
 }
 
-// request draws the identities of what is added, so that a request that arrives twice
-// adds nothing twice.
+// request converts ch to a request. It generates the IDs of new backends on the client, so that a
+// duplicate request adds nothing twice.
 func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 	q := &status.ChangeRequest{Cancel: ch.Cancel, GiveUp: ch.GiveUp, Refill: ch.Refill, AcceptLoss: ch.AcceptLoss, Why: cmp.Or(ch.Why, "a client in Go")}
 	q.Remove, q.RemoveNodes, q.Weights, q.Redraw = ch.Remove, ch.RemoveNodes, ch.Weights, ch.Redraw
@@ -300,7 +302,8 @@ func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 	return q, nil
 }
 
-// estimate adds to what moves how much that is, by what backends report of themselves.
+// estimate builds the plan of a change, and estimates the size of each transfer from the backends'
+// reports.
 func (c *Client) estimate(ctx context.Context, done *status.Change) *LayoutPlan {
 	p := &LayoutPlan{Epoch: done.Epoch, Transfers: []Transfer{}}
 	if len(done.Transfers) == 0 {
@@ -308,7 +311,7 @@ func (c *Client) estimate(ctx context.Context, done *status.Change) *LayoutPlan 
 	}
 	l := c.layout.Load()
 	share := sharesOf(l)
-	var all BackendReport // of the whole ring, together
+	var all BackendReport // sum over all backends that responded
 	var rings float64
 	for _, n := range askAll[NodeReport](ctx, c, l, status.AskNode) {
 		if n.Is == nil {

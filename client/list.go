@@ -22,15 +22,16 @@ import (
 type ListOptions struct {
 	// Prefix selects keys that begin with it. Empty: all.
 	Prefix string
-	// Delimiter groups keys, as folders do: keys that are equal up to its first
-	// occurrence after Prefix make one item. Empty: each key is an item.
+	// Delimiter groups keys like folders. Keys that are equal up to the first Delimiter after
+	// Prefix are returned as one item, their common prefix. If Delimiter is empty, each key is an
+	// item.
 	Delimiter string
-	// After selects the keys above it: a key, or with Delimiter a common prefix, which
-	// stands for all of its keys. It need not exist. A common prefix below After is an
-	// item, as in S3, if a key above After begins with it: "a/" after "a/1", if there
-	// is "a/2". Empty: from the beginning.
+	// After starts the listing after this key, which need not exist. With Delimiter, After may be a
+	// common prefix, and then all keys with that prefix are skipped. As in S3, a common prefix that
+	// sorts before After is still listed if a later key begins with it: "a/" is listed after "a/1"
+	// if "a/2" exists.
 	After string
-	// Limit is the maximum of items. Zero: all; of ListPage 1,000.
+	// Limit is the maximum number of items. Zero means no limit for List, and 1,000 for ListPage.
 	Limit int
 	// Removed includes removed keys while nodes keep their tombstones: at least 24
 	// hours.
@@ -43,24 +44,24 @@ type ListOptions struct {
 type Item struct {
 	Key      string
 	Prefix   bool         // Key is a common prefix; all fields below are zero
-	Removed  bool         // there is no content: Version is a remove, or a later one is (only with ListOptions.Meta)
+	Removed  bool         // Removed means that Version is a remove or, only with ListOptions.Meta, that a remove followed it.
 	Size     int64        // bytes of content
-	Version  foci.Version // the newest of the key
+	Version  foci.Version // the key's newest version
 	Modified time.Time    // the time of Version
 	Appends  int          // as in Info
 	Meta     []byte       // as in Info, with ListOptions.Meta
 
-	// Hash identifies content and metadata together, as one put stored them: where two
-	// items have the same, both are equal. It is no defence against forgeries, and of
-	// large objects and parts each upload has its own. Zero: unknown, as of an object
-	// with appends.
+	// Hash identifies the content and metadata that one put stored. Items with the same nonzero
+	// Hash have equal content and metadata. The reverse does not hold for large and multipart
+	// objects, where each upload has its own Hash. Hash does not protect against forgery. It is
+	// zero if unknown, for example for an object with appends.
 	Hash [16]byte
 }
 
-// Page is a part of a list.
+// Page is one page of a listing.
 type Page struct {
 	Items []Item
-	// Next is After for the next page. Empty: this is the last one.
+	// Next is the value of ListOptions.After for the next page. It is empty on the last page.
 	Next string
 }
 
@@ -89,9 +90,10 @@ func (s *Session) ListPage(ctx context.Context, bucket string, o ListOptions) (P
 	return p, nil
 }
 
-// List yields the keys of a bucket in byte order, page by page. A page has every
-// write that was complete before the page was read. When no quorum of groups answers,
-// List yields an error last: it never ends early without one.
+// List yields the keys of a bucket in byte order, fetching them page by page. At the default level,
+// each page reflects every write that completed before the page was read. List never ends early
+// without yielding an error: NoQuorum if too few groups respond, Denied if the client may not read
+// the bucket, or Invalid if the bucket name or prefix is invalid.
 func (s *Session) List(ctx context.Context, bucket string, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		if err := foci.ValidateBucket(bucket); err != nil {
@@ -110,19 +112,19 @@ func (s *Session) List(ctx context.Context, bucket string, o ListOptions) iter.S
 	}
 }
 
-// listed is a listing under way.
+// listed is the state of a running listing.
 type listed struct {
 	s      *Session
 	ctx    context.Context
 	bucket string
 	walk   *listing.Walk
-	late   []foci.Group // that did not answer in time: asked last from now on
+	late   []foci.Group // late lists the groups that failed or were slow. They are asked last.
 }
 
 // run yields item after item; it returns nil when yield returns false.
 func (l *listed) run(o ListOptions, yield func(Item, error) bool) error {
 	if len(o.Delimiter) > foci.MaxKeyLen {
-		o.Delimiter = "" // no key has it
+		o.Delimiter = "" // No key can contain it.
 	}
 	l.walk = listing.New(listing.Options{
 		Bucket: l.bucket, Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After, Removed: o.Removed, Limit: o.Limit, Describe: o.Meta,
@@ -159,7 +161,8 @@ func (l *listed) run(o ListOptions, yield func(Item, error) bool) error {
 	}
 }
 
-// describe reads the objects of which no replica has told the metadata, and returns their items by index.
+// describe calls Stat for the items whose metadata no replica returned, and returns the completed
+// items by index.
 func (l *listed) describe(items []listing.Item) (map[int]Item, error) {
 	const atOnce = 64
 	var mu sync.Mutex
@@ -225,11 +228,10 @@ func (l *listed) read(keys []string) error {
 	return nil
 }
 
-// pageHedge is when one more group is asked for its page, if the first ones are late. A
-// page is much longer than a vote.
+// pageHedge is the hedging delay for a page, which is much larger than a version response.
 const pageHedge = 100 * time.Millisecond
 
-// page gets the next page, by the newest layout that a node reports.
+// page fetches the next page, and retries if a node reports a newer layout.
 func (l *listed) page(q *wire.List) error {
 	if l.ctx.Err() != nil {
 		return canceled(context.Cause(l.ctx))
@@ -246,9 +248,9 @@ func (l *listed) page(q *wire.List) error {
 	}
 }
 
-// ask asks all backends of a quorum of groups for their next keys, the nearest groups
-// first, and more groups if some fail or are late. stale is the epoch of a newer layout, by
-// which to ask again.
+// ask requests the next keys from all backends of a quorum of groups, nearest groups first. It adds
+// groups when some fail or are slow. If stale is not zero, the caller must get the layout of that
+// epoch and retry.
 func (l *listed) ask(q *wire.List, deadline time.Duration) (stale foci.Epoch, err error) {
 	cfg, err := l.s.configBy(foci.Name{Bucket: l.bucket}, foci.ObjectID(foci.Name{Bucket: l.bucket, Key: q.Prefix}), l.s.opts.Read, deadline)
 	if err != nil {
@@ -258,7 +260,7 @@ func (l *listed) ask(q *wire.List, deadline time.Duration) (stale foci.Epoch, er
 	if _, created := r.snap.PlannedBy(l.bucket); !created {
 		return r.snap.Epoch + 1, nil
 	}
-	if r.snap.Epoch != cfg.Plan.Epoch { // adopted since: the groups may be others
+	if r.snap.Epoch != cfg.Plan.Epoch { // The layout has just changed, so the groups may differ.
 		return r.snap.Epoch, nil
 	}
 	slices.SortStableFunc(r.order, func(a, b foci.Group) int {
@@ -295,7 +297,7 @@ func (l *listed) ask(q *wire.List, deadline time.Duration) (stale foci.Epoch, er
 	return r.stale, tooFew(got, need, "keys", r.told)
 }
 
-// round asks for one page.
+// round is one attempt to fetch a page.
 type round struct {
 	l        *listed
 	ctx      context.Context
@@ -303,22 +305,22 @@ type round struct {
 	deadline time.Duration
 	snap     *layout.Snapshot
 
-	order   []foci.Group // not asked yet
-	waiting []foci.Group // asked, without an answer
+	order   []foci.Group // order lists the groups that have not been asked.
+	waiting []foci.Group // waiting lists the groups that were asked and have not responded.
 	answers chan groupPages
 	told    foci.Replicas
 	pages   []listing.Page
 	stale   foci.Epoch
 }
 
-// groupPages is what the backends of a group answered.
+// groupPages is the combined response of the backends of one group.
 type groupPages struct {
 	group foci.Group
 	pages []listing.Page
 	err   error
 }
 
-// shareOf is of which keys the n-th group tells the metadata, if so many must answer.
+// shareOf returns the keys for which the n-th group sends metadata, when need groups must respond.
 func shareOf(n, need int) wire.Share {
 	switch {
 	case need == 1:
@@ -331,7 +333,8 @@ func shareOf(n, need int) wire.Share {
 	return 0
 }
 
-// next asks one more group, if there is one, and for the metadata of a share of the keys, if it is wanted.
+// next asks one more group, if one is left. If the listing wants metadata, the group sends it for
+// the given share of the keys.
 func (r *round) next(share wire.Share) {
 	if len(r.order) == 0 {
 		return
@@ -346,7 +349,7 @@ func (r *round) next(share wire.Share) {
 	}()
 }
 
-// take takes a group's answer. If it failed another group is asked.
+// take records a group's response. If the group failed, take asks another group.
 func (r *round) take(a *groupPages) {
 	r.waiting = slices.DeleteFunc(r.waiting, func(g foci.Group) bool { return g == a.group })
 	r.told = append(r.told, foci.Replica{Group: a.group, Err: a.err})

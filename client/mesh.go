@@ -15,10 +15,10 @@ type MeshStatus struct {
 	Links     []LinkStatus    `json:"links"`
 	Incoming  []ChannelStatus `json:"incoming"`
 	Serving   int64           `json:"serving"`    // requests being served
-	Refused   int64           `json:"refused"`    // connections, since the start
+	Refused   int64           `json:"refused"`    // connections refused since the start
 	InFlight  int64           `json:"in_flight"`  // requests sent and not answered
-	BytesOut  int64           `json:"bytes_out"`  // of requests in flight
-	BytesHeld int64           `json:"bytes_held"` // of requests being served
+	BytesOut  int64           `json:"bytes_out"`  // bytes of requests in flight
+	BytesHeld int64           `json:"bytes_held"` // bytes of requests being served
 	Forwarded RelayStatus     `json:"forwarded"`  // requests relayed for others
 	Shares    SharesStatus    `json:"shares"`     // use of limits, by principal
 	Served    []ServedStatus  `json:"served,omitempty"`
@@ -30,10 +30,10 @@ type LinkStatus struct {
 	Addrs     []string        `json:"addrs"`
 	Up        bool            `json:"up"`
 	State     string          `json:"state"`
-	OneWay    bool            `json:"one_way,omitempty"` // the peer has channels to this process, which cannot dial the peer; LastClose says why
+	OneWay    bool            `json:"one_way,omitempty"` // the peer can dial this process but not the reverse; LastClose says why
 	RTT       time.Duration   `json:"rtt_ns"`
 	InFlight  int64           `json:"in_flight"` // requests
-	Bytes     int64           `json:"bytes"`     // of requests in flight
+	Bytes     int64           `json:"bytes"`     // bytes of requests in flight
 	Waiting   int             `json:"waiting"`   // requests that wait for a channel
 	Failures  int             `json:"failures"`
 	Moved     int64           `json:"moved"` // requests resent because their channel was lost
@@ -51,14 +51,14 @@ type ChannelStatus struct {
 	Index    int           `json:"n"`
 	State    string        `json:"state"`           // open, draining, dialing, wanted or idle
 	Peer     Peer          `json:"peer"`            // with the dialled address and its table
-	Local    string        `json:"local,omitempty"` // address of the process itself
+	Local    string        `json:"local,omitempty"` // the local address
 	Age      time.Duration `json:"age_ns"`
-	RTT      time.Duration `json:"rtt_ns"`     // smoothed; the dialling side measures all three
+	RTT      time.Duration `json:"rtt_ns"`     // smoothed; only the dialing side measures round-trip times
 	RTTp50   time.Duration `json:"rtt_p50_ns"` // of the last 64 pings
 	RTTp99   time.Duration `json:"rtt_p99_ns"`
 	Queued   int           `json:"queued"`       // messages not yet written
 	QueuedB  int64         `json:"queued_bytes"` // of messages not yet written
-	InFlight int           `json:"in_flight"`    // requests without the end of their replies
+	InFlight int           `json:"in_flight"`    // requests whose replies are not complete
 	Bytes    int64         `json:"in_flight_bytes"`
 	Sent     int64         `json:"sent"`
 	Answered int64         `json:"answered"`
@@ -68,7 +68,7 @@ type ChannelStatus struct {
 	BytesIn  int64         `json:"bytes_in"`
 	BytesOut int64         `json:"bytes_out"`
 
-	LastClose string    `json:"last_close,omitempty"` // why the last channel here was lost, or not opened
+	LastClose string    `json:"last_close,omitempty"` // why the slot's last channel was lost or failed to open
 	LastAt    time.Time `json:"last_at,omitzero"`
 }
 
@@ -110,7 +110,7 @@ func (s *SharesStatus) All() iter.Seq2[string, *ShareStatus] {
 	}
 }
 
-// ShareStatus is the use of one limit, with the principals that hold most.
+// ShareStatus is the usage of one limit, with its heaviest users.
 type ShareStatus struct {
 	Used  int64         `json:"used"`
 	Limit int64         `json:"limit"`
@@ -124,7 +124,8 @@ type ShareHolder struct {
 	Used      int64  `json:"used"`
 }
 
-// Name is the principal; "members" or "-" for unauthenticated members or other peers.
+// Name returns the principal's name. For unauthenticated peers it returns "members" if they are
+// members, and "-" otherwise.
 func (h *ShareHolder) Name() string {
 	switch {
 	case h.Principal != "":

@@ -17,24 +17,24 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// mutation is one transaction of a session: it waits for the turn of its key, runs, and
-// completes its future. It has no goroutine.
+// mutation is one write of a session. It waits for earlier writes to its key, runs, and completes
+// its future. It is driven by callbacks and has no goroutine.
 type mutation struct {
 	s        *Session
 	rec      record.Record
-	target   foci.Version // of a void: what it takes away
+	target   foci.Version // target is the version that a void deletes.
 	when     paxos.Condition
 	from     source
 	payload  peer.Payload  // held until the callback has returned
 	verb     string        // for errors
 	deadline time.Duration // deadline follows from the session's timeout and the context.
 	limit    time.Duration // limit is the context's deadline. Progress extends deadline up to limit.
-	asked    time.Duration // when the caller began
+	asked    time.Duration // asked is when the caller started the write.
 	trace    foci.TraceID
 	transfer bool    // transfer reports whether the mutation runs under a progress timeout.
-	by       writing // that runs, or ran last
+	by       writing // by is the state machine that is running or ran last.
 	future   *Future[Result]
-	own      Future[Result] // of a blocking call: see await
+	own      Future[Result] // own is the future of a blocking call; see await.
 
 	mu       sync.Mutex    // guards the fields below
 	late     *time.Timer   // set while the mutation waits for its turn
@@ -44,24 +44,23 @@ type mutation struct {
 	running  *peer.Running // set while it runs
 }
 
-// source says where the payload of a mutation is. The zero value says: in the record, in
-// memory of the collector.
+// source says where a mutation's payload is. The zero value means that the payload is in the
+// record, in garbage-collected memory.
 type source struct {
-	again  io.ReaderAt    // each attempt reads the payload from it; nil: it is in the record
-	memory *buffer.Buffer // of the record's payload; used again when the mutation has ended
-	sums   []uint32       // of the blocks of memory; may be nil
+	again  io.ReaderAt    // again, if not nil, is read by each attempt, and the record holds no payload.
+	memory *buffer.Buffer // memory backs the record's payload and is reused after the mutation ends.
+	sums   []uint32       // sums, if not nil, has the checksums of the blocks of memory.
 }
 
-// begin starts the transaction of a record without a version; a record with one repeats
-// a transaction of unknown outcome. With a condition from must be zero. Without a future
-// the caller must call await.
+// begin starts a mutation. If rec already has a version, the mutation repeats a transaction whose
+// outcome is unknown. If when is set, from must be zero. If f is nil, the caller must call await.
 func (s *Session) begin(ctx context.Context, verb string, rec record.Record, when paxos.Condition, from source, f *Future[Result]) *mutation {
 	m := &mutation{s: s, rec: rec, when: when, from: from, verb: verb, future: f, trace: traceOf(ctx)}
 	m.begin(ctx, int64(len(rec.Payload)))
 	return m
 }
 
-// await waits for the end on behalf of a blocking call, which ends with ctx.
+// await waits for the result of a blocking call, and cancels the mutation when ctx ends.
 func (m *mutation) await(ctx context.Context) (Result, error) {
 	select {
 	case <-m.own.done:
@@ -98,7 +97,7 @@ func (m *mutation) begin(ctx context.Context, held int64) {
 	if m.deadline = m.limit; s.opts.Timeout >= 0 {
 		m.deadline = min(m.limit, m.asked+min(s.opts.Timeout, endless))
 	}
-	if m.future != &m.own { // else await cancels it
+	if m.future != &m.own { // For a blocking call, await handles cancellation.
 		m.future.onCancel(m.cancel)
 	}
 	m.queue()
@@ -191,7 +190,7 @@ func (m *mutation) start() bool {
 	m.mu.Lock()
 	m.starting = false
 	over := m.over
-	if !over && m.running == nil { // else it was settled meanwhile
+	if !over && m.running == nil { // Otherwise the mutation has ended, or settle has started a new run.
 		m.running = running
 	}
 	why = m.canceled
@@ -209,11 +208,12 @@ func (m *mutation) run(w writing, payload *peer.Payload, deadline time.Duration,
 	return m.s.client.peer.Start(w, op)
 }
 
-// settle goes on with a change that a replica has refused for a promise: a compare-and-set
-// finds out whether it took effect, and makes it if not. It reports whether it could begin.
+// settle continues a write that a replica refused because of a Paxos promise. It starts a
+// compare-and-set that finds out whether the write took effect, and applies the write if not.
+// settle reports whether the compare-and-set could be started.
 func (m *mutation) settle(tried foci.Version) bool {
 	rec := m.rec
-	rec.Payload = bytes.Clone(rec.Payload) // its legs may outlive m.payload
+	rec.Payload = bytes.Clone(rec.Payload) // The replica requests may outlive m.payload.
 	if m.from.again != nil {
 		rec.Payload = make([]byte, rec.Length)
 		if _, err := m.from.again.ReadAt(rec.Payload, 0); err != nil && !errors.Is(err, io.EOF) {
@@ -242,7 +242,7 @@ func (m *mutation) settle(tried foci.Version) bool {
 	return true
 }
 
-// writing is the machine of a mutation.
+// writing is the state machine that runs a mutation.
 type writing interface {
 	quorum.Machine
 	Result() (foci.Version, error)
@@ -275,9 +275,9 @@ func (m *mutation) Ended() {
 	m.over, m.running = true, nil
 	m.mu.Unlock()
 	if err != nil && why != nil && foci.KindOf(err) == foci.NoQuorum && !errors.Is(why, context.DeadlineExceeded) {
-		err = canceled(why) // nothing has happened, and the caller knows why
+		err = canceled(why) // Nothing was written, so report the cancellation.
 	}
-	if foci.KindOf(err) == foci.Outbid { // of a void
+	if foci.KindOf(err) == foci.Outbid { // Only a void ends this way.
 		err = &foci.Error{Kind: foci.Busy, Msg: "a compare-and-set was faster", Err: err, Fix: "try again; the current version of an object with fencing tokens cannot be taken away: remove the object"}
 	}
 	p, judged := w.(*paxos.Proposer)

@@ -15,10 +15,9 @@ type OpenOptions struct {
 	Version foci.Version // content as of this version; zero: the newest
 }
 
-// Object is the content of one version of an object, whatever is written meanwhile.
-// When the version has been destroyed, reading fails with Gone. An Object is safe for
-// concurrent use; each reader of it holds at most three pieces of 4 MiB in memory. It
-// must be closed.
+// Object gives random access to one version of an object, regardless of concurrent writes. If that
+// version is garbage-collected, reads fail with Gone. An Object is safe for concurrent use, and
+// each of its readers holds at most three 4 MiB fragments in memory. The caller must close it.
 type Object struct {
 	s     *Session
 	info  Info
@@ -36,8 +35,8 @@ var (
 	_ io.WriterTo = (*Object)(nil)
 )
 
-// Open resolves an object for reading at any offset: promise P1. It fails as Get
-// does. The end of ctx also ends reading.
+// Open opens an object for reading at any offset. It has the same consistency and errors as
+// [Session.Get]. When ctx ends, reading stops too.
 func (s *Session) Open(ctx context.Context, n foci.Name, o OpenOptions) (*Object, error) {
 	if err := n.Validate(); err != nil {
 		return nil, err
@@ -61,7 +60,7 @@ func (s *Session) Open(ctx context.Context, n foci.Name, o OpenOptions) (*Object
 	return obj, nil
 }
 
-// firstPage is how many bytes of payload an open object keeps. Most heads fit.
+// firstPage is how many bytes of payload an open object caches. It is enough for most head records.
 const firstPage = 64 << 10
 
 // Info describes the opened version.
@@ -90,9 +89,9 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Range reads length bytes from off, or fewer if the object ends before; a negative
-// length means all to the end. If off is outside of the object, the first Read fails.
-// The reader is not safe for concurrent use and must be closed.
+// Range returns a reader for length bytes starting at off, or fewer if the object ends first. A
+// negative length reads to the end. If off is outside the object, the first Read fails with
+// Invalid. The reader is not safe for concurrent use and must be closed.
 func (o *Object) Range(off, length int64) io.ReadCloser {
 	if o.closed() == nil && (off < 0 || off > o.info.Size) {
 		r := o.reader(0, 0)
@@ -128,9 +127,9 @@ func (o *Object) closed() error {
 	return nil
 }
 
-// reader reads a part of the content that begins in the object.
+// reader returns a reader for a byte range, clamped to the object's size.
 func (o *Object) reader(off, length int64) *content {
-	off = min(max(off, 0), o.info.Size) // outside only if the object is closed
+	off = min(max(off, 0), o.info.Size) // off is out of range only if the object is closed.
 	length = min(length, o.info.Size-off)
 	c := &content{s: o.s, name: o.info.Name, found: o.found, listed: &o.listed}
 	if o.snapshot == nil {

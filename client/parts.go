@@ -13,33 +13,33 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Upload writes an object in parts: up to foci.MaxParts of any size, in any order and
-// in parallel. Complete makes the parts the content of the object and copies nothing;
-// until then the object is unchanged. An Upload is safe for concurrent use and needs
-// no closing. If it is not completed, Abort it: its parts take up space.
+// Upload is a multipart upload. It accepts up to foci.MaxParts parts of any size, in any order and
+// in parallel. The object is unchanged until Complete makes the parts its content, which copies no
+// data. An Upload is safe for concurrent use and need not be closed. Call Abort on an upload that
+// you do not complete, because its parts take up space.
 //
-// Another process may complete the parts, by their text. Then the process that stored
-// them must not call Abort unless it is certain that the other one has not completed
-// them and will not: Abort would free the content of the object.
+// Another process may complete the upload from the text form of its parts. In that case, the
+// process that stored the parts must not call Abort unless it is certain that the other process has
+// not completed them and never will. Abort would delete the object's content.
 type Upload struct {
 	s    *Session
 	name foci.Name
-	ctx  context.Context // ends with Abort
+	ctx  context.Context // ctx is canceled by Abort.
 	end  context.CancelCauseFunc
 	turn chan struct{} // held by Complete and Abort
 
 	mu    sync.Mutex
-	parts map[int]Part      // the last of each number; mu guards the fields up to full
+	parts map[int]Part      // parts has the latest part for each number. mu guards the fields from parts to full.
 	spare []record.Manifest // chunks of parts that failed or were replaced
 	open  int               // parts that are being stored
-	idle  chan struct{}     // closed when open is 0; nil: nothing waits for that
+	idle  chan struct{}     // idle is closed when open drops to 0. It is nil if nobody waits.
 	full  bool              // the upload is complete and takes no more parts
 
 	// turn guards the fields below.
-	head *record.Record    // nil: not sent, or certainly not stored
-	when paxos.Condition   // of the last Complete
-	done *Result           // of Complete; nil: not succeeded
-	rest []record.Manifest // once done: chunks that are not in the object and perhaps not freed
+	head *record.Record    // head is the record that was or may have been stored, or nil.
+	when paxos.Condition   // when is the condition of the last Complete.
+	done *Result           // done is the result of a successful Complete, or nil.
+	rest []record.Manifest // rest lists the unused chunks that remain to be freed after Complete.
 }
 
 // Part is a stored part of an [Upload]. Its text form lets another process complete
@@ -48,7 +48,7 @@ type Part struct {
 	Number   int
 	Size     int64 // bytes of content
 	object   foci.ID
-	manifest record.Manifest // of a part that is not empty
+	manifest record.Manifest // manifest is zero for an empty part.
 }
 
 // Upload begins an upload in parts. It sends nothing, and fails if n is invalid.
@@ -61,9 +61,10 @@ func (s *Session) Upload(n foci.Name) (*Upload, error) {
 	return u, nil
 }
 
-// Part stores part number, from 1 to foci.MaxParts. If two calls have the same
-// number, the one that ends last counts. Part reads r as [Session.Put] does and holds
-// at most 16 MiB of it in memory. When it fails, the part of this number is unchanged.
+// Part stores the part with the given number, from 1 to foci.MaxParts. If two calls use the same
+// number, the call that finishes last wins. Part reads r as [Session.Put] does and holds at most 16
+// MiB in memory. If Part fails, any earlier part with this number stays in place. It fails with
+// Closed after Complete or Abort.
 func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) (Part, error) {
 	if number < 1 || number > foci.MaxParts {
 		return Part{}, foci.Errorf(foci.Invalid, "part %d: want 1 to %d", number, foci.MaxParts)
@@ -80,7 +81,7 @@ func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) 
 	p := Part{Number: number, object: foci.ObjectID(u.name)}
 	err := u.store(ctx, &p, r, size)
 	if late := u.ended(p, err); late {
-		_ = u.s.free(context.WithoutCancel(ctx), u.name, []record.Manifest{p.manifest}) // as far as nodes can be reached
+		_ = u.s.free(context.WithoutCancel(ctx), u.name, []record.Manifest{p.manifest}) // best effort
 		err = cmp.Or(err, errComplete)
 	}
 	if err != nil {
@@ -89,7 +90,7 @@ func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) 
 	return p, nil
 }
 
-// store stores the chunks of a part. After a failure p names those that were begun.
+// store stores the chunks of a part. After a failure, p lists the chunks that may have been sent.
 func (u *Upload) store(ctx context.Context, p *Part, r io.Reader, size int64) error {
 	if ctx.Err() != nil {
 		return canceled(context.Cause(ctx))
@@ -153,17 +154,21 @@ func (u *Upload) ended(p Part, err error) (late bool) {
 	return u.full
 }
 
-// Complete makes parts, in their order, the content of the object: promise P1, as
-// with Put. Nil means all parts that u has stored, by number. It fails with Invalid if
-// a part is of another object or its fields were changed. Complete may be called
-// again: after OutcomeUnknown it resends the same transaction and ignores its
-// arguments; after success it returns the same Result. With a condition in o it fails with
-// PreconditionFailed as Put does, and may be called again with another one. It frees the parts stored by
-// u that are not in the object, as far as nodes are reachable; another call frees
-// those that are left.
+// Complete makes parts, in the given order, the content of the object. It is atomic and has the
+// same consistency as [Session.Put]. If parts is nil, Complete uses all parts that u has stored,
+// ordered by number.
 //
-// Complete looks up each part that u did not store itself. It fails with Gone if that part
-// was aborted or is not in the cluster, for example after a restore from a backup.
+// Complete fails as Put does, and also with:
+//   - Invalid if a part belongs to another object or its fields were modified.
+//   - Gone if a part that u did not store itself was aborted or is not in the cluster, for example
+//     after a restore from a backup. Complete looks up each such part.
+//
+// Complete may be called again. After OutcomeUnknown, it resends the same transaction and ignores
+// its arguments. After PreconditionFailed, it accepts a new condition. After success, it returns
+// the same Result.
+//
+// On success, Complete frees the parts that u stored but the object does not use. If some nodes are
+// unreachable, a later call frees the rest.
 func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Result, error) {
 	if err := u.take(ctx); err != nil {
 		return Result{}, about("complete", u.name, err)
@@ -194,7 +199,7 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 	case repeat && kind != foci.OutcomeUnknown:
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "it was sent before and may have taken effect; now: " + err.Error(), Err: foci.Cause(err), Fix: "complete it again"}
 	case kind == foci.OutcomeUnknown:
-		if u.when == (paxos.Condition{}) { // else each attempt is judged, and gets a version of its own
+		if u.when == (paxos.Condition{}) { // A conditional write instead checks its condition and picks a new version on each attempt.
 			rec.Version = res.Version
 		}
 		u.head = rec
@@ -241,8 +246,8 @@ func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*recor
 	return rec, nil
 }
 
-// check fails if a part is not of this object, because its chunks would not be found
-// or be freed with that object's, or not as Part and UnmarshalText make one.
+// check fails if a part was modified by the caller or belongs to another object. The chunks of
+// another object's part would not be found, or would be freed with that object.
 func (u *Upload) check(parts []Part) error {
 	id := foci.ObjectID(u.name)
 	for i := range parts {
@@ -256,9 +261,9 @@ func (u *Upload) check(parts []Part) error {
 	return nil
 }
 
-// unused marks the upload complete and returns the stored chunks that head does not
-// name. Head may name any of them: an old part of a number, or, when it was sent
-// before, parts that were replaced since.
+// unused marks the upload complete and returns the stored chunks that head does not reference. head
+// may reference any stored part, including a replaced one: the caller may pass an old part, and a
+// resent head may predate the replacement.
 func (u *Upload) unused(head record.Head) []record.Manifest {
 	used := make(map[foci.UploadID]bool, len(head))
 	for i := range head {
@@ -288,13 +293,12 @@ func (u *Upload) freeRest(ctx context.Context) {
 	}
 }
 
-// Abort ends the upload: parts that are being stored fail, and the space of the parts
-// stored by u and of the given parts is freed. The object is unchanged. Abort is
-// refused when Complete has succeeded or may have. When it fails, some space is not
-// freed yet, and it may be called again.
+// Abort cancels the upload and leaves the object unchanged. Running Part calls fail. Abort frees
+// the parts that u stored and the given parts. It fails with Invalid if Complete has succeeded or
+// may have. After any other error, some space is not freed yet, and Abort may be called again.
 //
-// Abort knows only of Complete of u. Do not call it when another process may have
-// completed the parts or may still do so: the object would lose its content.
+// Abort knows only about calls of Complete on u. Do not call it if another process may have
+// completed the parts or may still do so, because the object would lose its content.
 func (u *Upload) Abort(ctx context.Context, parts ...Part) error {
 	if err := u.take(ctx); err != nil {
 		return about("abort", u.name, err)

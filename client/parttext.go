@@ -13,7 +13,7 @@ import (
 type partText struct {
 	number   uint32
 	object   foci.ID
-	manifest record.Manifest // of a part that is not empty
+	manifest record.Manifest // manifest is zero for an empty part.
 }
 
 // partFormat is the first byte of a partText.

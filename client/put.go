@@ -19,23 +19,23 @@ import (
 type Result struct {
 	Version foci.Version
 	Size    int64 // bytes of content
-	Chunks  int   // of large content; 0: it is not cut into chunks
+	Chunks  int   // number of chunks; 0 if the content fits into one record
 
-	unsent bool // a compare-and-set failed, and no replica was sent its record
+	unsent bool // unsent reports that a compare-and-set failed before its record was sent to any replica.
 }
 
-// PutOptions are the options of a put; the zero value has none.
+// PutOptions are the options of a put. The zero value is an unconditional put without metadata.
 type PutOptions struct {
-	// Meta returns the metadata of the object: at most foci.MaxMetaLen bytes, which
-	// Foci does not interpret. It is called once, after the content was read and
-	// before the object is written, so metadata may hold a checksum of the content.
-	// If Meta fails the object is not written. Nil: no metadata. The function [Meta]
-	// makes one of fixed bytes.
+	// Meta returns the object's metadata: at most foci.MaxMetaLen bytes, which Foci does not
+	// interpret. It is called once, after the content is read and before the object is written, so
+	// the metadata may include a checksum of the content. If Meta returns an error, the object is
+	// not written. If Meta is nil, the object has no metadata. For fixed bytes, use the function
+	// [Meta].
 	Meta func() ([]byte, error)
 
 	// IfAbsent puts only if there is no such object.
 	IfAbsent bool
-	// IfVersion puts only if the object is of this version: see [Condition].
+	// IfVersion puts only if the object has this version. See [Condition].
 	IfVersion foci.Version
 	// Fence puts only if the object has seen no greater token of this lock: see [Fence].
 	Fence Fence
@@ -49,55 +49,63 @@ func (o *PutOptions) condition() paxos.Condition {
 // Meta returns a function that returns b, for [PutOptions].
 func Meta(b []byte) func() ([]byte, error) { return func() ([]byte, error) { return b, nil } }
 
-// Put makes the bytes of r the content of an object: promise P1. size is the number
-// of bytes to read, or -1 for all. Content over 4 MiB is sent as chunks, at most four
-// at a time.
+// Put replaces the content of an object with size bytes from r, or with all of r if size is -1. At
+// the default level, Put is linearizable with other puts, removes and gets of the same key, and
+// succeeds only after a quorum of groups has fsynced the content. Content over 4 MiB is sent in
+// chunks, at most four at a time.
 //
-// If r is an [os.File], [io.SectionReader], [bytes.Reader] or [strings.Reader], and
-// size is not -1, Put does not buffer the content: it re-reads r for each attempt, so
-// the content must not change until Put returns. Wrap any other [io.ReaderAt] in an
-// io.SectionReader. Other readers are read once.
+// If r is an [os.File], [io.SectionReader], [bytes.Reader] or [strings.Reader], and size is not -1,
+// Put does not buffer the content. It re-reads r for each attempt, so the content must not change
+// until Put returns. Wrap any other [io.ReaderAt] in an io.SectionReader. Other readers are read
+// once.
 //
-// With a condition in o, of all puts that overlap and have the same condition at most one
-// succeeds. Put fails with PreconditionFailed when the condition is not met: then it has
-// changed nothing, and the cause is a [foci.Found] that says what is there. It needs the right
-// to read, too.
+// If o has a condition, at most one of several concurrent puts with that condition succeeds. A
+// conditional put also requires the right to read.
 //
-// Put fails with OutcomeUnknown when it may have been applied, or may still be; with
-// Invalid or TooLarge when an argument breaks a rule; with Busy when too many
-// operations are pending.
+// Put fails with:
+//   - OutcomeUnknown if the put may have been applied, or may still be. After any other error, the
+//     object is unchanged.
+//   - PreconditionFailed if the condition is not met. The cause is a [foci.Found] that describes
+//     the object, or a [foci.Fenced] for a stale fencing token.
+//   - NoQuorum if too few groups respond.
+//   - Invalid or TooLarge if an argument is invalid or exceeds a limit.
+//   - Busy if too many operations are pending.
+//   - Denied if the client may not write to the bucket.
 func (s *Session) Put(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions) (Result, error) {
 	return s.write(ctx, &change{op: record.OpPut, name: n, from: r, size: size, meta: o.Meta, when: o.condition()})
 }
 
-// Append adds the bytes of r to the end of an object, or creates the object: promise
-// P1a. It is applied once or, when it fails, not at all; two concurrent appends may
-// be applied in either order. Append reads r, and fails, as Put does.
+// Append adds the bytes of r to the end of an object, and creates the object if necessary. An
+// acknowledged append is never lost, and no append is applied twice. Concurrent appends may be
+// ordered either way, but all readers eventually agree on the order.
+//
+// Append reads r and fails as [Session.Put] does. After OutcomeUnknown the append may have been
+// applied, so calling Append again may add the bytes twice.
 func (s *Session) Append(ctx context.Context, n foci.Name, r io.Reader, size int64) (Result, error) {
 	return s.write(ctx, &change{op: record.OpAppend, name: n, from: r, size: size})
 }
 
-// Remove removes an object and returns the version of its tombstone. Removing an
-// object that does not exist succeeds.
+// Remove removes an object and returns the version of its tombstone. Removing an object that does
+// not exist succeeds. Remove has the same consistency and errors as [Session.Put].
 func (s *Session) Remove(ctx context.Context, n foci.Name) (foci.Version, error) {
 	res, err := s.write(ctx, &change{op: record.OpRemove, name: n})
 	return res.Version, err
 }
 
-// Void takes one version of an object away, and returns the version of the transaction
-// that did so: promise V. Content as of that version is NotFound from then on.
+// Void deletes version v of an object, and returns the version of the transaction that records the
+// deletion. From then on, reading version v fails with NotFound.
 //
-// If it is the current version, the content before it becomes current, under the
-// returned version; without one the object is removed. The current version is the put
-// that the current content begins with, whose appends go with it, or the last append. To
-// void any other version does not change the content; with an older put its appends go.
+// If v is the current version, the previous content becomes current again under the returned
+// version. If there is no previous content, the object is removed. The current version is either
+// the last append or the put that the current content begins with. Voiding any other version does
+// not change the content. Voiding a put, current or older, also deletes its appends.
 //
-// Void fails with NotFound when a quorum has no such version. To void a version twice
-// succeeds, so a Void of unknown outcome may be repeated. It fails with TooLarge when
-// what becomes current is of several records and does not fit one: over 4 MiB, or partly
-// in chunks. A put or void that overlaps with it is ordered before it or after it.
+// Void fails with NotFound if a quorum has no such version. It fails with TooLarge if the content
+// to restore spans several records and does not fit into one, because it exceeds 4 MiB or is partly
+// stored in chunks. Void is idempotent, so it is safe to retry after OutcomeUnknown. A concurrent
+// put or void is ordered either before or after it.
 //
-// It needs the right to read and to write. Earlier programs do not know voids: see
+// Void requires the rights to read and to write. Older releases do not support voids; see
 // docs/operations/upgrade.md.
 func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.Version, error) {
 	if err := n.Validate(); err != nil {
@@ -107,17 +115,19 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 		return foci.Version{}, about("void", n, foci.Errorf(foci.Invalid, "no version is named"))
 	}
 	m := &mutation{s: s, rec: record.Record{Entry: record.Entry{Op: record.OpVoid}, Name: n}, target: v, verb: "void", trace: traceOf(ctx)}
-	m.begin(ctx, foci.MaxPayload) // what becomes current is in memory
+	m.begin(ctx, foci.MaxPayload) // The restored content is held in memory.
 	res, err := m.await(ctx)
 	return res.Version, err
 }
 
-// PutAsync begins a Put and returns when content of at most 4 MiB has been read. It
-// calls done, unless nil, exactly once with the result of the Put, on a goroutine of
-// the client and under no lock: done may be slow and may call the client. At most 64
-// callbacks run at a time. r may be read until done is called. Content over 4 MiB or
-// of unknown size is read on a goroutine of its own; more than 16 such puts at a time
-// are refused with Busy. The end of ctx cancels the put.
+// PutAsync starts a [Session.Put] and returns without waiting for its result. Content of up to 4
+// MiB is read before PutAsync returns. Larger content, and content of unknown size, is read on a
+// separate goroutine; at most 16 such puts run at a time, and further ones fail with Busy. r may be
+// read until done is called. When ctx ends, the put is canceled.
+//
+// If done is not nil, it is called exactly once with the result. It runs on one of the client's
+// goroutines with no lock held, so it may be slow and may call the client. At most 64 callbacks run
+// at a time.
 func (s *Session) PutAsync(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions, done func(Result, error)) *Future[Result] {
 	return s.writeAsync(ctx, &change{op: record.OpPut, name: n, from: r, size: size, meta: o.Meta, when: o.condition()}, done)
 }
@@ -137,7 +147,7 @@ type change struct {
 	op   record.Op
 	name foci.Name
 	from io.Reader              // nil: no content
-	size int64                  // of the content, -1 when only reading will tell
+	size int64                  // size is the content length, or -1 if unknown.
 	meta func() ([]byte, error) // called when the content was read; nil: no metadata
 	when paxos.Condition
 }
@@ -226,7 +236,7 @@ func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	case len(b) > foci.MaxMetaLen:
 		return nil, foci.Errorf(foci.TooLarge, "%d bytes of metadata, at most %d: nothing was stored", len(b), foci.MaxMetaLen)
 	}
-	// Resends to a slow replica may need the bytes after the caller was answered.
+	// Resends to a slow replica may need the bytes after the call has returned.
 	return bytes.Clone(b), nil
 }
 
@@ -263,7 +273,8 @@ func (c *change) read(rec *record.Record) (from source, err error) {
 	case from.again == nil:
 		_, err = io.ReadFull(c.from, rec.Payload)
 	case c.meta != nil:
-		// The hash begins with the metadata, which is known after the last byte only.
+		// The hash covers the metadata first, but the metadata is known only after the content is
+		// read.
 		_, err = io.CopyN(io.Discard, c.from, c.size)
 		c.from = io.NewSectionReader(from.again, 0, c.size)
 	}
@@ -281,7 +292,7 @@ func (c *change) read(rec *record.Record) (from source, err error) {
 	return from, nil
 }
 
-// sealFrom is [record.Record.SealFrom] with memory that is used again.
+// sealFrom calls [record.Record.SealFrom] with a pooled buffer.
 func sealFrom(rec *record.Record, r io.Reader, size int64) error {
 	scratch := buffer.New(64 << 10)
 	defer scratch.Free()

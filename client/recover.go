@@ -9,30 +9,34 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// LayoutEvent is a change of the layout that was asked for, or that a node had to make.
+// LayoutEvent is an entry in the layout history: a change that an administrator requested or a node
+// made automatically.
 type LayoutEvent struct {
 	Epoch   foci.Epoch `json:"epoch"`
-	Lineage int        `json:"lineage"` // how many recoveries there were before
+	Lineage int        `json:"lineage"` // number of layout recoveries before this change
 	Time    time.Time  `json:"time"`
-	Why     string     `json:"why"` // the command, or what had happened
+	Why     string     `json:"why"` // the command or event that caused the change
 }
 
-// Recovery is what [Client.RecoverLayout] does.
+// Recovery describes the result of [Client.RecoverLayout].
 type Recovery struct {
-	Epoch   foci.Epoch `json:"epoch"` // of the layout that the new keepers begin with
-	From    string     `json:"from"`  // the node that it comes from
-	Base    foci.Epoch `json:"base"`  // of that node's layout
+	Epoch   foci.Epoch `json:"epoch"` // epoch of the layout that the new keepers start with
+	From    string     `json:"from"`  // the node whose layout is used
+	Base    foci.Epoch `json:"base"`  // epoch of that node's layout
 	Keepers []string   `json:"keepers"`
-	Silent  []string   `json:"silent"` // nodes that did not answer: what only they know of the layout is given up
+	Silent  []string   `json:"silent"` // nodes that did not respond; layout changes that only they know are lost
 }
 
 // recoveredSoon is how long a client waits for the first layout after a recovery.
 const recoveredSoon = 10 * time.Second
 
-// RecoverLayout lets other nodes decide on the layout, after a majority of the keepers was
-// lost for ever. They begin with the layout of the node from, or of any if that is zero; then
-// all nodes that answer must agree. With plan it only says what it would do. It fails with
-// Denied while the keepers work.
+// RecoverLayout appoints new keepers after a majority of the keepers is permanently lost. The new
+// keepers start with the layout of the node from. If from is zero, any node's layout is used, and
+// all nodes that respond must agree on it. If plan is set, RecoverLayout only reports what it would
+// do. why is recorded in the layout history.
+//
+// RecoverLayout fails with Denied while the current keepers work. If it fails with OutcomeUnknown,
+// check the layout history before you retry.
 func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool, why string) (*Recovery, error) {
 	q := &status.ChangeRequest{Recover: &status.Recover{Chosen: !from.IsZero()}, Why: why}
 	var done *status.Change
@@ -47,7 +51,8 @@ func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool,
 		err = ask(from)
 	}
 	if err == nil && !plan && done.Recovery != nil {
-		// Only this node: if its answer is lost, another one would begin a second lineage.
+		// Do not fail over: if this node's response is lost, another node would start a second
+		// lineage.
 		done, err = c.peer.ChangeLayout(ctx, done.Recovery.From, q, false)
 		if err != nil && !peer.Answered(err) && !foci.KindOf(err).NotApplied() {
 			err = &foci.Error{
@@ -62,7 +67,7 @@ func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool,
 	if done.Recovery == nil {
 		return nil, foci.Errorf(foci.Protocol, "the node does not know how to recover the keepers: upgrade it")
 	}
-	if !plan { // else this client's next requests would be of the layout before
+	if !plan { // Without this wait, the client's next requests would use the old layout.
 		if err := c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+recoveredSoon); err != nil {
 			return nil, foci.Errorf(foci.OutcomeUnknown, "the keepers were recovered, but this client does not hear of it: %w", err)
 		}

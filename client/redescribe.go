@@ -7,9 +7,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Redescribe stores the opened content under the object's name again, with other metadata:
-// promise P1, as with Put. Content in chunks is not copied, unless there are appends: the new
-// version names the same chunks. A put since the object was opened is replaced.
+// Redescribe writes the opened content back to the same key with new metadata. It has the same
+// consistency and errors as [Session.Put]. Chunked content without appends is not copied; the new
+// version references the same chunks. Unless options has a condition, Redescribe overwrites any put
+// made since the object was opened.
 func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, error) {
 	head, err := o.head(ctx)
 	if err != nil {
@@ -24,7 +25,8 @@ func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, er
 	return res, about("put", o.info.Name, err)
 }
 
-// head names the chunks of the content; nil if the content is not one record with chunks.
+// head returns the list of the content's chunks, or nil unless the content is a single chunked
+// record.
 func (o *Object) head(ctx context.Context) (record.Head, error) {
 	if err := o.closed(); err != nil || o.found.Inline || o.info.Appends > 0 || o.info.Size == 0 {
 		return nil, err

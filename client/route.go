@@ -38,11 +38,11 @@ type RouteAddr struct {
 // TableStatus is the health of the path to a node by one route table.
 type TableStatus struct {
 	Table foci.Table    `json:"table"`
-	State string        `json:"state"`         // healthy, returning (healthy again, for a short time), failed, or unknown
-	Why   string        `json:"why,omitempty"` // it is not healthy
-	RTT   time.Duration `json:"rtt_ns"`        // of pings, smoothed; 0: none was answered
+	State string        `json:"state"`         // healthy, returning (recently recovered), failed or unknown
+	Why   string        `json:"why,omitempty"` // why the path is not healthy
+	RTT   time.Duration `json:"rtt_ns"`        // smoothed ping time; 0 if no ping was answered
 	Loss  float64       `json:"loss"`          // share of the last pings that were answered late or not at all
-	Heard time.Duration `json:"heard_ns"`      // since the last answer; 0: there was none
+	Heard time.Duration `json:"heard_ns"`      // time since the last response; 0 if there was none
 }
 
 // ClassTable is the route table that a class takes now.
@@ -90,7 +90,7 @@ func (r *Route) keeps(t foci.Table) bool {
 func (c *Client) links() map[foci.NodeID]*LinkStatus {
 	own, err := recode[MeshStatus](c.peer.Mesh())
 	if err != nil {
-		return nil // it is our own JSON
+		return nil // This process produced the JSON, so decoding should not fail.
 	}
 	links := make(map[foci.NodeID]*LinkStatus, len(own.Links))
 	for i := range own.Links {
@@ -102,8 +102,8 @@ func (c *Client) links() map[foci.NodeID]*LinkStatus {
 // measureTime bounds Measure: a ping is sent as soon as a path is open.
 const measureTime = time.Second
 
-// Measure waits until a ping was answered on each path of this client, or a second has
-// passed: a client that has just been made knows no round trips yet.
+// Measure waits until a ping has been answered on each of the client's paths, for at most one
+// second. Call it on a new client, which has no round-trip times yet.
 func (c *Client) Measure(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
@@ -129,7 +129,8 @@ func (c *Client) measured() bool {
 	return true
 }
 
-// OwnerPath is an owner of an object, and the path that requests for it take now.
+// OwnerPath is a node that stores a replica of an object, with the path that requests to it
+// currently take.
 type OwnerPath struct {
 	Group foci.Group `json:"group"`
 	Node  string     `json:"node"`
@@ -177,25 +178,25 @@ func (c *Client) ownerPath(snap *layout.Snapshot, links map[foci.NodeID]*LinkSta
 	return o
 }
 
-// PathsStatus is how a process is set to reach the nodes, and what came of an attempt to
-// reach each of their addresses in the route tables that it uses.
+// PathsStatus has a process's route table settings, and the results of probing every node address
+// in those tables.
 type PathsStatus struct {
-	Tables  []foci.Table                `json:"tables"`            // that it uses
+	Tables  []foci.Table                `json:"tables"`            // the tables that the process uses
 	Classes map[foci.Class][]foci.Table `json:"classes,omitempty"` // the tables that classes are set to prefer, best first
 	Probes  []PathProbe                 `json:"probes"`
 }
 
-// PathProbe is what came of an attempt to reach an address of a node.
+// PathProbe is the result of probing one address of a node.
 type PathProbe struct {
 	Node  foci.NodeID `json:"node"`
 	Addr  string      `json:"addr"`
 	Table foci.Table  `json:"table"`
-	Error string      `json:"error,omitempty"` // why the node does not answer there; empty: it does
-	Long  string      `json:"long,omitempty"`  // why large packets seem to be lost on the way; empty: they are not
+	Error string      `json:"error,omitempty"` // why the probe failed; empty on success
+	Long  string      `json:"long,omitempty"`  // evidence that the path drops large packets; otherwise empty
 }
 
-// ProbePaths has this client and every node try all addresses of the nodes. It takes seconds
-// when one does not answer.
+// ProbePaths makes this client and every node probe all node addresses. It takes several seconds if
+// an address does not respond.
 func (c *Client) ProbePaths(ctx context.Context) ([]ProcessStatus[PathsStatus], error) {
 	own := make(chan status.Paths, 1)
 	go func() { own <- c.peer.ProbePaths() }()

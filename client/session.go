@@ -30,17 +30,16 @@ const (
 	AskAll
 )
 
-// SessionOptions are the settings of a session. A zero field inherits: in
-// [Session.With] from the session, in [Client.Session] from the client's Config. So
-// does a level or mode that is not defined.
+// SessionOptions are the settings of a session. A zero field, or an undefined level or mode,
+// inherits its value: from the session in [Session.With], and from the client's Config in
+// [Client.Session].
 type SessionOptions struct {
-	// Ack is how many groups must store a write before it succeeds. Default:
-	// foci.Quorum. foci.One is outside of promise P1: the write may be lost with one
-	// node.
+	// Ack is how many groups must store a write before it succeeds. The default is foci.Quorum.
+	// With foci.One, writes are not linearizable and may be lost if a single node fails.
 	Ack foci.Level
-	// Read is how many groups must vote before a read or a page of a list succeeds.
-	// Default: foci.Quorum. foci.One is outside of promise P1: a read may return
-	// overwritten content.
+	// Read is how many groups must respond before a read or a page of a listing succeeds. The
+	// default is foci.Quorum. With foci.One, reads are not linearizable and may return stale
+	// content.
 	Read foci.Level
 	// Ask says which groups are asked first. Default: AskNearest.
 	Ask AskMode
@@ -57,10 +56,10 @@ type SessionOptions struct {
 	Resends int
 }
 
-// Session orders operations: its changes of one key run one at a time, in the order of
-// the calls. Nothing else is ordered. Callers that change one key by [Session.Update] or under a
-// condition should share a session: with sessions of their own they get in each other's way. It is
-// safe for concurrent use and needs no closing.
+// Session runs operations with a set of options. It applies its writes to the same key one at a
+// time, in call order, and orders nothing else. Goroutines that update the same key with
+// [Session.Update] or a condition should share a session, so that they queue instead of
+// conflicting. A Session is safe for concurrent use and need not be closed.
 type Session struct {
 	client *Client
 	opts   SessionOptions
@@ -75,8 +74,9 @@ func (c *Client) Session(o SessionOptions) *Session {
 	return (&Session{client: c, opts: c.defaults, turns: newTurns(), fixedTimeout: c.fixedTimeout}).With(o)
 }
 
-// With returns the same session with other settings, for single calls. A zero field of
-// o keeps the setting. Changes of both are ordered together.
+// With returns a view of the session with different options, for example for a single call. Zero
+// fields of o keep their current values. Writes through the view and through s share one per-key
+// order.
 //
 //	s.With(client.SessionOptions{Timeout: time.Second, Resends: client.Off}).Put(…)
 func (s *Session) With(o SessionOptions) *Session {
@@ -177,8 +177,8 @@ func (s *Session) configBy(n foci.Name, id foci.ID, level foci.Level, deadline t
 	return cfg, err
 }
 
-// about adds operation and object to err. With op "" it adds nothing, because the
-// larger operation will.
+// about annotates err with the operation and the object's name. If op is "", about returns err
+// unchanged and leaves that to the enclosing operation.
 func about(op string, n foci.Name, err error) error {
 	if err == nil || op == "" {
 		return err

@@ -12,12 +12,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// snapshot is an object as an update knows it.
+// snapshot is the state of an object that an update read or wrote.
 type snapshot struct {
 	info    Info
 	content []byte          // nil: there is no such object
-	is      paxos.Condition // met until the object is changed
-	at      time.Duration   // the object was so at this time, or later
+	is      paxos.Condition // is holds until the object changes.
+	at      time.Duration   // at is a lower bound for the time at which the snapshot was current.
 }
 
 // snapshot reads an object, which may be missing.
@@ -47,8 +47,8 @@ func (s *Session) snapshot(ctx context.Context, n foci.Name) (*snapshot, error) 
 	return now, err
 }
 
-// unchanged is the condition that content with appends is the same: no version says that. Nothing must have been
-// read yet.
+// unchanged returns the condition that content with appends has not changed, which a version alone
+// cannot express. It must be called before the first read from r.
 func (r *Reader) unchanged() (paxos.Condition, error) {
 	var base *record.Entry
 	var meta []byte
@@ -60,7 +60,8 @@ func (r *Reader) unchanged() (paxos.Condition, error) {
 	return paxos.Condition{Is: &is}, err
 }
 
-// ofContent are the fields of the metadata of S3 that are about the content, not the object.
+// ofContent lists the S3 metadata fields that describe the content and become stale when it
+// changes.
 var ofContent = []string{"size", "md5", "checksum", "sum", "etag", "parts", "upload", "version", "written", "written_for", "long_key"}
 
 // inherited is the metadata that new content takes over from the old one.
@@ -76,18 +77,18 @@ func inherited(meta []byte) []byte {
 	return rest
 }
 
-// snapshots are what the client's last updates have stored, so that the next ones need not read it. Each
-// goes to one update alone.
+// snapshots caches the content that the client's recent updates wrote, so that the next update can
+// skip its read. Each entry is used by at most one update.
 type snapshots struct {
 	mu   sync.Mutex // guards the fields below
 	all  map[foci.Name]*snapshot
-	size int // of all
+	size int // size is the total size of all, in bytes.
 }
 
 const (
-	maxSnapshots = 4 << 20 // bytes that they take in memory
-	// maxAge is for how long a snapshot is used: as long as a change may follow the client's last one in one
-	// round trip. Later others have more likely changed the object.
+	maxSnapshots = 4 << 20 // maxSnapshots limits the cache, in bytes.
+	// maxAge is how long a snapshot stays usable. It matches the time within which a client's next
+	// write can take a single round trip. An older snapshot is more likely to be stale.
 	maxAge = 5 * time.Second
 )
 
@@ -106,7 +107,7 @@ func (s *snapshots) take(n foci.Name, now time.Duration) *snapshot {
 	return last
 }
 
-// keep keeps a snapshot, in place of others if there are too many.
+// keep caches a snapshot, and evicts arbitrary entries if the cache is full.
 func (s *snapshots) keep(next *snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,10 +17,10 @@ import (
 type NodeStatus struct {
 	ID    foci.NodeID `json:"id"`
 	Name  string      `json:"name"`
-	Role  foci.Role   `json:"role"` // as the node reports it, or as other nodes have told
+	Role  foci.Role   `json:"role"` // as reported by the node or by its peers
 	Up    bool        `json:"up"`
 	Error string      `json:"error,omitempty"` // why there is no report
-	Lost  time.Time   `json:"lost,omitzero"`   // when other nodes lost the node; zero: it is up, or they do not know
+	Lost  time.Time   `json:"lost,omitzero"`   // when the other nodes lost contact; zero if up or unknown
 	Addrs []string    `json:"addrs"`
 	// Groups are the groups of its backends in the layout.
 	Groups []foci.Group `json:"groups"`
@@ -35,24 +35,24 @@ type NodeReport struct {
 	Role        foci.Role        `json:"role"`
 	Epoch       foci.Epoch       `json:"epoch"`
 	Uptime      time.Duration    `json:"uptime_ns"`
-	Processor   time.Duration    `json:"processor_ns,omitempty"`   // processor time of the process since its start; 0: unknown
+	Processor   time.Duration    `json:"processor_ns,omitempty"`   // CPU time since the process started; 0: unknown
 	Resident    uint64           `json:"resident_bytes,omitempty"` // resident memory of the process; 0: unknown
-	OpenFiles   uint64           `json:"open_files,omitempty"`     // and sockets, of the process; 0: unknown
-	MaxFiles    uint64           `json:"max_files,omitempty"`      // that it may have open; 0: unknown
+	OpenFiles   uint64           `json:"open_files,omitempty"`     // open files and sockets; 0: unknown
+	MaxFiles    uint64           `json:"max_files,omitempty"`      // limit on open files; 0: unknown
 	Protocols   Protocols        `json:"protocols"`                // supported versions
 	Addrs       []string         `json:"addrs"`
 	Backends    []BackendReport  `json:"backends"`
-	Moves       []MoveReport     `json:"moves,omitempty"`           // to its backends
-	Freed       uint64           `json:"freed,omitempty"`           // chunks that no object names any more, since its start; each is freed by one node
-	Destroyed   uint64           `json:"destroyed,omitempty"`       // tombstones, likewise
+	Moves       []MoveReport     `json:"moves,omitempty"`           // range transfers to the node's backends
+	Freed       uint64           `json:"freed,omitempty"`           // unreferenced chunks freed since the start; each chunk is counted by one node
+	Destroyed   uint64           `json:"destroyed,omitempty"`       // tombstones purged since the start, counted the same way
 	Build       string           `json:"build,omitempty"`           // version of its binary
-	Certificate time.Time        `json:"certificate_ends,omitzero"` // when its own certificate does; zero: it has none
+	Certificate time.Time        `json:"certificate_ends,omitzero"` // expiry of the node's certificate; zero if it has none
 	DenyError   string           `json:"deny_error,omitempty"`      // DenyError says why the deny file is not in force, or is empty.
 	Served      []ServedClass    `json:"served,omitempty"`          // requests of peers that it has answered, by class
-	NotVoting   string           `json:"not_voting,omitempty"`      // why the node answers no version queries and stores nothing; empty: it does
-	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public: secrets that are sealed for it are opened with the cluster key
+	NotVoting   string           `json:"not_voting,omitempty"`      // why the node is out of quorum (serves no version queries or writes); otherwise empty
+	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public key for sealing secrets that the cluster key can open
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
-	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // its clock minus the other nodes' clocks; 0: they agree, as far as is known
+	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 }
 
 // Protocols is a range of versions of the protocol. The zero value, of nodes that
@@ -83,55 +83,56 @@ type BackendReport struct {
 
 	Damaged    uint64  `json:"damaged"`          // records found to be damaged
 	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0: none has
-	ScrubPart  float64 `json:"scrub_part"`       // of the scrub under way: how much of the log was read; 0 to 1
-	ScrubLate  bool    `json:"scrub_late"`       // the limit of the scrub's rate is too low for its period
-	IndexWrong string  `json:"index_wrong"`      // how a scrub found index and log to differ; empty: it did not
-	LiveSum    string  `json:"live_sum"`         // digest sum of all objects but lone tombstones; empty: not complete yet
+	ScrubPart  float64 `json:"scrub_part"`       // progress of the running scrub, 0 to 1
+	ScrubLate  bool    `json:"scrub_late"`       // the scrub's rate limit is too low to finish within its period
+	IndexWrong string  `json:"index_wrong"`      // mismatch between index and log that a scrub found; otherwise empty
+	LiveSum    string  `json:"live_sum"`         // digest sum of all objects except lone tombstones; empty until computed
 	AllSum     string  `json:"all_sum"`          // digest sum of all objects
 
-	Free      uint64 `json:"free_bytes"`   // bytes on the disk; 0: unknown, or full
-	LogBytes  uint64 `json:"log_bytes"`    // of all segments
-	LiveBytes uint64 `json:"live_bytes"`   // of these: content of objects; the rest is history and garbage
+	Free      uint64 `json:"free_bytes"`   // free disk space; 0: unknown or full
+	LogBytes  uint64 `json:"log_bytes"`    // total size of all segments
+	LiveBytes uint64 `json:"live_bytes"`   // current content within LogBytes; the rest is history and garbage
 	Compacts  uint64 `json:"compacts"`     // number of the segment that is being compacted; 0: none
 	Paused    string `json:"paused"`       // why compaction is slow; empty: it is not
-	Copied    uint64 `json:"copied_bytes"` // bytes that compaction has written again, since the start
-	Freed     uint64 `json:"freed_bytes"`  // bytes of the segments that it has removed, since the start
-	Dropped   uint64 `json:"dropped"`      // records of history that it has dropped, since the start
-	Left      int    `json:"left"`         // segments that it cannot compact, because something of them cannot be read
+	Copied    uint64 `json:"copied_bytes"` // bytes rewritten by compaction since the start
+	Freed     uint64 `json:"freed_bytes"`  // bytes of segments that compaction removed since the start
+	Dropped   uint64 `json:"dropped"`      // history records that compaction dropped since the start
+	Left      int    `json:"left"`         // segments that cannot be compacted because they are partly unreadable
 
 	// KeepsHistory reports that the backend keeps all history: it holds data of a release that
 	// kept every version, and [retention] is not set on its node.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 
-	Syncs Latencies `json:"syncs"` // of the fsync of each commit batch
+	Syncs Latencies `json:"syncs"` // fsync latency of commit batches
 }
 
-// ScrubReport is the scrub of one backend: whether all its records are what was stored.
+// ScrubReport is the scrub status of one backend. A scrub reads all records and verifies their
+// checksums.
 type ScrubReport struct {
 	Backend foci.BackendID `json:"backend"`
 	Group   foci.Group     `json:"group"`
 	Dir     string         `json:"dir"`
-	Error   string         `json:"error,omitempty"` // why it does not scrub; empty: it does
+	Error   string         `json:"error,omitempty"` // why the backend is not scrubbed; otherwise empty
 
 	Pass    uint64    `json:"pass"`              // number of the pass under way, or of the last one; 0: there was none
 	Phase   string    `json:"phase"`             // idle, log or index: what is read now
-	Asked   bool      `json:"asked"`             // a pass was asked for, and has not ended
-	Began   time.Time `json:"began,omitzero"`    // when the pass did
-	Ended   time.Time `json:"ended,omitzero"`    // when the last whole pass did; zero: there was none
-	Next    time.Time `json:"next,omitzero"`     // when the next pass begins by itself; zero: one is under way, or never
-	Done    int64     `json:"done_bytes"`        // of the log: read by the pass
-	Total   int64     `json:"total_bytes"`       // of the log when the pass began
-	Records uint64    `json:"records"`           // verified by the pass
-	Found   uint64    `json:"found"`             // of these: bad
-	Limit   int64     `json:"limit_bytes_per_s"` // of what it reads
-	Late    bool      `json:"late"`              // the limit is too low for the period
+	Asked   bool      `json:"asked"`             // a requested pass has not finished
+	Began   time.Time `json:"began,omitzero"`    // start of the pass
+	Ended   time.Time `json:"ended,omitzero"`    // end of the last complete pass; zero if there was none
+	Next    time.Time `json:"next,omitzero"`     // start of the next scheduled pass; zero if one is running or none is scheduled
+	Done    int64     `json:"done_bytes"`        // log bytes that the pass has read
+	Total   int64     `json:"total_bytes"`       // size of the log when the pass started
+	Records uint64    `json:"records"`           // records that the pass has verified
+	Found   uint64    `json:"found"`             // bad records that the pass has found
+	Limit   int64     `json:"limit_bytes_per_s"` // read rate limit
+	Late    bool      `json:"late"`              // Limit is too low to finish within the scrub period
 
 	IndexWrong string      `json:"index_wrong,omitempty"` // how index and log differ; the next start rebuilds the index
 	Bad        []BadRecord `json:"bad"`                   // the known bad records
-	MoreBad    uint64      `json:"more_bad,omitempty"`    // that are not listed
+	MoreBad    uint64      `json:"more_bad,omitempty"`    // number of bad records that Bad omits
 }
 
-// BadRecord is a record that answers Corrupt.
+// BadRecord is a damaged record. Reading it fails with Corrupt.
 type BadRecord struct {
 	Segment uint64    `json:"segment"`
 	Offset  uint32    `json:"offset"`            // 0: the whole segment
@@ -140,30 +141,30 @@ type BadRecord struct {
 	Seen    time.Time `json:"seen"`              // when it was first found
 }
 
-// CompactionReport is the compaction of one backend: how it gives back the space of what was replaced.
+// CompactionReport is the compaction status of one backend. Compaction reclaims the space of
+// replaced content.
 type CompactionReport struct {
 	Backend foci.BackendID `json:"backend"`
 	Group   foci.Group     `json:"group"`
 	Dir     string         `json:"dir"`
-	Error   string         `json:"error,omitempty"` // why it does not compact; empty: it does
+	Error   string         `json:"error,omitempty"` // why the backend is not compacted; otherwise empty
 
-	Asked    bool      `json:"asked"`            // it was asked for, and has not ended
-	Ended    time.Time `json:"ended,omitzero"`   // when the last one that was asked for did; zero: none since the start of the node
-	Segment  uint64    `json:"segment"`          // that is compacted now; 0: none
+	Asked    bool      `json:"asked"`            // a requested compaction has not finished
+	Ended    time.Time `json:"ended,omitzero"`   // end of the last requested compaction; zero if none since the node started
+	Segment  uint64    `json:"segment"`          // the segment being compacted; 0: none
 	Paused   string    `json:"paused,omitempty"` // why it is slow; empty: it is not
 	Segments int       `json:"segments"`         // files of the log
-	Log      uint64    `json:"log_bytes"`        // of these
+	Log      uint64    `json:"log_bytes"`        // total size of the segments
 	Live     uint64    `json:"live_bytes"`       // content of objects; the rest is history and garbage
-	Copied   uint64    `json:"copied_bytes"`     // written again since the start of the node
-	Freed    uint64    `json:"freed_bytes"`      // of segments that were removed since then
-	Removed  uint64    `json:"removed"`          // segments, since then
-	Dropped  uint64    `json:"dropped"`          // records of history, since then
-	Left     int       `json:"left"`             // segments that cannot be compacted, because something of them cannot be read
-	Why      string    `json:"why,omitempty"`    // about one of these
+	Copied   uint64    `json:"copied_bytes"`     // bytes rewritten since the node started
+	Freed    uint64    `json:"freed_bytes"`      // bytes of segments removed since the node started
+	Removed  uint64    `json:"removed"`          // segments removed since the node started
+	Dropped  uint64    `json:"dropped"`          // history records dropped since the node started
+	Left     int       `json:"left"`             // segments that cannot be compacted because they are partly unreadable
+	Why      string    `json:"why,omitempty"`    // the error of one such segment
 }
 
-// ComparisonReport is how the replicas of one backend compare with those of a backend of
-// another group (anti-entropy).
+// ComparisonReport is the anti-entropy status of a pair of backends in different groups.
 type ComparisonReport struct {
 	Backend   foci.BackendID `json:"backend"`
 	Group     foci.Group     `json:"group"`
@@ -171,12 +172,12 @@ type ComparisonReport struct {
 	WithGroup foci.Group     `json:"with_group"`
 	WithNode  string         `json:"with_node"`
 
-	Asked    bool      `json:"asked"`           // a comparison was asked for, and has not ended
-	Ended    time.Time `json:"ended,omitzero"`  // when the last comparison did, or failed; zero: there was none since the start
-	Equal    time.Time `json:"equal,omitzero"`  // when nothing differed for longer than a write takes; zero: not since the start
-	Differ   int       `json:"differ"`          // objects that differed in the last comparison for longer than that
-	More     bool      `json:"more"`            // there were more than those
-	Repaired uint64    `json:"repaired"`        // objects, since the start
+	Asked    bool      `json:"asked"`           // a requested comparison has not finished
+	Ended    time.Time `json:"ended,omitzero"`  // when the last comparison finished or failed; zero if none since the start
+	Equal    time.Time `json:"equal,omitzero"`  // when the pair was last in sync, apart from writes in flight; zero if not since the start
+	Differ   int       `json:"differ"`          // objects that differed in the last comparison, apart from writes in flight
+	More     bool      `json:"more"`            // more objects differed than Differ counts
+	Repaired uint64    `json:"repaired"`        // objects repaired since the start
 	Error    string    `json:"error,omitempty"` // why the last comparison, or one of its repairs, failed
 }
 
@@ -193,8 +194,8 @@ func (c *Client) NodeStates(ctx context.Context) iter.Seq[NodeStatus] {
 	}
 }
 
-// Nodes returns what NodeStates yields, in the order of the layout, with what others know of
-// the nodes that do not answer.
+// Nodes returns the status of every node, in layout order. For a node that does not respond, it
+// adds when and why the other nodes lost contact.
 func (c *Client) Nodes(ctx context.Context) ([]NodeStatus, error) {
 	snap := c.layout.Load()
 	all := make([]NodeStatus, len(snap.Nodes))
@@ -205,8 +206,8 @@ func (c *Client) Nodes(ctx context.Context) ([]NodeStatus, error) {
 	return all, ctx.Err()
 }
 
-// Guests returns the members that are not in the layout: node clients, as gateways are, and
-// nodes that wait to be added.
+// Guests returns the members of the mesh that are not in the layout: node clients, such as
+// gateways, and nodes that are waiting to be added.
 func (c *Client) Guests(ctx context.Context) ([]NodeStatus, error) {
 	snap := c.layout.Load()
 	var nodes []layout.Node
@@ -261,21 +262,21 @@ func (c *Client) Txns(ctx context.Context) ([]ProcessStatus[TxnStatus], error) {
 	return processes[TxnStatus](ctx, c, status.AskTxns, c.peer.Txns())
 }
 
-// Scrubs reports the scrubs of every node: whether all records are what was stored.
-// With start it asks each to begin one now, which needs the right of an administrator.
+// Scrubs returns the scrub status of every node. If start is set, each node also starts a scrub,
+// which requires administrator rights.
 func (c *Client) Scrubs(ctx context.Context, start bool) ([]ProcessStatus[[]ScrubReport], error) {
 	return tasks[ScrubReport](ctx, c, status.AskScrub, start)
 }
 
-// Compactions reports the compactions of every node. With start it asks each to compact
-// what it stores now, which needs the right of an administrator.
+// Compactions returns the compaction status of every node. If start is set, each node also starts a
+// compaction, which requires administrator rights.
 func (c *Client) Compactions(ctx context.Context, start bool) ([]ProcessStatus[[]CompactionReport], error) {
 	return tasks[CompactionReport](ctx, c, status.AskCompact, start)
 }
 
-// Comparisons reports how the replicas of every node compare with those of other groups.
-// Each pair of backends is reported by one of the two nodes. With start it asks each node
-// to compare now, and to repair what differs, which needs the right of an administrator.
+// Comparisons returns the anti-entropy status of every node. Each pair of backends is reported by
+// one of its two nodes. If start is set, each node also compares its replicas and repairs any
+// differences, which requires administrator rights.
 func (c *Client) Comparisons(ctx context.Context, start bool) ([]ProcessStatus[[]ComparisonReport], error) {
 	return tasks[ComparisonReport](ctx, c, status.AskRepair, start)
 }
@@ -353,7 +354,7 @@ func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []l
 	}
 }
 
-// named has an error call nodes by their names in the layout.
+// named replaces the node IDs in an error text with the nodes' names in the layout.
 func named(snap *layout.Snapshot, text string) string {
 	for i := range snap.Nodes {
 		name, id := "node "+snap.Nodes[i].Name, snap.Nodes[i].ID.Short()
@@ -362,7 +363,8 @@ func named(snap *layout.Snapshot, text string) string {
 	return text
 }
 
-// nameIn is the name of a node in the layout; empty: the layout does not have it.
+// nameIn returns a node's name in the layout, or its short ID if the layout does not list it. It
+// returns "" for the zero ID.
 func nameIn(snap *layout.Snapshot, id foci.NodeID) string {
 	if n := snap.Node(id); n != nil {
 		return n.Name

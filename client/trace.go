@@ -12,9 +12,9 @@ import (
 
 type traceKey struct{}
 
-// WithTrace returns a context whose operations have the given trace id. With
-// [foci.TraceID.Note] all processes that take part in an operation record every step
-// of it, for [Client.Trace]. [foci.TraceParent] has the id of a span that another program has begun.
+// WithTrace returns a context whose operations carry the given trace ID. If the ID comes from
+// [foci.TraceID.Note], every process records each step of these operations, and [Client.Trace]
+// returns the steps. To join another program's trace, use [foci.TraceParent.ID].
 func WithTrace(ctx context.Context, id foci.TraceID) context.Context {
 	return context.WithValue(ctx, traceKey{}, id)
 }
@@ -59,12 +59,12 @@ func (c *Client) Trace(ctx context.Context, id foci.TraceID) ([]TraceStep, error
 	return all, err
 }
 
-// TxnStatus are the transactions of a process: those pending, and counters.
+// TxnStatus has the pending transactions and the transaction counters of a process.
 type TxnStatus struct {
 	Counters TxnCounters  `json:"counters"`
 	Pending  []PendingTxn `json:"pending"` // the oldest ones
 	More     int          `json:"more"`    // pending ones that are not shown
-	Bytes    int64        `json:"bytes"`   // of payload held by pending ones
+	Bytes    int64        `json:"bytes"`   // payload bytes held by pending transactions
 	Hints    int          `json:"hints"`   // pending hints of a node (hinted handoff)
 
 	Served []ServedClass `json:"served,omitempty"` // requests of peers that it has answered, by class
@@ -75,19 +75,20 @@ type TxnCounters struct {
 	Submitted   uint64 `json:"submitted"`
 	Refused     uint64 `json:"refused"`     // because too many were pending
 	Transmitted uint64 `json:"transmitted"` // requests, the resent ones included
-	Asked       uint64 `json:"asked"`       // queries, before a body is resent, whether it has arrived
+	Asked       uint64 `json:"asked"`       // queries that check whether a body has arrived before it is resent
 	Resent      uint64 `json:"resent"`      // attempts after the first
 	Stalls      uint64 `json:"stalls"`
 	Backoffs    uint64 `json:"backoffs"` // waits after Busy and the like
-	Parked      uint64 `json:"parked"`   // because the peer was unreachable
+	Parked      uint64 `json:"parked"`   // requests put on hold because the peer was unreachable
 	Unparked    uint64 `json:"unparked"` // sent because the peer was reachable again
 	Done        uint64 `json:"done"`
 	Failed      uint64 `json:"failed"`
-	Expired     uint64 `json:"expired"` // of the failed: by deadline
+	Expired     uint64 `json:"expired"` // failures that were caused by the deadline
 	Late        uint64 `json:"late"`    // answers after the end of their transaction
 }
 
-// PendingTxn is a pending leg: the request of a transaction or query to one replica.
+// PendingTxn is a pending request from a transaction or query to one replica. Leg identifies that
+// replica request.
 type PendingTxn struct {
 	Leg      uint64        `json:"leg"`
 	Peer     foci.NodeID   `json:"peer"`

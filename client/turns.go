@@ -20,9 +20,10 @@ type turns struct {
 	transfers map[foci.Name]transfers // transfers has an entry for each busy key that has had a long write.
 }
 
-// turn is what waits for the turn of a key: a mutation, or the caller of [Session.Update].
+// turn is an entry in a key's write queue: a mutation, or a caller of [Session.Update].
 type turn interface {
-	// start begins the change. It returns false if that has ended already, so that the next one starts.
+	// start starts the write. It returns false if the write has already ended, so that the next
+	// write can start.
 	start() bool
 }
 

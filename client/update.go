@@ -13,30 +13,32 @@ import (
 
 // UpdateOptions are the options of an update; the zero value has none.
 type UpdateOptions struct {
-	// Fence updates only if the object has seen no greater token of this lock: see [Fence]. With [Strict]
-	// an object that is updated again and again takes one round trip each time instead of two.
+	// Fence updates only if the object has seen no greater token of this lock. See [Fence]. With
+	// [Strict], repeated updates of an object take one round trip each instead of two.
 	Fence Fence
 }
 
-// Update replaces the content of an object by what change makes of it. Reading, changing and writing
-// are one step, also when other clients change the object meanwhile (promise Cs).
+// Update atomically replaces the content of an object with the result of change. It reads the
+// object, calls change, and writes the result with a compare-and-set, so no concurrent write is
+// overwritten unseen. It requires the rights to read and to write.
 //
-// change gets the content, whose bytes it may modify, and returns the new one; both have at most 4 MiB, or
-// Update fails with TooLarge. If there is no such object, old is nil and the Version of info is zero. The metadata
-// stays, but for checksums of the old content that S3 has there, unless change sets info.Meta. If change
-// fails nothing is written, and Update returns the error as it is.
+// change receives the old content, which it may modify, and returns the new content. If the object
+// does not exist, old is nil and info.Version is zero. Unless change sets info.Meta, the object
+// keeps its metadata, except for the S3 checksums of the old content. If change returns an error,
+// Update writes nothing and returns that error unchanged.
 //
-// When another session was first, change is called again on what that has left, until ctx ends: it must have
-// no effect that matters when its result is not written. The timeout of the session limits the wait
-// for the turn, each read and each write, but not change.
+// If another session writes first, Update calls change again with the newer content, until ctx
+// ends. change must therefore be safe to call several times. The session's timeout applies
+// separately to the wait for earlier writes to the key, to each read and to each write. It does not
+// apply to change.
 //
-// Callers of one session take turns, in the order of their calls, and other changes of the same key by the
-// session wait, too. So change may read any object, but must not change this one through the session: it would
-// wait for itself, until its time is over.
+// Updates and other writes to the same key in one session run in call order. change may read any
+// object, but it must not write this object through the same session: that write would wait for the
+// update until it times out.
 //
-// Update fails with OutcomeUnknown when the new content may have been written, or may still be; it never
-// tries again then. Too few replicas have answered, or other sessions have made many changes in a row. It
-// needs the rights to read and to write.
+// Update fails with TooLarge if the old or new content exceeds 4 MiB. It fails with OutcomeUnknown,
+// and does not retry, if the new content may have been written or may still be. This happens when
+// too few replicas respond, or when other sessions make many changes in quick succession.
 func (s *Session) Update(ctx context.Context, n foci.Name, o UpdateOptions, change func(old []byte, info *Info) ([]byte, error)) (Result, error) {
 	u := update{s: s, name: n, fence: o.Fence.judged(), asked: s.client.peer.Now()}
 	if err := n.Validate(); err != nil {
@@ -58,7 +60,7 @@ type update struct {
 	s     *Session
 	name  foci.Name
 	fence record.Fence
-	asked time.Duration // when the caller began
+	asked time.Duration // asked is when the caller started the update.
 }
 
 func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, error)) (Result, error) {
@@ -74,7 +76,7 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 		next.info.Meta = inherited(old.info.Meta)
 		next.content, err = change(old.content, &next.info)
 		if err != nil && old.at < u.asked {
-			continue // another client may have changed the object before this caller began
+			continue // The cached snapshot predates this call and may be stale.
 		}
 		if err != nil {
 			return Result{}, err
@@ -100,17 +102,17 @@ func (u *update) read(ctx context.Context) (*snapshot, error) {
 	}
 }
 
-// write stores next if the object is still as is says, and completes it.
+// write stores next if the condition is holds, and fills in the remaining fields of next.
 func (u *update) write(ctx context.Context, next *snapshot, is paxos.Condition) (Result, error) {
 	size := len(next.content)
 	if size > foci.MaxPayload {
 		return Result{}, tooLong(int64(size))
 	}
-	next.content, next.info.Meta = append([]byte{}, next.content...), bytes.Clone(next.info.Meta) // change may keep its own
+	next.content, next.info.Meta = append([]byte{}, next.content...), bytes.Clone(next.info.Meta) // change may keep the slices that it returned.
 	next.at = u.s.client.peer.Now()
 	is.Fence = u.fence
 	own := *u.s
-	own.turns = newTurns() // the turn of the key is this update's already
+	own.turns = newTurns() // This update already holds the key's turn.
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(size)}, Name: u.name, Payload: next.content}
 	long := u.s.extends(int64(size))
 	if long {

@@ -23,9 +23,9 @@ import (
 // chunkWindow is how many chunks of one upload are in memory.
 const chunkWindow = 4
 
-// chunked writes content that may be larger than one record: first the chunks, then,
-// when all chunks are acknowledged, the head that names them (promise P0). Content
-// that fits into one record becomes one.
+// chunked writes content that may be larger than one record. It writes the chunks first, and the
+// head record that lists them only after every chunk is acknowledged. A reader therefore never
+// finds a head whose chunks are missing. Content that fits is written as a single record.
 func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	u, err := s.chunkWriter(ctx, c.name)
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 		return Result{}, err
 	}
 	res, err := s.commitHead(ctx, rec, record.Head{u.manifest}, c.when, c.meta)
-	if res.unsent { // the nodes would free the chunks, too, days later
+	if res.unsent { // Otherwise garbage collection frees the chunks only days later.
 		_ = s.free(ctx, c.name, []record.Manifest{u.manifest})
 	}
 	return res, err
@@ -84,14 +84,14 @@ type chunkWriter struct {
 	name     foci.Name
 	manifest record.Manifest
 	since    time.Duration // since ranks the upload in the client's line.
-	slots    chan struct{} // one for each further chunk that may be under way
+	slots    chan struct{} // slots is a semaphore that limits the chunks in flight.
 	failed   chan error    // the first error
-	over     byte          // read to see whether there is a second chunk
-	peeked   bool          // over is to go before what is read next
+	over     byte          // over is the byte that was read ahead to detect a second chunk.
+	peeked   bool          // peeked reports whether over belongs at the start of the next chunk.
 
 	mu   sync.Mutex
-	open map[uint32]func()        // chunks under way, and how to give each up
-	read map[uint32]*peer.Payload // chunks that are read when they are sent
+	open map[uint32]func()        // open has the cancel function of each chunk in flight.
+	read map[uint32]*peer.Payload // read has the payloads that are read from the source as they are sent.
 }
 
 // first reads the first chunk; more reports whether content follows. Content of
@@ -115,8 +115,8 @@ func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, more bool, e
 	return source{memory: buffer.Of(b[:foci.MaxPayload])}, true, nil
 }
 
-// stamp sets the chunks' version by the replicas' clocks, because replicas refuse
-// times ahead of their own. It marks the upload by the layout of that time.
+// stamp picks the chunks' version from the replicas' clocks, because replicas refuse timestamps
+// ahead of their own. It also marks the upload ID with the current layout.
 func (u *chunkWriter) stamp() error {
 	id := foci.ObjectID(u.name)
 	cfg, err := u.config(u.ctx, u.name, id, u.opts.Ack)
@@ -160,7 +160,7 @@ func (u *chunkWriter) all(chunk source, more bool, r io.Reader, size int64) erro
 
 // wait waits until no chunk is being stored.
 func (u *chunkWriter) wait() error {
-	for range chunkWindow { // all have come back
+	for range chunkWindow { // Taking every slot waits for every chunk.
 		if err := u.slot(); err != nil {
 			return err
 		}

@@ -17,19 +17,20 @@ type Held struct {
 	name    foci.Name
 	id      string
 	token   uint64
-	sent    bool // the request may be in the queue
+	sent    bool // sent reports whether the request may be in the lock's queue.
 }
 
-// Fence is what makes changes safe: with it in [client.PutOptions] or [client.Condition] a change is made
-// only if no later holder of the lock has changed the object.
+// Fence returns the holder's fencing token. A write that passes it in [client.PutOptions] or
+// [client.Condition] is applied only if no later holder has written to the object with its own
+// token.
 func (h *Held) Fence() client.Fence { return client.Fence{Lock: h.name.String(), Token: h.token} }
 
-// Done is closed when the session has ended, and with it the hold.
+// Done returns a channel that is closed when the session ends and the lock is therefore lost.
 func (h *Held) Done() <-chan struct{} { return h.session.Done() }
 
-// Unlock gives the lock to the next in the queue. It fails with PreconditionFailed if this holder has
-// it no more; then the lock of another one is left alone. If it fails for another reason, the session goes on
-// trying until it ends.
+// Unlock releases the lock to the next waiter. If h has already lost the lock, Unlock fails with
+// PreconditionFailed and does not affect the new holder. After any other error, the session retries
+// the release in the background until the session ends.
 func (h *Held) Unlock(ctx context.Context) error {
 	there := false
 	_, _, err := h.session.update(ctx, h.name, func(l *lockstate.Lock, repeated bool) (bool, error) {
@@ -47,7 +48,7 @@ func (h *Held) Unlock(ctx context.Context) error {
 	return nil
 }
 
-// request is what a caller wants of a lock.
+// request describes an attempt to acquire a lock.
 type request struct {
 	name   foci.Name
 	size   int
@@ -56,8 +57,9 @@ type request struct {
 	try    bool // do not wait
 }
 
-// A waiter looks after the sessions of those before it four times in the shortest of their TTLs, but not
-// more often than this. Changes of the lock itself are told.
+// lookEvery is the minimum interval at which a waiter checks the sessions ahead of it. A waiter
+// checks four times within the shortest of their TTLs. The lock object itself is not polled,
+// because its replicas report changes.
 const lookEvery = time.Second
 
 func pauseOf(ahead []lockstate.Entry) time.Duration {
@@ -68,7 +70,7 @@ func pauseOf(ahead []lockstate.Entry) time.Duration {
 	return max(time.Duration(least)*time.Millisecond/4, lookEvery)
 }
 
-// acquire waits until it has a lock, the session ends, or ctx does.
+// acquire waits until the lock is acquired, the session ends, or ctx ends.
 func (s *Session) acquire(ctx context.Context, q request) (*Held, error) {
 	if err := errors.Join(q.name.Validate(), s.Err()); err != nil {
 		return nil, err
@@ -94,10 +96,10 @@ func (s *Session) acquire(ctx context.Context, q request) (*Held, error) {
 	return h, nil
 }
 
-// errHeld is the answer to who does not want to wait.
+// errHeld is the error of TryLock when the lock is taken.
 var errHeld = foci.Errorf(foci.Busy, "others hold the lock")
 
-// wait requests the lock, and waits until it is this holder's.
+// wait joins the lock's queue and waits until h holds the lock.
 func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 	l, v, err := h.session.update(ctx, h.name, func(l *lockstate.Lock, _ bool) (bool, error) {
 		if err := l.Request(e, q.size); err != nil {
@@ -123,7 +125,7 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 			if l, v, err = h.session.read(ctx, h.name); foci.KindOf(err) != foci.NoQuorum || ctx.Err() != nil {
 				break
 			}
-			err = pause(ctx, slowly) // too few replicas answer: the place in the queue stays
+			err = pause(ctx, slowly) // Too few replicas respond. Stay in the queue and retry.
 		}
 		if seen.Less(v) {
 			seen = v
@@ -132,8 +134,8 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 	return err
 }
 
-// next returns when the lock may have changed since a version. Meanwhile it looks after the sessions of
-// those before this one, and takes out those that have ended.
+// next waits until the lock may have changed since version seen. Meanwhile it checks the sessions
+// ahead in the queue and removes those that have expired.
 func (h *Held) next(ctx context.Context, l *lockstate.Lock, eyes *lockstate.Lookout, seen foci.Version) (foci.Version, error) {
 	ahead := l.Ahead(h.id)
 	for {
@@ -145,14 +147,14 @@ func (h *Held) next(ctx context.Context, l *lockstate.Lock, eyes *lockstate.Look
 		}
 		ended, err := h.session.look(ctx, eyes, ahead)
 		if err != nil {
-			continue // too few replicas answer: nothing is known, and no session can be renewed
+			continue // Without a quorum nothing is known, and no session can be renewed either.
 		}
 		gone := func(session string) bool { return ended[session] }
 		for _, dead := range ended {
 			if dead {
 				_, _, err := h.session.update(ctx, h.name, func(l *lockstate.Lock, _ bool) (bool, error) { return l.Expire(gone), nil })
 				if foci.KindOf(err) == foci.NoQuorum && ctx.Err() == nil {
-					err = nil // another one will do it, or this one later
+					err = nil // Another waiter, or a later attempt, will remove the sessions.
 				}
 				return seen, err
 			}
@@ -160,8 +162,8 @@ func (h *Held) next(ctx context.Context, l *lockstate.Lock, eyes *lockstate.Look
 	}
 }
 
-// abandon takes an entry out of a lock that its caller has given up. It goes on until that is done or the
-// session has ended: else the lock would go to an entry without a caller.
+// abandon removes an abandoned entry from a lock in the background. It retries until it succeeds or
+// the session ends, because the lock would otherwise pass to an entry that nobody waits for.
 func (s *Session) abandon(n foci.Name, id string) {
 	go func() {
 		for s.Err() == nil {

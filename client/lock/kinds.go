@@ -8,20 +8,21 @@ import (
 	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
-// Mutex is a lock of which two may believe that they hold it: only changes with its [Held.Fence] are safe.
-// Otherwise it has one holder at a time, and serves those that wait in order. It is safe for
-// concurrent use.
+// Mutex is a distributed lock that has one holder at a time and serves waiters in arrival order. A
+// paused holder may not know that it has lost the lock, so only writes that carry [Held.Fence] are
+// safe. A Mutex is safe for concurrent use.
 type Mutex struct {
 	session *Session
 	name    foci.Name
 }
 
-// Mutex is the lock of a name, a key of the session's bucket.
+// Mutex returns the mutex that is stored under the key name in the session's bucket.
 func (s *Session) Mutex(name string) *Mutex { return &Mutex{s, s.lock(name)} }
 
 func (s *Session) lock(name string) foci.Name { return foci.Name{Bucket: s.bucket, Key: name} }
 
-// Lock waits until it has the lock. It fails when ctx or the session ends, and with Busy if 1,000 wait.
+// Lock waits until the lock is acquired. It fails if ctx or the session ends, and with Busy if the
+// lock already has 1,000 waiters.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
 	return m.session.acquire(ctx, request{name: m.name, size: 1})
 }
@@ -31,44 +32,45 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 	return m.session.acquire(ctx, request{name: m.name, size: 1, try: true})
 }
 
-// RWMutex is a [Mutex] that up to 1,000 readers may share. Readers that come after a writer wait for it.
-// Readers have tokens as well.
+// RWMutex is a [Mutex] that up to 1,000 readers may share. Readers that arrive after a writer wait
+// for that writer. Readers also get fencing tokens.
 type RWMutex struct{ Mutex }
 
-// RWMutex is the lock of a name, a key of the session's bucket.
+// RWMutex returns the reader/writer lock that is stored under the key name in the session's bucket.
 func (s *Session) RWMutex(name string) *RWMutex { return &RWMutex{*s.Mutex(name)} }
 
-// Lock is [Mutex.Lock], and waits for all readers before it.
+// Lock acquires the lock for writing, like [Mutex.Lock]. It waits for all earlier readers.
 func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
 	return m.session.acquire(ctx, request{name: m.name, size: lockstate.MaxHolders})
 }
 
-// TryLock is [Mutex.TryLock].
+// TryLock acquires the lock for writing without waiting. It fails with Busy if the lock is held.
 func (m *RWMutex) TryLock(ctx context.Context) (*Held, error) {
 	return m.session.acquire(ctx, request{name: m.name, size: lockstate.MaxHolders, try: true})
 }
 
-// RLock waits until it shares the lock.
+// RLock waits until the lock is acquired for reading. It fails as [Mutex.Lock] does.
 func (m *RWMutex) RLock(ctx context.Context) (*Held, error) {
 	return m.session.acquire(ctx, request{name: m.name, size: lockstate.MaxHolders, shared: true})
 }
 
-// Semaphore is a lock that a fixed number may hold at the same time.
+// Semaphore is a lock that allows a fixed number of holders at the same time.
 type Semaphore struct {
 	Mutex
 	size int
 }
 
-// Semaphore is the semaphore of a name, a key of the session's bucket, for 1 to 1,000 holders. All that use it
-// must give the same number.
+// Semaphore returns the semaphore that is stored under the key name in the session's bucket. size
+// is the number of holders, from 1 to 1,000. All users of the semaphore must pass the same size.
 func (s *Session) Semaphore(name string, size int) *Semaphore {
 	return &Semaphore{*s.Mutex(name), size}
 }
 
-// Lock waits until it is one of the holders.
+// Lock waits until a slot is acquired. It fails as [Mutex.Lock] does, and with Invalid if the
+// semaphore's size is out of range.
 func (m *Semaphore) Lock(ctx context.Context) (*Held, error) { return m.acquire(ctx, false) }
 
-// TryLock is [Mutex.TryLock].
+// TryLock acquires a slot without waiting. It fails with Busy if no slot is free.
 func (m *Semaphore) TryLock(ctx context.Context) (*Held, error) { return m.acquire(ctx, true) }
 
 func (m *Semaphore) acquire(ctx context.Context, try bool) (*Held, error) {
@@ -78,22 +80,23 @@ func (m *Semaphore) acquire(ctx context.Context, try bool) (*Held, error) {
 	return m.session.acquire(ctx, request{name: m.name, size: m.size, shared: true, try: try})
 }
 
-// Election has one leader at a time, which publishes a value, like its address. What is said of [Mutex]
-// is true of it: a former leader may not know yet that there is another one.
+// Election elects one leader at a time. The leader publishes a value, such as its address. As with
+// [Mutex], a former leader may not know yet that it has been replaced.
 type Election struct {
 	session *Session
 	name    foci.Name
 }
 
-// Election is the election of a name, a key of the session's bucket.
+// Election returns the election that is stored under the key name in the session's bucket.
 func (s *Session) Election(name string) *Election { return &Election{s, s.lock(name)} }
 
-// Campaign waits until it is the leader. value has at most 1 KiB. To resign, unlock.
+// Campaign waits until the caller is the leader, and publishes value. To resign, call
+// [Held.Unlock]. Campaign fails as [Mutex.Lock] does, and with TooLarge if value exceeds 1 KiB.
 func (e *Election) Campaign(ctx context.Context, value string) (*Held, error) {
 	return e.session.acquire(ctx, request{name: e.name, size: 1, value: value})
 }
 
-// Leader is the leader's value and fence. It fails with NotFound if there is none.
+// Leader returns the leader's value and fence. It fails with NotFound if there is no leader.
 func (e *Election) Leader(ctx context.Context) (value string, f client.Fence, err error) {
 	l, _, err := e.session.read(ctx, e.name)
 	switch {

@@ -13,7 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
-// read reads a lock's object. Without one it returns a lock that was never held.
+// read reads a lock's object. If the object does not exist, read returns a new lock and the zero
+// version.
 func (s *Session) read(ctx context.Context, n foci.Name) (*lockstate.Lock, foci.Version, error) {
 	r, err := s.store.Get(ctx, n, client.GetOptions{})
 	if errors.Is(err, foci.NotFound) {
@@ -33,7 +34,7 @@ func (s *Session) read(ctx context.Context, n foci.Name) (*lockstate.Lock, foci.
 
 const maxLock = 4 << 20
 
-// note remembers what a lock's object is.
+// note caches the content and version of a lock's object.
 func (s *Session) note(n foci.Name, text []byte, v foci.Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,7 +44,7 @@ func (s *Session) note(n foci.Name, text []byte, v foci.Version) {
 	s.known[n] = known{text, v}
 }
 
-// last is what the session remembers of a lock; without that it reads it, which is fresh.
+// last takes a lock's state from the cache. On a cache miss it reads the object and sets fresh.
 func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v foci.Version, fresh bool, err error) {
 	s.mu.Lock()
 	k := s.known[n]
@@ -57,8 +58,9 @@ func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v f
 	return l, k.version, false, err
 }
 
-// update changes a lock by compare-and-set. change says whether it has changed anything. It is called
-// again on what others have made of the lock; repeated says that it may have taken effect already.
+// update modifies a lock by compare-and-set. change reports whether it modified l. After a
+// conflict, change is called again with the lock's new state; repeated then reports whether an
+// earlier attempt may have taken effect.
 func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockstate.Lock, repeated bool) (bool, error)) (*lockstate.Lock, foci.Version, error) {
 	l, v, fresh, err := s.last(ctx, n)
 	repeated := false
@@ -91,14 +93,14 @@ func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockst
 	return nil, v, err
 }
 
-// goesOn reports whether a change that failed is tried again on what others have made of the lock.
+// goesOn reports whether a failed update should be retried with the lock's new state.
 func goesOn(err error) bool {
 	k := foci.KindOf(err)
 	return k == foci.PreconditionFailed || k == foci.Busy || k == foci.OutcomeUnknown
 }
 
-// create makes the object of a lock without a holder. If there was one that was removed its tokens
-// go on.
+// create creates a lock's object without a holder. If an earlier object of that name was removed,
+// the new lock continues its token sequence.
 func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foci.Version, error) {
 	l := lockstate.New(1, 0)
 	v, err := s.write(ctx, n, l.Encode(), l.Token, foci.Version{})
@@ -110,19 +112,19 @@ func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foc
 	return l, v, err
 }
 
-// write stores a lock if its object is still of a version; zero: if there is none. The object has
-// the token after its own as a fence, so that one that was removed does not begin again with the first. That makes
-// it strict, too: see [client.Strict].
+// write stores a lock if its object still has version was, or does not exist if was is zero. The
+// write is fenced with token+1. Fences outlive a removal, so a removed lock does not restart at the
+// first token. The fence also makes the object strict; see [client.Strict].
 func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uint64, was foci.Version) (foci.Version, error) {
 	o := client.PutOptions{IfAbsent: was.IsZero(), IfVersion: was, Fence: client.Fence{Lock: n.String(), Token: token + 1}}
 	r, err := s.store.Put(ctx, n, bytes.NewReader(text), int64(len(text)), o)
 	return r.Version, err
 }
 
-// slowly is the attempt from which on a pause is a quarter of a second at most.
+// slowly is the attempt at which the backoff reaches its cap of about a quarter of a second.
 const slowly = 8
 
-// pause waits before a change is tried again: not at first, then for longer and longer.
+// pause waits before a retry, with randomized exponential backoff. Attempt 0 does not wait.
 func pause(ctx context.Context, attempt int) error {
 	most := time.Duration(0)
 	if attempt > 0 {

@@ -13,23 +13,24 @@ import (
 	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
-// Session is how a process shows that it lives. It holds and waits for locks of one bucket. When it
-// ends, because the process did or could not reach a quorum for its TTL, its locks go to others.
+// Session is a lease under which a process holds and waits for locks in one bucket. The session
+// expires if the process exits or cannot reach a quorum for the TTL, and its locks then pass to
+// other processes.
 type Session struct {
 	store  *client.Session
 	bucket string
 	id     string
-	began  time.Time // what the times of lease and lookout count from, on the monotonic clock
+	began  time.Time // began is the monotonic time base of the lease and of lookouts.
 	ended  context.Context
 	end    context.CancelCauseFunc
-	idle   chan struct{} // closed when nothing is renewed any more
+	idle   chan struct{} // idle is closed when the renewal goroutine has exited.
 
 	mu    sync.Mutex // guards the fields below
 	lease lockstate.Lease
 	known map[foci.Name]known
 }
 
-// known is the content of a lock's object as this session has seen it last.
+// known is a lock's object as the session last saw it.
 type known struct {
 	text    []byte
 	version foci.Version
@@ -38,10 +39,12 @@ type known struct {
 // mostKnown bounds the locks whose state a session remembers.
 const mostKnown = 256
 
-// NewSession begins a session with locks in a bucket. Each of its locks goes to others a ttl after the
-// process was stopped, from one second to one hour. It is renewed four times as often.
+// NewSession starts a session for locks in a bucket. If the process stops, its locks pass to other
+// processes after ttl, which must be between one second and one hour. The session is renewed four
+// times per ttl.
 //
-// It needs the right to read and write the bucket.
+// NewSession requires the rights to read and write the bucket. It fails with Invalid if ttl is out
+// of range, and otherwise as [client.Session.Put] does.
 func NewSession(ctx context.Context, store *client.Session, bucket string, ttl time.Duration) (*Session, error) {
 	if err := lockstate.CheckTTL(ttl); err != nil {
 		return nil, err
@@ -57,7 +60,7 @@ func NewSession(ctx context.Context, store *client.Session, bucket string, ttl t
 	return s, nil
 }
 
-// errEnded is why a session ends that was not closed.
+// errEnded is the error of a session that expired.
 var errEnded = &foci.Error{
 	Kind: foci.Unreachable, Msg: "the session has ended: it could not be renewed in time, and its locks may have other holders",
 	Fix: "begin a new session and acquire them again",
@@ -70,11 +73,13 @@ func (s *Session) now() time.Duration { return time.Since(s.began) }
 // TTL is how long the session lasts without a renewal.
 func (s *Session) TTL() time.Duration { return s.lease.TTL }
 
-// Done is closed when the session has ended: at 0.8 TTL after its last renewal, so before others take
-// over, if this process was not stopped.
+// Done returns a channel that is closed when the session is closed or expires. The session expires
+// 0.8 TTL after its last renewal, so unless this process is paused, Done is closed before another
+// process takes over its locks.
 func (s *Session) Done() <-chan struct{} { return s.ended.Done() }
 
-// Err is nil while the session lives, and then why it ended.
+// Err returns nil while the session is alive. Afterwards it returns a Closed error if the session
+// was closed, or an Unreachable error if it expired.
 func (s *Session) Err() error {
 	s.mu.Lock()
 	over := s.now() >= s.lease.End()
@@ -85,8 +90,9 @@ func (s *Session) Err() error {
 	return context.Cause(s.ended)
 }
 
-// Close ends the session. Its locks go to others at once, or after the TTL if ctx ends before that
-// is stored. Unlock them first if they are to go in order.
+// Close ends the session and removes its object, so that waiters can take over its locks without
+// waiting for the TTL. If the removal fails, the locks are released after the TTL. To release locks
+// in a specific order, unlock them before Close.
 func (s *Session) Close(ctx context.Context) error {
 	s.end(errClosed)
 	<-s.idle
@@ -94,7 +100,8 @@ func (s *Session) Close(ctx context.Context) error {
 	return err
 }
 
-// object is the object of a session. It is renewed by plain puts: its version tells of them.
+// object returns the name of a session's object. A renewal is an unconditional put, which waiters
+// detect by the new version.
 func (s *Session) object(id string) foci.Name {
 	return foci.Name{Bucket: s.bucket, Key: ".sessions/" + id}
 }
@@ -129,7 +136,7 @@ func (s *Session) run() {
 			continue
 		}
 		s.mu.Lock()
-		if sent < s.lease.End() { // others may have taken over since
+		if sent < s.lease.End() { // After the lease has ended, others may have taken over.
 			s.lease.Renewed(sent)
 		}
 		s.mu.Unlock()

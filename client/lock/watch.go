@@ -10,14 +10,18 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Change is what an object is after a change.
+// Change is the state of an object after a change.
 type Change struct {
 	client.Info
-	Removed bool // there is no such object; then Info has its name alone
+	Removed bool // Removed means that the object does not exist. Only Info.Name is then set.
 }
 
-// Watch yields what an object is, and again after each change, which its replicas tell. Of changes that follow
-// each other quickly it may yield the last alone. It ends with an error: that of ctx, or Denied.
+// Watch yields the current state of an object, and then its state after each change. The replicas
+// report changes, so Watch does not poll. If several changes happen in quick succession, Watch may
+// yield only the last.
+//
+// Watch retries while too few replicas respond. It ends by yielding an error when ctx ends, or with
+// Denied, Invalid or Closed.
 func Watch(ctx context.Context, s *client.Session, n foci.Name) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		var last Change

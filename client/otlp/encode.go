@@ -68,7 +68,7 @@ func text(key, v string) attribute { return attribute{key, value{v}} }
 
 func nanos(t time.Time) string { return strconv.FormatInt(t.UnixNano(), 10) }
 
-// of makes the message of a call: its span, and those of the processes that took part.
+// of builds the OTLP message for a call: its span and the spans of the processes that took part.
 func of(c *Call, steps []client.TraceStep) export {
 	trace, own := hex.EncodeToString(c.Parent.Trace[:]), c.span("")
 	root := span{
@@ -96,7 +96,7 @@ func of(c *Call, steps []client.TraceStep) export {
 	}
 	for _, name := range order {
 		by := name
-		if name == "client" { // this process, as the one that makes the operation
+		if name == "client" { // Client.Trace uses this name for the local process.
 			by = c.By
 		}
 		all.ResourceSpans = append(all.ResourceSpans, spansOf(by, *at[name]))
@@ -111,7 +111,7 @@ func spansOf(by string, s span) resourceSpans {
 	}
 }
 
-// span is the id of the call's span, or of that of a process below it.
+// span returns the span ID of a process within the call, or of the call itself if process is "".
 func (c *Call) span(process string) string {
 	h := fnv.New64a()
 	_, _ = h.Write(c.Parent.Trace[:]) // it never fails

@@ -19,22 +19,22 @@ import (
 // Limits of an exporter.
 const (
 	maxWaiting  = 256             // calls that wait to be sent; more are dropped
-	maxSteps    = 512             // of one call
-	sendTimeout = 5 * time.Second // for the nodes, and for the collector
+	maxSteps    = 512             // steps exported per call
+	sendTimeout = 5 * time.Second // covers collecting the steps and sending them
 )
 
-// Call is one call of another program that has ended.
+// Call describes a finished call to Foci that is part of another program's trace.
 type Call struct {
 	Parent       foci.TraceParent
-	By           string // the process that has answered it, or made it
-	Made         bool   // it was made: by a command for the caller's program
+	By           string // By names the process that served or made the call.
+	Made         bool   // Made reports whether By made the call (a client span) instead of serving it.
 	Name         string
 	Result       string
 	Failed       bool
 	Began, Ended time.Time
 }
 
-// End completes a call whose operation has ended with err.
+// End records the end time of the call and its result, err.
 func (c *Call) End(err error) {
 	c.Ended, c.Failed, c.Result = time.Now(), err != nil, "done"
 	if err != nil {
@@ -53,7 +53,7 @@ type Exporter struct {
 	ended   chan struct{}
 }
 
-// CheckEndpoint refuses what is no http or https URL.
+// CheckEndpoint returns an Invalid error unless endpoint is an http or https URL.
 func CheckEndpoint(endpoint string) error {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
@@ -62,8 +62,8 @@ func CheckEndpoint(endpoint string) error {
 	return nil
 }
 
-// New returns an exporter to a collector, by its URL without /v1/traces. steps returns the recorded
-// steps of a trace, as [client.Client.Trace] does.
+// New returns an exporter for the collector at endpoint, a URL without the /v1/traces suffix. steps
+// returns the recorded steps of a trace; pass [client.Client.Trace].
 func New(endpoint string, steps func(context.Context, foci.TraceID) ([]client.TraceStep, error), log *slog.Logger) *Exporter {
 	ctx, stop := context.WithCancel(context.Background())
 	e := &Exporter{
@@ -74,7 +74,8 @@ func New(endpoint string, steps func(context.Context, foci.TraceID) ([]client.Tr
 	return e
 }
 
-// Send queues a call whose caller has sampled its trace. It does not block.
+// Send queues a call for export if its trace is sampled. It never blocks, and drops the call if the
+// queue is full.
 func (e *Exporter) Send(c Call) {
 	if !c.Parent.Sampled {
 		return
@@ -86,8 +87,8 @@ func (e *Exporter) Send(c Call) {
 	}
 }
 
-// Do calls do as a part of the caller's trace, if that is sampled. The operations that do begins with
-// its context are followed through all nodes. name is that of the span; do's error is returned.
+// Do calls do and returns its error. If parent is sampled, Do exports the call as a span with the
+// given name, and operations that use do's context are traced through all nodes.
 func (e *Exporter) Do(ctx context.Context, parent foci.TraceParent, name string, do func(context.Context) error) error {
 	if !parent.Sampled {
 		return do(ctx)
@@ -99,7 +100,7 @@ func (e *Exporter) Do(ctx context.Context, parent foci.TraceParent, name string,
 	return err
 }
 
-// Close ends the exporter. What waits is not sent.
+// Close stops the exporter and discards queued calls.
 func (e *Exporter) Close() {
 	e.stop()
 	<-e.ended
@@ -135,8 +136,8 @@ func (e *Exporter) send(ctx context.Context, c *Call) error {
 	return Post(ctx, e.url, c, steps)
 }
 
-// Post sends one call to a collector, by its URL without /v1/traces, with the steps that are
-// recorded of it.
+// Post synchronously sends one call and its recorded steps to the collector at endpoint, a URL
+// without the /v1/traces suffix.
 func Post(ctx context.Context, endpoint string, c *Call, steps []client.TraceStep) error {
 	body, err := json.Marshal(of(c, steps[:min(len(steps), maxSteps)]))
 	if err != nil {

@@ -13,12 +13,12 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// packet is the length of an MPEG transport packet: a stream that is cut between two of them
-// can be played from there.
+// packet is the length of an MPEG transport stream packet. A stream can be played from any packet
+// boundary.
 const packet = 188
 
-// ingest cuts a film into clips of about size bytes, and uploads them and their list. The list
-// comes last, so that a viewer never finds a clip missing.
+// ingest splits a film into clips of about size bytes and uploads them, followed by a playlist. The
+// playlist goes last, so that a viewer never finds a clip missing.
 func ingest(ctx context.Context, s *client.Session, film string, size int64) (clips int, err error) {
 	f, err := os.Open(film)
 	if err != nil {

@@ -1,14 +1,14 @@
-// Command video is a small video service on Foci: it cuts films into clips, stores them, and
-// streams them to browsers and players over HTTP.
+// Command video is a small video service built on Foci. It splits films into clips, stores them,
+// and streams them to browsers and players over HTTP.
 //
 //	video ingest -remote 10.0.0.1:1025:2 film.ts
 //	video serve -remote 203.0.113.1:1025:2 -listen :8080
 //	mpv http://localhost:8080/film.ts/list.m3u
 //
-// Each command uses the route table of the address that it is given. So with the nodes.toml
-// of this folder clips are uploaded by the internal network, table 0, and viewers are served
-// by the external one, table 2. Nodes fill each other's disks by table 1 if their class
-// recovery prefers it: see docs/operations/multi-homing.md.
+// Each command uses the route table of its -remote address. With the nodes.toml in this folder,
+// clips are uploaded over the internal network (table 0), and viewers are served over the external
+// network (table 2). Nodes send repair traffic over table 1 if the recovery class is configured to
+// prefer it; see docs/operations/multi-homing.md.
 package main
 
 import (
@@ -65,7 +65,7 @@ func run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// serve streams until ctx ends, and lets the viewers of that moment finish for a while.
+// serve streams clips until ctx ends.
 func serve(ctx context.Context, s *client.Session, listen string) error {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
 	if err != nil {

@@ -35,16 +35,16 @@ func (v *viewers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer o.Close()
-	// The version changes with the content, so a player may ask whether its copy is still good.
+	// The version changes with the content, so it works as an ETag for cache validation.
 	w.Header().Set("ETag", `"`+o.Info().Version.String()+`"`)
 	c := &clip{object: o}
 	defer c.Close()
 	http.ServeContent(w, r, name.Key, time.Time{}, c)
 }
 
-// clip is an object as [http.ServeContent] reads it: it seeks, and then reads in order, for as
-// long as the player wants. It asks the store for a step at a time, so that a player who skips
-// through a film does not cost whole clips.
+// clip adapts an object for [http.ServeContent], which seeks and then reads sequentially. clip
+// requests step bytes at a time, so that a player that skips through a film does not fetch whole
+// clips.
 type clip struct {
 	object *client.Object
 	at     int64
@@ -64,7 +64,7 @@ func (c *clip) Seek(offset int64, whence int) (int64, error) {
 	if offset < 0 {
 		return 0, errors.New("a negative place")
 	}
-	_ = c.Close() // of what was read before
+	_ = c.Close() // Close the reader of the old position.
 	c.at = offset
 	return offset, nil
 }
@@ -77,7 +77,7 @@ func (c *clip) Read(p []byte) (int, error) {
 	n, err := c.from.Read(p)
 	c.at += int64(n)
 	if errors.Is(err, io.EOF) && c.at < c.object.Info().Size {
-		err = c.Close() // the next Read goes on
+		err = c.Close() // The next Read opens the next range.
 	}
 	return n, err
 }
