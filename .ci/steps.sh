@@ -6,6 +6,8 @@ export CGO_ENABLED=${CGO_ENABLED:-0}
 # Much of a run is compiling. With -trimpath the builds of other commits and folders share what is
 # compiled; no step needs tables for a debugger. Results of tests are never taken from the cache.
 export GOFLAGS="${GOFLAGS:-} -trimpath -gcflags=all=-dwarf=false -ldflags=-w -count=1"
+# The long system suites are skipped without this.
+export FOCI_SYSTEM=1
 
 started=$SECONDS
 

@@ -8,11 +8,15 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/test/process"
 )
 
 // TestDebPackage unpacks the Debian package: its program serves with its configuration, and
 // systemd has nothing to say against its unit.
 func TestDebPackage(t *testing.T) {
+	if !process.System() {
+		t.Skip(process.SystemOff)
+	}
 	dpkg := need(t, "dpkg-deb")
 	deb, root := filepath.Join(t.TempDir(), "foci.deb"), t.TempDir()
 	out, err := exec.Command("../../deploy/deb/build.sh", "1.2.3", deb, binary).CombinedOutput()

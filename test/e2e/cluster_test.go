@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -26,6 +27,10 @@ var binary, configHome string
 func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
 
 func buildAndRun(m *testing.M) int {
+	if flag.Parse(); !process.System() {
+		fmt.Println("skipped:", process.SystemOff)
+		return 0
+	}
 	dir, err := os.MkdirTemp("", "foci-e2e-*")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

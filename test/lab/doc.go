@@ -16,7 +16,7 @@
 // It needs root, or user namespaces, and the programs ip and nft. Without them
 // the tests are skipped and say why. The environment variable FOCI_LAB is
 //
-//	(empty)  short scenarios, skipped where namespaces cannot be made
+//	(empty)  short scenarios if system tests are on and namespaces can be made
 //	off      skipped
 //	ci       short scenarios, and it is an error when they cannot run
 //	full     the full lengths, and the same

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -67,6 +68,9 @@ func refuseOrRun(m *testing.M) int {
 func lacking() string {
 	if os.Getenv("FOCI_LAB") == "off" {
 		return "FOCI_LAB is off"
+	}
+	if flag.Parse(); !must() && !process.System() {
+		return process.SystemOff
 	}
 	if runtime.GOOS != "linux" {
 		return "network namespaces need Linux"

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/test/process"
 )
 
 const module = "github.com/foci-store/foci/"
@@ -24,6 +26,9 @@ const share = 50
 // TestArchitecture runs single operations with coverage and holds the lists of
 // ARCHITECTURE.md to what they execute.
 func TestArchitecture(t *testing.T) {
+	if !process.System() {
+		t.Skip(process.SystemOff)
+	}
 	if testing.Short() {
 		t.Skip("-short: it builds everything with coverage")
 	}

@@ -21,6 +21,9 @@ const patience = 60 * time.Second
 // started again as this tree's, whose first start brings its directory to the newest
 // format; then each once more. A client of either works all the time.
 func TestUpgrade(t *testing.T) {
+	if !process.System() {
+		t.Skip(process.SystemOff)
+	}
 	if testing.Short() {
 		t.Skip("-short: it builds foci twice")
 	}
