@@ -210,3 +210,17 @@ func TestSnapshotKeepsFewRecords(t *testing.T) {
 		t.Errorf("the records of spans %v are kept, want %v", kept, want)
 	}
 }
+
+// TestReaderAsksNearestGroupFirst checks that a reader does not insist on the holders,
+// which may have gone down since the object was opened.
+func TestReaderAsksNearestGroupFirst(t *testing.T) {
+	e := sealed(record.OpPut, 1, []byte("abc")).Entry
+	r := Inline(Default(), Object{Vote: record.Vote{Base: e.Version}, Holders: []foci.Group{1, 2}}, e, nil, nil).Reader(0, 3, len(allGroups), nil)
+	if step, err := r.Next(); err != nil || step.Do != Fetch {
+		t.Fatalf("got step %+v, want a fetch: %v", step, err)
+	}
+	q, nearest := r.Request(), []foci.Group{3, 1, 2}
+	if got := q.Groups(nearest); !slices.Equal(got, nearest) {
+		t.Errorf("the reader asks groups %v, want %v", got, nearest)
+	}
+}

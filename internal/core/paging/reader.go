@@ -90,9 +90,10 @@ func (r *Reader) Snapshot() *Snapshot { return r.snapshot }
 // Listed returns the span that was listed last, or nil.
 func (r *Reader) Listed() *Listed { return r.listed }
 
-// Request returns the request of a [Fetch] step.
+// Request returns the request of a [Fetch] step. The nearest group is asked first, even if
+// it is not a holder: the reply is verified, and the holders may have gone down.
 func (r *Reader) Request() Request {
-	return Request{Fetch: r.request, holders: r.snapshot.object.Holders, anyGroup: true, passed: r.passed}
+	return Request{Fetch: r.request, passed: r.passed}
 }
 
 // Next returns the next step. It fails with Corrupt if a record contradicts itself.
