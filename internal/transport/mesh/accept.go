@@ -23,8 +23,8 @@ func (m *Mesh) accept(conn net.Conn, table foci.Table, leave func()) {
 	ch.Run()
 }
 
-// admit authenticates a peer and opens a channel for it, within its share of
-// connections.
+// admit authenticates a peer and opens a channel for it, unless the peer has
+// used up its share of connections.
 func (m *Mesh) admit(conn net.Conn, table foci.Table) (*stream.Server, error) {
 	a, err := m.handshakes.Accept(conn, table)
 	if err != nil {
@@ -43,7 +43,7 @@ func (m *Mesh) admit(conn net.Conn, table foci.Table) (*stream.Server, error) {
 	}
 	err = m.remember(ch)
 	if id := a.Peer.Node; err == nil && !id.IsZero() {
-		err = m.handshakes.Newest(&a.Peer) // a newer process may have closed the channels that it found before this one was there
+		err = m.handshakes.Newest(&a.Peer) // check again: a newer incarnation may have run closeOlder before remember
 	}
 	if err != nil {
 		_ = a.Refuse(err)
@@ -54,7 +54,7 @@ func (m *Mesh) admit(conn net.Conn, table foci.Table) (*stream.Server, error) {
 		ch.Close(err)
 		return nil, err
 	}
-	_ = a.Conn.SetDeadline(time.Time{}) // fails only when closed, as the next read will
+	_ = a.Conn.SetDeadline(time.Time{}) // fails only on a closed connection, which the next read reports
 	return ch, nil
 }
 

@@ -7,21 +7,24 @@ import (
 
 // ClassConfig configures the channels of one class.
 type ClassConfig struct {
-	// Tables ranks the route tables: the class uses the first that the peer has, too, and
-	// that is healthy; then the rest. Classes bulk and recovery use equally good tables
-	// together, by their measured rates. Empty = in the peer's order.
+	// Tables ranks the route tables. The class uses the first listed table that the
+	// peer also has and that is healthy, and falls back to the unlisted tables. The
+	// bulk and recovery classes spread requests over equally good tables by
+	// measured throughput. Empty means the peer's order.
 	Tables foci.Tables
 
 	// DSCP marks the packets of the class, 0 to 63, in both directions when both sides
 	// are configured alike. 0 = unmarked.
 	DSCP uint8
 
-	// Compress is how bodies over 4 KiB are compressed, where that pays and the
-	// peer can read it. 0 = not at all: it costs more time than a fast network.
+	// Compress selects the compression of bodies over 4 KiB. It applies only if the
+	// body compresses well and the peer supports the algorithm. It is off by
+	// default, because on a fast network it costs more time than it saves.
 	Compress Compression
 
-	// QueueBytes bounds the bytes of the class's requests to one peer, in flight or
-	// waiting; over it the caller gets Busy. 0 = Limits.LinkBytes.
+	// QueueBytes limits the bytes of this class's requests that are in flight to,
+	// or queued for, one peer. Above the limit the caller gets Busy. Zero means
+	// Limits.LinkBytes.
 	QueueBytes int64
 }
 
@@ -53,7 +56,7 @@ const (
 
 var compressions = [numCompressions]string{"off", "zstd", "lz4"}
 
-// String is the name in configurations.
+// String returns the name used in configuration files.
 func (c Compression) String() string {
 	if c >= numCompressions {
 		return "unknown"
@@ -71,25 +74,27 @@ func ParseCompression(s string) (Compression, error) {
 	return 0, foci.Errorf(foci.Invalid, "compress %q: want off, zstd or lz4", foci.Clip(s))
 }
 
-// packing returns its bit on the wire.
+// packing returns the algorithm's bit in the wire format.
 func (c Compression) packing() frame.Packing {
 	return [numCompressions]frame.Packing{Zstd: frame.Zstd, LZ4: frame.LZ4}[c]
 }
 
-// LinkMode says what the loss of one channel means for the others of its link.
+// LinkMode selects how the loss of one channel affects the other channels of
+// its link.
 type LinkMode uint8
 
 const (
-	// Independent: nothing. Requests in flight on the lost channel move to another.
+	// Independent leaves the other channels open. Requests in flight on the lost
+	// channel move to another channel.
 	Independent LinkMode = iota
-	// Linked: they are closed too, and all requests in flight on them fail.
+	// Linked closes the other channels too, and fails all their requests.
 	Linked
 	numLinkModes
 )
 
 var linkModes = [numLinkModes]string{"independent", "linked"}
 
-// String is the name in configurations.
+// String returns the name used in configuration files.
 func (m LinkMode) String() string {
 	if m >= numLinkModes {
 		return "unknown"

@@ -14,18 +14,18 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// Config is what a mesh is made of. A process that only dials needs Role; one that
-// listens needs Node and Handler too.
+// Config configures a Mesh. A process that only dials must set Role. A process
+// that listens must also set Node and Handler.
 type Config struct {
-	Cluster     string      // "" = that of the first peer
+	Cluster     string      // empty = adopt the first peer's cluster name
 	Node        foci.NodeID // zero for transport clients
 	Incarnation foci.Incarnation
 	Role        foci.Role
-	Protocols   wire.Protocols // that we speak; zero = all that this code knows
+	Protocols   wire.Protocols // supported versions; zero = all that this build knows
 
-	// Auth is how this process authenticates itself and its peers; nil: not at
-	// all. Then it listens on loopback addresses only, unless Insecure: any peer
-	// that reaches the address may read and write everything.
+	// Auth authenticates this process and its peers. If Auth is nil, any peer that
+	// can connect may read and write everything, so the mesh listens only on
+	// loopback addresses unless Insecure is set.
 	Auth     *auth.Credentials
 	Insecure bool
 
@@ -36,22 +36,22 @@ type Config struct {
 	Timing   Timing
 
 	Handler Handler
-	// OnPeer is called when the state of a peer changes, one call at a time, in the
-	// order of the changes of that link. It must be quick: of many changes it misses
-	// those between.
+	// OnPeer is called when a peer's state changes. Calls are serialized, and
+	// ordered per link. OnPeer must return quickly: if events pile up, the
+	// intermediate ones are dropped.
 	OnPeer func(PeerEvent)
-	// OnListen is called when interfaces have gone or come back, with which of the
-	// addresses in Listen are open, in their order; one call at a time. nil = not.
+	// OnListen, if set, is called when a network interface disappears or returns.
+	// open[i] reports whether Listen[i] is bound. Calls are serialized.
 	OnListen func(open []bool)
 	Logger   *slog.Logger // nil = silent
 	// Now is the wall clock, in nanoseconds since 1970; nil = the system's.
 	Now func() int64
 
-	// Links says what the loss of one channel means for its siblings.
+	// Links selects how the loss of one channel affects the rest of its link.
 	Links LinkMode
-	// Eager opens all channels of every link to a member at once, and keeps
-	// them open; otherwise those for pings and state, and the others when they
-	// are first used.
+	// Eager opens all channels to a member immediately and keeps them open. Without
+	// Eager, only the ping and state channels are opened immediately, and the
+	// others on first use.
 	Eager   bool
 	Classes [foci.NumClasses]ClassConfig
 
@@ -66,10 +66,10 @@ type Listener struct {
 	Table foci.Table
 }
 
-// PeerState is the state of a peer: Up while a channel to it is open; Suspect from
-// the loss of the last one, while it is dialled again, for at most a second; Down
-// when that failed. What is sent to a suspect waits for the outcome: a caller that
-// has another path takes that.
+// PeerState is the state of a peer. A peer is Up while a channel to it is open.
+// When the last channel is lost, the peer is Suspect for at most a second while
+// it is redialled, and Down if that fails. Requests to a suspect peer wait for
+// the outcome, so a caller with another path should use that path.
 type PeerState = link.State
 
 // PeerEvent is a change of the state of a peer.
@@ -77,7 +77,7 @@ type PeerEvent struct {
 	Peer  Identity
 	State PeerState
 	Up    bool  // State is Up
-	Err   error // when it is not: why
+	Err   error // the cause, if State is not Up
 }
 
 // DefaultChannels is how many channels of each class a link has.
@@ -85,35 +85,36 @@ var DefaultChannels = [foci.NumClasses]int{foci.Ping: 1, foci.State: 1, foci.Reg
 
 const maxChannels = 64 // of one class
 
-// Limits bound what is under way. A zero takes the default.
+// Limits caps the resources in use. A zero field selects the default.
 type Limits struct {
 	ChannelRequests int   // in flight on one channel, each way; default 4096, at most frame.MaxStreams
-	ChannelBytes    int64 // of requests that are in memory, and of replies being sent, on one channel; default 64 MiB
+	ChannelBytes    int64 // buffered requests, and replies being sent, on one channel; default 64 MiB
 	QueueBytes      int64 // small messages waiting to be written on one channel; default 1 MiB
 	LinkRequests    int64 // in flight to one peer; default 16384
 	LinkBytes       int64 // default 128 MiB
 	Requests        int64 // in flight in this process, each way; default 65536
-	Bytes           int64 // of these that are in memory; default 512 MiB
-	ReplyBytes      int64 // of replies that are in memory; default 256 MiB
-	Relays          int64 // requests that are relayed for others at a time; default 4096
-	RelayBytes      int64 // that may wait here of these; default 128 MiB
+	Bytes           int64 // memory held by those requests; default 512 MiB
+	ReplyBytes      int64 // memory held by replies; default 256 MiB
+	Relays          int64 // concurrent requests relayed for other peers; default 4096
+	RelayBytes      int64 // memory held by relayed requests; default 128 MiB
 	Conns           int   // accepted connections; default 16384, of which one principal has an eighth and members a quarter
 	Unauthenticated int   // accepted connections that are not authenticated yet; default 1024, the oldest is closed
-	Dials           int   // handshakes of the dialling side at a time; default 64
+	Dials           int   // concurrent outgoing handshakes; default 64
 }
 
-// Timing is every time of the mesh. A zero takes the default.
+// Timing holds the mesh's timeouts and intervals. A zero field selects the
+// default.
 type Timing struct {
 	Handshake  time.Duration // from connect to welcome; default 5 s
 	PingEvery  time.Duration // default 1 s
-	PingMisses int           // this many times PingEvery without a byte, and the channel, or the whole link, is closed; default 3
-	Return     time.Duration // a route table that failed must be healthy for so long before channels return to it; default path.DefaultReturn
+	PingMisses int           // silent ping intervals after which the channel, or the whole link, is closed; default 3
+	Return     time.Duration // how long a failed route table must be healthy before it is used again; default path.DefaultReturn
 	BackoffMin time.Duration // default 100 ms
 	BackoffMax time.Duration // default 10 s
-	Write      time.Duration // a peer that takes nothing for so long loses the channel; default 30 s
-	Progress   time.Duration // a request of which nothing arrives for so long, though it may, is ended; default 30 s
-	Judge      time.Duration // between two judgements of the certificates of open channels; default 2 s
-	Grace      time.Duration // that Close waits for requests being served; default 1 s
+	Write      time.Duration // closes a channel whose peer reads nothing for this long; default 30 s
+	Progress   time.Duration // fails a request whose sender has credit but sends nothing for this long; default 30 s
+	Judge      time.Duration // interval between revalidations of the certificates of open channels; default 2 s
+	Grace      time.Duration // how long Close waits for requests being served; default 1 s
 }
 
 func or[T comparable](v *T, def T) {
@@ -128,7 +129,7 @@ func or0[T comparable](v, def T) T {
 	return v
 }
 
-// withDefaults fills in what is zero, and checks the result.
+// withDefaults replaces zero fields with defaults and validates the result.
 func (c Config) withDefaults() (Config, error) {
 	for i := range c.Channels {
 		or(&c.Channels[i], DefaultChannels[i])
@@ -179,7 +180,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, c.checkAuth()
 }
 
-// check refuses what makes no sense.
+// check validates the configuration.
 func (c *Config) check() error {
 	l, t := &c.Limits, &c.Timing
 	switch {
@@ -201,8 +202,9 @@ func (c *Config) check() error {
 	return nil
 }
 
-// checkAuth binds the credentials to this process, and fails when they are those of
-// another one. The certificate names the cluster when the configuration does not.
+// checkAuth binds the credentials to this process, and fails if they belong to
+// another process. If no cluster name is configured, it takes the name from the
+// certificate.
 func (c *Config) checkAuth() error {
 	var err error
 	if c.Auth, err = c.Auth.For(c.Cluster, c.Node, c.Role); err != nil {

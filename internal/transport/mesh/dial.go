@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// open dials an address and runs the dialling side of a handshake; expect is zero
-// when any node will do.
+// open dials addr and runs the dialling side of the handshake. expect is the
+// node that must answer, or zero to accept any node.
 func (m *Mesh) open(ctx context.Context, addr route.Address, expect foci.NodeID, class foci.Class, index int) (*stream.Client, error) {
 	select {
 	case m.dials <- struct{}{}:
@@ -40,13 +40,13 @@ func (m *Mesh) open(ctx context.Context, addr route.Address, expect foci.NodeID,
 		_ = conn.Close() // the handshake failed already
 		return nil, greetError(addr.HostPort(), err)
 	}
-	_ = o.Conn.SetDeadline(time.Time{}) // fails only when closed, as the first read will
+	_ = o.Conn.SetDeadline(time.Time{}) // fails only on a closed connection, which the first read reports
 	o.Streams = min(o.Streams, uint32(m.cfg.Limits.ChannelRequests))
 	o.Packing &= m.cfg.Classes[class].Compress.packing()
 	return stream.NewClient(&m.streams, o), nil
 }
 
-// greetError is the error of a failed handshake: where, why, and a remedy.
+// greetError wraps a handshake error with the address and a remedy.
 func greetError(addr string, err error) error {
 	e := &foci.Error{Kind: foci.KindOf(err), Op: "dial", Where: addr, Err: err}
 	var answered *frame.PeerError
@@ -80,7 +80,7 @@ func dialError(k foci.Kind, addr, msg string, err error) *foci.Error {
 	switch {
 	case errors.Is(err, errno.ConnectionRefused):
 		e.Msg, e.Err, e.Fix = "connection refused", foci.Cause(err), "is a node running there?"
-	case errors.As(err, &op) && op.Err != nil: // the rest repeats the address
+	case errors.As(err, &op) && op.Err != nil: // the OpError only repeats the address
 		e.Err = op.Err
 	}
 	if e.Msg == "" {

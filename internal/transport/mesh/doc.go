@@ -1,27 +1,39 @@
-// Package mesh owns every socket of Foci: a full mesh of one-way links. A link is
-// all channels (TCP connections) from this process to one peer, each named by
-// (peer, table, class, n). Requests go only from the side that dialled; the
-// replies travel back on the same channel. Channels are independent: the loss of one
-// takes only its own requests along, which move to another channel or fail.
+// Package mesh connects a Foci process to its peers. It owns the listeners, the
+// accepted channels and the outgoing links.
 //
-// Everything is asynchronous: [Link.Send] queues a request or refuses it at
-// once, its Done function is called exactly once, and no goroutine waits
-// meanwhile. Every queue has a limit in messages and in bytes (backpressure).
+// A channel is one TCP connection, identified by peer, route table, traffic
+// class and index. A link is the set of channels from this process to one peer.
+// Links are one-way: only the side that dialled sends requests, and each reply
+// returns on its request's channel. By default the loss of a channel affects
+// only the requests on it, which move to another channel or fail.
 //
-// It owns the listeners, the accepted channels, the links and their configuration.
-// The parts below it: package frame reads and writes frames, package handshake opens
-// channels, package stream serves one channel. A request goes through link.go (which
-// channel), package stream (to the peer and back) and, when its channel is lost,
-// keep.go (to another one). docs/internals/protocol.md describes the protocol.
+// Create a Mesh with [New], get a link from [Mesh.AddPeer] or [Mesh.Dial], and
+// call [Link.Send]. Send queues the request or rejects it immediately. The Done
+// function of a queued request is called exactly once, and no goroutine blocks
+// in the meantime. Every queue is limited in messages and in bytes, which
+// provides backpressure.
 //
-// Goroutines: one accepts for each listener, and one runs each accepted handshake
-// and then reads its channel; keep serves one link, and one goroutine dials each
-// channel and then reads it; each channel has a writer while it is busy; watch sends
-// pings, trims idle channels and ends requests that do not arrive; reportPeers calls
-// OnPeer; followInterfaces opens and closes listeners; judge closes channels whose
-// certificates are no longer valid. Close waits for all of them.
+// The mesh builds on three packages: frame reads and writes frames, handshake
+// opens channels, and stream runs one channel. link.go picks the channel for a
+// request, and effects.go moves the request if that channel is lost.
+// docs/internals/protocol.md describes the protocol.
 //
-// Locks, in their order: Link.mu, then events.mu or those of package stream.
-// Mesh.mu is taken alone. None is held over I/O, or while OnPeer, a handler or Done
-// is called.
+// # Goroutines
+//
+// Close waits for all of these:
+//
+//   - Each listener has a goroutine that accepts connections.
+//   - Each channel has a goroutine that runs the handshake and then reads, and
+//     a writer goroutine while the channel is busy.
+//   - runTimers runs the timers of one link.
+//   - watch sends pings, trims idle channels and fails stalled requests.
+//   - reportPeers calls OnPeer.
+//   - followInterfaces opens and closes listeners as interfaces change.
+//   - revalidate closes channels whose certificates have become invalid.
+//
+// # Locks
+//
+// Link.mu is taken before events.mu and before the locks of package stream.
+// Mesh.mu is taken alone. No lock is held during I/O or while OnPeer, a handler
+// or Done runs.
 package mesh

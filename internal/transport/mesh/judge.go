@@ -8,9 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
-// judge closes the channels, in both directions, whose peers' certificates are no
-// longer valid: denied, expired, or of an authority that is no longer trusted. Their
-// requests move to other channels as from any lost channel.
+// judge periodically closes the incoming and outgoing channels whose peer
+// certificate has been revoked, has expired, or comes from an authority that is
+// no longer trusted. Their requests move to other channels, as after any
+// channel loss.
 func (m *Mesh) judge() {
 	tick := time.NewTicker(m.cfg.Timing.Judge)
 	defer tick.Stop()

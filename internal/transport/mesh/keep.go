@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// step gives the machine an event and carries out its effects.
+// step feeds one event to the link's state machine and executes the resulting
+// effects.
 func (l *Link) step(tell func(out []link.Effect, now time.Duration) []link.Effect) {
 	l.mu.Lock()
 	out := tell(nil, l.now())
@@ -23,8 +24,8 @@ func (l *Link) step(tell func(out []link.Effect, now time.Duration) []link.Effec
 
 func (l *Link) now() time.Duration { return time.Since(l.mesh.began) }
 
-// record publishes the changes of an event; peer is the peer of the channel that the
-// event opened, if any. l.mu is held.
+// record publishes the state changes in out and queues their events for OnPeer.
+// If the event opened a channel, peer is that channel's peer. l.mu is held.
 func (l *Link) record(out []link.Effect, peer Identity) {
 	l.publish()
 	for i := range out {
@@ -50,11 +51,11 @@ func (l *Link) record(out []link.Effect, peer Identity) {
 	}
 }
 
-// maxEvents is how many events of one link wait for OnPeer at most.
+// maxEvents is the maximum number of events that one link queues for OnPeer.
 const maxEvents = 8
 
-// collapse shortens too long a list of events to the loss of the peer and its present
-// state.
+// collapse reduces a list longer than maxEvents to the most recent loss of the
+// peer and the peer's current state.
 func collapse(told []PeerEvent) []PeerEvent {
 	if len(told) <= maxEvents {
 		return told
@@ -68,7 +69,7 @@ func collapse(told []PeerEvent) []PeerEvent {
 	return append(told[:0], last)
 }
 
-// carryOut carries out the effects of the machine. l.mu is not held.
+// carryOut executes the state machine's effects. l.mu is not held.
 func (l *Link) carryOut(out []link.Effect) {
 	for i := range out {
 		switch e := &out[i]; e.Do {
@@ -95,7 +96,7 @@ func (l *Link) carryOut(out []link.Effect) {
 	}
 }
 
-// keep runs the machine's timers until the link is removed.
+// runTimers runs the state machine's timers until the link is removed.
 func (l *Link) keep() {
 	for {
 		l.mu.Lock()
@@ -120,7 +121,7 @@ func (l *Link) keep() {
 	}
 }
 
-// wakeKeeper makes keep recompute its next deadline.
+// wakeKeeper makes runTimers recompute its next deadline.
 func (l *Link) wakeKeeper() {
 	select {
 	case l.kick <- struct{}{}:
@@ -139,7 +140,7 @@ func (l *Link) dial(where link.Slot, attempt uint64, addr route.Address) {
 	}
 	if l.adopt(ch, where, attempt, addr) == nil {
 		if where.Class == foci.Ping {
-			ch.Ping() // tells the peer's clock at once
+			ch.Ping() // measure the peer's clock offset immediately
 		}
 		ch.Run()
 	}
@@ -152,9 +153,10 @@ func (l *Link) dialFailed(where link.Slot, attempt uint64, err error) {
 		first := l.machine.Failures() == 0
 		out = l.machine.Undialled(out, now, where, attempt, err)
 		if first && l.mesh.ctx.Err() == nil {
-			// The owner of the mesh hears of the peer's state, and logs it with the name.
+			// Debug is enough: the mesh's owner gets a PeerEvent and logs it with the
+			// peer's name.
 			level := slog.LevelDebug
-			if foci.KindOf(err) == foci.Denied { // a wrong setting on either side, which lasts
+			if foci.KindOf(err) == foci.Denied { // a misconfiguration on either side, which will persist
 				level = slog.LevelWarn
 			}
 			l.mesh.log.Log(l.mesh.ctx, level, "peer cannot be reached", "peer", l.node, "class", where.Class, "err", err)
@@ -190,7 +192,7 @@ func (l *Link) adopt(ch *stream.Client, where link.Slot, attempt uint64, addr ro
 	return err
 }
 
-// owner is a link as its channels know it.
+// owner adapts a Link to the [stream.Owner] interface.
 type owner Link
 
 // Lost removes a closed channel.
@@ -213,7 +215,7 @@ func (o *owner) Orphaned(q *Request, ch *stream.Client, why error) {
 	}
 	l.mu.Lock()
 	ask := l.describe(q)
-	ask.Since = 0 // its wait for a channel begins anew
+	ask.Since = 0 // restart its wait for a channel
 	q.Move()      // before another goroutine can send it
 	out, waits, err := l.machine.Move(nil, l.now(), ask, ch.Peer.Incarnation, why)
 	l.record(out, l.peer)
@@ -239,7 +241,7 @@ func (o *owner) Draining(ch *stream.Client) {
 
 // Pinged records the round trip and the clock reading of a pong.
 func (o *owner) Pinged(rtt time.Duration, clock *stream.ClockReading) {
-	o.rtt.CompareAndSwap(0, int64(rtt)) // then that of the path, by beat
+	o.rtt.CompareAndSwap(0, int64(rtt)) // first sample only; beat sets the path's RTT afterwards
 	if clock != nil {
 		o.clock.Store(clock)
 	}
@@ -251,7 +253,7 @@ func (l *Link) inbound(change int) {
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect { return l.machine.Inbound(out, now, change) })
 }
 
-// Retry ends the backoff after failed dials: the peer has just been seen.
+// Retry cancels the dial backoff. Call it when the peer is known to be alive.
 func (l *Link) Retry() { l.step(l.machine.Revive) }
 
 // remove ends the link.
@@ -265,7 +267,7 @@ func (l *Link) remove(why error) {
 	})
 }
 
-// beat tells the machine what has arrived on each channel.
+// beat reports each channel's traffic counters to the state machine.
 func (l *Link) beat(pulses []link.Pulse) []link.Pulse {
 	pulses = pulses[:0]
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect {

@@ -17,24 +17,26 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// A channel with this much in flight is busy: the next one of its class is opened and
-// used beside it. Less load stays on few channels, where small writes coalesce.
+// A channel with this many requests or bytes in flight is busy, and the link
+// opens another channel of the class. Lighter load stays on few channels so
+// that small writes coalesce.
 const (
 	busyRequests = 64
 	busyBytes    = 256 << 10
 )
 
-// Peer is a node to have a link to.
+// Peer describes a node to connect to.
 type Peer struct {
 	Node  foci.NodeID
 	Addrs []route.Address // tried in turn
-	// Eager opens ping and state at once and keeps them open, as members do;
-	// otherwise a channel is opened when it is first used.
+	// Eager opens the ping and state channels immediately and keeps them open, as
+	// members do. Otherwise each channel is opened on first use.
 	Eager bool
 }
 
-// Link is all channels from this process to one peer. Its machine decides what to
-// dial, close and send; the methods of keep.go carry that out.
+// Link is the set of channels from this process to one peer. A state machine
+// decides what to dial, close and send, and the methods in effects.go execute
+// its decisions.
 type Link struct {
 	mesh  *Mesh
 	node  foci.NodeID
@@ -43,19 +45,19 @@ type Link struct {
 	clock atomic.Pointer[stream.ClockReading]
 	state atomic.Uint32
 	moved atomic.Int64                                      // requests that were sent again
-	open  [foci.NumClasses]atomic.Pointer[[]*stream.Client] // by index, those that take requests
-	lanes [foci.NumClasses]atomic.Pointer[[]path.Lane]      // the tables that the class uses together; nil: one
-	turn  atomic.Uint32                                     // of lanes that are alike
-	kick  chan struct{}                                     // the next deadline has become earlier than wakeAt
+	open  [foci.NumClasses]atomic.Pointer[[]*stream.Client] // channels that accept requests, in slot order
+	lanes [foci.NumClasses]atomic.Pointer[[]path.Lane]      // tables that the class uses in parallel; nil if only one
+	turn  atomic.Uint32                                     // rotates among equally good lanes
+	kick  chan struct{}                                     // signals a deadline earlier than wakeAt
 	ended chan struct{}
 
 	mu       sync.Mutex // guards what follows
 	machine  *link.Machine
 	channels map[link.Conn]*stream.Client
-	peer     Identity // as last welcomed
+	peer     Identity // from the latest handshake
 	lastAt   time.Time
-	closes   map[link.Slot]ending // the last one of each slot
-	wakeAt   time.Duration        // when keep looks again
+	closes   map[link.Slot]ending // each slot's most recent close
+	wakeAt   time.Duration        // when runTimers next wakes
 	events   []PeerEvent          // not yet reported to OnPeer
 	removed  bool
 }
@@ -91,7 +93,8 @@ func (l *Link) Peer() Identity {
 	return l.peer
 }
 
-// TableOf is the table of one of the peer's addresses; false if that is unknown.
+// TableOf returns the route table of one of the peer's addresses, or false if
+// the address is unknown.
 func (l *Link) TableOf(at route.Address) (foci.Table, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,8 +126,8 @@ func (l *Link) Load() int64 {
 	return cost(int32(min(n, 1<<30)), bytes)
 }
 
-// RTT is the smoothed round-trip time of pings by the table that requests of class reg
-// take; 0 before the first answer.
+// RTT returns the smoothed ping round-trip time on the route table that class
+// reg uses. It is 0 until the first pong.
 func (l *Link) RTT() time.Duration { return time.Duration(l.rtt.Load()) }
 
 // Send queues a request, or refuses it at once and without calling Done: Busy
@@ -144,7 +147,7 @@ func (l *Link) Call(ctx context.Context, class foci.Class, method wire.Method, h
 	return stream.Call(ctx, l, class, method, head, body)
 }
 
-// dispatch puts a request on a channel, or where it waits for one.
+// dispatch sends a request on a channel, or queues it until a channel is open.
 func (l *Link) dispatch(q *Request) error {
 	for {
 		if ch := l.pick(q.Class, q.Avoid); ch != nil {
@@ -155,7 +158,7 @@ func (l *Link) dispatch(q *Request) error {
 			case err == stream.ErrGone:
 				l.markClosing(ch)
 			case foci.KindOf(err) == foci.Busy && moved(q):
-				return l.requeue(q) // it was accepted before
+				return l.requeue(q) // Send already accepted it, so it waits instead of failing
 			default:
 				return err
 			}
@@ -210,9 +213,10 @@ func (l *Link) markClosing(ch *stream.Client) {
 	l.mu.Unlock()
 }
 
-// pick returns the channel for the next request: the first one that is not busy, else
-// the one with the least in flight. When all are busy it opens another. It returns the
-// channel to avoid only if there is no other, and then opens another, too.
+// pick returns the channel for the next request: the first channel that is not
+// busy, or else the least loaded. It returns the channel named by avoid only if
+// no other is open. In both fallback cases it also starts opening another
+// channel, if the class has a free slot.
 func (l *Link) pick(class foci.Class, avoid link.Conn) *stream.Client {
 	list := l.open[class].Load()
 	if list == nil || len(*list) == 0 {

@@ -21,8 +21,9 @@ func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, network, addr)
 }
 
-// listen binds all addresses, or none. An address that this host does not have now waits
-// for its interface, if there is another.
+// listen binds all addresses, or none on error. An address that no interface
+// has is left for followInterfaces, provided that at least one other address is
+// bound.
 func (m *Mesh) listen() error {
 	m.listeners = make([]net.Listener, len(m.cfg.Listen))
 	var missing error
@@ -79,8 +80,8 @@ func (m *Mesh) closeListeners() {
 	}
 }
 
-// network keeps an address of one family to that family: 0.0.0.0 would else accept
-// IPv6 too.
+// network returns the network that restricts the listener to its address
+// family. With plain "tcp", 0.0.0.0 would also accept IPv6.
 func (l Listener) network() string {
 	ap, err := netip.ParseAddrPort(l.Addr)
 	switch {
@@ -107,8 +108,8 @@ func (m *Mesh) checkExposed(addr net.Addr) error {
 	}
 }
 
-// acceptAll accepts connections until the listener is closed. When accepting fails,
-// as without free file descriptors, it waits a little instead of spinning.
+// acceptAll accepts connections until the listener is closed. It backs off
+// after an error, such as running out of file descriptors.
 func (m *Mesh) acceptAll(ln net.Listener, table foci.Table) {
 	failures := 0
 	for {
@@ -116,8 +117,8 @@ func (m *Mesh) acceptAll(ln net.Listener, table foci.Table) {
 		switch {
 		case err == nil:
 			failures = 0
-			// It enters here, not in its goroutine: goroutines begin in any order, and
-			// an earlier connection must not take the place of a later one.
+			// Register the connection before starting its goroutine. Goroutines start in
+			// any order, and an older connection must not evict a newer one.
 			leave := m.handshakes.Enter(conn)
 			m.tasks.Go(func() { m.accept(conn, table, leave) })
 			continue

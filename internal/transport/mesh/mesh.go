@@ -27,7 +27,7 @@ type Mesh struct {
 	cfg   Config
 	log   *slog.Logger
 	began time.Time
-	ctx   context.Context // ended by Close
+	ctx   context.Context // canceled by Close
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
@@ -40,7 +40,7 @@ type Mesh struct {
 	refusals    atomic.Int64
 	refusalTold atomic.Int64 // when a refusal was last logged, in milliseconds since began
 	events      events
-	conns       atomic.Uint64 // channels opened by this process, ever
+	conns       atomic.Uint64 // total number of channels opened by this process
 
 	mu          sync.Mutex     // guards what follows
 	listeners   []net.Listener // in the order of Config.Listen; nil: no interface has the address
@@ -49,7 +49,7 @@ type Mesh struct {
 	inbound     map[*stream.Server]struct{}
 	inboundFrom map[foci.NodeID]int // number of inbound channels by member
 	closed      bool
-	done        chan struct{} // Close has ended
+	done        chan struct{} // closed when Close has finished
 }
 
 // New binds the listeners and starts to serve them.
@@ -179,7 +179,7 @@ func (m *Mesh) Prefer(tables path.Classes) {
 	m.mu.Unlock()
 	for _, l := range m.Peers() {
 		l.mu.Lock()
-		l.machine.Prefer(tables) // from the next beat on
+		l.machine.Prefer(tables) // takes effect at the next beat
 		l.mu.Unlock()
 	}
 }
@@ -207,7 +207,7 @@ func (m *Mesh) Dial(ctx context.Context, addr route.Address, eager bool) (*Link,
 	}
 	l := m.Peer(ch.Peer.Node)
 	if l == nil {
-		// It becomes eager only when this channel is in its slot.
+		// Eager is set below, once this channel is in its slot.
 		l, err = m.AddPeer(Peer{Node: ch.Peer.Node})
 		if err != nil {
 			_ = ch.Conn.Close() // nothing was sent on it
@@ -290,9 +290,9 @@ var (
 	errShutdown = foci.Errorf(foci.Closed, "this node is shutting down")
 )
 
-// Close takes no new requests, waits a short time for replies to those being served,
-// closes every connection, and returns when no goroutine is left. A handler, Done or
-// OnPeer must not call it. It never fails.
+// Close stops accepting requests, waits up to Timing.Grace for the requests
+// being served, closes every connection and waits for all goroutines. It must
+// not be called from a handler, Done or OnPeer. It always returns nil.
 func (m *Mesh) Close() error {
 	m.mu.Lock()
 	if m.closed {
@@ -310,7 +310,7 @@ func (m *Mesh) Close() error {
 	}
 	m.stop()
 	m.tasks.Wait()
-	buffer.Drop() // this may be the last mesh, and no other one trims them
+	buffer.Drop() // if this was the last mesh, nothing else would trim the free lists
 	close(m.done)
 	return nil
 }
@@ -336,7 +336,7 @@ func (m *Mesh) drain(inbound []*stream.Server) {
 	}
 }
 
-// accepted are the accepted channels.
+// accepted returns the accepted channels.
 func (m *Mesh) accepted() []*stream.Server {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// The types of requests and replies, from the packages below.
+// Aliases for the types of the lower-level transport packages.
 type (
 	Request     = stream.Request
 	Reply       = stream.Reply

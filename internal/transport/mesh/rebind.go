@@ -8,13 +8,14 @@ import (
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
 
-// moving reports whether an interface may take a listener's address along when it goes: not
-// loopback, and not the unspecified address, which are always there.
+// moving reports whether any listener is bound to an address that can disappear
+// with its interface. Loopback and unspecified addresses cannot.
 func (m *Mesh) moving() bool {
 	return slices.ContainsFunc(m.cfg.Listen, func(l Listener) bool { return l.ip().IsValid() })
 }
 
-// ip is the address of one interface that is bound; the zero one if there is none.
+// ip returns the listener's IP address. It returns the zero Addr for a host
+// name, a loopback address or the unspecified address.
 func (l Listener) ip() netip.Addr {
 	ap, err := netip.ParseAddrPort(l.Addr)
 	if err != nil || ap.Addr().IsLoopback() || ap.Addr().IsUnspecified() {
@@ -28,7 +29,7 @@ func (l Listener) ip() netip.Addr {
 func (m *Mesh) followInterfaces() {
 	open := make([]bool, len(m.cfg.Listen))
 	for i := range open {
-		open[i] = true // what the process has told others
+		open[i] = true // initially all addresses are advertised
 	}
 	var told error
 	err := interfaces.Watch(m.ctx, func() bool {

@@ -7,9 +7,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// pickShared returns the channel for the next request of a class that uses several route
-// tables together: the least busy one in the table where the request would end first. It
-// returns nil if none of these tables has a channel but that to avoid.
+// pickShared picks a channel for a class that uses several route tables in
+// parallel. It chooses the table where the request would finish first, then
+// that table's least busy channel. It returns nil if these tables have no
+// channel other than avoid.
 func (l *Link) pickShared(class foci.Class, lanes []path.Lane, list []*stream.Client, avoid link.Conn) *stream.Client {
 	var loads [foci.MaxAddrs]int
 	var best [foci.MaxAddrs]*stream.Client

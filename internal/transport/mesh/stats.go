@@ -18,11 +18,11 @@ type Stats struct {
 	Listen    []string           `json:"listen"`
 	Links     []LinkStats        `json:"links"`
 	Incoming  []stream.Stats     `json:"incoming"`
-	Serving   int64              `json:"serving"`    // requests in hand
+	Serving   int64              `json:"serving"`    // requests being served
 	Refused   int64              `json:"refused"`    // connections refused since the start
 	InFlight  int64              `json:"in_flight"`  // requests sent and not answered
-	BytesOut  int64              `json:"bytes_out"`  // of these
-	BytesHeld int64              `json:"bytes_held"` // of requests in hand
+	BytesOut  int64              `json:"bytes_out"`  // bytes of the requests in flight
+	BytesHeld int64              `json:"bytes_held"` // bytes of the requests being served
 	Forwarded stream.RelayStats  `json:"forwarded"`  // requests relayed for other nodes
 	Shares    stream.SharesStats `json:"shares"`     // the peers' use of the limits of this process
 
@@ -31,7 +31,8 @@ type Stats struct {
 	Trips map[stream.Path]latency.Counts `json:"-"` // round trips of pings
 }
 
-// Served are the requests of peers that were answered since the start, in the order of classes.
+// Served returns statistics of the peer requests answered since the start,
+// ordered by class.
 func (m *Mesh) Served() []ServedStats { return m.streams.Served.Stats() }
 
 // LinkStats is the state of one link.
@@ -40,7 +41,7 @@ type LinkStats struct {
 	Addrs     []string       `json:"addrs"`
 	Up        bool           `json:"up"`
 	State     PeerState      `json:"state"`
-	OneWay    bool           `json:"one_way,omitempty"` // the peer has channels to this process, which can open none; LastClose says why
+	OneWay    bool           `json:"one_way,omitempty"` // the peer can connect to this process but not the reverse; see LastClose
 	RTT       time.Duration  `json:"rtt_ns"`
 	InFlight  int64          `json:"in_flight"`
 	Bytes     int64          `json:"bytes"`   // in flight

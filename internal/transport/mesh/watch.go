@@ -10,12 +10,12 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// beatsPerPing is how often, between two pings, each link is told what has arrived.
+// beatsPerPing is the number of calls of Link.beat per ping interval.
 const beatsPerPing = 4
 
-// watch sends pings (on every ping channel always, on the others while they have
-// requests in flight or there is no ping channel) and tells each link's machine what
-// has arrived.
+// watch runs the mesh's periodic work: beats, intake ticks, trimming and pings.
+// Ping channels are always pinged. Other channels are pinged while they have
+// requests in flight or the link has no ping channel.
 func (m *Mesh) watch() {
 	tick := time.NewTicker(m.cfg.Timing.PingEvery / beatsPerPing)
 	defer tick.Stop()
@@ -45,8 +45,8 @@ func (m *Mesh) watch() {
 	}
 }
 
-// trim frees the memory that bursts have left in idle channels and in free buffers, and
-// ends requests that do not arrive. It costs busy channels nothing.
+// trim frees the memory that bursts have left in idle channels and buffer free
+// lists, and fails stalled incoming requests. It does not slow busy channels.
 func (m *Mesh) trim() {
 	buffer.Trim()
 	for _, l := range m.Peers() {
@@ -119,7 +119,7 @@ func (m *Mesh) reportPeers() {
 	}
 }
 
-// takeEvents takes the events since its last call.
+// takeEvents removes and returns the link's queued events.
 func (l *Link) takeEvents() []PeerEvent {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,21 +9,22 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// Body is the body of a long message while it arrives. Reading it returns credit to
-// its sender (backpressure); a body that is neither read nor closed holds up to a
-// quarter of its channel's credit. One goroutine at a time may use it.
+// Body is the body of a long message that is still arriving. Reading it returns
+// flow-control credit to the sender. A body that is neither read nor closed
+// holds up to a quarter of its channel's credit. A Body is not safe for
+// concurrent use.
 type Body struct {
 	ch   *conn
 	id   uint32
 	size int64
 
-	// Of the goroutine that reads the channel:
+	// These fields belong to the channel's reader goroutine.
 	head    []byte
 	headLen int
 	in      *Incoming // the request that it belongs to, on the listening side
 	sums    []uint32  // of a request: see [Incoming.Sums]
 
-	served atomic.Bool // the head was delivered, or the request was answered before that
+	served atomic.Bool // the head was delivered, or the request was answered first
 	owed   int64       // consumed, not yet granted; guarded by ch.mu
 
 	received atomic.Int64 // received counts the bytes that have arrived, for readers without mu.
@@ -31,17 +32,17 @@ type Body struct {
 
 	mu      sync.Mutex // guards what follows
 	more    sync.Cond
-	queue   queue[*buffer.Buffer] // arrived and not read
-	at      int                   // read of the first of them
+	queue   queue[*buffer.Buffer] // buffers not read yet
+	at      int                   // read offset in the first buffer
 	arrived int64
 	read    int64
-	waiting int64          // bytes of queue
+	waiting int64          // unread bytes in queue
 	dst     []byte         // the destination of the whole body, once fill or gather was called
-	own     *buffer.Buffer // the memory of dst, when it grows as more arrives
+	own     *buffer.Buffer // backs dst when gather grows it
 	filled  func(error)
-	err     error // why it ends early
+	err     error // why the body ended early
 	closed  bool
-	piped   func() // instead of a reader: see pipe
+	piped   func() // called when data arrives; see pipe
 }
 
 func newBody(ch *conn, h *frame.Header) *Body {
@@ -53,8 +54,8 @@ func newBody(ch *conn, h *frame.Header) *Body {
 // Len is the length of the whole body in bytes.
 func (b *Body) Len() int64 { return b.size }
 
-// Read waits for bytes and takes them. It must not be called on the goroutine
-// that serves the channel.
+// Read implements [io.Reader], blocking until data arrives. It must not be
+// called on the channel's reader goroutine.
 func (b *Body) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	for b.queue.len() == 0 && b.err == nil && !b.closed && b.read < b.size {
@@ -77,7 +78,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// take copies what has arrived; b.mu is held.
+// take moves queued bytes into p without blocking; b.mu is held.
 func (b *Body) take(p []byte) int {
 	n := 0
 	for n < len(p) && b.queue.len() > 0 {
@@ -101,7 +102,7 @@ func (b *Body) ReadAll() ([]byte, error) {
 	return p[:n], err
 }
 
-// Close gives up the rest of the body.
+// Close discards the rest of the body.
 func (b *Body) Close() error {
 	if b.discard() {
 		b.ch.abandon(b)
@@ -109,8 +110,8 @@ func (b *Body) Close() error {
 	return nil
 }
 
-// discard drops the bytes that have arrived and will arrive. It reports whether more
-// were to arrive.
+// discard drops the queued bytes and all that arrive later. It reports whether
+// more bytes were expected.
 func (b *Body) discard() bool {
 	b.mu.Lock()
 	n := 0
@@ -136,16 +137,16 @@ func (b *Body) discard() bool {
 	return open
 }
 
-// fill copies the rest of the body into dst, which is as long, as it arrives. Then it
-// calls done, on the goroutine that reads the channel or on this one.
+// fill copies the body into dst as it arrives; dst must have the body's length.
+// It then calls done, on the channel's reader goroutine or on the caller's.
 func (b *Body) fill(dst []byte, done func(error)) {
 	b.mu.Lock()
 	b.dst = dst
 	b.start(done)
 }
 
-// start copies the bytes that have arrived into dst, which has room for them, and
-// makes the rest go there too. mu is held at the call and released at the return.
+// start copies the queued bytes into dst, which must have room for them, and
+// directs later bytes there too. It is called with b.mu held and releases it.
 func (b *Body) start(done func(error)) {
 	n := b.take(b.dst)
 	err := b.err
@@ -181,8 +182,8 @@ func (b *Body) gather(done func(*buffer.Buffer, error)) {
 	b.start(func(err error) { done(b.own, err) })
 }
 
-// reach makes dst long enough for the first n bytes; it fails when they may not
-// be held here. mu is held.
+// reach grows dst to at least n bytes. It fails if that would exceed the memory
+// limits. b.mu is held.
 func (b *Body) reach(n int64) error {
 	if n <= int64(len(b.dst)) {
 		return nil
@@ -198,7 +199,7 @@ func (b *Body) reach(n int64) error {
 	return nil
 }
 
-// fail ends the body with an error, once what has arrived is read.
+// fail ends the body with err. Read returns the queued bytes before the error.
 func (b *Body) fail(err error) {
 	b.mu.Lock()
 	b.end(err)
@@ -222,14 +223,15 @@ func (b *Body) end(err error) {
 	}
 }
 
-// failed returns why no more of the body will arrive; nil while it may.
+// failed returns the error that ended the body, or nil.
 func (b *Body) failed() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.err
 }
 
-// failHeadless fails a request whose head will never be whole.
+// failHeadless fails the request if its head has not been delivered to a
+// handler.
 func (b *Body) failHeadless(cause error) {
 	if b.served.CompareAndSwap(false, true) {
 		b.in.Fail(cause)

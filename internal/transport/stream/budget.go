@@ -8,14 +8,14 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Budget bounds what is under way somewhere, in messages and bytes.
+// Budget limits the number and total size of messages in flight.
 type Budget struct {
 	count, bytes       atomic.Int64
 	maxCount, maxBytes int64
 }
 
-// take reserves one message of n bytes, or nothing at all. One message alone
-// always fits, however long.
+// take reserves one message of n bytes and reports whether it fit. An empty
+// budget accepts a message of any size.
 func (b *Budget) take(n int64) bool {
 	if b.count.Add(1) > b.maxCount {
 		b.count.Add(-1)
@@ -28,7 +28,8 @@ func (b *Budget) take(n int64) bool {
 	return true
 }
 
-// raise reserves n bytes for a message that has held until now, or nothing.
+// raise grows a message's reservation from held to n bytes and reports whether
+// it fit.
 func (b *Budget) raise(held, n int64) bool {
 	if sum := b.bytes.Add(n - held); sum > b.maxBytes && sum != n {
 		b.bytes.Add(held - n)
@@ -43,31 +44,31 @@ func (b *Budget) give(n int64) {
 	b.count.Add(-1)
 }
 
-// Limit sets what may be taken.
+// Limit sets the maximum number of messages and bytes.
 func (b *Budget) Limit(count, bytes int64) { b.maxCount, b.maxBytes = count, bytes }
 
-// Used is what is taken.
+// Used returns the reserved messages and bytes.
 func (b *Budget) Used() (count, bytes int64) { return b.count.Load(), b.bytes.Load() }
 
 // Sent counts the requests that this process has sent and that are not answered.
 type Sent struct {
 	all   Budget
-	vital Budget // of ping and state, which are counted only
+	vital Budget // ping and state requests, which are counted but not limited
 }
 
-// Limit sets how many there may be, and with how many bytes.
+// Limit sets the maximum number of requests and bytes.
 func (s *Sent) Limit(count, bytes int64) {
 	s.all.Limit(count, bytes)
 	s.vital.Limit(math.MaxInt64, math.MaxInt64)
 }
 
-// Used is what is under way.
+// Used returns the requests and bytes in flight.
 func (s *Sent) Used() (count, bytes int64) {
 	return s.all.count.Load() + s.vital.count.Load(), s.all.bytes.Load() + s.vital.bytes.Load()
 }
 
-// Quota bounds the requests that are under way to one peer: those of each class,
-// those of all classes that are not vital, and the part in what the process sends.
+// Quota limits the requests in flight to one peer, per class and in total. It
+// also charges them to the process-wide [Sent].
 type Quota struct {
 	sent    *Sent
 	node    foci.NodeID
@@ -75,7 +76,7 @@ type Quota struct {
 	classes [foci.NumClasses]Budget
 }
 
-// Init sets the limits: of all classes together, and the bytes of each class.
+// Init sets the peer's total limits and the byte limit of each class.
 func (u *Quota) Init(node foci.NodeID, sent *Sent, count, bytes int64, classes [foci.NumClasses]int64) {
 	u.node, u.sent = node, sent
 	u.flow.Limit(count, bytes)
@@ -84,10 +85,10 @@ func (u *Quota) Init(node foci.NodeID, sent *Sent, count, bytes int64, classes [
 	}
 }
 
-// Flow is what is under way of the classes that are not vital.
+// Flow returns the requests and bytes in flight, excluding ping and state.
 func (u *Quota) Flow() (count, bytes int64) { return u.flow.Used() }
 
-// Used is what is under way, of all classes.
+// Used returns the requests and bytes in flight in all classes.
 func (u *Quota) Used() (count, bytes int64) {
 	count, bytes = u.flow.Used()
 	for _, c := range []foci.Class{foci.Ping, foci.State} {
@@ -97,9 +98,9 @@ func (u *Quota) Used() (count, bytes int64) {
 	return count, bytes
 }
 
-// take counts a request of n bytes against the limits of its class, of the peer
-// and of the process. Ping and state have only the first: whatever fills the
-// others, the mesh itself still works.
+// take charges a request of n bytes to the limits of its class, the peer and
+// the process. Ping and state requests are subject only to the class limit, so
+// the mesh keeps working when data traffic fills the other limits.
 func (u *Quota) take(c foci.Class, n int64) error {
 	if !u.classes[c].take(n) {
 		return busy("too many requests of class " + c.String() + " in flight to node " + u.node.Short())
@@ -135,8 +136,8 @@ func (u *Quota) give(c foci.Class, n int64) {
 // not counted against the budgets that others may fill.
 func vital(c foci.Class) bool { return c == foci.Ping || c == foci.State }
 
-// busy is the error when a queue is full. What it waits for are messages, so the
-// time to try again is that of a few.
+// busy returns the error for a full queue. RetryAfter is about the time that a
+// few messages take to drain.
 func busy(what string) error {
 	return &foci.Error{
 		Kind: foci.Busy, Msg: what, Fix: "send less at a time, or try again a little later",

@@ -30,7 +30,7 @@ type Owner interface {
 type Client struct {
 	noReplies
 	conn
-	ID    link.Conn // by which the owner knows it
+	ID    link.Conn // the owner's ID for this channel
 	owner Owner
 	life  life
 	lent  Reply // the reply that is being received: see lend
@@ -60,7 +60,7 @@ func (c *Client) Run() { c.run() }
 func (c *Client) Send(q *Request) error {
 	h := frame.Header{Type: frame.Request, Method: q.Method, Head: uint32(len(q.Head))}
 	h.Body = uint32(q.size - int64(len(q.Head)))
-	if q.copied { // checksums need no lock
+	if q.copied { // compute the checksum outside the lock
 		h.Size = uint32(q.size)
 		h.Sum = frame.Checksum(frame.Checksum(0, q.Head), q.Body)
 	}
@@ -133,7 +133,7 @@ func (c *Client) serve(f *frame.Reader, h *frame.Header) error {
 // onMore reads more of a long reply.
 func (c *Client) onMore(f *frame.Reader, h *frame.Header) error {
 	last, err := c.onData(f, h)
-	if last && err == nil { // else Close ends the stream
+	if last && err == nil { // on error, Close ends the stream
 		c.mu.Lock()
 		c.end(h.Stream)
 		c.mu.Unlock()
@@ -177,8 +177,9 @@ func (c *Client) onReply(f *frame.Reader, h *frame.Header) error {
 	return nil
 }
 
-// begin finds the request that a reply answers; nil when none waits for it. The
-// reply ends the stream when it is whole, else b will be its body.
+// begin returns the request that a reply answers, or nil if no request is
+// waiting. A single-frame reply ends the stream. For a longer reply, b receives
+// the body.
 func (c *Client) begin(h *frame.Header, whole bool) (q *Request, b *Body, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -211,10 +212,11 @@ func (c *Client) begin(h *frame.Header, whole bool) (q *Request, b *Body, err er
 }
 
 const (
-	// smallReply is how much of a reply is kept beside its struct.
+	// smallReply is the largest reply that shares an allocation with its Reply
+	// struct.
 	smallReply = 104
 
-	// reuseLeast is the longest reply that is never in a reused buffer.
+	// reuseLeast is the size above which a reply may use a pooled buffer.
 	reuseLeast = 16 << 10
 )
 
@@ -269,7 +271,7 @@ func (c *Client) collect(q *Request, b *Body) {
 	r, body := newReply(int(b.size), q.Reuse)
 	b.fill(body, func(err error) {
 		c.cfg.Collecting.give(b.size)
-		switch { // after an error more may still be read into body: it is left to the collector
+		switch { // after an error the reader may still write to body, so leave it to the GC
 		case err == nil:
 			r.Head, r.Body = b.head, body
 			c.finish(q, r, nil)

@@ -7,13 +7,13 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// letGo calls f as soon as the writer no longer uses the body of q: mostly at
-// once. c.mu is not held.
+// whenReleased calls f once the writer has stopped using q's body, which is
+// usually immediately. c.mu is not held.
 func (c *Client) whenReleased(q *Request, f func()) {
 	c.mu.Lock()
 	if q.channel.Load() == c && q.out != nil {
 		o := q.out
-		if first := o.after; first != nil { // it is being waited for already
+		if first := o.after; first != nil { // chain to the earlier callback
 			next := f
 			f = func() {
 				first()
@@ -45,10 +45,11 @@ func (c *Client) finish(q *Request, r *Reply, err error) {
 	})
 }
 
-// orphan hands a request whose channel was lost to the link, for another.
+// orphan returns a request from a lost channel to the link, which may resend
+// it.
 func (c *Client) orphan(q *Request, why error) {
 	c.whenReleased(q, func() {
-		c.mu.Lock() // whatever finds it here under mu finds its fields as they are here
+		c.mu.Lock() // code that sees q on this channel under mu must see stable fields
 		mine := q.channel.CompareAndSwap(c, nil)
 		c.mu.Unlock()
 		if mine {
@@ -60,9 +61,9 @@ func (c *Client) orphan(q *Request, why error) {
 // Moved counts a request that goes to another channel because this one was lost.
 func (c *Client) Moved() { c.count.moved.Add(1) }
 
-// cancel ends a request whose caller has given up; the slot stays in use until its
-// reply has come to an end. It reports false when the request has left this
-// channel.
+// cancel ends a request that the caller has canceled. The stream's slot stays
+// in use until the peer's reply ends. cancel returns false if the request has
+// left this channel.
 func (c *Client) cancel(q *Request, err error) bool {
 	c.mu.Lock()
 	if q.channel.Load() != c {
@@ -74,10 +75,10 @@ func (c *Client) cancel(q *Request, err error) bool {
 		b = s.body
 		s.req, s.body, s.out = nil, nil, nil
 		if q.out != nil {
-			c.written(q.out) // the writer must not begin with it now
+			c.written(q.out) // keep the writer from starting it
 		}
 		if q.out != nil && q.out.off == 0 {
-			c.end(q.id) // the peer never heard of it
+			c.end(q.id) // nothing was sent to the peer
 		} else {
 			c.control(frame.Header{Type: frame.Cancel, Stream: q.id}, nil)
 		}
@@ -102,7 +103,7 @@ func (c *Client) broken(p *piece, cause error) {
 	if s := c.streams.get(id); s != nil {
 		q, s.req, s.out = s.req, nil, nil
 		if p.off == 0 {
-			c.end(id) // the peer never heard of it
+			c.end(id) // nothing was sent to the peer
 		}
 	}
 	if p.off > 0 {
@@ -119,8 +120,9 @@ func (c *Client) unwanted(id uint32) {
 	c.control(frame.Header{Type: frame.Cancel, Stream: id}, nil)
 }
 
-// Close ends the channel, once. Its requests go back to the owner, which hears of
-// the loss first, unless part of the reply was handed out already.
+// Close closes the channel; later calls do nothing. It reports the loss to the
+// owner and then returns the unanswered requests to the owner. If a reply is
+// already streaming to its caller, the reply's body fails instead.
 func (c *Client) Close(why error) {
 	c.mu.Lock()
 	if c.err != nil {
@@ -157,11 +159,12 @@ func (c *conn) lost(why error) error {
 	}
 }
 
-// lendMost is the longest reply that is received out of the channel's buffer, in bytes.
+// lendMost is the size in bytes of the largest reply that is delivered directly
+// from the channel's read buffer.
 const lendMost = 4 << 10
 
-// lend finishes a request with a short reply whose head stays in the buffer of the
-// channel, as a [Receiver] allows. Only the body, if any, takes memory.
+// lend finishes a request with a short reply whose head points into the
+// channel's read buffer, which [Receiver] allows. Only the body is allocated.
 func (c *Client) lend(f *frame.Reader, h *frame.Header, q *Request) error {
 	contents, err := f.Small(int(h.Size))
 	switch {

@@ -12,18 +12,18 @@ type Config struct {
 	Node       foci.NodeID // of this process
 	Handler    Handler
 	Window     uint32               // initial credit of a stream that is received
-	Shares     *Shares              // of the peers that dial this process
-	Served     *Served              // counts the answers to them; nil: not counted
+	Shares     *Shares              // limits divided among the peers that dial this process
+	Served     *Served              // counts replies to those peers; may be nil
 	Trips      *latency.Keyed[Path] // round trips of pings; nil: not counted
-	Collecting *Budget              // bodies of replies that are put together
+	Collecting *Budget              // limits the reply bodies being collected in memory
 	Now        func() int64         // the wall clock, in nanoseconds since 1970
 	Go         func(func())         // starts a goroutine that the owner of the channels waits for
 	Closed     func(*Server, error)
 
 	QueueBytes   int64         // small messages waiting to be written on one channel
-	ChannelBytes int64         // of requests that are in memory, and of replies being sent, on one channel
-	WriteTimeout time.Duration // a peer that takes nothing for so long loses the channel
-	Progress     time.Duration // a request of which nothing arrives for so long, though it may, is ended
+	ChannelBytes int64         // buffered requests, and replies being sent, on one channel
+	WriteTimeout time.Duration // closes a channel whose peer reads nothing for this long
+	Progress     time.Duration // fails a request whose sender has credit but sends nothing for this long
 }
 
 // Path is how a peer is reached.
@@ -34,13 +34,14 @@ type Path struct {
 
 // Handler serves requests.
 type Handler interface {
-	// Serve is called on the goroutine that reads the channel, as soon as the
-	// head of the request is there; it must not block. It, or anything later,
-	// answers by [Incoming.Reply], [Incoming.ReplySource] or [Incoming.Fail].
+	// Serve is called on the channel's reader goroutine as soon as the request's
+	// head has arrived. It must not block. The request must be answered, during
+	// Serve or later, with [Incoming.Reply], [Incoming.ReplySource] or
+	// [Incoming.Fail].
 	Serve(in *Incoming)
 }
 
-// HandlerFunc is a function that serves.
+// HandlerFunc adapts a function to the Handler interface.
 type HandlerFunc func(in *Incoming)
 
 // Serve calls f.

@@ -33,33 +33,33 @@ type conn struct {
 	closed chan struct{}
 
 	mu        sync.Mutex // guards the fields below; it is not held over callbacks or I/O
-	wake      sync.Cond  // the writer
+	wake      sync.Cond  // wakes the writer
 	idle      bool       // the writer waits
 	retire    bool       // the writer should end, because it was idle for long
-	parked    bool       // the writer has ended; rouse starts another
+	parked    bool       // the writer has exited; rouse starts a new one
 	out       []byte     // whole frames to be written
-	outN      int        // how many
-	spare     []byte     // memory for the next of these
+	outN      int        // number of frames in out
+	spare     []byte     // buffer that replaces out when the writer takes it
 	seen      int64      // bytes in and out at the last trim
 	sendq     sendQueue
-	unloaded  int64 // of heavy: bytes of bodies that are read from a source while they are sent
+	unloaded  int64 // the part of heavy that is read from a Source, so is not in memory
 	streams   table
-	credit    int64     // that the peer has for what it sends us
+	credit    int64     // bytes that the peer may still send
 	owed      int64     // consumed, not yet granted
 	ahead     int64     // granted before it was consumed, see grantRest
-	unwritten unwritten // that replies in out count for
-	received  int64     // bytes of long messages that have arrived, in all
+	unwritten unwritten // memory charged for the replies in out
+	received  int64     // total bytes of long messages received
 	drain     bool      // no new requests
 	err       error     // why it was closed; nil while it is open
 }
 
-// side is what the dialling side of a channel, a [Client], and its listening side,
-// a [Server], do differently.
+// side is the behavior that differs between the dialling side of a channel,
+// [Client], and the listening side, [Server].
 type side interface {
 	// serve serves a frame whose header has been read.
 	serve(f *frame.Reader, h *frame.Header) error
-	// deliver hands a long message over: its head has arrived, or, with an error,
-	// never will.
+	// deliver passes on a long message whose head has arrived. If failed is not
+	// nil, the head will never arrive.
 	deliver(b *Body, failed error)
 	// unwanted is called when the rest of a message is thrown away; mu is held.
 	unwanted(id uint32)
@@ -69,21 +69,21 @@ type side interface {
 	replier
 }
 
-// replier is the part of a side that concerns the replies which it sends.
+// replier is the part of side that handles outgoing replies.
 type replier interface {
-	// pause waits, before a frame is read, while too many replies wait.
+	// pause is called before each frame is read, and blocks while too many replies
+	// are queued.
 	pause()
-	// emptied is called when all that was queued is taken to be written; mu is held.
+	// emptied is called when the writer has taken all queued frames; mu is held.
 	emptied()
-	// last is called when the last piece of a message is taken to be written; mu is
-	// held.
+	// last is called when the writer takes a message's last fragment; mu is held.
 	last(id uint32)
 	// finished reports whether nothing will be written any more; mu is held.
 	finished() bool
-	// scratch counts memory for one more piece that is written at a time. It reports
-	// whether there is any.
+	// scratch reserves memory for one more fragment in the current write, and
+	// reports whether it succeeded.
 	scratch() bool
-	// unread gives back what replies counted for that were written, or never will be.
+	// unread releases the memory charged for replies that were written or dropped.
 	unread(u unwritten)
 }
 
@@ -107,8 +107,8 @@ func (c *conn) init(cfg *Config, o *handshake.Opened, s side) {
 	frame.BoundUnsent(o.Conn)
 }
 
-// Load is how much is under way on the channel: streams, and bytes of messages
-// that are sent in pieces.
+// Load returns the number of open streams and the bytes of the uncopied
+// messages being sent.
 func (c *conn) Load() (streams int32, bytes int64) { return c.load.Load(), c.heavy.Load() }
 
 // Received is how many bytes have been read.
@@ -117,13 +117,13 @@ func (c *conn) Received() int64 { return c.count.bytesIn.Load() }
 // Written is how many bytes have been written.
 func (c *conn) Written() int64 { return c.count.bytesOut.Load() }
 
-// Done is closed when the channel is.
+// Done returns a Go channel that is closed when the connection closes.
 func (c *conn) Done() <-chan struct{} { return c.closed }
 
 // rouse wakes the writer; c.mu is held.
 func (c *conn) rouse() {
 	switch {
-	case c.parked && c.err == nil: // the reader still counts as a task, so another may begin
+	case c.parked && c.err == nil: // the reader is still running, so it is safe to add a task
 		c.parked = false
 		c.cfg.Go(c.write)
 	case c.idle:
@@ -132,7 +132,7 @@ func (c *conn) rouse() {
 	}
 }
 
-// control queues a frame without contents, or with few; c.mu is held.
+// control queues a frame with little or no payload; c.mu is held.
 func (c *conn) control(h frame.Header, contents []byte) {
 	c.out = frame.Append(c.out, &h, contents, nil)
 	c.outN++
@@ -198,13 +198,14 @@ func (c *conn) abandon(b *Body) {
 	}
 }
 
-// mostAhead is how much credit a channel grants for bytes that are yet to arrive. A link with a
-// round trip of 50 ms carries 640 MB/s with it.
+// mostAhead limits the credit that a channel grants in advance. It allows 640
+// MB/s on a link with a 50 ms round trip.
 const mostAhead = 32 << 20
 
-// grantRest grants credit for all of a body that goes straight into its memory: the sender need
-// not wait a round trip for each window. If the rest never comes, the channel has that much more
-// credit until other bytes are consumed.
+// grantRest grants credit for the entire remainder of a body that is received
+// directly into its destination, so the sender does not wait a round trip per
+// window. If the remainder never arrives, later consumed bytes offset the extra
+// channel credit.
 func (c *conn) grantRest(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -222,8 +223,8 @@ func (c *conn) grantRest(b *Body) {
 	c.ahead += n
 }
 
-// consumed returns credit for n bytes that were received, of a stream when b
-// is not nil, and grants it once it is worth a frame.
+// consumed returns credit for n received bytes to the channel and, if b is not
+// nil, to b's stream. Credit is sent once half a window has accumulated.
 func (c *conn) consumed(b *Body, n int) {
 	if n == 0 {
 		return
@@ -253,8 +254,8 @@ func (c *conn) consumed(b *Body, n int) {
 	b.owed = 0
 }
 
-// shut marks the channel as closed and forgets its streams; c.mu is held. The
-// caller calls unread with what it returns, and hangUp.
+// shut marks the channel as closed and drops its streams; c.mu is held. The
+// caller must pass the result to unread and call hangUp.
 func (c *conn) shut(why error) (queued unwritten) {
 	c.err = why
 	c.streams = table{}
@@ -269,7 +270,7 @@ func (c *conn) shut(why error) (queued unwritten) {
 // caller for seconds when the peer reads nothing.
 func (c *conn) hangUp() {
 	if t, ok := c.Conn.(*tls.Conn); ok {
-		_ = t.NetConn().Close() // what was lost is known to the caller
+		_ = t.NetConn().Close() // the caller already knows why the channel ended
 	}
 	_ = c.Conn.Close() // likewise
 }
@@ -283,8 +284,8 @@ func (c *conn) isClosed() bool {
 	}
 }
 
-// quietBytes is the traffic between two looks at a channel below which it
-// counts as idle: that of pings.
+// quietBytes is the traffic between two calls of Trim below which a channel is
+// idle. It allows for pings.
 const quietBytes = 4 << 10
 
 // keepQueue is the memory that the queue of an idle channel keeps, in bytes.

@@ -1,17 +1,28 @@
-// Package stream carries requests and their replies over channels: many streams at
-// a time on one connection, each under its own credit, so that a receiver that is
-// slow on one stream slows no other.
+// Package stream multiplexes requests and replies over one channel (a TCP
+// connection). Each request and its reply form a stream. Streams have separate
+// flow-control credit, so a slow receiver on one stream does not block the
+// others.
 //
-// A [Client] is the dialling side of a channel and a [Server] its listening side; both
-// embed a conn. The package owns the table of streams, the queue of frames, the bodies
-// received and sent, credit (backpressure) in both directions, and the limits shared by
-// the peers that dial this process ([Shares]). The files of a request: client.go (queued),
-// write.go (written), server.go (received and served), reply.go (answered), client.go
-// (the reply), request.go (Done). Long bodies wait for admission in intake.go.
+// [Client] is the dialling side of a channel and [Server] the listening side.
+// Both embed conn, which holds the stream table, the write queue and the
+// credit. [Shares] divides the process's limits among the peers that dial it.
 //
-// Goroutines: each channel has one that reads, on which handlers and Done are called,
-// and one that writes. The writer ends while the channel is idle.
+// A message consists of a head (the encoded request or reply) and an optional
+// body. A short message travels in one frame and needs no credit. A long
+// message is split into fragments, which consume credit of both the stream and
+// the channel. The receiver returns credit as it consumes the bytes.
 //
-// Locks, in their order: conn.mu, then Body.mu, then Shares.mu. None of them is held
-// while a handler, Done or the owner is called, nor over I/O.
+// A request passes through client.go (queued), write.go (written), server.go
+// (received and served), reply.go (answered), client.go (reply received) and
+// request.go (Done). Long bodies wait for admission in intake.go.
+//
+// # Goroutines
+//
+// Each channel has a reader goroutine, which calls handlers and Done, and a
+// writer goroutine, which exits while the channel is idle.
+//
+// # Locks
+//
+// The order is conn.mu, Body.mu, Shares.mu. No lock is held during I/O or while
+// a handler, Done or the owner runs.
 package stream

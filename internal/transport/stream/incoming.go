@@ -14,30 +14,31 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
-// Incoming is a request of a peer. Exactly one of Reply, ReplySource, Fail
-// and FailWith must be called, once, on any goroutine; further calls do
-// nothing. None of them blocks: a peer that does not read its replies loses
-// its channel. Head and Body are valid until then, and no longer.
+// Incoming is a request received from a peer. The handler must call one of
+// Reply, ReplySource, Fail and FailWith, from any goroutine; later calls do
+// nothing. Head and Body are valid only until that call. These methods never
+// block: a peer that does not read its replies loses its channel.
 type Incoming struct {
 	From   handshake.Identity
 	Class  foci.Class
 	Method wire.Method
 	Head   []byte
-	Body   []byte // whole, unless BodyLen says that there is more to come
+	Body   []byte // the complete body, unless Stream returns non-nil
 
-	// Sums are the CRC32Cs of the blocks of 64 KiB of a body that was collected: verified, or
-	// computed by this process. The sum of a block that did not arrive as one frame is 0; nil: none did.
+	// Sums holds the CRC32C of each 64 KiB block of a collected body. Each sum was
+	// verified or computed by this process. A block that did not arrive as a single
+	// frame has sum 0, and Sums is nil if no block did.
 	Sums []uint32
 
 	ch          *Server
-	account     *account     // the limits that it counts against: of the channel's peer, or of the asker after Rebill
-	local       func(answer) // takes the answer to a request of this process; nil on a channel
-	asked       *Request     // the request of this process; nil on a channel
+	account     *account     // the limits charged: the channel peer's, or the requester's after Rebill
+	local       func(answer) // receives the reply to a local request; nil on a channel
+	asked       *Request     // the local request; nil on a channel
 	id          uint32
 	began       time.Duration // when its first frame arrived, by latency.Now
-	counted     bool          // against the limits; guarded by shares.mu, as is held
+	counted     bool          // charged to the limits; guarded by shares.mu, as is held
 	size        int64
-	held        int64 // bytes that count
+	held        int64 // bytes charged
 	buf         *buffer.Buffer
 	collect     atomic.Pointer[buffer.Buffer]
 	lent        *buffer.Buffer
@@ -45,7 +46,7 @@ type Incoming struct {
 	ticket      *share.Ticket // set by CollectFor
 	answered    atomic.Bool
 	canceled    atomic.Bool
-	cancelRelay atomic.Pointer[func()] // called when the request is canceled, of a relayed one
+	cancelRelay atomic.Pointer[func()] // cancels the forwarded copy of a relayed request
 }
 
 // Certificate is the peer's certificate on the channel of the request; nil without
@@ -65,13 +66,14 @@ func (in *Incoming) BodyLen() int64 {
 	return int64(len(in.Body))
 }
 
-// Stream is the body of a request that is longer than a frame, nil when Body
-// has all of it. It is instead of Collect.
+// Stream returns the body of a request that spans several frames, or nil if
+// Body is complete. Use either Stream or Collect, not both.
 func (in *Incoming) Stream() *Body { return in.stream }
 
-// Collect collects the whole body in Body and then calls done, on the goroutine that
-// reads the channel or, when all of it has arrived, on this one. done must be quick,
-// and should fail the request with the error that it gets.
+// Collect reads the complete body into Body and then calls done. done runs on
+// the channel's reader goroutine, or on the caller's if the body has already
+// arrived. It must return quickly, and should fail the request if it gets an
+// error.
 func (in *Incoming) Collect(done func(error)) {
 	b := in.stream
 	if b == nil {
@@ -93,8 +95,8 @@ func (in *Incoming) Canceled() bool {
 	return in.canceled.Load() || in.asked != nil && in.asked.unwanted.Load()
 }
 
-// Reply answers. Head and body belong to the mesh from now on; they may be, or
-// be parts of, those of the request.
+// Reply answers the request and takes ownership of head and body. They may
+// alias the request's Head and Body.
 func (in *Incoming) Reply(head, body []byte) {
 	if in.answered.CompareAndSwap(false, true) {
 		in.count(done)
@@ -127,7 +129,7 @@ func (in *Incoming) Fail(err error) {
 	in.FailWith(&w)
 }
 
-// FailWith answers with an error, for those that carry an epoch.
+// FailWith answers with a wire error. Use it for errors that carry an epoch.
 func (in *Incoming) FailWith(w *wire.Error) {
 	if in.answered.CompareAndSwap(false, true) {
 		in.count(failedWith(w.Kind))
@@ -135,10 +137,10 @@ func (in *Incoming) FailWith(w *wire.Error) {
 	}
 }
 
-// Lend returns n bytes for the body of the answer, which are valid until that is written.
-// A further call ends the use of those returned before.
+// Lend returns an n-byte buffer for the reply's body, valid until the reply is
+// written. Another call invalidates the previous buffer.
 func (in *Incoming) Lend(n int) []byte {
-	if in.local != nil { // the asker owns the answer
+	if in.local != nil { // the requester will own the reply
 		return make([]byte, n)
 	}
 	in.lent.Free()
@@ -154,9 +156,9 @@ func (in *Incoming) free() {
 	in.buf, in.lent = nil, nil
 }
 
-// Local serves a request by this process's own handler, as if self had sent it over a
-// channel: for requests to a peer that is this process. It returns as Send does. Done
-// is called as after Send, but perhaps before Local returns.
+// Local passes a request to this process's own handler, as if self had sent it
+// over a channel. Errors and Done work as for Send, except that Done may be
+// called before Local returns.
 func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	body := q.Body
 	if q.Source != nil {
@@ -189,7 +191,8 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	return nil
 }
 
-// whole returns an answer as the reply to a request of this process. reuse is as in [Request].
+// whole converts an answer into the Reply to a local request. reuse is
+// [Request.Reuse].
 func (a *answer) whole(from handshake.Identity, reuse bool) (*Reply, error) {
 	defer closeSource(a.source)
 	if a.flags&frame.FlagError != 0 {

@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// outgoing is a message that is sent in pieces straight from its owner's
-// memory, or from a source, instead of being copied into the queue.
+// outgoing is a message that is sent in fragments directly from its owner's
+// memory or from a Source, without being copied into the write queue.
 type outgoing struct {
 	header frame.Header // of the first frame, without Size and Sum
 	head   []byte
@@ -19,16 +19,16 @@ type outgoing struct {
 	off     int64  // given to the writer so far
 	credit  int64  // of the stream
 	queued  bool   // in one of the queues
-	busy    int    // pieces that the writer holds
-	dead    bool   // sent, or the rest is not wanted
+	busy    int    // fragments that the writer is using
+	dead    bool   // fully sent, or dropped
 	failed  bool   // its source has failed; used by the writer alone
-	partial bool   // only what has arrived of it may be sent
-	pack    bool   // try to compress its body: so far that paid
-	arrived int64  // bytes of head and body, of one that is partial
-	after   func() // to call once the writer has let go; may be nil
+	partial bool   // relayed: only the bytes that have arrived may be sent
+	pack    bool   // compress the body; cleared when that stops paying off
+	arrived int64  // bytes of head and body available, if partial
+	after   func() // called when the writer releases the message; may be nil
 }
 
-// whole reports whether it goes in one frame, and so without credit.
+// whole reports whether the message fits in one frame, which needs no credit.
 func (o *outgoing) whole() bool { return o.size <= frame.MaxFrame && !o.partial }
 
 // unloaded returns how many of its bytes are not in memory.
@@ -47,8 +47,9 @@ func (o *outgoing) may() int64 {
 	return o.size - o.off
 }
 
-// room returns how many bytes the next frame may take: to the end of a block of the body, of which
-// its source may know the checksum. The first block goes with the head.
+// room returns the maximum size of the next frame. Frames end at block
+// boundaries of the body, so that precomputed block checksums can be reused.
+// The first block shares a frame with the head if it fits.
 func (o *outgoing) room() int64 {
 	at := o.off - int64(len(o.head)) // in the body
 	if at >= 0 {
@@ -60,7 +61,7 @@ func (o *outgoing) room() int64 {
 	return frame.MaxPiece
 }
 
-// piece is a part of a message for one frame.
+// piece is the part of a message that one frame carries.
 type piece struct {
 	o    *outgoing
 	off  int64
@@ -69,19 +70,20 @@ type piece struct {
 	paid bool // it cost credit
 }
 
-// sendQueue decides which message sends next, as far as credit goes: whole ones in order,
-// then the long one that is nearest to its end. Many bodies that move at the same speed
-// would all be in the memory of the peer, and all end late.
+// sendQueue chooses the next fragment to send, subject to credit. Single-frame
+// messages go first, in order, followed by the long message with the fewest
+// bytes left. With equal shares, all bodies would occupy the peer's memory at
+// once and all would finish late.
 type sendQueue struct {
 	short  queue[*outgoing]
-	long   queue[*outgoing] // those with credit of their own
+	long   queue[*outgoing] // long messages that have stream credit
 	credit int64            // of the channel
-	pieces uint8            // of long ones, since the last that had its turn
-	slow   bool             // the path is slow: long ones send a piece each in turn
+	pieces uint8            // fragments sent since the last round-robin turn
+	slow   bool             // the path is slow, so long messages are sent round-robin
 }
 
-// turnEvery is how often a piece is of the long message that has waited longest, so that
-// each moves, and none is taken for stalled.
+// turnEvery is the interval, in fragments, at which the longest-waiting message
+// gets a turn. This keeps every message moving, so that none appears stalled.
 const turnEvery = 8
 
 // add queues a message. Its credit must be set.
@@ -127,7 +129,7 @@ func (s *sendQueue) next() (piece, bool) {
 		if o.pack && o.off == 0 && o.size > frame.MaxFrame {
 			n = min(n, int64(len(o.head))+packFirst)
 		}
-		paid := n < o.size // one frame that is a whole message costs nothing
+		paid := n < o.size // a single-frame message needs no credit
 		if paid {
 			o.credit -= n
 			s.credit -= n
@@ -171,8 +173,8 @@ func (s *sendQueue) take(o *outgoing, n int) piece {
 	return p
 }
 
-// parts are the bytes of a piece: of the head, then of the body. A body from a
-// source is read into scratch, which is at least as long as the piece.
+// parts returns the fragment's bytes of the head and of the body. A body from a
+// Source is read into scratch, which must be large enough for the fragment.
 func (p *piece) parts(scratch []byte) (head, body []byte, err error) {
 	o, off, n := p.o, p.off, int64(p.n)
 	if hl := int64(len(o.head)); off < hl {

@@ -15,17 +15,17 @@ import (
 
 // life holds the results of a channel's pings.
 type life struct {
-	asked atomic.Int64 // when the last ping was sent, ns since the channel was opened; 0: it was answered
-	clock atomic.Int64 // this side's clock then
+	asked atomic.Int64 // send time of the oldest unanswered ping, in ns since the channel opened; 0 if none
+	clock atomic.Int64 // the local wall clock at the latest ping
 	rtt   atomic.Int64 // ns, smoothed
 	sent  atomic.Int64
-	late  atomic.Int64 // of these, unanswered when the next one was sent
-	slow  atomic.Int64 // of these, answered after so long that packets were lost
-	least atomic.Int64 // round trip, ns; 0: none was answered
+	late  atomic.Int64 // pings still unanswered when the next was sent
+	slow  atomic.Int64 // pings answered late enough to indicate packet loss
+	least atomic.Int64 // minimum round trip in ns; 0 before the first pong
 	trips roundTrips
 }
 
-// repeated is the least time, beyond a usual round trip, after which TCP sends a packet again.
+// repeated is the minimum delay that a TCP retransmission adds to a round trip.
 const repeated = 190 * time.Millisecond
 
 // Ping sends a ping.
@@ -54,7 +54,7 @@ func (c *Client) Pings() path.Pings {
 	return path.Pings{RTT: time.Duration(c.life.rtt.Load()), Sent: c.life.sent.Load(), Late: c.life.late.Load(), Slow: c.life.slow.Load()}
 }
 
-// onPong reads the answer to a ping; one that answers nothing is ignored.
+// onPong handles a pong. Unsolicited pongs are ignored.
 func (c *Client) onPong(contents []byte) {
 	asked, clock, known := splitPong(contents)
 	if len(asked) != 8 || c.life.asked.Swap(0) == 0 {
@@ -121,9 +121,10 @@ func splitPong(contents []byte) (ping []byte, clock int64, known bool) {
 	return contents[:8], int64(binary.LittleEndian.Uint64(contents[8:])), true
 }
 
-// measure compares the peer's clock in a pong with this side's, which was began when the ping was
-// sent, and is now; the peer read its own at some moment of the round trip. If this side's clock was set
-// meanwhile the reading is as uncertain as that.
+// measure estimates the peer's clock offset from the clock value in a pong.
+// began and now are the local clock at the ping and at the pong. The peer read
+// its clock at some point in the round trip, so the error bound is rtt/2. If
+// the local clock was stepped in between, the bound grows by the step.
 func measure(clock, began, now int64, rtt time.Duration) *ClockReading {
 	bound := rtt / 2
 	by := saturated(clock, now-int64(bound))
@@ -131,8 +132,8 @@ func measure(clock, began, now int64, rtt time.Duration) *ClockReading {
 	return &ClockReading{version.Offset{By: by, Bound: bound}, time.Now()}
 }
 
-// saturated returns a - b, or the nearest duration. It never returns the least one,
-// which has no inverse.
+// saturated returns a - b, clamped to the range of a Duration. It never returns
+// math.MinInt64, which cannot be negated.
 func saturated(a, b int64) time.Duration {
 	d := a - b
 	switch {
@@ -144,22 +145,22 @@ func saturated(a, b int64) time.Duration {
 	return time.Duration(d)
 }
 
-// roundTrips are the last ones of a channel's pings, in microseconds: enough
-// for a median and a worst of about the last minute, in 260 bytes.
+// roundTrips holds a channel's latest ping times in microseconds. Its 260 bytes
+// cover about a minute.
 type roundTrips struct {
 	count atomic.Uint32 // taken since the channel was opened
 	ring  [64]atomic.Uint32
 }
 
-// add takes one; only the goroutine that reads the channel calls it.
+// add records a sample. Only the channel's reader goroutine calls it.
 func (r *roundTrips) add(d time.Duration) {
 	n := r.count.Load()
 	r.ring[n%uint32(len(r.ring))].Store(uint32(min(max(d.Microseconds(), 1), 1<<32-1)))
 	r.count.Store(n + 1)
 }
 
-// quantiles are the median and the 99th of 100 of those that are kept, which
-// with few of them is the largest; 0 when there is none.
+// quantiles returns the median and 99th percentile of the samples, or zeros if
+// there are none. With so few samples, p99 is the maximum.
 func (r *roundTrips) quantiles() (p50, p99 time.Duration) {
 	n := int(min(r.count.Load(), uint32(len(r.ring))))
 	if n == 0 {

@@ -52,8 +52,8 @@ func (c *conn) spend(s *stream, n int64) error {
 	return nil
 }
 
-// skip skips the contents of a frame that is thrown away, and returns the credit
-// that they cost, if any, to the peer.
+// skip discards a frame's payload and, if cost is set, returns its credit to
+// the peer.
 func (c *conn) skip(f *frame.Reader, h *frame.Header, cost bool) error {
 	if err := f.Skip(int(h.Size)); err != nil {
 		return err
@@ -84,8 +84,8 @@ func (c *conn) onData(f *frame.Reader, h *frame.Header) (last bool, err error) {
 	return last, err
 }
 
-// onPiece reads a part of a long message and hands the message over as soon as
-// its head is there, or cannot arrive any more.
+// onPiece reads a fragment of a long message. It delivers the message once the
+// head is complete or the message has failed.
 func (c *conn) onPiece(f *frame.Reader, h *frame.Header, b *Body) error {
 	if err := b.receive(f, h); err != nil {
 		return err
@@ -112,7 +112,7 @@ func (c *conn) take(b *Body) *stream {
 	return s
 }
 
-// contents reads those of a frame that carries no part of a message.
+// contents reads and verifies the payload of a control frame.
 func (c *conn) contents(f *frame.Reader, h *frame.Header) ([]byte, error) {
 	contents, err := f.Small(int(h.Size))
 	if err != nil {

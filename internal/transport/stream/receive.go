@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// afford counts n bytes of a request as held here; it fails above the limits. Replies
-// are bounded where they are requested.
+// afford charges a request for n bytes in total, and fails above the memory
+// limits. Replies are limited by the requesting side instead.
 func (b *Body) afford(n int64) error {
 	if b.in == nil {
 		return nil
@@ -41,8 +41,8 @@ func (b *Body) refuse(f *frame.Reader, h *frame.Header, why error) error {
 	return nil
 }
 
-// receive reads the contents of one frame; only a broken connection is an
-// error of it. Contents that do not check fail the body.
+// receive reads one frame's payload. It returns an error only if the connection
+// is broken. A checksum mismatch fails just the body.
 func (b *Body) receive(f *frame.Reader, h *frame.Header) error {
 	if h.Packing() != 0 {
 		return b.receivePacked(f, h)
@@ -180,7 +180,7 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 	}
 	b.received.Add(int64(n))
 	b.mu.Lock()
-	if b.err == nil { // what arrives after that is thrown away
+	if b.err == nil { // bytes that arrive after an error are discarded
 		b.arrived += int64(n)
 	}
 	unwanted, waits := b.closed || b.err != nil, false
@@ -194,7 +194,7 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 		if b.read == b.size {
 			filled, b.filled = b.filled, nil
 		}
-	case b.filled != nil: // it was asked for while these bytes were being read
+	case b.filled != nil: // fill or gather was called while this frame was being read
 		if lacks = b.reach(b.read + int64(n)); lacks != nil {
 			v.Free()
 			break
@@ -234,18 +234,20 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 // progress tracks the arrival of a long request from one Sweep to the next. Its zero
 // value is that of a request that has just begun.
 type progress struct {
-	left int64         // bytes to arrive, when it last moved
-	mark int64         // bytes that had arrived on the channel by then
-	last int64         // and at the last Sweep
-	idle time.Duration // time in which its sender could have sent more of it, and did not
+	left int64         // bytes remaining at the last progress
+	mark int64         // the channel's received bytes at the last progress
+	last int64         // the channel's received bytes at the last Sweep
+	idle time.Duration // time during which the sender could have sent more but did not
 }
 
-// update takes the state of an arriving request: bytes left, the credit that its
-// sender has for it and for the channel, bytes that have arrived on the channel, and
-// how many requests arrive there. It returns for how long the sender has been idle.
+// update returns how long the sender of an arriving request has been idle. left
+// is the bytes remaining, credit and channelCredit are the sender's credit,
+// took is the total bytes received on the channel, arriving is the number of
+// requests arriving there, and passed is the time since the last call.
 //
-// A sender without credit is not idle, nor is one that sends other messages: of each it
-// sends a piece within as many turns as there are messages, see [turnEvery].
+// A sender without credit is not idle. Neither is a sender that is busy with
+// other messages, until this request has missed its round-robin turn; see
+// [turnEvery].
 func (p *progress) update(left, credit, channelCredit, took int64, arriving int, passed time.Duration) time.Duration {
 	moves := took > p.last
 	p.last = took

@@ -10,22 +10,21 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// Sender is what requests are sent by: a link, for one.
+// Sender sends requests to one node. A mesh link is a Sender.
 type Sender interface {
 	Send(*Request) error
 	Node() foci.NodeID
 }
 
-// relay is an incoming request that is sent on to another peer. Neither
-// body is collected: what arrives on one side is sent on the other, and the
-// sender is granted credit as that is written, so at most one window of each
-// waits here.
+// relay is an incoming request that is forwarded to another peer. Both bodies
+// are streamed: the sender gets credit as its bytes are written to the other
+// side, so the relay buffers at most one window of each.
 type relay struct {
 	shares *Shares
 	in     *Incoming // until it is answered
 	to     Sender
 	q      *Request
-	held   int64 // bytes that count; guarded by shares.mu, as is over
+	held   int64 // bytes charged; guarded by shares.mu, as is ended
 	ended  bool
 	size   int64
 }
@@ -36,13 +35,14 @@ type relayStats struct {
 	relayedBytes             atomic.Int64 // of requests and replies
 }
 
-// Relay sends a request on to another peer, with another head, and the answer back,
-// with bodies, errors and cancellation. It always answers the request, and does not
-// wait. in.Head and in.Body must not be used any more; head may be a part of them.
+// Relay forwards the request to another peer with a new head, and passes back
+// the reply or error. Cancellation is forwarded too. Relay does not block and
+// always answers the request. The caller must not use in.Head or in.Body
+// afterwards, but head may alias them.
 //
-// An error of the peer passes unchanged, with the peer's name. An error of this side
-// is Busy or NoRoute when nothing was sent, and Unreachable when the peer or its answer
-// was lost: then the outcome is unknown.
+// The peer's errors pass through unchanged, with the peer's name. The relay's
+// own errors are Busy or NoRoute if nothing was sent. They are Unreachable if
+// the peer or its reply was lost, in which case the outcome is unknown.
 func (in *Incoming) Relay(to Sender, class foci.Class, method wire.Method, head []byte) {
 	if in.ch == nil {
 		in.Fail(foci.Errorf(foci.Invalid, "a request of this process itself is not relayed"))
@@ -72,7 +72,7 @@ func (in *Incoming) Relay(to Sender, class foci.Class, method wire.Method, head 
 	r.more() // it may have ended before pipe was called
 }
 
-// window is how much of a body can wait here.
+// window returns how many bytes of a body the relay may buffer.
 func (r *relay) window(size int64) int64 {
 	return min(size, int64(r.in.ch.cfg.Window))
 }
@@ -188,7 +188,7 @@ func (r *relay) end(bytes int64, err error) {
 	}
 }
 
-// takeRelay counts a request that is relayed and of which n bytes may wait here.
+// takeRelay reserves one relay slot and n bytes of buffer.
 func (s *Shares) takeRelay(r *relay, n int64) bool {
 	a := r.in.ch.account
 	s.mu.Lock()
@@ -204,8 +204,8 @@ func (s *Shares) takeRelay(r *relay, n int64) bool {
 	return true
 }
 
-// growRelay adds more bytes that may wait here; false, and nothing, when they are
-// too many or it is over.
+// growRelay reserves more bytes for a relay. It returns false if they exceed
+// the limit or the relay has ended.
 func (s *Shares) growRelay(r *relay, more int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,13 +230,12 @@ func (s *Shares) endRelay(r *relay) bool {
 	return true
 }
 
-// feed is a body that is sent on while it arrives: the source of an outgoing
-// message of which only what has arrived may be sent. It is read in order, by
-// the goroutine that writes the other channel, and what is read there is
-// granted to the sender here: so what waits in between is at most one window.
+// feed is a Source that forwards a body while it arrives. The outgoing
+// channel's writer reads it sequentially, and each read grants credit to the
+// original sender, so at most one window is buffered.
 type feed struct {
 	body  *Body
-	onEnd func() // the message is sent, or never will be; may be nil
+	onEnd func() // called when the message is sent or dropped; may be nil
 }
 
 // Size is that of the whole body.
@@ -295,7 +294,7 @@ func (o *outgoing) update() {
 func (q *Request) advance() {
 	ch := q.channel.Load()
 	if ch == nil {
-		return // it is updated when it is put on one
+		return // Client.Send calls update when the request gets a channel
 	}
 	ch.mu.Lock()
 	defer ch.mu.Unlock()

@@ -57,9 +57,9 @@ func (s *Server) reply(in *Incoming, a answer) {
 	}
 }
 
-// overfills reports whether a reply exceeds what the channel may be sending; s.mu is held. Bodies
-// from a source take no memory while they wait. They count on a slow path only: there all replies
-// move at the same speed, and many would all end late.
+// overfills reports whether a reply would exceed ChannelBytes; s.mu is held.
+// Bodies from a Source use no memory while queued, so they count only on a slow
+// path. There replies are sent round-robin, and too many would all finish late.
 func (s *Server) overfills(a *answer) bool {
 	waiting, n := s.heavy.Load(), a.size
 	if !s.sendq.slow {
@@ -131,18 +131,20 @@ func (s *Server) answerError(id uint32, w *wire.Error) {
 }
 
 const (
-	// neverRefused is the longest reply that is never refused for want of memory: an
-	// acknowledgement must not turn into Busy. The number of requests bounds these
-	// replies, and a channel on which many wait is read no further.
+	// neverRefused is the size up to which a reply is never refused for lack of
+	// memory, because an acknowledgement must not turn into Busy. The request limit
+	// bounds the number of such replies, and the channel stops reading when many
+	// are queued.
 	neverRefused = 4 << 10
 
-	// sourceCost is what a reply from a source counts for, besides its head: the
-	// piece that the writer has in hand, and a block that the source may keep.
+	// sourceCost is the memory charged for a reply from a Source, in addition to
+	// its head. It covers the fragment being written and one block that the Source
+	// may cache.
 	sourceCost = frame.MaxFrame + frame.MaxPiece + 4<<10
 
-	// clogged is how many bytes of short replies may wait on a channel of a peer
-	// whose replies fill what it may hold; more requests are not read until they
-	// are written.
+	// clogged is how many bytes of short replies may be queued on a channel once
+	// the peer has used up its share of reply memory. Above that, the channel reads
+	// no requests until the replies are written.
 	clogged = 64 << 10
 )
 
@@ -161,9 +163,10 @@ func (a *answer) memory() int64 {
 	return n
 }
 
-// exchange returns what a request was counted for and counts its reply instead.
-// A reply that may not be held becomes busy, unless it is short. over says that
-// the replies of the channel's peer fill what it may hold.
+// exchange releases a request's charge and charges n bytes for its reply. A
+// reply that exceeds the limits is replaced by a Busy error, unless it is
+// short. over reports whether the channel's peer has used up its share of reply
+// memory.
 func (s *Server) exchange(in *Incoming, a *answer) (n int64, over bool) {
 	shares, part := s.cfg.Shares, in.account.replies
 	n = a.memory()
@@ -185,8 +188,8 @@ func (s *Server) exchange(in *Incoming, a *answer) (n int64, over bool) {
 	return n, shares.replies.Over(s.account.replies)
 }
 
-// overdue counts n bytes more of what is queued anyway, and reports whether the
-// peer's replies fill what it may hold.
+// overdue charges n bytes of reply memory regardless of the limits, and reports
+// whether the peer has used up its share.
 func (s *Server) overdue(n int64) bool {
 	shares := s.cfg.Shares
 	shares.mu.Lock()
@@ -204,7 +207,7 @@ func (in *Incoming) recount(n int64, a *answer) int64 {
 	return to
 }
 
-// unread returns the bytes of a reply that was written, or never will be.
+// unread releases n bytes of reply memory after a reply was written or dropped.
 func (in *Incoming) unread(n int64) {
 	shares := in.ch.cfg.Shares
 	shares.mu.Lock()
@@ -212,13 +215,13 @@ func (in *Incoming) unread(n int64) {
 	shares.replies.Give(in.account.replies, n)
 }
 
-// unwritten is what the short replies in a queue count for.
+// unwritten is the memory charged for the short replies in a write queue.
 type unwritten struct {
-	own    int64  // those to the channel's peer
-	others []owed // those to askers whose requests it has relayed
+	own    int64  // charged to the channel's peer
+	others []owed // charged to requesters for which the peer relays
 }
 
-// owed is the bytes that the replies to one asker count for.
+// owed is the reply memory charged to one requester.
 type owed struct {
 	part *share.Part
 	n    int64
@@ -237,7 +240,7 @@ func (u *unwritten) add(in *Incoming, n int64) {
 	}
 }
 
-// unread gives back what replies counted for that were written, or never will be.
+// unread releases the memory charged for replies that were written or dropped.
 func (s *Server) unread(u unwritten) {
 	if u.own == 0 && len(u.others) == 0 {
 		return
@@ -253,8 +256,8 @@ func (s *Server) unread(u unwritten) {
 	}
 }
 
-// scratch counts memory for one more piece of a long reply that is written at a
-// time; false when there is none.
+// scratch reserves memory for one more reply fragment in the current write, and
+// reports whether it succeeded.
 func (s *Server) scratch() bool {
 	shares := s.cfg.Shares
 	shares.mu.Lock()

@@ -14,10 +14,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
-// Source is a body that is read piece by piece while it is sent, so that it
-// need not be in memory: an [io.SectionReader] is one. It is read on the
-// goroutine that writes the channel; a slow one slows that channel. When it is
-// an [io.Closer] too it is closed once the mesh has done with it.
+// Source is a body that is read incrementally while it is sent, so it need not
+// be in memory. [io.SectionReader] implements it. Reads run on the channel's
+// writer goroutine, so a slow Source slows the channel. If the Source is also
+// an [io.Closer], the mesh closes it after use.
 type Source interface {
 	ReadAt(p []byte, off int64) (int, error)
 	Size() int64
@@ -36,16 +36,16 @@ type Request struct {
 	// while it is sent.
 	Sums []uint32
 
-	// Stream asks for the reply's body as it arrives when it is longer than a
-	// frame; otherwise Done is called when all of it is there.
+	// Stream requests that a reply body longer than one frame be delivered as it
+	// arrives. Otherwise Done is called once the body is complete.
 	Stream bool
 
 	// Reuse allows a long reply's body to be in a reused buffer, which the receiver
 	// frees: see Reply.Memory.
 	Reuse bool
 
-	// NoReplay says that the request must not be sent a second time, on another
-	// channel, when its own is lost before it is answered; then it ends Unreachable.
+	// NoReplay prevents a resend on another channel if the request's channel is
+	// lost before the reply. The request then fails with Unreachable.
 	NoReplay bool
 
 	// Avoid is the channel of an earlier copy of the request, which may be stalled:
@@ -59,20 +59,20 @@ type Request struct {
 	// Cancel, and must be quick: the channel is not read meanwhile.
 	Done func(*Reply, error)
 
-	// Receiver is called instead of Done, if it is set: one struct can hold many
-	// requests and be the receiver of each, without a function for each.
+	// Receiver, if set, is called instead of Done. It avoids allocating a closure
+	// per request.
 	Receiver Receiver
 
 	size     int64
 	moves    int                    // moves to another channel; owned by the link that sends it
 	since    time.Duration          // when it began to wait for a channel; owned likewise
-	answer   chan answered          // of Call, instead of Done
-	copied   bool                   // into the queue, as short ones are
-	finished atomic.Bool            // the one that sets it calls Done
+	answer   chan answered          // used by Call instead of Done
+	copied   bool                   // short enough to be copied into the write queue
+	finished atomic.Bool            // the goroutine that sets it calls Done
 	unwanted atomic.Bool            // it was canceled
 	sent     atomic.Bool            // a channel has accepted it
-	channel  atomic.Pointer[Client] // once it is on one
-	quota    atomic.Pointer[Quota]  // that it is counted against
+	channel  atomic.Pointer[Client] // the current channel, or nil
+	quota    atomic.Pointer[Quota]  // the quota charged
 	id       uint32                 // guarded by channel's mu, like what follows
 	out      *outgoing              // while its body is being sent
 }
@@ -89,9 +89,9 @@ type Reply struct {
 	// Stream is the body of a long reply when the request asked for a stream.
 	// It must be read to its end or closed.
 	Stream *Body
-	// Memory is the buffer of Body, if the request has allowed one; else nil. Its
-	// receiver frees it when nothing refers to Body any more, or leaves it to the
-	// collector.
+	// Memory is the pooled buffer behind Body, or nil. It is set only with
+	// Request.Reuse. The receiver either frees it after the last use of Body or
+	// leaves it to the garbage collector.
 	Memory *buffer.Buffer
 }
 
@@ -104,11 +104,13 @@ func (q *Request) answeredError(peer handshake.Identity, head []byte) error {
 	return err
 }
 
-// Cancel gives up the reply. Unless the request has ended, Done is called with a
-// Canceled error, usually before Cancel returns: hold no lock that Done takes. Whether
-// the peer executes the request is unknown. Cancel may be called during Send, or
-// before: then Send does nothing. A request that this process serves itself ends when
-// it is answered, because the handler reads its body.
+// Cancel abandons the request. If the request has not finished, Done is called
+// with a Canceled error, usually before Cancel returns, so the caller must not
+// hold a lock that Done takes. The peer may or may not execute the request.
+//
+// Cancel may be called during Send, or before it, in which case Send does
+// nothing. A local request finishes only when its handler answers, because the
+// handler is reading the body.
 func (q *Request) Cancel() {
 	q.unwanted.Store(true)
 	if !q.finished.CompareAndSwap(false, true) {
@@ -142,14 +144,14 @@ func (q *Request) Channel() (link.Conn, foci.Table) {
 	return 0, 0
 }
 
-// Moved is how far the bodies of a request and of its reply have moved: own is
-// how many bytes of a long request have been given to its channel, and of a long
-// reply have arrived. While it changes the request is alive, however slow the
-// link; messages short enough for one frame do not count.
+// Moved reports transfer progress, for stall detection. own grows as a long
+// request is written to its channel and as a long reply arrives. While own
+// changes, the request is alive, however slow the link. Single-frame messages
+// do not count.
 //
-// Before that, a body may wait for its turn on the channel: others is how many bytes
-// of other long messages have moved there in the same direction; 0 when it does not
-// wait.
+// A body may have to wait for its turn on the channel. While it waits, others
+// is the bytes of long messages transferred there in the same direction.
+// Otherwise others is 0.
 func (q *Request) Moved() (own, others int64) {
 	ch := q.channel.Load()
 	if ch == nil {
@@ -164,7 +166,7 @@ func (q *Request) Moved() (own, others int64) {
 	leaving := o != nil && !o.dead && o.off < o.size
 	if o != nil {
 		own = o.off
-		if o.busy > 0 { // the writer has a part of it: what leaves may be that
+		if o.busy > 0 { // the writer holds a fragment, so bytes written may be this request's
 			own += ch.count.bytesOut.Load()
 		}
 	}
@@ -197,8 +199,8 @@ func (q *Request) complete(r *Reply, err error) bool {
 	return true
 }
 
-// refused makes sure that Done is not called after Send has returned err; when
-// Cancel was faster, and has called it, Send returns no error.
+// refused ensures that Done is not called after Send returns err. If Cancel won
+// the race and called Done, refused returns nil.
 func (q *Request) refused(err error) error {
 	if q.finished.CompareAndSwap(false, true) {
 		return err
@@ -227,11 +229,11 @@ func (q *Request) uncount() {
 	}
 }
 
-// What follows, up to Move, is for the link that has a request in hand.
+// The methods from Begin to Move are for the link that sends the request.
 
-// Begin validates a request that is to be sent and counts it against a quota. ok is
-// false when nothing is to be done: with an error, or because it was canceled.
-// compressed says that bodies of its class are compressed.
+// Begin validates a request and charges it to a quota. ok is false if the
+// request must not be sent, because of err or because it was canceled.
+// compressed tells whether the request's class compresses bodies.
 func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	size := int64(len(q.Head)) + int64(len(q.Body))
 	if q.Source != nil {

@@ -18,12 +18,12 @@ type Server struct {
 	conn
 	account *account // what the peer holds of the shares
 	serial  uint64   // identifies the channel in the intake
-	inUse   Budget   // requests in hand of this channel
+	inUse   Budget   // this channel's requests being served
 
-	clogged atomic.Bool // too many replies wait to read more requests; set under mu
-	flows   sync.Cond   // the reader, while clogged
+	clogged atomic.Bool // reading is paused until queued replies drain; set under mu
+	flows   sync.Cond   // wakes the paused reader
 	swept   time.Time   // guarded by mu
-	orphans []*Body     // of requests that were arriving when it was closed; guarded by mu until then
+	orphans []*Body     // bodies still arriving at Close; guarded by mu until then
 }
 
 // NewServer returns the listening side of a channel that a handshake has opened,
@@ -186,8 +186,8 @@ func (s *Server) onAbort(h *frame.Header, contents []byte) {
 	}
 }
 
-// onCancel cuts a request short: no more of its body will arrive and its reply is not
-// wanted, but the reply must still end.
+// onCancel handles the peer's cancellation of a request. No more of the body
+// will arrive. The server must still send or abort a reply, to end the stream.
 func (s *Server) onCancel(h *frame.Header) {
 	s.mu.Lock()
 	st := s.streams.get(h.Stream)
@@ -263,9 +263,9 @@ func (s *Server) last(id uint32) { s.end(id) }
 
 func (s *Server) unwanted(uint32) {}
 
-// broken ends a reply whose body cannot be read: it aborts the reply, or sends the
-// error in its place when nothing was sent. The peer gets the kind of the cause: a
-// record can be damaged in the middle.
+// broken ends a reply whose body cannot be read. It aborts the reply, or sends
+// an error instead if nothing was sent yet. The error keeps the cause's kind,
+// because a record may turn out to be corrupt partway through.
 func (s *Server) broken(p *piece, cause error) {
 	w := frame.EncodeError(foci.Errorf(foci.KindOf(cause), "reading a body to be sent, at byte %d: %w", p.off, cause))
 	id := p.o.header.Stream

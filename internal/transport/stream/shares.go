@@ -16,21 +16,21 @@ import (
 type Shares struct {
 	mu       sync.Mutex // guards what follows, and Incoming.held; no other lock is taken under it
 	conns    *share.Pool
-	requests *share.Pool   // in flight here
-	bytes    *share.Pool   // of these that are in memory
+	requests *share.Pool   // requests being served
+	bytes    *share.Pool   // memory held by those requests
 	replies  *share.Pool   // bytes of replies in memory
 	relays   *share.Pool   // requests that are relayed for others
-	relayed  *share.Pool   // bytes of these that may wait here
-	self     account       // of requests that this process asks itself
+	relayed  *share.Pool   // memory held by relayed requests
+	self     account       // the account for local requests
 	intake   *share.Intake // admits long bodies
 
 	channels atomic.Uint64 // channels counts the channels that were ever accepted.
 	relayStats
 }
 
-// account is what the peer of one incoming channel holds of these limits,
-// together with all others of the same principal: found once, when the channel
-// is opened, so that no request has to look for it.
+// account is a principal's share of each limit. All channels of the principal
+// draw on the same shares. They are looked up when a channel opens, so requests
+// need no lookup.
 type account struct {
 	conns    *share.Part
 	requests *share.Part
@@ -38,17 +38,17 @@ type account struct {
 	replies  *share.Part
 	relays   *share.Part
 	relayed  *share.Part
-	vital    bool // what keeps the mesh itself alive is counted and not refused
+	vital    bool // a member's ping or state traffic, whose requests are counted but not refused
 }
 
-// Limits are what one process holds at most for the peers that dial it.
+// Limits caps the resources that a process uses for the peers that dial it.
 type Limits struct {
 	Conns      int64
-	Requests   int64 // in hand
-	Bytes      int64 // of these that are in memory
-	ReplyBytes int64 // of replies that are in memory
+	Requests   int64 // requests being served
+	Bytes      int64 // memory held by those requests
+	ReplyBytes int64 // memory held by replies
 	Relays     int64 // requests that are relayed
-	RelayBytes int64 // that may wait here of these
+	RelayBytes int64 // memory held by relayed requests
 }
 
 // NewShares divides limits among peers.
@@ -69,7 +69,7 @@ func (s *Shares) join(who share.Who) account {
 	}
 }
 
-// leave ends join; mu is held.
+// leave undoes join; mu is held.
 func (s *Shares) leave(a *account) {
 	s.conns.Leave(a.conns)
 	s.requests.Leave(a.requests)
@@ -79,7 +79,7 @@ func (s *Shares) leave(a *account) {
 	s.relayed.Leave(a.relayed)
 }
 
-// open takes a connection of a class for a peer.
+// open charges one connection to a peer and returns the peer's account.
 func (s *Shares) open(who share.Who, class foci.Class) (*account, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +103,8 @@ func (s *Shares) close(a *account) {
 	s.leave(a)
 }
 
-// take takes a request that begins with n bytes, or says why it cannot.
+// take charges one request with an initial n bytes, or returns the reason why
+// it does not fit.
 func (s *Shares) take(a *account, n int64) (why string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,13 +126,13 @@ func (s *Shares) charge(a *account, n int64) (why string, ok bool) {
 	return "", true
 }
 
-// give returns a request and the n bytes that it held at last; mu is held.
+// give releases one request and its n bytes; mu is held.
 func (s *Shares) give(a *account, n int64) {
 	s.requests.Give(a.requests, 1)
 	s.bytes.Give(a.bytes, n)
 }
 
-// local takes a request of this process to itself.
+// local charges a request that this process sends to itself.
 func (s *Shares) local(n int64) (give func(), err error) {
 	if why, ok := s.take(&s.self, n); !ok {
 		return nil, busy("this process is serving too many requests: " + why)
@@ -159,7 +160,8 @@ func (s *Server) admit(in *Incoming, n int64) error {
 	return nil
 }
 
-// grow counts a request for at least n bytes; an error above the limits.
+// grow raises a request's charge to at least n bytes. It fails above the
+// limits.
 func (in *Incoming) grow(n int64) error {
 	ch, shares := in.ch, in.ch.cfg.Shares
 	shares.mu.Lock()
@@ -196,10 +198,10 @@ func (s *Shares) release(ch *Server, in *Incoming) {
 	}
 }
 
-// Rebill counts a request that the peer relays against its asker from now on: the
-// request, its bytes and its reply. The handler calls it first, before anything else
-// may answer the request. After an error the request counts for nothing, and the
-// handler must fail it with that error.
+// Rebill moves the charges of a relayed request (the request, its bytes and its
+// reply) from the relaying peer to the original requester. The handler must
+// call it before anything can answer the request. On error the request is
+// charged to nobody, and the handler must fail it with that error.
 func (in *Incoming) Rebill(asker share.Who) error {
 	ch := in.ch
 	if ch == nil { // a request of this process's own stays its own
@@ -226,11 +228,11 @@ func (in *Incoming) Rebill(asker share.Who) error {
 	return nil
 }
 
-// rebilled reports whether a request counts against another than the channel's peer.
+// rebilled reports whether Rebill has moved the request to another account.
 func (in *Incoming) rebilled() bool { return in.account != in.ch.account }
 
-// settle ends the account of one request. What its reply counts for stays
-// counted; mu is held.
+// settle closes the account that Rebill created. The reply's memory stays
+// charged. mu is held.
 func (s *Shares) settle(a *account) {
 	s.requests.Leave(a.requests)
 	s.bytes.Leave(a.bytes)
