@@ -14,14 +14,14 @@ import (
 // maxPEM bounds each file of certificates, in bytes.
 const maxPEM = 256 << 10
 
-// loaded is one generation of certificates: the process's own with its key, and the
-// authorities whose certificates it believes.
+// loaded is one generation of certificates: the process's certificate and key,
+// and the trusted authorities.
 type loaded struct {
 	name        Name
 	own         tls.Certificate
-	authorities []*x509.Certificate // the order is that of their source
+	authorities []*x509.Certificate // in source order
 	roots       *x509.CertPool
-	signer      *Authority // that this process can sign with; nil: none
+	signer      *Authority // nil if this process cannot sign certificates
 	listen      *tls.Config
 	dial        *tls.Config
 }
@@ -60,18 +60,19 @@ func newLoaded(own tls.Certificate, authorities []*x509.Certificate) (*loaded, e
 	return l, nil
 }
 
-// configure makes the settings of TLS. Peers are not judged by host names: see
-// check.
+// configure builds the TLS configurations. Peers are validated by check, not by
+// host name.
 func (c *Certificates) configure(l *loaded) {
 	both := tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{l.own},
-		// Bulk wants full records, and pings fit into one of any size.
+		// Bulk transfers need full-size records, and pings fit in a record of any size.
 		DynamicRecordSizingDisabled: true,
 	}
 	l.listen = both.Clone()
-	// Any certificate passes here and is judged after the handshake: so a client is
-	// told what is wrong with its own, which a TLS alert cannot say.
+	// Accept any certificate here and validate it after the handshake. The client
+	// can then be told what is wrong with its certificate, which a TLS alert cannot
+	// express.
 	l.listen.ClientAuth = tls.RequireAnyClientCert
 	l.dial = both.Clone()
 	l.dial.InsecureSkipVerify = true // VerifyConnection below does it instead: nodes have no host names
@@ -82,12 +83,12 @@ func (c *Certificates) configure(l *loaded) {
 	}
 }
 
-// maxChain is the most certificates that a peer may show: its own and what stands
-// between it and an authority. Each more costs signatures to be verified, for a
-// peer that is not authenticated yet.
+// maxChain is the longest certificate chain that a peer may present, including
+// intermediates. It limits the signature checks that an unauthenticated peer
+// can cause.
 const maxChain = 3
 
-// sessions is how many addresses' TLS sessions are kept for a quicker return.
+// sessions is the size of the cache for TLS session resumption.
 const sessions = 1024
 
 // check verifies the certificates of a peer and reads its name.
@@ -120,13 +121,13 @@ func (c *Certificates) check(l *loaded, chain []*x509.Certificate, use x509.ExtK
 	return n, err
 }
 
-// pastSlack reports whether a certificate has ended for every clock that may be
-// right.
+// pastSlack reports whether a certificate has expired even after allowing for
+// clock skew.
 func pastSlack(leaf *x509.Certificate, now time.Time) bool {
 	return now.After(leaf.NotAfter.Add(slack))
 }
 
-// unbelieved is the error for a certificate that is not believed.
+// unbelieved returns the error for a certificate that failed verification.
 func unbelieved(err error, leaf *x509.Certificate, now time.Time) error {
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError
@@ -149,8 +150,8 @@ func expired(leaf *x509.Certificate) error {
 	}
 }
 
-// splitBundle takes a credential file with a client's certificates apart: what
-// comes before the private key is the client's, what comes after it the ca.
+// splitBundle splits a client's credential file. The certificates before the
+// private key are the client's, and those after it are the CA's.
 func splitBundle(text []byte) (cert, key, ca []byte, err error) {
 	for rest := text; ; {
 		var b *pem.Block

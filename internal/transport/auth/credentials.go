@@ -10,34 +10,33 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Credentials are what a process authenticates itself and its peers with. nil is
-// none: nothing is proved, and nothing is asked.
+// Credentials authenticate a process and its peers. A nil *Credentials disables
+// authentication.
 type Credentials struct {
 	keys *Keys
-	tls  *Certificates // nil: keys alone, and not yet bound to an identity
+	tls  *Certificates // nil for cluster keys until For binds them to an identity
 	deny func(*Certificates) error
 }
 
-// WithKey are the credentials of a process that has the cluster key. They prove
-// nothing until [Credentials.For] has made a certificate from it.
+// WithKey returns credentials for a holder of the cluster key. Call
+// [Credentials.For] to derive a certificate before using them.
 func WithKey(k Key) *Credentials { return WithKeys(TheseKeys(k)) }
 
-// WithKeys are the same with the keys of a file.
+// WithKeys is like WithKey for a set of keys, such as those in a key file.
 func WithKeys(k *Keys) *Credentials { return &Credentials{keys: k} }
 
-// WithCertificates are the credentials of the identity in a certificate of a
-// separate authority. Cluster keys beside it (nil: none) are not proved on
-// connections; they authenticate the packets of multicast.
+// WithCertificates returns credentials that use certificates from a separate
+// authority. The cluster keys k may be nil. They do not authenticate
+// connections, but they do authenticate multicast packets.
 func WithCertificates(c *Certificates, k *Keys) *Credentials { return &Credentials{keys: k, tls: c} }
 
-// keyClient is the client that a process with the cluster key is when it is no
-// member.
+// keyClient is the client name of a non-member that holds the cluster key.
 const keyClient = "cluster-key"
 
-// For are these credentials for one process: a holder of the cluster key signs a
-// certificate for itself, as a member or, with the role of a transport client, as
-// the client "cluster-key". Credentials that have a certificate already are
-// returned as they are.
+// For binds the credentials to one process. A holder of the cluster key signs
+// its own certificate: as a member, or as the client "cluster-key" if role is
+// RoleTransport. Credentials that already have a certificate are returned
+// unchanged.
 func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Credentials, error) {
 	if c == nil || c.tls != nil {
 		return c, nil
@@ -115,7 +114,7 @@ func (c *Credentials) Certificates() *Certificates {
 	return c.tls
 }
 
-// Fit reports with Denied that these credentials are not good for a role.
+// Fit fails with Denied if the credentials cannot be used in the given role.
 func (c *Credentials) Fit(role foci.Role) error {
 	if c == nil || c.tls == nil || role == foci.RoleTransport {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// The bounds of a deny list: bytes of its file, and lines that deny.
+// Limits on the size in bytes and the number of entries of a deny list.
 const (
 	maxDenyText  = 64 << 10
 	maxDenyLines = 4096
@@ -22,8 +22,8 @@ const (
 // maxSerial is the most bytes of a certificate's serial number.
 const maxSerial = 20
 
-// denied is a deny list: certificates by serial number, and identities whatever
-// their certificate is.
+// denied is a deny list. It revokes single certificates by serial number, and
+// all certificates of an identity by name.
 type denied struct {
 	serials map[string]bool // bytes without leading zeros
 	names   map[rights.Principal]bool
@@ -85,8 +85,8 @@ func (d *denied) add(kind, what string) bool {
 // empty reports whether nothing is denied.
 func (d *denied) empty() bool { return d == nil || len(d.serials)+len(d.names) == 0 }
 
-// DeniedName fails with Denied when an identity is in the deny list: that of a
-// client whose request another member relays, without a certificate.
+// DeniedName fails with Denied if an identity is on the deny list. It is for
+// relayed requests, which arrive without the client's certificate.
 func (c *Certificates) DeniedName(p rights.Principal) error {
 	if c == nil {
 		return nil
@@ -155,7 +155,7 @@ func (c *Certificates) lookDenied() {
 type denyFile struct {
 	fs   files.FS
 	path string
-	seen string // the stamp of what is in force
+	seen string // stamp of the file version in force
 	list *denied
 	complaint
 

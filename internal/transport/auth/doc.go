@@ -1,17 +1,19 @@
-// Package auth is authentication: the cluster key, the client keys derived from it,
-// the certificates of mutual TLS, and the identity that each proves. It works on bytes
-// and files; package mesh sends the bytes.
+// Package auth implements authentication by mutual TLS. It manages the cluster
+// key, certificates, their renewal and the deny list. Package handshake applies
+// them to connections.
 //
-// There are two kinds of identity. A member (a node or a node client) serves and sends
-// requests; a client only sends them. A client's credential never authenticates a
-// member:
+// A certificate names a member (a node or a node client), which serves and
+// sends requests, or a client, which only sends them. A client's credential
+// never authenticates a member. Certificates come from one of two kinds of
+// authority:
 //
-//   - the cluster key authenticates members; a client's key is derived, one way, from
-//     the cluster key and the client's name;
-//   - a certificate names a node or a client.
+//   - The authority derived from the cluster key. Every holder of the key signs
+//     its own certificate, and can issue client credentials.
+//   - A separate authority, whose certificates are loaded from files.
 //
-// Without credentials peers are unauthenticated, which is for loopback only.
+// Without credentials peers are not authenticated, which is meant for loopback
+// only.
 //
-// The package starts no goroutine. Keys, certificates and the limit of renewals have a
-// mutex each.
+// The package starts no goroutines. [Keys], [Certificates] and the renewal rate
+// limiter each have a mutex.
 package auth

@@ -18,13 +18,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// How long certificates are valid. A certificate that must end earlier stands in
-// the deny list; the key of an authority is answered by rotation.
+// Certificate lifetimes. To revoke a certificate earlier, put it on the deny
+// list. To revoke an authority, rotate its key.
 const (
 	authorityLife   = 10 * 365 * 24 * time.Hour
 	certificateLife = 90 * 24 * time.Hour
-	// slack is how far clocks may be apart: a certificate begins that much before
-	// it is made, and is believed that much after its end.
+	// slack is the tolerated clock skew. A certificate is valid from slack before
+	// it was issued until slack after it expires.
 	slack = 48 * time.Hour
 )
 
@@ -35,8 +35,8 @@ type Authority struct {
 	key     crypto.Signer
 }
 
-// NewAuthority draws the key of an authority for a cluster, apart from any
-// cluster key.
+// NewAuthority generates an authority for a cluster, independent of any cluster
+// key.
 func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	if err := CheckName(cluster); err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	})
 }
 
-// newAuthority signs an authority's own certificate.
+// newAuthority self-signs the authority's certificate.
 func newAuthority(cluster string, key crypto.Signer, c *x509.Certificate) (*Authority, error) {
 	c.KeyUsage, c.IsCA, c.MaxPathLenZero, c.BasicConstraintsValid = x509.KeyUsageCertSign, true, true, true
 	a := &Authority{cluster: cluster, key: key}
@@ -127,10 +127,11 @@ func parseCertificates(text []byte) (out []*x509.Certificate, err error) {
 // Cluster is the name of the authority's cluster, or AnyCluster.
 func (a *Authority) Cluster() string { return a.cluster }
 
-// Cert is the authority's certificate, as PEM: what peers believe.
+// Cert returns the authority's certificate as PEM, for peers to trust.
 func (a *Authority) Cert() []byte { return certPEM(a.cert.Raw) }
 
-// Key is its private key, as PEM: a process that has it can make members.
+// Key returns the authority's private key as PEM. Its holder can issue member
+// certificates.
 func (a *Authority) Key() ([]byte, error) { return keyPEM(a.key) }
 
 // Node makes the certificate of a node and its private key, as PEM.
@@ -157,7 +158,7 @@ func bundleText(name string, r rights.Rights, cert, key, ca []byte) []byte {
 	return slices.Concat([]byte(head), cert, key, ca)
 }
 
-// issue draws a private key and signs a certificate for it.
+// issue generates a private key and signs a certificate for it.
 func (a *Authority) issue(who Name, called string, now time.Time) (cert, key []byte, err error) {
 	public, secret, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -200,7 +201,7 @@ func (a *Authority) sign(who Name, called string, public crypto.PublicKey, now t
 func certPEM(ders ...[]byte) []byte {
 	var b bytes.Buffer
 	for _, der := range ders {
-		_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // a bytes.Buffer takes everything
+		_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // writes to a bytes.Buffer cannot fail
 	}
 	return b.Bytes()
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// The bounds of renewals in one process: how many in a second, in bursts of as
-// many, and how long one principal waits between two.
+// Renewal rate limits: the rate and burst size for the process, and the minimum
+// interval per principal.
 const (
 	renewalsPerSecond = 5
 	renewalPause      = time.Second
@@ -21,10 +21,9 @@ const (
 // Issues reports whether this process can renew certificates.
 func (c *Certificates) Issues() bool { return c.current().signer != nil }
 
-// Renew signs a certificate for the identity and the rights in the certificate of a
-// peer, and for no other identity. It fails with
-// Denied when this process has no issuing key, or the peer's certificate is not
-// good any more, and with Busy over the bounds.
+// Renew issues a new certificate with the same identity and rights as the
+// peer's certificate s. It fails with Denied if this process has no issuing key
+// or s is not valid, and with Busy above the rate limits.
 func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 	l := c.current()
 	if s == nil || l.signer == nil {
@@ -55,7 +54,7 @@ func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 	return a, nil
 }
 
-// renewals bound the certificates that are signed for other processes.
+// renewals rate-limits the certificates that are signed for other processes.
 type renewals struct {
 	mu     sync.Mutex
 	last   map[rights.Principal]time.Time
@@ -80,7 +79,7 @@ func (r *renewals) admit(who rights.Principal, now time.Time) error {
 		return &foci.Error{Kind: foci.Busy, Msg: "too many certificates are being renewed here", RetryAfter: time.Second}
 	}
 	if !known && len(r.last) >= maxRenewals {
-		for other := range r.last { // any: the pause is a courtesy, the tokens are the bound
+		for other := range r.last { // evict any entry; the token bucket still enforces the rate
 			delete(r.last, other)
 			break
 		}

@@ -24,9 +24,9 @@ const MaxName = 64
 // maxText bounds the text of keys, in bytes; its file may have comments.
 const maxText = 4 << 10
 
-// The first parts of the texts of keys, so that one kind of file is never taken
-// for another. The number is that of the form. A client's key belongs to
-// protocol 1; it is recognised to say so.
+// Prefixes of keys in text form, so that one kind of key file is never mistaken
+// for another. The number is the format version. Client keys belong to protocol
+// 1, and are recognized only to give a helpful error.
 const (
 	keyPrefix       = "foci-cluster-key:1:"
 	oldClientPrefix = "foci-client-key:1:"
@@ -35,7 +35,8 @@ const (
 // Key is the secret of a cluster: a process that has it is a member.
 type Key [KeySize]byte
 
-// NewKey draws a key from random, which is crypto/rand.Reader outside of tests.
+// NewKey generates a key from random, which is crypto/rand.Reader outside
+// tests.
 func NewKey(random io.Reader) (Key, error) {
 	var k Key
 	if _, err := io.ReadFull(random, k[:]); err != nil {
@@ -75,8 +76,9 @@ func ParseKey(text []byte) (Key, error) {
 	return keys[0], nil
 }
 
-// ParseKeys reads the content of a file with cluster keys: the first signs, all
-// are believed. It fails with Invalid, saying what the file is instead.
+// ParseKeys parses a cluster key file. The first key signs, and all keys are
+// trusted. It fails with Invalid, and says so if the text is another kind of
+// credential.
 func ParseKeys(text []byte) ([]Key, error) {
 	lines, err := secretLines(text)
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 // labelAuthority is the purpose of the key of a cluster key's authority.
 const labelAuthority = "foci authority 1"
 
-// Authority is the authority that the cluster key is: its private key is derived
-// from the cluster key by HKDF-SHA-256, and nothing in its certificate depends on
-// the time, the process or the cluster's name. So each holder of the key makes
-// the same authority, and what one holder signs the others believe.
+// Authority returns the certificate authority derived from the cluster key. Its
+// private key comes from HKDF-SHA-256, and its certificate does not depend on
+// the time, the process or the cluster name. All holders of the key therefore
+// derive the same authority and trust each other's certificates.
 func (k Key) Authority() (*Authority, error) {
 	seed, err := hkdf.Key(sha256.New, k[:], nil, labelAuthority, ed25519.SeedSize)
 	if err != nil {
@@ -29,7 +29,8 @@ func (k Key) Authority() (*Authority, error) {
 	id := sha256.Sum256(key.Public().(ed25519.PublicKey))
 	return newAuthority(AnyCluster, key, &x509.Certificate{
 		SerialNumber: big.NewInt(1),
-		// The name differs from key to key, so that a verifier tries one of two.
+		// The subject is unique to the key, so during rotation a verifier tries only
+		// the matching authority.
 		Subject:      pkix.Name{CommonName: "foci cluster key " + hex.EncodeToString(id[:8]), Organization: []string{AnyCluster}},
 		SubjectKeyId: id[:20],
 		NotBefore:    time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC),

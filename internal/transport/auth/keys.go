@@ -8,22 +8,22 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 )
 
-// Keys are the cluster keys that a process holds: the first signs, all are
-// believed. The file is read again when it changes; a file that cannot be used
-// is logged, and the keys before it stay in use.
+// Keys holds a process's cluster keys. The first key signs, and all keys are
+// trusted. The file is reloaded when it changes. If the new file is invalid,
+// the error is logged and the old keys stay in use.
 type Keys struct {
 	log   *slog.Logger
-	read  func() ([]Key, error) // nil: they never change
+	read  func() ([]Key, error) // nil if the keys are fixed
 	stamp func() string
 
 	mu     sync.Mutex
 	list   []Key
 	looked time.Time
-	seen   string // the stamp of what is in use
+	seen   string // stamp of the file version in use
 	complaint
 }
 
-// TheseKeys are keys that are in no file.
+// TheseKeys returns a fixed set of keys that has no file.
 func TheseKeys(keys ...Key) *Keys { return &Keys{list: keys} }
 
 // LoadKeys reads a file with cluster keys and watches it.
@@ -75,7 +75,7 @@ func (k *Keys) All(now time.Time) []Key {
 		k.log.Error("the new cluster keys cannot be used; the old ones stay in use", "err", err)
 	}
 	if err == nil {
-		k.seen = stamp // else it is tried again: what is wrong may not change the stamp, like an owner
+		k.seen = stamp // only on success: a fix such as chown may leave the stamp unchanged
 	}
 	if err != nil {
 		return k.list

@@ -74,8 +74,9 @@ func LoadSecret(fsys files.FS, path string, limit int64) ([]byte, error) {
 	return readFile(fsys, path, limit, true)
 }
 
-// readFile reads a small text file; a secret one must not be readable by all users. The
-// mode is that of the open file, so that it belongs to what is read.
+// readFile reads a small text file. A secret file must not be world-readable.
+// The mode is checked on the open file, so the file cannot be swapped after the
+// check.
 func readFile(fsys files.FS, path string, limit int64, secret bool) ([]byte, error) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -122,7 +123,7 @@ func withoutPath(err error) error {
 	return err
 }
 
-// at names the file in an error about its content.
+// at adds the file's path to an error about its content.
 func at(path string, err error) error {
 	var e *foci.Error
 	if errors.As(err, &e) && e.Where != "" {
@@ -131,7 +132,8 @@ func at(path string, err error) error {
 	return &foci.Error{Kind: foci.KindOf(err), Where: path, Msg: "cannot be used", Err: err}
 }
 
-// stamps differ when a file has changed.
+// stamps returns a string that changes when the modification time, size or mode
+// of any of the files changes.
 func stamps(fsys files.FS, paths ...string) string {
 	var b []byte
 	for _, p := range paths {

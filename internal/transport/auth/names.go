@@ -33,7 +33,7 @@ const (
 	rightsScheme = "foci-rights"
 )
 
-// AnyCluster stands for each cluster that believes the certificate's authority.
+// AnyCluster matches every cluster that trusts the certificate's authority.
 const AnyCluster = "*"
 
 // IsZero reports whether it names nothing: no certificate was shown.
@@ -75,8 +75,8 @@ func (n Name) uris() ([]*url.URL, error) {
 	return out, nil
 }
 
-// ParseName reads the URI of an identity, which gets the rights that it has
-// without a URI of its own for them. It fails with Denied.
+// ParseName parses an identity URI and gives it the default rights of a node or
+// a client. It fails with Denied.
 func ParseName(s string) (Name, error) {
 	refuse := func(why string) (Name, error) {
 		return Name{}, foci.Errorf(foci.Denied, "the certificate's name %q %s: want foci:CLUSTER/node/UUID or foci:CLUSTER/client/NAME", foci.Clip(s), why)

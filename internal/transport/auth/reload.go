@@ -16,30 +16,30 @@ import (
 // reloadEvery is how often files are checked, at most.
 const reloadEvery = time.Second
 
-// soon is how long before its end a certificate is warned of.
+// soon is how long before a certificate's expiry a warning is logged.
 const soon = certificateLife / 6
 
-// Certificates are those of TLS: this process's own, and the authorities that it
-// believes. When their source changes they are read again; what cannot be used
-// is logged, and the old ones stay in use.
+// Certificates holds this process's TLS certificate and the trusted
+// authorities. They are reloaded when their source changes. If the new ones are
+// invalid, the error is logged and the old ones stay in use.
 type Certificates struct {
 	now    func() time.Time
 	log    *slog.Logger
 	source source
 	cur    atomic.Pointer[loaded]
-	// changes counts what may change the judgement of a certificate that was good.
+	// changes counts the updates that could invalidate an accepted certificate.
 	changes atomic.Uint64
 
 	denied    atomic.Pointer[denied] // nil: nothing
 	denyError atomic.Value           // the string that DenyError returns
 
-	heard    atomic.Uint64 // the digest of authorities that a node has last told; 0: none
+	heard    atomic.Uint64 // the latest authority digest received from a node; 0 if none
 	renewals renewals
 
 	mu        sync.Mutex
 	looked    time.Time
-	seen      string    // the stamp of what is in use
-	complaint           // of files that cannot be used
+	seen      string    // stamp of the source version in use
+	complaint           // the last reload error
 	denyFile  *denyFile // nil: none
 }
 
@@ -111,14 +111,14 @@ func (c *Certificates) reload(now time.Time) {
 		c.log.Error("new certificates cannot be used; the old ones stay in use", "err", err)
 	}
 	if err != nil {
-		return // and tried again: what is wrong may not change the stamp, like an owner
+		return // retry later: a fix such as chown may leave the stamp unchanged
 	}
 	c.seen = stamp
 	c.adopt(l)
 	c.log.Info("certificates read again", "name", l.name, "ends", l.own.Leaf.NotAfter)
 }
 
-// complaint is the last error of a file that is read again and again.
+// complaint remembers a file's last reload error, so that it is logged once.
 type complaint struct{ last string }
 
 // isNew reports whether there is an error that was not logged yet.
@@ -135,7 +135,7 @@ func (c *complaint) isNew(err error) bool {
 // Name is the identity in the process's own certificate.
 func (c *Certificates) Name() Name { return c.cur.Load().name }
 
-// Ends is when this process's own certificate does.
+// Ends returns the expiry time of this process's certificate.
 func (c *Certificates) Ends() time.Time { return c.cur.Load().own.Leaf.NotAfter }
 
 // Conn is a connection with TLS to a peer that has a certificate.
@@ -151,17 +151,17 @@ func (c *Certificates) Dial(conn net.Conn) Conn {
 	return Conn{tls.Client(conn, c.current().dial), c, x509.ExtKeyUsageServerAuth}
 }
 
-// Accept is the listening side. Its handshake succeeds with any certificate;
-// [Conn.Peer] judges it.
+// Accept returns the server side of TLS on conn. Its handshake accepts any
+// certificate, so the caller must validate the certificate with [Conn.Peer].
 func (c *Certificates) Accept(conn net.Conn) Conn {
 	return Conn{tls.Server(conn, c.current().listen), c, x509.ExtKeyUsageClientAuth}
 }
 
-// Peer is the certificate of the other side, once the handshake is done. It fails with Denied when the certificate is not good by what is
-// believed at this moment: a handshake may have begun long before.
+// Peer validates and returns the peer's certificate after the handshake. It
+// uses the current authorities and deny list, which may have changed since the
+// handshake began, and fails with Denied.
 func (c Conn) Peer() (*Shown, error) {
-	// The count comes first: after a change meanwhile the certificate is judged
-	// again.
+	// Load the counter first, so that a concurrent change causes a revalidation.
 	s := &Shown{chain: c.ConnectionState().PeerCertificates, use: c.use, judged: c.of.changes.Load()}
 	l := c.of.current()
 	var err error

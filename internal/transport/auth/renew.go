@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Digest is that of the authorities that this process believes, in their order.
-// A node sends it in its welcome, so that a client notices a change.
+// Digest returns a hash of the ordered list of trusted authorities. A node
+// sends it in its welcome, so that clients notice a change.
 func (c *Certificates) Digest() []byte {
 	return binary.LittleEndian.AppendUint64(nil, c.current().digest())
 }
@@ -32,9 +32,9 @@ func (c *Certificates) Heard(digest []byte) {
 	}
 }
 
-// Due reports whether this process should have its certificate renewed by
-// another node: two thirds of its life are over, or the nodes believe other
-// authorities than this client does.
+// Due reports whether this process should ask a node to renew its certificate.
+// That is the case after two thirds of the certificate's lifetime, or when a
+// client's trusted authorities differ from the nodes'.
 func (c *Certificates) Due() bool {
 	from, is := c.source.(renewed)
 	if !is {
@@ -68,10 +68,11 @@ func (c *Certificates) NewRenewal() (*Renewal, error) {
 	return &Renewal{wire.Renew{PublicKey: public}, key}, nil
 }
 
-// Adopt puts the answer to a renewal in use and stores it; what cannot be stored
-// is logged, and stays in use until the process ends. It fails with Denied when
-// the certificate is not of this process, or is not signed by an authority that is believed
-// already: only an authority can name others.
+// Adopt installs and stores a renewed certificate. If storing fails, it logs
+// the error and uses the certificate until the process exits. It fails with
+// Denied if the certificate is for another identity or is not signed by an
+// authority that is already trusted, because only a trusted authority may
+// introduce new ones.
 func (c *Certificates) Adopt(r *Renewal, a *wire.Renewed) error {
 	l, err := c.answered(r, a)
 	if err != nil {
@@ -98,7 +99,7 @@ func (c *Certificates) RenewOwn(r *Renewal) error {
 	return c.Adopt(r, &wire.Renewed{Certificate: der})
 }
 
-// answered makes a generation of an answer.
+// answered validates a renewal response and builds a generation from it.
 func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 	old := c.cur.Load()
 	leaf, err := x509.ParseCertificate(a.Certificate)

@@ -8,15 +8,16 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Clients that do not have the cluster key seal secrets for those that do: with the public half
-// of a pair that is derived from it.
+// labelSealing derives a key pair from the cluster key. Clients without the
+// cluster key use the public key to encrypt secrets for the key's holders.
 const labelSealing = "foci sealing 1"
 
-// SealingKEM is how such pairs work.
+// SealingKEM returns the key encapsulation mechanism of sealing keys.
 func SealingKEM() hpke.KEM { return hpke.DHKEM(ecdh.X25519()) }
 
-// SealingKeys are the pairs of the cluster keys that are valid now, the newest first. Those of a
-// nil k belong to clusters without a key: everybody can derive them.
+// SealingKeys returns the key pairs derived from the current cluster keys, in
+// the same order. A nil k stands for a cluster without a key, whose pair anyone
+// can derive.
 func (k *Keys) SealingKeys(now time.Time) ([]hpke.PrivateKey, error) {
 	if k == nil {
 		k = TheseKeys(Key{})
@@ -32,7 +33,8 @@ func (k *Keys) SealingKeys(now time.Time) ([]hpke.PrivateKey, error) {
 	return out, nil
 }
 
-// Seal encrypts text for the owner of a public key. Only with the same purpose is it opened.
+// Seal encrypts text for the owner of a public key. [Unseal] must be given the
+// same purpose.
 func Seal(public []byte, purpose string, text []byte) ([]byte, error) {
 	key, err := SealingKEM().NewPublicKey(public)
 	if err != nil {

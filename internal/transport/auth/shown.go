@@ -4,13 +4,13 @@ import (
 	"crypto/x509"
 )
 
-// Shown is the certificate of a peer, kept to be judged again while a channel of the
-// peer is open. nil is none.
+// Shown is the certificate that a peer presented. It is kept for revalidation
+// while the channel is open. A nil *Shown means no certificate.
 type Shown struct {
 	name   Name
 	chain  []*x509.Certificate
 	use    x509.ExtKeyUsage
-	judged uint64 // the change of Certificates by which it was judged last
+	judged uint64 // Certificates.changes at the last validation
 }
 
 // Name is the identity in it; the zero Name for none.
@@ -21,11 +21,12 @@ func (s *Shown) Name() Name {
 	return s.name
 }
 
-// Judge judges a certificate again that was good before. It fails with Denied.
-// The signatures are verified again only after a change of what is believed.
+// Judge revalidates a previously accepted certificate, and fails with Denied.
+// It verifies signatures only if the authorities or the deny list may have
+// changed.
 func (c *Certificates) Judge(s *Shown) error {
-	c.current()                 // reads what has changed
-	changes := c.changes.Load() // before what is believed, as in Conn.Peer
+	c.current()                 // reload changed files
+	changes := c.changes.Load() // load before the authorities, as in Conn.Peer
 	l, now := c.cur.Load(), c.now()
 	if s.judged == changes {
 		if pastSlack(s.chain[0], now) {

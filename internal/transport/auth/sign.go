@@ -17,8 +17,8 @@ import (
 // made with the same private key.
 const signedPrefix = "foci signed message 1\x00"
 
-// Sign signs a message with this process's own certificate, which VerifyMember
-// of any peer needs beside the signature.
+// Sign signs a message with this process's private key. It also returns the
+// certificate, which [Certificates.VerifyMember] needs.
 func (c *Certificates) Sign(msg []byte) (certDER, sig []byte, err error) {
 	own := c.current().own
 	key, is := own.PrivateKey.(crypto.Signer)
@@ -36,9 +36,10 @@ func (c *Certificates) Sign(msg []byte) (certDER, sig []byte, err error) {
 	return own.Leaf.Raw, sig, nil
 }
 
-// VerifyMember is the node that has signed a message by [Certificates.Sign]. It
-// fails with Denied unless the certificate is a node's, of an authority that is
-// believed, neither past its end nor denied, and the signature is of its key.
+// VerifyMember verifies a signature from [Certificates.Sign] and returns the
+// signing node. It fails with Denied unless the signature matches and the
+// certificate names a node, comes from a trusted authority, and is neither
+// expired nor denied.
 func (c *Certificates) VerifyMember(certDER, msg, sig []byte, now time.Time) (foci.NodeID, error) {
 	if len(certDER) > wire.MaxCertificate {
 		return foci.NodeID{}, foci.Errorf(foci.Denied, "a certificate of %d bytes: want at most %d", len(certDER), wire.MaxCertificate)

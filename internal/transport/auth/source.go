@@ -16,31 +16,32 @@ import (
 
 // source is where certificates come from.
 type source interface {
-	// read makes the generation that holds at a time.
+	// read loads the generation that is valid at now.
 	read(now time.Time) (*loaded, error)
 	// stamp is the same as long as nothing has changed.
 	stamp(now time.Time) string
-	// remake reports whether a certificate is to be made anew although nothing
-	// has changed.
+	// remake reports whether the certificate must be reissued even though the
+	// source is unchanged.
 	remake(own *x509.Certificate, now time.Time) bool
 }
 
 // renewed is a source whose certificates another node renews.
 type renewed interface {
 	source
-	// draw is the private key for a new certificate in place of own.
+	// draw returns the private key for a renewed certificate; own is the current
+	// key.
 	draw(own crypto.Signer) (crypto.Signer, error)
-	// follows reports whether the authorities are those of the node that renews.
+	// follows reports whether a renewal also replaces the trusted authorities.
 	follows() bool
 	// store writes a new generation to where the old one was read.
 	store(l *loaded) error
 }
 
-// Files name what TLS needs, as PEM.
+// Files holds the paths of the PEM files for TLS.
 type Files struct {
-	Cert string // of this process, with what stands between it and the ca
+	Cert string // this process's certificate and any intermediates
 	Key  string // its private key, which others may not read
-	CA   string // the authorities whose certificates are believed
+	CA   string // the trusted authorities
 
 	// IssuingKey is the private key of one of the authorities in CA, with which this
 	// node renews certificates for others and for itself; "" = it does not.
@@ -78,8 +79,8 @@ func (s *fileSource) stamp(time.Time) string {
 	return stamps(s.fs, s.files.Cert, s.files.Key, s.files.CA, s.files.IssuingKey)
 }
 
-// draw keeps the private key, so that one file changes and no other: two files
-// cannot be replaced at once.
+// draw reuses the private key, because the key and certificate files cannot be
+// replaced atomically together.
 func (s *fileSource) draw(own crypto.Signer) (crypto.Signer, error) { return own, nil }
 
 func (s *fileSource) follows() bool { return false }
@@ -131,12 +132,13 @@ func (s *bundleSource) store(l *loaded) error {
 	return s.fs.WriteSecret(s.path, bundleText(l.name.Client, l.name.Rights, certPEM(l.own.Certificate...), key, certPEM(ca...)))
 }
 
-// keySource is the cluster key: its holder signs its own certificate, by the
-// first key, and believes what any of the keys has signed.
+// keySource derives certificates from the cluster keys. The process signs its
+// own certificate with the first key, and trusts certificates from any of the
+// keys.
 type keySource struct {
 	keys *Keys
 	who  Name
-	leaf ed25519.PrivateKey // drawn when the process starts; never stored
+	leaf ed25519.PrivateKey // generated at startup; never stored
 }
 
 func (s *keySource) read(now time.Time) (*loaded, error) {

@@ -1,6 +1,6 @@
 package auth
 
-// The steps of authentication: what is to be proved, and how.
+// Authentication methods, as sent in a hello.
 const (
 	StepNone = 0 // nothing: for loopback only
 	StepKey  = 1 // protocol 1's proof of a key, which no node accepts any more

@@ -14,24 +14,24 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Config is what a node says and hears.
+// Config configures a Beacon.
 type Config struct {
-	Group netip.AddrPort // of multicast, with its port
-	// Keys are derived from the cluster keys that are valid now, see KeyLabel: the
-	// first makes our packets, a packet made with any of them counts.
+	Group netip.AddrPort // multicast address and port
+	// Keys returns the keys derived from the current cluster keys with KeyLabel.
+	// The first key signs outgoing packets, and any key validates incoming ones.
 	Keys    func() [][32]byte
 	Cluster string
 	Node    foci.NodeID
 
-	Self  func() wire.Route // this node's entry now
-	Alone func() bool       // no link is up: say it more often
-	Heard func(wire.Route)  // the entry of a node, newer than the last of it; it must be quick
+	Self  func() wire.Route // returns this node's current route entry
+	Alone func() bool       // reports that no link is up, which speeds up announcements
+	Heard func(wire.Route)  // receives each new announcement; must return quickly
 
 	Logger *slog.Logger // nil = silent
 }
 
-// The times of a node's announcements: several soon after its start, because packets
-// get lost, then one now and then.
+// early is the schedule of the first announcements. There are several because
+// packets can be lost.
 var early = []time.Duration{0, 100 * time.Millisecond, 300 * time.Millisecond, time.Second}
 
 const (
@@ -39,7 +39,7 @@ const (
 	otherwise  = time.Minute
 )
 
-// Beacon is a node's part in multicast.
+// Beacon announces a node by multicast and listens for other nodes.
 type Beacon struct {
 	cfg    Config
 	log    *slog.Logger
@@ -77,7 +77,7 @@ func New(cfg Config) (*Beacon, error) {
 	var err error
 	if b.socket, err = listen(b.ctx, cfg.Group); err == nil {
 		if err = b.socket.join(); err != nil {
-			_ = b.socket.Close() // nothing was heard on it
+			_ = b.socket.Close() // nothing was received on it
 		}
 	}
 	if err != nil {
@@ -100,7 +100,7 @@ func (b *Beacon) Close() error {
 	return err
 }
 
-// Counters are what became of the packets so far.
+// Counters returns the packet counters.
 func (b *Beacon) Counters() Counters {
 	b.mu.Lock()
 	defer b.mu.Unlock()

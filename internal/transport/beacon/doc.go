@@ -1,13 +1,14 @@
-// Package beacon lets the nodes of a cluster find each other by UDP multicast: each
-// announces itself now and then, in one packet, with the addresses at which it can be
-// reached. A node that receives the packet of an unknown node dials it, so no packet
-// needs an answer.
+// Package beacon lets the nodes of a cluster discover each other by UDP
+// multicast. Each node periodically announces its addresses in one packet. A
+// node that receives an announcement from an unknown node dials that node, so
+// announcements need no response.
 //
-// A packet is accepted if it has a MAC made with the cluster key, a time near ours, and
-// is newer than the node's last one; other packets are counted and dropped. An attacker
-// who replays a packet causes one dial to an address of some minutes ago, where mutual
-// authentication fails.
+// A packet is accepted if its MAC was made with the cluster key, its timestamp
+// is close to the local clock, and it is newer than the node's previous packet.
+// Other packets are counted and dropped. A replayed packet can cause one dial
+// to an address that is a few minutes old, where an attacker fails mutual
+// authentication.
 //
-// One goroutine announces and one receives; Close waits for both. The only lock is
-// Beacon.mu, which is not held while packets are sent or delivered.
+// One goroutine announces and one receives; Close waits for both. The only lock
+// is Beacon.mu, which is not held while packets are sent or delivered.
 package beacon

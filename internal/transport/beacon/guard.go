@@ -12,36 +12,36 @@ import (
 )
 
 const (
-	// window is how far a packet's time may be from ours. Wider than clocks are
-	// usually apart, short enough that a recorded packet is soon worthless.
+	// window is the maximum difference between a packet's timestamp and the local
+	// clock. It exceeds normal clock skew, but limits how long a packet can be
+	// replayed.
 	window = 5 * time.Minute
-	// perSecond is how many beacons of one source address count, in bursts of as
-	// many. A node sends one in ten seconds.
+	// perSecond is the rate limit and burst size per source address. A node
+	// normally sends at most about one beacon in ten seconds.
 	perSecond  = 20
 	maxSeen    = foci.MaxNodes
 	maxSources = foci.MaxNodes
 )
 
-// Counters are what became of the packets that came.
+// Counters counts the packets sent, accepted and dropped.
 type Counters struct {
 	Sent     uint64 `json:"sent"`
 	Taken    uint64 `json:"taken"`
-	Strange  uint64 `json:"strange"`  // no beacons, or made without the key
+	Strange  uint64 `json:"strange"`  // malformed, or with an invalid MAC
 	Foreign  uint64 `json:"foreign"`  // of another cluster with the same key
-	Untimely uint64 `json:"untimely"` // outside the window: replayed, or of a clock that is wrong; or an incarnation too far ahead
-	Repeated uint64 `json:"repeated"` // by us ourselves, by several interfaces, or replayed
-	Over     uint64 `json:"over"`     // more from one source than are taken
+	Untimely uint64 `json:"untimely"` // timestamp outside the window, or incarnation too far ahead
+	Repeated uint64 `json:"repeated"` // this node's own, duplicated by several interfaces, or replayed
+	Over     uint64 `json:"over"`     // above the source's rate limit
 }
 
-// guard decides which packets count. It is not safe for concurrent use.
+// guard validates incoming packets. It is not safe for concurrent use.
 //
-// Only a packet that was made with the key, and that is new, uses up anything of
-// what its source may send: so junk, replays and forged source addresses keep no
-// node from being heard. A junk packet costs one hash of at most
-// wire.MaxBeacon bytes for each key that is valid.
+// Only new packets with a valid MAC consume a source's rate limit, so junk,
+// replays and spoofed source addresses cannot silence a node. A junk packet
+// costs one hash of at most wire.MaxBeacon bytes per valid key.
 type guard struct {
 	cfg     *Config
-	keys    [][32]byte  // as they were at looked
+	keys    [][32]byte  // cached at time looked
 	macs    []hash.Hash // of keys
 	looked  time.Time
 	count   Counters
@@ -49,7 +49,7 @@ type guard struct {
 	sources map[netip.Addr]*bucket
 }
 
-// bucket is how many beacons more a source may send now.
+// bucket is the token bucket of one source address.
 type bucket struct {
 	tokens float64
 	filled time.Time
@@ -66,7 +66,7 @@ func (g *guard) admit(from netip.Addr, now time.Time) bool {
 	b := g.sources[from]
 	if b == nil {
 		if len(g.sources) >= maxSources {
-			for other := range g.sources { // any: it holds back what holders of the key send
+			for other := range g.sources { // evict any source; the limit only affects key holders
 				delete(g.sources, other)
 				break
 			}
@@ -87,8 +87,8 @@ func (g *guard) admit(from netip.Addr, now time.Time) bool {
 	return true
 }
 
-// codes are those of the keys that are valid now, which are asked for once in a
-// second at most.
+// codes returns the MACs of the current keys. It refreshes the keys at most
+// once a second.
 func (g *guard) codes(now time.Time) []hash.Hash {
 	if len(g.macs) > 0 && now.Sub(g.looked).Abs() < time.Second {
 		return g.macs
@@ -103,8 +103,8 @@ func (g *guard) codes(now time.Time) []hash.Hash {
 	return g.macs
 }
 
-// take reads a packet and returns the entry that it tells, nil when it does not
-// count. Of one node only what is newer than the last counts.
+// take validates a packet and returns its route entry, or nil if the packet is
+// dropped. A packet must be newer than the node's previous one.
 func (g *guard) take(p []byte, from netip.Addr, now time.Time) *wire.Route {
 	b, err := openAny(g.codes(now), p)
 	if err != nil {
@@ -128,7 +128,7 @@ func (g *guard) take(p []byte, from netip.Addr, now time.Time) *wire.Route {
 		return nil
 	}
 	if !known && len(g.seen) >= maxSeen {
-		for id := range g.seen { // any: it holds back repetitions, no more
+		for id := range g.seen { // evict any node; seen only suppresses duplicates
 			delete(g.seen, id)
 			break
 		}

@@ -10,14 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A packet is a mark, a wire.Beacon, and a code over both that only holders of
-// the key can make.
+// A packet consists of a magic string, a wire.Beacon, and an HMAC over both.
 const (
 	mark     = "FOCB\x01" // and the version
 	codeSize = sha256.Size
 )
 
-// KeyLabel says what the key of beacons is derived from the cluster key for.
+// KeyLabel is the label for deriving the beacon key from the cluster key.
 const KeyLabel = "foci beacon 1"
 
 // seal makes the packet of a beacon, of at most wire.MaxBeacon bytes.
@@ -27,7 +26,7 @@ func seal(key *[32]byte, b *wire.Beacon) []byte {
 	return append(p, code(newMAC(key), p)...)
 }
 
-// open reads a packet. Nothing of it is parsed before its code has been checked.
+// open verifies a packet's MAC and only then decodes the packet.
 func open(mac hash.Hash, p []byte) (*wire.Beacon, error) {
 	if len(p) < len(mark)+codeSize || len(p) > wire.MaxBeacon || string(p[:len(mark)]) != mark {
 		return nil, foci.Errorf(foci.Protocol, "a packet of %d bytes that is no beacon", len(p))

@@ -13,14 +13,14 @@ import (
 	"github.com/foci-store/foci/internal/base/errno"
 )
 
-// hops is how many routers a packet may pass: those of a site.
+// hops is the multicast TTL, enough for the routers of one site.
 const hops = 8
 
-// socket is a group of either family.
+// socket is an IPv4 or IPv6 multicast socket.
 type socket interface {
 	receive(p []byte) (n int, from netip.Addr, err error)
-	join() error         // on the interfaces that there are now; fails when on none
-	send(p []byte) error // on all of them; fails when on none
+	join() error         // joins the group on all current interfaces; fails if none succeeds
+	send(p []byte) error // sends on all interfaces; fails if none succeeds
 	Close() error
 }
 
@@ -50,8 +50,9 @@ func listen(ctx context.Context, group netip.AddrPort) (socket, error) {
 	return s, errors.Join(s.c.SetMulticastLoopback(true), s.c.SetMulticastHopLimit(hops))
 }
 
-// each calls f for every interface that may do multicast; the loopback says of
-// itself that it does not, but does. It fails when f never succeeds.
+// each calls f for every multicast-capable interface that is up. That includes
+// loopback, which supports multicast without setting the flag. each fails if f
+// never succeeds.
 func each(f func(*net.Interface) error) error {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -75,7 +76,7 @@ func each(f func(*net.Interface) error) error {
 	return errors.Join(append(errs, errors.New("no interface can do it"))...)
 }
 
-// joined takes an interface that is in the group already for a success.
+// joined treats "already a member of the group" as success.
 func joined(err error) error {
 	if errors.Is(err, errno.AddressInUse) {
 		return nil
@@ -108,7 +109,7 @@ func (s *socket4) join() error {
 }
 
 func (s *socket4) send(p []byte) error {
-	_ = s.join() // interfaces may have come; sending says what is wrong
+	_ = s.join() // pick up new interfaces; the send reports any failure
 	return each(func(i *net.Interface) error {
 		_, err := s.c.WriteTo(p, &ipv4.ControlMessage{IfIndex: i.Index}, s.dst)
 		return err

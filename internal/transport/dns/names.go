@@ -18,17 +18,18 @@ const (
 	// MaxAddresses is how many addresses of one remote are used; the rest of a long
 	// answer is left out.
 	MaxAddresses = 32
-	timeout      = 5 * time.Second // of one remote, all its names included
+	timeout      = 5 * time.Second // for resolving one remote, including its SRV targets
 )
 
-// resolver is the one in Go: it reads /etc/resolv.conf again when that changes, and
-// looks up SRV records.
+// resolver is the pure Go resolver, which reloads /etc/resolv.conf when it
+// changes and supports SRV records.
 var resolver = &net.Resolver{PreferGo: true}
 
-// Resolve finds the addresses of a remote, in table 0: of an IP itself, of a name all
-// in its family, of a service those of each of its targets, in the order of their
-// priorities. It fails with Unreachable when DNS has no answer; asking again later
-// may help.
+// Resolve returns the addresses of a remote, all in route table 0. An IP
+// address resolves to itself, a host name to its addresses of the requested
+// family, and an SRV service to its targets' addresses in priority order.
+// Resolve fails with Unreachable if DNS has no answer; a later retry may
+// succeed.
 func Resolve(ctx context.Context, r route.Remote) ([]route.Address, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

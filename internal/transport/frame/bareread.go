@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
-// bareReader reads from a TCP connection and takes a buffer only when there is
-// something to be read into it.
+// bareReader reads from a TCP connection and holds a buffer only while data is
+// available.
 type bareReader struct {
 	conn syscall.RawConn
 	try  func(fd uintptr) bool // made once, so that a read allocates nothing
@@ -28,16 +28,16 @@ type bareReader struct {
 func newBareReader(tcp *net.TCPConn) *bareReader {
 	conn, err := tcp.SyscallConn()
 	if err != nil {
-		return nil // closed: the ordinary read will say so
+		return nil // the connection is closed, which an ordinary read reports
 	}
 	r := &bareReader{conn: conn}
 	r.try = r.read
 	return r
 }
 
-// wait reads once, waiting first when there is nothing yet, into the given
-// buffer or, when that is nil, a new one of size bytes. It returns the buffer
-// and how much is in it; at an error, and while it waits, there is none.
+// wait blocks until the connection is readable and reads once into pool, or
+// into a new buffer of size bytes if pool is nil. It returns the buffer and the
+// number of bytes read. The buffer is freed while waiting and on error.
 func (r *bareReader) wait(pool *buffer.Buffer, size int) (*buffer.Buffer, int, error) {
 	r.pool, r.size, r.got, r.err = pool, size, 0, nil
 	err := r.conn.Read(r.try)
@@ -52,7 +52,7 @@ func (r *bareReader) wait(pool *buffer.Buffer, size int) (*buffer.Buffer, int, e
 	return pool, r.got, err
 }
 
-// read is called when the connection may be readable; false: wait until it is.
+// read is the callback for RawConn.Read. It returns false to wait for data.
 func (r *bareReader) read(fd uintptr) bool {
 	if r.pool == nil {
 		r.pool = buffer.New(r.size)

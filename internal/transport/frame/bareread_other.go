@@ -8,8 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/base/buffer"
 )
 
-// bareReader is for systems where a connection can be waited for without a
-// buffer; on this one it is read in the ordinary way.
+// bareReader is not supported on this system, which uses ordinary reads.
 type bareReader struct{}
 
 func newBareReader(*net.TCPConn) *bareReader { return nil }

@@ -18,7 +18,7 @@ var zstdWriter = sync.OnceValue(func() *zstd.Encoder {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
 		zstd.WithEncoderConcurrency(runtime.GOMAXPROCS(0)), zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(MaxPiece))
 	if err != nil {
-		panic(err) // the options above are good or bad for ever
+		panic(err) // the options are constant, so this is a programming error
 	}
 	return e
 })
@@ -27,7 +27,7 @@ var zstdReader = sync.OnceValue(func() *zstd.Decoder {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(runtime.GOMAXPROCS(0)), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxMemory(MaxFrame+64<<10), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
-		panic(err) // the options above are good or bad for ever
+		panic(err) // the options are constant, so this is a programming error
 	}
 	return d
 })
@@ -69,8 +69,8 @@ func decompress(how Packing, dst, src []byte) error {
 	return nil
 }
 
-// Contents reads the contents of a frame into dst, which is as long as they are
-// when not compressed. It reports whether they were damaged in transit.
+// Contents reads a frame's payload into dst, decompressing it if necessary. dst
+// must have the uncompressed length. damaged reports a checksum mismatch.
 func (f *Reader) Contents(h *Header, dst []byte) (damaged bool, err error) {
 	if h.Packing() == 0 {
 		if err := f.Full(dst); err != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// PeerError marks an error that the peer answered, as opposed to one of the
-// connection to it.
+// PeerError is an error returned by the peer, as opposed to a failure of the
+// connection.
 type PeerError struct {
-	Node  foci.NodeID // that failed
+	Node  foci.NodeID // the node that failed
 	Via   foci.NodeID // the relay; zero: none
 	Epoch foci.Epoch  // of the replica's layout, with StaleLayout
 	// Moved reports whether an earlier copy of the request was sent on another channel,
@@ -28,8 +28,8 @@ func (e *PeerError) Error() string { return e.err.Error() }
 // Unwrap gives the [foci.Error] with kind, text and RetryAfter.
 func (e *PeerError) Unwrap() error { return e.err }
 
-// DecodeError decodes the error that a node has sent; who is zero when it has not
-// told its id yet.
+// DecodeError decodes an error sent by node who, which is zero if the node has
+// not identified itself yet.
 func DecodeError(who foci.NodeID, head []byte) error {
 	var w wire.Error
 	if err := codec.Unmarshal(head, &w); err != nil {
@@ -57,7 +57,7 @@ type overloaded struct {
 
 func (o overloaded) Unwrap() error { return o.error }
 
-// EncodeError is the part of err that is sent to a peer.
+// EncodeError converts err to its wire form.
 func EncodeError(err error) wire.Error {
 	w := wire.Error{Kind: foci.KindOf(err), Text: err.Error()}
 	var e *foci.Error

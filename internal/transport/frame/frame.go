@@ -37,14 +37,14 @@ import (
 // be compressed. Sum is of the compressed bytes; credit counts the uncompressed ones.
 const (
 	HeaderSize = 32
-	MaxFrame   = 80 << 10 // contents of one frame: 64 KiB of body and its head
-	MaxPiece   = 64 << 10 // contents of one data frame, as we send them
-	MaxHello   = 4 << 10  // contents of hello, welcome and refuse: unauthenticated peers send them
+	MaxFrame   = 80 << 10 // maximum payload: 64 KiB of body plus the message's head
+	MaxPiece   = 64 << 10 // payload of the data frames that this process sends
+	MaxHello   = 4 << 10  // maximum payload of hello, welcome and refuse, which precede authentication
 	MaxPing    = 16       // contents of a ping
 	PongClock  = 8        // bytes of the clock at the end of a pong
-	MaxGrant   = 1 << 30  // credit in one frame, and the most that may be outstanding
+	MaxGrant   = 1 << 30  // maximum credit in one frame, and maximum outstanding credit
 
-	MaxStreams = 1 << 16   // streams of one channel, and exclusive limit of a stream's slot
+	MaxStreams = 1 << 16   // maximum streams per channel; slots are below this value
 	MinWindow  = 64 << 10  // least initial credit of a stream
 	MaxWindow  = 16 << 20  // most initial credit of a stream
 	WindowsPer = 4         // a channel's credit is this many windows of a stream
@@ -58,23 +58,23 @@ type Type uint8
 // listening side; welcome, refuse, reply and goaway go back; the others go both
 // ways.
 const (
-	Hello   Type = 1  // first frame of a channel: Hello
-	Welcome Type = 2  // its answer: Welcome
-	Refuse  Type = 3  // its other answer: Error, then the end
+	Hello   Type = 1  // first frame of a channel; carries a Hello
+	Welcome Type = 2  // accepts the channel; carries a Welcome
+	Refuse  Type = 3  // rejects the channel; carries an Error
 	Request Type = 4  // begins a request
 	Reply   Type = 5  // begins the one reply to it
 	Data    Type = 6  // more of a message
 	Credit  Type = 7  // the sender of this frame can take Body more bytes
-	Cancel  Type = 8  // the reply is no longer wanted; it is owed all the same
-	Abort   Type = 9  // the message being sent ends here, incomplete: Error
-	Ping    Type = 10 // are you alive; up to 16 bytes that come back
-	Pong    Type = 11 // yes: the same bytes, and since protocol 2 the clock of the side that answers
-	GoAway  Type = 12 // no new requests, please
+	Cancel  Type = 8  // the reply is not wanted, but must still end the stream
+	Abort   Type = 9  // ends an incomplete message; carries an Error
+	Ping    Type = 10 // liveness check with up to 16 bytes to echo
+	Pong    Type = 11 // the echoed bytes and, from protocol 2, the responder's clock
+	GoAway  Type = 12 // asks the dialling side to send no new requests
 
-	// 13 and 14 were those of protocol 1's proof of a key.
+	// Types 13 and 14 were used by the key proof of protocol 1.
 )
 
-// FlagError on a reply: its head is a [wire.Error].
+// FlagError marks a reply whose head is a [wire.Error].
 const FlagError = 1
 
 const magic = 0x31434f46 // "FOC1"
@@ -93,12 +93,11 @@ type Header struct {
 	Sum    uint32
 }
 
-// Whole reports whether a message is complete in its first frame, as one that
-// is compressed there always is.
+// Whole reports whether a message is complete in its first frame. A compressed
+// first frame is always complete.
 func (h *Header) Whole() bool { return h.Size == h.Head+h.Body || h.Packing() != 0 }
 
-// Checksum is the CRC32C of b; of several pieces when sum is that of the
-// pieces before it, else sum is 0.
+// Checksum extends the CRC32C sum with b. Pass 0 to start a new checksum.
 func Checksum(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli, b) }
 
 // AppendHeader adds the encoded header to b.
@@ -152,7 +151,7 @@ func ParseHeader(b []byte, h *Header) error {
 	return nil
 }
 
-// broken names the rule that a header breaks; "" when it breaks none.
+// broken describes the rule that the header violates, or returns "".
 func (h *Header) broken() string {
 	if h.Size > MaxFrame {
 		return "larger than a frame may be"

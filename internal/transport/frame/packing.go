@@ -1,8 +1,8 @@
 package frame
 
-// Packing is a set of compression formats for the contents of a frame: in a hello and
-// a welcome those that the sender can read, in the flags of a frame the one in use.
-// Nothing is compressed unless both sides support it.
+// Packing is a set of compression formats. In a hello or welcome it lists the
+// formats that the sender can read. In a frame's flags it names the format in
+// use. A format is used only if both sides support it.
 type Packing uint8
 
 // The formats. Their values are those of the flags.
@@ -16,7 +16,7 @@ const (
 // Packing is how the contents of a frame are compressed; 0: they are not.
 func (h *Header) Packing() Packing { return Packing(h.Flags) & AllPackings }
 
-// Raw is the length of the contents when they are not, or no longer, compressed.
+// Raw returns the uncompressed length of the payload.
 func (h *Header) Raw() int {
 	switch {
 	case h.Packing() == 0:
@@ -27,7 +27,8 @@ func (h *Header) Raw() int {
 	return int(h.Head) + int(h.Body)
 }
 
-// brokenPacking names the rule that a compressed frame breaks; "" when none.
+// brokenPacking describes the rule that a compressed frame violates, or returns
+// "".
 func (h *Header) brokenPacking() string {
 	switch p := h.Packing(); {
 	case p == AllPackings:

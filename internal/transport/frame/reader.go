@@ -8,24 +8,23 @@ import (
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
-// Reader reads frames from a connection through a buffer, so that one
-// read yields many small frames, while long contents go straight to where they
-// belong. It has a buffer only while there is something in it: a channel that
-// is idle holds none.
+// Reader reads frames from a connection. Small frames go through a buffer, so
+// that one system call reads many of them. Long payloads are read directly into
+// their destination. An idle Reader holds no pooled buffer.
 type Reader struct {
 	src  io.Reader
-	bare *bareReader // instead of src, when the connection is TCP and nothing more
+	bare *bareReader // used instead of src on a plain TCP connection
 	few  [HeaderSize]byte
-	pool *buffer.Buffer // where buf is from; nil when buf is few, or nothing
+	pool *buffer.Buffer // backs buf; nil if buf is few or nil
 	buf  []byte
 	r, w int
 	size int  // of the next buffer: grows while reads fill it
-	long bool // the last contents were long; so are, probably, the next
+	long bool // the last payload was long, so the next probably is too
 }
 
 const (
-	// peekLong is how much is read ahead between long contents: bytes read into the
-	// buffer must be copied, bytes left out cost another read.
+	// peekLong is the read-ahead between long payloads. It balances the copy of
+	// buffered bytes against an extra read.
 	peekLong = 1 << 10
 
 	// A reader begins with a small buffer and grows it while reads fill it.
@@ -52,8 +51,8 @@ func (f *Reader) Header(h *Header) error {
 	return ParseHeader(b, h)
 }
 
-// peek makes n bytes available, at most readMost, without taking them. They
-// stay valid until the next call.
+// peek returns the next n bytes, at most readMost, without consuming them. They
+// are valid until the next call.
 func (f *Reader) peek(n int) ([]byte, error) {
 	for f.w-f.r < n {
 		if err := f.more(n); err != nil {
@@ -108,7 +107,7 @@ func (f *Reader) first(n int) error {
 	return err
 }
 
-// read reads once, up to the given fill of the buffer.
+// read reads once, filling the buffer up to offset most.
 func (f *Reader) read(most int) error {
 	got, err := f.src.Read(f.buf[f.w:most])
 	f.w += got
@@ -124,8 +123,8 @@ func (f *Reader) read(most int) error {
 	return err
 }
 
-// readSize is how much to read the next time after a read of size bytes yielded
-// got: much while it fills what there is.
+// readSize returns the size of the next read after a read of size bytes
+// returned got. The size grows while reads fill the buffer.
 func readSize(size, got int) int {
 	switch {
 	case got >= size:
@@ -136,7 +135,7 @@ func readSize(size, got int) int {
 	return size
 }
 
-// room moves what was not taken to the beginning of a buffer for n bytes.
+// room moves the unread bytes to the start of a buffer that can hold n bytes.
 func (f *Reader) room(n int) {
 	if len(f.buf) < n || f.pool == nil {
 		v := buffer.New(max(n, f.size))
@@ -155,8 +154,8 @@ func (f *Reader) drop() {
 	f.pool, f.buf, f.r, f.w = nil, nil, 0, 0
 }
 
-// Small takes n bytes of contents, few enough for the buffer. They stay valid until
-// the next call.
+// Small reads n payload bytes, which must fit in the buffer. They are valid
+// until the next call.
 func (f *Reader) Small(n int) ([]byte, error) {
 	b, err := f.peek(n)
 	if err == nil {

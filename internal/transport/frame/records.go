@@ -8,19 +8,19 @@ import (
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
-// recordConn is a TCP connection that carries TLS. It reads through a buffer of
-// its own, which it has only while something is in it, and hands out no more
-// than one record at a time, so that package tls keeps memory for one record
-// and not for three; and it writes several records with one call.
+// recordConn is the TCP connection under a TLS connection. It buffers reads,
+// holding a buffer only while it has data. Read returns at most one TLS record
+// at a time, so crypto/tls keeps memory for one record instead of three. Writes
+// of several records are batched into one system call.
 type recordConn struct {
 	*nowait.Conn
 	bare *bareReader
 	buf  *buffer.Buffer
 	r, w int
 	size int     // of the next read
-	head [5]byte // of the record that is being handed out
-	at   int     // bytes of head that were
-	left int     // and bytes of its contents that were not
+	head [5]byte // header of the current record
+	at   int     // header bytes already returned
+	left int     // payload bytes not returned yet
 
 	mu   sync.Mutex     // guards what follows
 	out  []byte         // records that wait for uncork
@@ -115,10 +115,11 @@ func (c *recordConn) Write(p []byte) (int, error) {
 // recordMost is the most that TLS puts into one record, in bytes.
 const recordMost = 16 << 10
 
-// corkMost is the most bytes of records in one system call: four pieces and their headers.
+// corkMost is the maximum size of a batched write: four fragments and their
+// headers.
 const corkMost = 272 << 10
 
-// cork keeps later writes back until uncork. They will carry about n bytes.
+// cork buffers writes until uncork. n estimates their total size.
 func (c *recordConn) cork(n int) {
 	const overhead = 1 << 10 // of the records
 	c.mu.Lock()

@@ -2,12 +2,13 @@ package frame
 
 import "io"
 
-// sumStep is the most that is read before it is summed: it is still in the processor's cache then.
+// sumStep is the most that is read before checksumming, so that the data is
+// still in the CPU cache.
 const sumStep = 4 * MaxPiece
 
-// ReadSummed fills b from r, behind the first have bytes that b has already. It returns how many
-// bytes b has then, and the checksums of their blocks of [MaxPiece]; the last may be shorter. Its
-// errors are those of [io.ReadFull].
+// ReadSummed fills b[have:] from r. It returns the number of valid bytes in b
+// and the checksum of each [MaxPiece] block of them; the last block may be
+// shorter. Its errors are those of [io.ReadFull].
 func ReadSummed(r io.Reader, b []byte, have int) (n int, sums []uint32, err error) {
 	sums = make([]uint32, 0, (len(b)+MaxPiece-1)/MaxPiece)
 	for n = have; n < len(b) && err == nil; {

@@ -6,13 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mostUnsent is how many bytes the kernel takes for a connection beyond those that are on their
-// way. Else it takes megabytes: on a slow path a ping behind them is late by seconds, and the path
-// seems broken.
+// mostUnsent limits the unsent bytes that the kernel queues for a connection.
+// By default the kernel queues megabytes, which on a slow path delays pings by
+// seconds and makes the path look broken.
 const mostUnsent = 256 << 10
 
-// BoundUnsent has the kernel queue few bytes of a connection. It does nothing when the
-// connection is closed, or none of TCP.
+// BoundUnsent limits the unsent bytes that the kernel queues for conn. It does
+// nothing if conn is closed or is not TCP.
 func BoundUnsent(conn net.Conn) {
 	tcp := tcpBelow(conn)
 	if tcp == nil {

@@ -4,5 +4,5 @@ package frame
 
 import "net"
 
-// BoundUnsent leaves to the kernel how much it queues.
+// BoundUnsent does nothing on this system.
 func BoundUnsent(net.Conn) {}

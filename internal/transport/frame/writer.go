@@ -10,17 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
-// Writer writes frames to a connection with few system calls: over TCP all
-// slices with one, over TLS many records at a time.
+// Writer writes frames with few system calls. It uses one vectored write over
+// plain TCP, and batches records over TLS.
 type Writer struct {
 	conn    net.Conn
 	written *atomic.Int64
-	tcp     *nowait.Conn   // conn, if it takes many slices in one write
-	records *recordConn    // under TLS, if it is
-	joint   *buffer.Buffer // where a record is put together from several slices
+	tcp     *nowait.Conn   // set for plain TCP, which supports vectored writes
+	records *recordConn    // the connection under TLS, if any
+	joint   *buffer.Buffer // buffer for a record that spans several slices
 }
 
-// Init makes it write to conn, and add to written the bytes that it has written.
+// Init sets the connection to write to, and a counter of the bytes written.
 func (w *Writer) Init(conn net.Conn, written *atomic.Int64) {
 	w.conn, w.written = conn, written
 	switch c := conn.(type) {
@@ -40,7 +40,7 @@ func (w *Writer) Write(b []byte) error {
 	return w.write(b)
 }
 
-// WriteAll writes the slices, one after the other, and uses them up.
+// WriteAll writes the slices in order. It may modify the slices argument.
 func (w *Writer) WriteAll(slices net.Buffers) error {
 	if w.tcp == nil {
 		return w.writeRecords(slices...)
@@ -50,8 +50,8 @@ func (w *Writer) WriteAll(slices net.Buffers) error {
 	return err
 }
 
-// writeRecords writes the slices over TLS, many records with one system call: each call
-// ends in a short packet and wakes the receiver.
+// writeRecords writes the slices over TLS and batches the records, because
+// every system call ends in a short packet and wakes the receiver.
 func (w *Writer) writeRecords(slices ...[]byte) error {
 	if w.records == nil {
 		return w.join(slices)

@@ -72,7 +72,7 @@ func (a *Arrival) Welcome() error {
 	return err
 }
 
-// Refuse tells the peer why the channel is not opened, and returns that.
+// Refuse sends the reason for the rejection to the peer and returns why.
 func (a *Arrival) Refuse(why error) error { return refuse(a.Conn, why) }
 
 // parseHello decodes a hello and chooses the protocol. It reads the versions first, so
@@ -104,8 +104,8 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 
 const upgradeOlder = "upgrade the older side to a build that speaks protocol 2; see docs/operations/upgrade.md"
 
-// checkHello validates an unauthenticated hello; who is the name in the
-// peer's certificate, under TLS.
+// checkHello validates a hello. With TLS, who is the name in the peer's
+// certificate.
 func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
 	ours := e.Cluster()
 	switch {
@@ -129,8 +129,8 @@ func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
 	return nil
 }
 
-// wrongStep is the error for a peer that offers another step of authentication than
-// this node's, with what either side can do about it.
+// wrongStep returns the error for a peer whose authentication method differs
+// from this node's.
 func (e *Endpoint) wrongStep(theirs uint8) error {
 	node := "node " + e.cfg.Node.Short()
 	err := &foci.Error{Kind: foci.Denied}
@@ -147,7 +147,7 @@ func (e *Endpoint) wrongStep(theirs uint8) error {
 	return err
 }
 
-// refuse tells the peer why the channel is not opened, and returns that.
+// refuse sends the reason for the rejection to the peer and returns why.
 func refuse(conn net.Conn, why error) error {
 	w := frame.EncodeError(why)
 	_, _ = conn.Write(frame.Append(nil, &frame.Header{Type: frame.Refuse}, w.Append(nil), nil)) // best effort

@@ -12,7 +12,7 @@ import (
 
 // Target describes the channel to open.
 type Target struct {
-	Node  foci.NodeID // that must be there; zero = any
+	Node  foci.NodeID // the expected node; zero = any
 	Table foci.Table  // of the address that was dialled
 	Class foci.Class
 	Index int

@@ -1,14 +1,13 @@
-// Package handshake opens channels: mutual authentication, and the exchange of Hello
-// messages, in which two processes state their identities. docs/internals/protocol.md describes
-// both.
+// Package handshake opens channels. The two sides authenticate each other with
+// TLS, if configured, and exchange their identities in a [Hello] and a
+// [Welcome]. docs/internals/protocol.md describes the exchange.
 //
-// An [Endpoint] is this process's side of all its handshakes. It owns the
-// unauthenticated connections and their limits, the newest incarnation seen of each
-// node, and the name of the cluster. It starts no goroutine: a handshake runs on the
-// caller's goroutine, until the deadline that the caller has set on the connection.
+// A process has one [Endpoint] for all its handshakes. The Endpoint limits the
+// unauthenticated connections, and remembers the cluster name and each node's
+// newest incarnation. It starts no goroutines: a handshake runs on the caller's
+// goroutine, bounded by the deadline that the caller set on the connection.
 //
-// Locks: [Endpoint] has one for the cluster's name; the incarnations, the nonces
-// and each set of unauthenticated connections have one of their own. None is held
-// while another is taken, while anything is read or written, or while
-// Config.Holds is called.
+// The cluster name, the incarnations, the nonces and each connection set have
+// their own lock. These locks never nest, and none is held during I/O or a call
+// of Config.Holds.
 package handshake

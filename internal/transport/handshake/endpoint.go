@@ -11,18 +11,18 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// Config is what a process states in its handshakes, and what it requires.
+// Config holds a process's identity and its requirements for peers.
 type Config struct {
-	Cluster     string // "" = that of the first peer
+	Cluster     string // empty = adopt the first peer's cluster name
 	Node        foci.NodeID
 	Incarnation foci.Incarnation
 	Role        foci.Role
 	Protocols   wire.Protocols
-	Auth        *auth.Credentials // nil: nothing is proved
+	Auth        *auth.Credentials // nil disables authentication
 	Window      uint32            // initial credit of a stream that it receives
 	Streams     uint32            // requests in flight on a channel that it accepts
 
-	Unauthenticated int // connections accepted and not authenticated yet
+	Unauthenticated int // limit on accepted connections that are not authenticated yet
 	Now             func() int64
 	// Holds reports whether a channel of an incarnation of a node is open.
 	Holds func(foci.NodeID, foci.Incarnation) bool
@@ -33,7 +33,7 @@ type Endpoint struct {
 	cfg     Config
 	waiting connSet       // connections that are not authenticated yet
 	shaking connSet       // those of them that are in the middle of a TLS handshake
-	turns   chan struct{} // a token for each accepted TLS handshake that is computing
+	turns   chan struct{} // semaphore for the CPU work of incoming TLS handshakes
 	selves  selves
 	newest  newest
 
@@ -58,7 +58,7 @@ type Opened struct {
 	Index       int           // of the channel in its class
 	Window      uint32        // initial credit of a stream that the peer receives
 	Streams     uint32        // requests that may be in flight
-	Packing     frame.Packing // that the peer can read
+	Packing     frame.Packing // compression formats that the peer can read
 }
 
 // Cluster is the cluster's name: the configured one, or that of the first peer
@@ -92,6 +92,7 @@ func (e *Endpoint) Unauthenticated() int { return e.waiting.count() }
 // Close closes the unauthenticated connections, and those that enter later.
 func (e *Endpoint) Close() { e.waiting.close() }
 
-// Doubt marks all proved incarnations as unproved, for when an authority is no longer
-// trusted: a node proves its incarnation again by its next hello.
+// Doubt marks all recorded incarnations as unauthenticated. Call it when the
+// trusted authorities change. Each node proves its incarnation again in its
+// next handshake.
 func (e *Endpoint) Doubt() { e.newest.doubt(e.cfg.Now()) }

@@ -30,9 +30,9 @@ type Hello struct {
 	Auth        uint8
 	Proof       []byte // a fresh nonce, by which a process detects that it dials itself
 
-	Packing frame.Packing // that the dialler can read
-	// Early marks a hello that ends before Packing, as the first builds sent it: they
-	// also call their protocol 1, but their messages have another form.
+	Packing frame.Packing // compression formats that the dialler can read
+	// Early marks a hello that ends before Packing. The earliest builds sent such
+	// hellos. They also claim protocol 1, but use a different message format.
 	Early bool
 }
 
@@ -87,11 +87,11 @@ type Welcome struct {
 	Role        foci.Role
 	Table       foci.Table // of the listener: the dialler's table from now on
 	Window      uint32     // initial credit of each stream that the listener receives
-	Streams     uint32     // requests that may be in flight; slots are below it
+	Streams     uint32     // maximum requests in flight; slots are below this value
 	Auth        uint8
 	Proof       []byte // the digest of the authorities that the listener trusts; see Renew
 
-	Packing frame.Packing // that the listener can read
+	Packing frame.Packing // compression formats that the listener can read
 	Early   bool          // as in a Hello
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Identity is what a peer states about itself, what it has proved, and its
-// connection.
+// Identity describes a peer: its claimed identity, its authenticated principal
+// and rights, and its connection.
 type Identity struct {
 	Node        foci.NodeID      `json:"node"`
 	Incarnation foci.Incarnation `json:"incarnation"`
@@ -19,12 +19,13 @@ type Identity struct {
 	Addr        string           `json:"addr"`     // remote host:port
 	Protocol    uint16           `json:"protocol"` // that both sides speak on this channel
 
-	Principal rights.Principal `json:"principal,omitempty"` // "" where nothing is proved
-	Rights    rights.Rights    `json:"-"`                   // everything where nothing is proved
+	Principal rights.Principal `json:"principal,omitempty"` // empty without authentication
+	Rights    rights.Rights    `json:"-"`                   // full rights without authentication
 }
 
-// Who returns the peer as the holder of shares. Without authentication its role alone
-// makes it a member.
+// Who returns the key under which the peer's resource shares are counted.
+// Without authentication, the claimed role decides whether the peer is a
+// member.
 func (id Identity) Who() share.Who {
 	member := id.Principal.IsNode() || id.Principal == "" && id.Role != foci.RoleTransport
 	return share.Who{Principal: id.Principal, Member: member}

@@ -13,16 +13,20 @@ import (
 // seen.
 const unprovenFor = time.Minute
 
-// newest holds the newest incarnation seen of each node, in either direction. It
-// refuses an older one: that process should have ended, or runs on a copy of the
-// node's directory.
+// newest records the newest incarnation seen of each node, on incoming and
+// outgoing channels. Older incarnations are rejected: such a process should
+// have exited, or runs on a copy of the node's directory.
 //
-// An incarnation must pass [route.Believable]. Where a certificate proves the node's
-// id, only the node itself can claim an incarnation, or a process with a stolen
-// cluster key until the key is replaced. It counts as long as this process runs and
-// trusts the same authorities. Where nothing proves the id, any peer can claim an
-// incarnation. It then counts while a channel of it is open and for a minute after, so
-// that a forged one locks the node out no longer than that.
+// An incarnation must pass [route.Believable]. How long it is remembered
+// depends on authentication:
+//
+//   - If a certificate proves the node's ID, only the node can claim an
+//     incarnation (or the holder of a stolen cluster key, until the key is
+//     replaced). The record lasts while this process runs and trusts the same
+//     authorities.
+//   - Otherwise any peer can claim an incarnation. The record lasts while a
+//     channel of that incarnation is open and for a minute afterwards, which
+//     bounds how long a forged incarnation can lock the node out.
 type newest struct {
 	mu   sync.Mutex
 	seen map[foci.NodeID]sighting // guarded by mu
@@ -34,8 +38,9 @@ type sighting struct {
 	at     int64 // nanoseconds since 1970
 }
 
-// lapsed returns the newest incarnation of a node, and whether it is newer than inc
-// and counts only while a channel of it is open.
+// lapsed returns the node's recorded incarnation. It also reports whether that
+// incarnation is newer than inc, unauthenticated and expired, so that only an
+// open channel can keep it in force.
 func (n *newest) lapsed(node foci.NodeID, inc foci.Incarnation, now int64) (foci.Incarnation, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -67,7 +72,8 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	known, found := n.seen[node]
-	// A known one that is out of bounds was seen while our clock was far ahead.
+	// Ignore a recorded incarnation that is too far in the future. It was accepted
+	// while the local clock was far ahead.
 	if found && inc < known.inc && route.Believable(known.inc, now) {
 		return &foci.Error{
 			Kind: foci.Denied, Where: "node " + node.Short(), Msg: "is an older process of a node that was started again since",
@@ -78,7 +84,7 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 		n.seen = map[foci.NodeID]sighting{}
 	}
 	if !found && len(n.seen) >= foci.MaxNodes {
-		for other := range n.seen { // any: a node that returns is recorded again
+		for other := range n.seen { // evict any node; it is recorded again when it returns
 			delete(n.seen, other)
 			break
 		}
@@ -100,7 +106,7 @@ func (e *Endpoint) meet(peer *Identity) error {
 	}
 	if known, lapsed := e.newest.lapsed(peer.Node, peer.Incarnation, now); lapsed {
 		if e.cfg.Holds(peer.Node, known) {
-			_ = e.newest.record(peer.Node, known, false, now) // seen again; one newer than that stays
+			_ = e.newest.record(peer.Node, known, false, now) // refresh the record; fails only if a newer one exists
 		} else {
 			e.newest.forget(peer.Node, known)
 		}
@@ -108,8 +114,9 @@ func (e *Endpoint) meet(peer *Identity) error {
 	return e.Newest(peer)
 }
 
-// Newest fails with Denied when a newer process of the peer's node is known: it may have come after the
-// peer's handshake.
+// Newest records the peer's incarnation, and fails with Denied if a newer one
+// is known. Call it again after the handshake, because a newer process may have
+// connected in the meantime.
 func (e *Endpoint) Newest(peer *Identity) error {
 	return e.newest.record(peer.Node, peer.Incarnation, peer.Principal.IsNode(), e.cfg.Now())
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// ErrSelf is the error of a connection of a process to itself, for [errors.Is]. The
-// address is not at fault: it is the process's own.
+// ErrSelf reports that a process has dialled itself. Test for it with
+// [errors.Is]. It does not indicate a faulty address.
 var ErrSelf = foci.Errorf(foci.Denied, "that is this node itself")
 
-// selves are the nonces of the hellos that this process has sent and that are not
-// answered. If a listener of its own receives one, the process has dialled itself;
-// another process that merely has its node id sends another nonce.
+// selves holds the nonces of this process's unanswered hellos. If one of its
+// own listeners receives such a nonce, the process has dialled itself. Another
+// process with the same node ID sends a different nonce.
 type selves struct {
 	mu  sync.Mutex
 	out map[[NonceSize]byte]bool // guarded by mu; true: received

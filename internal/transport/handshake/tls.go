@@ -46,15 +46,16 @@ func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 // authenticated: enough for its first message and a chain of certificates.
 const maxUnauthenticated = 16 << 10
 
-// shaking bounds the TLS handshakes: one in so many of the unauthenticated connections
-// may be in the middle of one; above that the oldest is closed. A handshake takes up to
-// 45 KiB of memory, a connection that waits for its first byte 5. So the average is
-// below 16 KiB.
+// shaking limits concurrent TLS handshakes to 1/shaking of the unauthenticated
+// connections; above that the oldest is closed. A handshake uses up to 45 KiB
+// and a connection waiting for its first byte 5 KiB, so the average stays below
+// 16 KiB.
 const shaking = 4
 
-// bounded is an accepted connection, below TLS, until its peer is authenticated. It
-// bounds the bytes read, and so the memory, and the number of handshakes that compute
-// at a time. A handshake that waits for its peer holds no turn.
+// bounded wraps an accepted connection, below TLS, until the peer is
+// authenticated. It limits the bytes read, and thus memory. It also limits how
+// many handshakes use the CPU at once; a handshake releases its token while it
+// waits for the peer.
 type bounded struct {
 	net.Conn
 	turns         chan struct{}
@@ -97,8 +98,9 @@ func (s *bounded) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// handshake runs the listening side of TLS and validates the peer's certificate, in
-// one turn because both compute. shook is false when TLS itself has failed.
+// handshake runs the server side of TLS and validates the peer's certificate.
+// Both are CPU-heavy, so they share one token. shook is false if TLS itself
+// failed.
 func (s *bounded) handshake(c auth.Conn) (shown *auth.Shown, shook bool, err error) {
 	s.turns <- struct{}{}
 	s.turn = true

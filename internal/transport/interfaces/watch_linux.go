@@ -9,16 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// settle is how long a change of the interfaces is awaited to be complete: one command
-// causes several messages.
+// settle is the debounce delay, because one interface change causes several
+// netlink messages.
 const settle = 50 * time.Millisecond
 
-// retry is when changed is called again if it could not do all.
+// retry is the delay before changed is called again after it returned false.
 const retry = time.Second
 
-// Watch calls changed once, after each change of the interfaces and their addresses, and a
-// little after a call that returned false, until ctx ends. It fails where the kernel does
-// not tell of changes.
+// Watch calls changed at the start and after every change of the interfaces or
+// their addresses, until ctx is done. If changed returns false, Watch calls it
+// again a second later. Watch fails if the kernel's notifications are
+// unavailable.
 func Watch(ctx context.Context, changed func() bool) error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
 	if err != nil {
@@ -32,7 +33,7 @@ func Watch(ctx context.Context, changed func() bool) error {
 	}
 	defer context.AfterFunc(ctx, func() { _ = socket.SetReadDeadline(time.Now()) })()
 	messages := make([]byte, 1<<16)
-	done := changed() // what happened before the socket was bound
+	done := changed() // cover changes from before the socket was bound
 	for pending := false; ; {
 		var until time.Time
 		switch {
@@ -41,12 +42,12 @@ func Watch(ctx context.Context, changed func() bool) error {
 		case !done:
 			until = time.Now().Add(retry)
 		}
-		_ = socket.SetReadDeadline(until) // a socket has deadlines
+		_ = socket.SetReadDeadline(until) // sockets support deadlines
 		if ctx.Err() != nil {
 			return nil
 		}
 		switch _, err := socket.Read(messages); {
-		case err == nil, errors.Is(err, unix.ENOBUFS): // some were lost: there is a change all the same
+		case err == nil, errors.Is(err, unix.ENOBUFS): // ENOBUFS means lost messages, which also indicate a change
 			pending = true
 		case ctx.Err() != nil:
 			return nil

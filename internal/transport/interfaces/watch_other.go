@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// every is how often the interfaces are looked at.
+// every is the polling interval.
 const every = 5 * time.Second
 
-// Watch calls changed from time to time until ctx ends: there is no message of a change.
+// Watch calls changed periodically until ctx is done. Change notifications are
+// not used on this system.
 func Watch(ctx context.Context, changed func() bool) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

@@ -12,7 +12,7 @@ import (
 // socket, observes deadlines and fails as the connection itself does.
 type Conn struct {
 	*net.TCPConn
-	raw     syscall.RawConn // nil: calls are ordinary ones
+	raw     syscall.RawConn // nil if ordinary system calls are used
 	in, out transfer
 }
 
@@ -67,8 +67,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return c.writeAll(c.out.one[:])
 }
 
-// WriteAll writes the parts, one after the other, and uses them up. It returns how many bytes
-// it has written.
+// WriteAll writes the parts in order and returns the number of bytes written.
+// It may modify parts.
 func (c *Conn) WriteAll(parts net.Buffers) (int, error) {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
@@ -102,7 +102,7 @@ func (c *Conn) finish(op string, t *transfer, waiting error) (int, error) {
 	return n, &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// reset forgets the caller's memory.
+// reset drops the references to the caller's buffers.
 func (t *transfer) reset() { t.one[0], t.parts, t.n, t.err = nil, nil, 0, nil }
 
 // read reads once. It returns false when the socket has nothing yet.

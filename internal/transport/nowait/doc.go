@@ -1,14 +1,16 @@
-// Package nowait makes system calls that cannot block without telling Go's scheduler: reads and
-// writes of non-blocking sockets. Never use it for files: any call on a file can wait for a disk,
-// and a raw call that waits stops the whole process at the next garbage collection.
+// Package nowait reads and writes non-blocking sockets with raw system calls,
+// which bypass Go's scheduler. Never use it for files: any file operation can
+// wait for a disk, and a blocked raw call stops the whole process at the next
+// garbage collection.
 //
-// An ordinary call wakes the runtime's monitor thread. The monitor then looks every 20 µs for a
-// call that has lasted that long, and hands its processor to another thread. In a process that
-// answers small requests this takes a tenth to a fifth of the processor time, and gains nothing
-// where no call blocks (docs/adr/0078-calls-that-cannot-block-bypass-the-scheduler.md).
+// An ordinary system call wakes the runtime's monitor thread (sysmon). The
+// monitor then polls every 20 µs for calls that have lasted that long, and
+// hands their processors to other threads. In a process that serves small
+// requests this costs 10 to 20% of the CPU time, and gains nothing if no call
+// blocks (docs/adr/0078-calls-that-cannot-block-bypass-the-scheduler.md).
 //
-// Outside Linux, and under the race detector, all calls are ordinary ones.
+// Outside Linux, and under the race detector, the package uses ordinary calls.
 //
-// The package has one timer and no goroutines. A [Conn] has one lock for reading and one for
-// writing, which are never held together.
+// The package has one timer and no goroutines. A [Conn] has one lock for
+// reading and one for writing, which are never held together.
 package nowait

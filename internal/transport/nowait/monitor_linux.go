@@ -17,9 +17,11 @@ var (
 	alarm = time.AfterFunc(monitorSleep, func() { armed.Store(false) })
 )
 
-// armMonitor precedes each raw call, so that the caller can be preempted afterwards. The monitor
-// does the preempting. It falls asleep when the process is idle, until an ordinary call or the
-// earliest timer that it has seen. So armMonitor sets a timer, and has the monitor see it.
+// armMonitor runs before each raw call, so that the caller can still be
+// preempted afterwards. Preemption is done by the runtime's monitor, which in
+// an idle process sleeps until an ordinary system call or the earliest timer it
+// knows of. armMonitor therefore sets a timer, and makes an ordinary call so
+// that the monitor sees the timer.
 func armMonitor() {
 	if armed.Load() || !armed.CompareAndSwap(false, true) {
 		return

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// supported is false under the race detector, which learns from ordinary calls what the kernel
-// has written, and that a write precedes its read.
+// supported reports whether raw calls are used. It is false under the race
+// detector, which relies on ordinary calls to see the kernel's memory writes
+// and the ordering of a write before its read.
 const supported = true
 
 // maxParts is how many parts one call writes.

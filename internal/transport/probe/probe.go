@@ -1,8 +1,10 @@
-// Package probe tests whether the addresses of other processes answer, and whether large
-// packets get there: what a mis-set address, firewall or MTU prevents.
+// Package probe tests whether the addresses of other processes respond and
+// whether large packets reach them. This detects wrong addresses, firewalls and
+// MTU problems.
 //
-// Each test has connections of its own, so that it disturbs no channel in use. [All] starts
-// a limited number of goroutines and waits for them. The package has no locks.
+// Each test opens its own connections, so channels in use are not disturbed.
+// [All] starts a limited number of goroutines and waits for them. The package
+// has no locks.
 package probe
 
 import (
@@ -24,7 +26,7 @@ const Within = 10 * time.Second
 
 const (
 	atATime = 32              // addresses that are tested at a time
-	step    = 3 * time.Second // for each step of a test: with time for a lost packet or two
+	step    = 3 * time.Second // timeout of each step; allows for a lost packet or two
 	long    = 64 << 10        // bytes of a long message: far more than one packet
 )
 
@@ -34,18 +36,19 @@ type Target struct {
 	Addr route.Address
 }
 
-// Result is what came of an attempt to reach an address.
+// Result is the outcome of probing one address.
 type Result struct {
 	Node  foci.NodeID `json:"node"`
 	Addr  string      `json:"addr"`
 	Table foci.Table  `json:"table"`
-	Error string      `json:"error,omitempty"` // why the node does not answer there; empty: it does
-	// Long is why large packets seem to be lost: small ones are answered, and a long message
-	// is not. Empty: they are not lost.
+	Error string      `json:"error,omitempty"` // why the node is unreachable at Addr; empty on success
+	// Long is set if small packets get a response but a long message does not,
+	// which suggests that large packets are dropped. It holds the error.
 	Long string `json:"long,omitempty"`
 }
 
-// All tests addresses as the process that cfg describes, which has a mesh of its own.
+// All probes the targets, using the identity in cfg. Each probe creates its own
+// mesh.
 func All(ctx context.Context, cfg mesh.Config, targets []Target) []Result {
 	ctx, cancel := context.WithTimeout(ctx, Within)
 	defer cancel()
@@ -99,13 +102,13 @@ func message(ctx context.Context, cfg mesh.Config, t Target) error {
 	return err
 }
 
-// late reports whether an attempt failed because nothing came back.
+// late reports whether err is a timeout.
 func late(err error) bool {
 	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// reacts reports whether anything comes back from an address after a small packet. It is
-// nonsense, so a node closes the connection.
+// reacts reports whether an address responds in any way to a small packet. The
+// packet is invalid, so a node responds by closing the connection.
 func reacts(ctx context.Context, addr route.Address) bool {
 	ctx, cancel := context.WithTimeout(ctx, step)
 	defer cancel()
@@ -114,7 +117,7 @@ func reacts(ctx context.Context, addr route.Address) bool {
 		return false
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(step)) // else Read fails too
+	_ = conn.SetDeadline(time.Now().Add(step)) // if this fails, Read fails too
 	if _, err := conn.Write(make([]byte, 64)); err != nil {
 		return !late(err)
 	}

@@ -14,16 +14,16 @@ import (
 // counters count what a channel did since it was opened.
 type counters struct {
 	sent     atomic.Int64 // requests, or replies, given to the writer
-	answered atomic.Int64 // replies that were waited for
+	answered atomic.Int64 // replies to a waiting request
 	served   atomic.Int64 // requests taken in
-	unasked  atomic.Int64 // replies that were not waited for
-	moved    atomic.Int64 // requests that went to a sibling when it was lost
+	unasked  atomic.Int64 // replies that no request was waiting for
+	moved    atomic.Int64 // requests resent on another channel after this one was lost
 	bytesIn  atomic.Int64
 	bytesOut atomic.Int64
-	longOut  atomic.Int64 // of these, bytes of long messages
+	longOut  atomic.Int64 // the part of bytesOut that belongs to long messages
 }
 
-// Stats is the state of one place for a channel.
+// Stats is the state of one channel slot.
 type Stats struct {
 	Class    foci.Class         `json:"class"`
 	Index    int                `json:"n"`
@@ -31,18 +31,18 @@ type Stats struct {
 	Peer     handshake.Identity `json:"peer"`            // with its address and the table
 	Local    string             `json:"local,omitempty"` // our own address
 	Age      time.Duration      `json:"age_ns"`
-	RTT      time.Duration      `json:"rtt_ns"`     // smoothed; of the dialling side, as the next two
+	RTT      time.Duration      `json:"rtt_ns"`     // smoothed; the RTT fields are set on the dialling side only
 	RTTp50   time.Duration      `json:"rtt_p50_ns"` // of the last 64 pings
 	RTTp99   time.Duration      `json:"rtt_p99_ns"`
 	Queued   int                `json:"queued"`       // messages not yet written
-	QueuedB  int64              `json:"queued_bytes"` // of these
-	InFlight int                `json:"in_flight"`    // requests without the end of their replies
+	QueuedB  int64              `json:"queued_bytes"` // bytes of the queued messages
+	InFlight int                `json:"in_flight"`    // requests whose reply is not complete
 	Bytes    int64              `json:"in_flight_bytes"`
 	Sent     int64              `json:"sent"`
 	Answered int64              `json:"answered"`
 	Served   int64              `json:"served"`
 	Unasked  int64              `json:"unasked"`
-	Moved    int64              `json:"moved"` // requests that went to a sibling when it was lost
+	Moved    int64              `json:"moved"` // requests resent on another channel after this one was lost
 	BytesIn  int64              `json:"bytes_in"`
 	BytesOut int64              `json:"bytes_out"`
 
@@ -91,10 +91,10 @@ func (s *stream) size() int64 {
 	return 0
 }
 
-// topHolders is how many principals Stats names of each limit.
+// topHolders is how many principals Stats lists for each limit.
 const topHolders = 5
 
-// ShareStats is what is in use of one limit, and the peers that hold most of it.
+// ShareStats reports the usage of one limit and its largest users.
 type ShareStats struct {
 	Used  int64        `json:"used"`
 	Limit int64        `json:"limit"`
@@ -109,11 +109,11 @@ func shareStats(p *share.Pool) ShareStats {
 type SharesStats struct {
 	Conns    ShareStats `json:"connections"`
 	Requests ShareStats `json:"requests"`
-	Bytes    ShareStats `json:"bytes"`       // of requests in hand
+	Bytes    ShareStats `json:"bytes"`       // memory held by requests being served
 	Replies  ShareStats `json:"reply_bytes"` // in memory
 
 	Relays     ShareStats `json:"relays"`      // requests that are relayed for others
-	RelayBytes ShareStats `json:"relay_bytes"` // of these that may wait here
+	RelayBytes ShareStats `json:"relay_bytes"` // memory reserved for relayed requests
 }
 
 // Each calls f for each limit with its name.
@@ -138,8 +138,8 @@ func (s *Shares) Stats() SharesStats {
 
 // RelayStats is what a process has relayed for others.
 type RelayStats struct {
-	Now    int64 `json:"now"`        // requests on their way
-	Held   int64 `json:"held_bytes"` // at most, for these
+	Now    int64 `json:"now"`        // requests being relayed
+	Held   int64 `json:"held_bytes"` // memory reserved for those requests
 	Done   int64 `json:"done"`
 	Failed int64 `json:"failed"`
 	Bytes  int64 `json:"bytes"` // of requests and replies
@@ -154,21 +154,22 @@ func (s *Shares) RelayStats() RelayStats {
 	}
 }
 
-// Parts is in how many parts the limits of requests and replies are divided now.
+// Parts returns the largest number of shares that the request and reply limits
+// are divided into.
 func (s *Shares) Parts() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(s.requests.Parts(), s.bytes.Parts(), s.replies.Parts())
 }
 
-// Served counts the requests that a process has answered to its peers, and how long that
-// took. Its histograms are made when they are first needed: most never are.
+// Served records the count and latency of the peer requests that a process has
+// answered. Histograms are allocated lazily, because most are never used.
 type Served struct {
 	by [foci.NumClasses][maxMethods][done + 1]atomic.Pointer[latency.Histogram]
 }
 
-// maxMethods is above the number of every method. Peers may send any number; those that are
-// not in the table count as method 0.
+// maxMethods is greater than every method number. A peer may send any number,
+// so unknown methods are counted as method 0.
 const maxMethods = 64
 
 // result is how a request was answered: the kind of its error, or done.

@@ -4,31 +4,31 @@ import "github.com/foci-store/foci"
 
 // stream is one request and its reply on one channel, on either side.
 type stream struct {
-	id uint32 // 0: the slot is free
+	id uint32 // 0 if the slot is free
 
 	req *Request  // dialling side; nil once the reply is not wanted
 	in  *Incoming // listening side
 
-	out    *outgoing // message being sent, while it waits for more than a copy
+	out    *outgoing // uncopied message being sent
 	body   *Body     // long message being received; nil when it is thrown away
 	left   int64     // bytes of that message still to arrive
-	credit int64     // that the sender of that message has, as granted so far
+	credit int64     // credit that the sender of that message has left
 	begun  bool      // dialling side: the reply has begun
-	pace   progress  // listening side: of the request, while it arrives
+	pace   progress  // listening side: progress of the arriving request
 }
 
-// table holds the streams of a channel in an array: a stream's id is its slot
-// and, above that, a generation, so that an answer to an earlier user of the
-// slot is told apart. The dialling side opens streams, the listening side
-// accepts them. A slot is not used again before its reply has come to an end,
-// not even when the request was cancelled.
+// table holds a channel's streams in a slice. A stream ID has the slot in its
+// low bits and a generation in its high bits, which distinguishes replies to
+// earlier users of the slot. The dialling side opens streams and the listening
+// side accepts them. A slot is not reused until its reply has ended, even if
+// the request was canceled.
 type table struct {
 	slots   []stream
-	free    []uint16 // dialling side: last in, first out, so that few slots stay warm
+	free    []uint16 // dialling side: a LIFO stack, so that reused slots are in the CPU cache
 	gen     uint16   // of the stream that was opened last
 	used    int
 	limit   int  // slots
-	accepts bool // it is the listening side's, which chooses no slots
+	accepts bool // set on the listening side, where the peer chooses the slots
 }
 
 const slotBits = 16
@@ -74,15 +74,15 @@ func (t *table) accept(id uint32) (*stream, error) {
 	return s, nil
 }
 
-// grow makes room for a slot. Pointers into the table do not survive it, so
-// none is kept beyond the lock under which it was got.
+// grow makes room for a slot. It invalidates pointers into the table, so a
+// *stream must not be used after conn.mu is released.
 func (t *table) grow(slot int) {
 	for len(t.slots) <= slot {
 		t.slots = append(t.slots, stream{})
 	}
 }
 
-// get is the living stream of that id, or nil.
+// get returns the open stream with that ID, or nil.
 func (t *table) get(id uint32) *stream {
 	slot := slotOf(id)
 	if id == 0 || slot >= len(t.slots) || t.slots[slot].id != id {
@@ -103,7 +103,7 @@ func (t *table) release(id uint32) {
 	}
 }
 
-// trim gives back what many streams at a time have left behind; none is open.
+// trim frees the slots left by a burst, if no stream is open.
 func (t *table) trim() {
 	if t.used == 0 && cap(t.slots) > keepSlots {
 		t.slots, t.free = nil, nil

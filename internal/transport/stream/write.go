@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	flushPieces = 4         // pieces of long messages in one write
+	flushPieces = 4         // maximum fragments per write
 	keepOut     = 512 << 10 // most memory that a queue keeps between two writes
 )
 
@@ -19,18 +19,18 @@ const (
 type writer struct {
 	ch       *conn
 	out      []byte    // the queue that is being written
-	counts   unwritten // what the replies in it count for
+	counts   unwritten // memory charged for the replies in out
 	pieces   []piece
 	headers  []byte
 	slices   net.Buffers
 	frames   frame.Writer
 	scratch  [flushPieces]*buffer.Buffer // for bodies that are read from a source
 	packed   [flushPieces]*buffer.Buffer // compressed pieces
-	extra    int                         // pieces at a time beyond one for which memory is counted
-	dull     int                         // bodies in a row that did not shrink
+	extra    int                         // fragments beyond the first for which memory is reserved
+	dull     int                         // consecutive bodies that did not compress
 	deadline time.Time
-	slow     bool // the last write of pieces took long
-	retired  bool // nothing was to be written for long
+	slow     bool // the last write of fragments took longer than slowWrite
+	retired  bool // exiting because the channel is idle
 }
 
 // write writes what is queued until the channel is closed.
@@ -51,8 +51,8 @@ func (c *conn) write() {
 	}
 }
 
-// next waits for something to write and takes it: first all that is queued
-// whole, then pieces of long messages in turn. False: the writer ends.
+// next waits for work and takes it: all queued complete frames, then fragments
+// of uncopied messages. It returns false when the writer must exit.
 func (w *writer) next() bool {
 	ch := w.ch
 	ch.mu.Lock()
@@ -71,8 +71,8 @@ func (w *writer) next() bool {
 		ch.wake.Wait()
 	}
 	ch.idle, ch.retire = false, false
-	// Yield: goroutines that are about to queue a frame do so now, and one write takes
-	// it along. This nearly doubles the requests per second.
+	// Yield, so that goroutines about to queue a frame can join this write. This
+	// nearly doubles the requests per second.
 	ch.mu.Unlock()
 	runtime.Gosched()
 	ch.mu.Lock()
@@ -96,8 +96,8 @@ func (w *writer) next() bool {
 	return true
 }
 
-// most returns how many pieces to write at once: one when the last write took long, so
-// that a slow path shows progress and pings go between pieces.
+// most returns how many fragments to write at once. After a slow write it is
+// one, so that a slow path shows progress and pings can go between fragments.
 func (w *writer) most() int {
 	if w.slow {
 		return 1
@@ -105,8 +105,8 @@ func (w *writer) most() int {
 	return flushPieces
 }
 
-// roomy reports whether there is memory for the i-th piece. The first always has it,
-// counted with its message; more pieces have it within the peer's share.
+// roomy reports whether there is memory for fragment i. The first fragment is
+// charged with its message. Further fragments must fit in the peer's share.
 func (w *writer) roomy(i int) bool {
 	switch {
 	case i < 1+w.extra || w.ch.sendq.long.len() == 0:
@@ -118,7 +118,7 @@ func (w *writer) roomy(i int) bool {
 	return true
 }
 
-// slowWrite is how long a write takes on a slow path.
+// slowWrite is the write duration above which a path counts as slow.
 const slowWrite = 50 * time.Millisecond
 
 // rest frees the memory that only long messages need.
@@ -141,7 +141,7 @@ func (w *writer) flush() error {
 	now := time.Now()
 	if w.deadline.Sub(now) < ch.cfg.WriteTimeout/2 {
 		w.deadline = now.Add(ch.cfg.WriteTimeout)
-		_ = ch.Conn.SetWriteDeadline(w.deadline) // fails only when closed, as the write will
+		_ = ch.Conn.SetWriteDeadline(w.deadline) // fails only on a closed connection, which the write reports
 	}
 	if len(w.pieces) == 0 {
 		return w.frames.Write(w.out)
@@ -157,13 +157,13 @@ func (w *writer) flush() error {
 		w.add(i)
 	}
 	defer func() {
-		clear(w.slices) // an idle channel keeps no message
+		clear(w.slices) // do not keep messages alive while the channel is idle
 		w.slow = time.Since(now) > slowWrite
 	}()
 	return w.frames.WriteAll(w.slices)
 }
 
-// add makes slices of a piece.
+// add appends the header and payload of fragment i to w.slices.
 func (w *writer) add(i int) {
 	p := &w.pieces[i]
 	var scratch []byte
@@ -201,7 +201,8 @@ func (w *writer) add(i int) {
 	}
 }
 
-// settle releases the written pieces and what waited for them.
+// settle releases the written fragments and runs the callbacks that were
+// waiting for them.
 func (w *writer) settle() {
 	ch := w.ch
 	if cap(w.out) > keepOut {
@@ -246,10 +247,10 @@ func (c *conn) unsent(p *piece) {
 
 const (
 	packLeast = 4 << 10 // shorter bodies are never compressed
-	packFirst = 4 << 10 // of a long body, in its first frame, which is not compressed
+	packFirst = 4 << 10 // body bytes in the uncompressed first frame of a long message
 
-	// After this many bodies that did not shrink in a row only one in packAgain
-	// is tried: what travels there is mostly compressed already.
+	// After packDull consecutive bodies fail to compress, only one body in
+	// packAgain is tried, because the traffic is probably compressed already.
 	packDull  = 4
 	packAgain = 16
 )
@@ -257,8 +258,8 @@ const (
 // packs reports whether a body of n bytes may be sent compressed.
 func (c *conn) packs(n int64) bool { return c.Packing != 0 && n > packLeast }
 
-// shrink compresses a piece if that pays; what it returns stays valid until the
-// i-th piece of the next write.
+// shrink compresses fragment i, or returns nil if that does not pay. The result
+// is valid until fragment i of the next write.
 func (w *writer) shrink(i int, h *frame.Header, head, body []byte) []byte {
 	p := &w.pieces[i]
 	o, n := p.o, len(head)+len(body)
