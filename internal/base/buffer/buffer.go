@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// sizes are those of the classes of buffers: one for each usual kind of contents, up to
-// the record with the longest payload. Some have room for a head, too.
+// sizes lists the buffer size classes, one for each common kind of content, up
+// to a record with the largest payload. Some leave room for a message head.
 var sizes = [...]int{1 << 10, 4 << 10, 8 << 10, 16 << 10, 64 << 10, 80 << 10, 272 << 10, 1 << 20, foci.MaxPayload + 64<<10}
 
 // firstLong is the first class with a free list.
@@ -17,15 +17,15 @@ const firstLong = 4
 // pools are those of the short classes.
 var pools [firstLong]sync.Pool
 
-// Buffer is memory that is used again; B is the part in use.
+// Buffer is reusable memory. B is the part in use.
 type Buffer struct {
 	B     []byte
-	class int // -1: it is not used again
+	class int // size class; -1 if not pooled
 	mark
 }
 
-// Stage returns how much memory to take for a message of size bytes of which n have
-// arrived: hardly ever more than four times n.
+// Stage returns how much memory to allocate for a message of size bytes once n
+// bytes have arrived. The result is rarely more than 4*n.
 func Stage(n, size int64) int64 {
 	for _, class := range sizes {
 		if n <= int64(class) {
@@ -52,8 +52,9 @@ func New(n int) *Buffer {
 	return Of(make([]byte, n))
 }
 
-// Tight is [New] for memory that a limit counts by its length: the buffer takes at most a
-// quarter more than n bytes. If no long class is that near it is not used again.
+// Tight is like [New], but uses at most 25% more than n bytes. Use it when a
+// limit accounts for the buffer by its length. If no large size class is close
+// enough, the buffer is not pooled.
 func Tight(n int) *Buffer {
 	if class, _ := slices.BinarySearch(sizes[:], n); class >= firstLong && class < len(sizes) && sizes[class] <= n+n/4 {
 		return New(n)
@@ -61,7 +62,7 @@ func Tight(n int) *Buffer {
 	return Of(make([]byte, n))
 }
 
-// Of makes a buffer of memory that belongs to the collector, and is not used again.
+// Of wraps b in a Buffer that is not pooled.
 func Of(b []byte) *Buffer { return &Buffer{B: b, class: -1} }
 
 // take returns a free buffer of a class; nil if there is none.
@@ -73,7 +74,7 @@ func take(class int) *Buffer {
 	return v
 }
 
-// Free ends the use of the buffer by its owner. A nil Buffer is fine.
+// Free releases the buffer for reuse. It does nothing on a nil Buffer.
 func (v *Buffer) Free() {
 	if v == nil {
 		return

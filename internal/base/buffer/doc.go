@@ -1,17 +1,17 @@
-// Package buffer lends memory for the contents of messages and records. Memory that is
-// touched for the first time costs the kernel's work for each page, and garbage costs
-// collections; memory that is used again costs neither.
+// Package buffer pools memory for messages and records. Reusing memory avoids
+// both page faults and garbage collections.
 //
-// Buffers up to 16 KiB are in pools, which the collector empties. Longer ones are in
-// free lists, which survive collections: under load they would be made anew all the
-// time. At most [MaxFree] bytes are free in a process, and [Trim] returns what was not
-// needed lately.
+// Buffers up to 16 KiB are kept in sync.Pools, which the garbage collector
+// empties. Larger buffers are kept in free lists that survive collections,
+// because under load they would otherwise be reallocated constantly. The free
+// lists hold at most [MaxFree] bytes, and [Trim] drops the buffers that were
+// not used recently.
 //
-// A buffer has one owner at a time, who calls [Buffer.Free] once or not at all. A buffer
-// that is not freed is garbage. One that is freed too early gives other bytes to its
-// readers; so a binary built with the tag poison overwrites free buffers, and panics
-// when one is freed twice or written after it was freed.
+// A buffer has one owner at a time, which calls [Buffer.Free] at most once. A
+// buffer that is not freed is garbage collected. Freeing a buffer too early
+// corrupts its readers' data. To catch that, the build tag poison overwrites
+// freed buffers and panics on a double free or a write after free.
 //
-// The package starts no goroutines. One lock guards the free lists; nothing is called
-// under it.
+// The package starts no goroutines. One lock guards the free lists, and no
+// other code is called while it is held.
 package buffer

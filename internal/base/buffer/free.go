@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// MaxFree is how many bytes of long buffers may be free in a process: what a few
-	// transfers of the longest records at a time use.
+	// MaxFree limits the bytes in the free lists. It is enough for a few concurrent
+	// transfers of the largest records.
 	MaxFree = 32 << 20
 
-	// trimEvery is the time in which a free buffer must be needed, or is returned.
+	// trimEvery is how long a free buffer may go unused before it is dropped.
 	trimEvery = 5 * time.Second
 )
 
@@ -29,7 +29,7 @@ type freeLists struct {
 
 type freeList struct {
 	free []*Buffer
-	idle int // fewest that were free since the last trim: so many were not needed
+	idle int // minimum length of free since the last trim: that many went unused
 }
 
 func (l *freeLists) take(class int) *Buffer {
@@ -85,8 +85,8 @@ func (l *freeLists) drop() {
 	l.classes, l.bytes = [len(sizes)]freeList{}, 0
 }
 
-// Trim returns long buffers that were not needed for some seconds to the collector. A
-// process that uses buffers calls it now and then; it costs next to nothing.
+// Trim releases large buffers that have been unused for several seconds to the
+// garbage collector. It is cheap; call it periodically.
 func Trim() { long.trim(time.Now()) }
 
 // Drop returns all free long buffers to the collector.

@@ -1,8 +1,9 @@
-// Package event keeps the last changes of a process's state: what it logs of them is also
-// remembered, in a ring of bounded length, for foci events.
+// Package event records a process's recent state changes in a bounded ring, for
+// the command foci events. It also filters log lines by subsystem.
 //
-// A line of the log is an event if its logger comes from [Of] and its level is info or
-// above. The package starts no goroutine. Ring.mu is taken alone.
+// A log line is an event if its logger comes from [Of] with one of the event
+// parts and its level is info or above. The package starts no goroutines.
+// Ring.mu is taken alone.
 package event
 
 import (
@@ -14,22 +15,22 @@ import (
 	"time"
 )
 
-// Part is what an event is about.
+// Part is the subsystem that a log line belongs to.
 type Part string
 
-// The parts.
+// The parts whose log lines are events.
 const (
 	Peer        Part = "peer"        // another node is unreachable, or reachable again
 	Disk        Part = "disk"        // a backend and its directory
-	Layout      Part = "layout"      // who owns what
-	Role        Part = "role"        // whether the node takes part: its start, its end, its vote
+	Layout      Part = "layout"      // changes of data ownership
+	Role        Part = "role"        // the node starts, stops, or enters or leaves the quorum
 	Certificate Part = "certificate" // keys, certificates, and who is denied
 )
 
-// Parts of the log whose lines are no events, and have a level of their own.
+// The parts that have their own log level but produce no events.
 const (
 	Mesh   Part = "mesh"   // connections
-	Keeper Part = "keeper" // who decide on the layout
+	Keeper Part = "keeper" // agreement on the layout
 	Repair Part = "repair" // comparing replicas
 	S3     Part = "s3"     // S3 clients
 )
@@ -44,14 +45,15 @@ func Of(log *slog.Logger, p Part) *slog.Logger { return log.With(partKey, string
 
 // Event is a change of the state of a process.
 type Event struct {
-	At    time.Time         `json:"at"` // no two events of a ring have the same
+	At    time.Time         `json:"at"` // unique within a ring
 	Part  Part              `json:"part"`
 	Level slog.Level        `json:"level"`
 	What  string            `json:"what"`
 	About map[string]string `json:"about,omitempty"`
 }
 
-// Limits of a ring: at most 1.5 MB, whatever peers make a process log.
+// These limits keep a ring below 1.5 MB, whatever peers cause the process to
+// log.
 const (
 	maxEvents = 512
 	maxText   = 300 // bytes of each text
@@ -90,18 +92,18 @@ func (r *Ring) add(e Event) {
 	r.last = append(r.last, e)
 }
 
-// Keep returns a handler that remembers the events of a log, and passes on what the filter does; nil:
-// all.
+// Keep returns a handler that records events in r, and passes the lines that f
+// allows to next. A nil f allows all lines.
 func (r *Ring) Keep(next slog.Handler, f *Filter) slog.Handler {
 	return &keeper{next: next, ring: r, filter: f}
 }
 
-// keeper is immutable.
+// keeper is the handler that Keep returns. It is immutable.
 type keeper struct {
 	next   slog.Handler
 	ring   *Ring
 	filter *Filter
-	part   Part        // "": lines are about none
+	part   Part        // empty if the logger has no part
 	events bool        // lines are events
 	attrs  []slog.Attr // of the logger
 }

@@ -14,13 +14,14 @@ import (
 // parts are all parts, for settings.
 var parts = append(slices.Clone(events), Mesh, Keeper, Repair, S3)
 
-// Levels are the least levels that are logged. The zero value is info for all.
+// Levels holds the minimum log level of each part. The zero value logs
+// everything at info and above.
 type Levels struct {
-	Rest  slog.Level // of lines about no part, and of parts that are not in Parts
+	Rest  slog.Level // for lines without a part, and parts that are not in Parts
 	Parts map[Part]slog.Level
 }
 
-// Of is the level for a part; "" is lines about none.
+// Of returns the level for a part. Pass "" for lines without a part.
 func (l *Levels) Of(p Part) slog.Level {
 	if level, ok := l.Parts[p]; ok {
 		return level
@@ -67,8 +68,8 @@ func (l Levels) MarshalText() ([]byte, error) {
 	return []byte(text), nil
 }
 
-// Filter has the levels of a log, which may change while it is written. Its zero value is that
-// of [Levels].
+// Filter holds log levels that can be changed concurrently with logging. The
+// zero value logs at info and above.
 type Filter struct{ levels atomic.Pointer[Levels] }
 
 // Set changes the levels.

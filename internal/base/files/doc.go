@@ -1,6 +1,7 @@
-// Package files reads and replaces small files whole: keys, certificates, deny lists.
-// [DecodeText] is the one decoder for text files that people may edit.
-// Clients need no other files, so they link neither package vfs nor Pebble.
+// Package files reads and atomically replaces small files such as keys,
+// certificates and deny lists. [DecodeText] decodes every text file that people
+// may edit. Clients need no other file access, so they link neither package vfs
+// nor Pebble.
 //
-// It owns no state, starts no goroutine and takes no lock.
+// The package has no state, goroutines or locks.
 package files

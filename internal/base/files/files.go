@@ -8,16 +8,17 @@ import (
 	"path/filepath"
 )
 
-// FS is a tree of files with names as the operating system has them. Methods may
-// be called at the same time for different files.
+// FS is a file system with native path names. Its methods may be called
+// concurrently for different files.
 type FS interface {
 	Open(name string) (fs.File, error)
 	Stat(name string) (fs.FileInfo, error)
-	// WriteFile replaces a file durably: after a crash the old content or the new
-	// one is there, and the new one once it has returned nil.
+	// WriteFile replaces a file atomically. After a crash the file has either the
+	// old or the new content. Once WriteFile returns nil, the new content is
+	// durable.
 	WriteFile(name string, data []byte) error
-	// WriteSecret does the same; only the file's owner can read it. A symbolic link
-	// stays, and leads to the new content.
+	// WriteSecret is like WriteFile, but only the owner can read the file. If name
+	// is a symbolic link, the link's target is replaced.
 	WriteSecret(name string, data []byte) error
 }
 
@@ -44,7 +45,7 @@ func (system) WriteSecret(name string, data []byte) error {
 	})
 }
 
-// replace writes a file beside name and puts it in its place.
+// replace writes a temporary file and renames it to name.
 func replace(name string, data []byte, create func() (*os.File, error)) error {
 	f, err := create()
 	if err != nil {
@@ -58,16 +59,16 @@ func replace(name string, data []byte, create func() (*os.File, error)) error {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // it is of no use
+		_ = os.Remove(f.Name()) // best-effort cleanup
 		return err
 	}
 	return SyncDir(filepath.Dir(name))
 }
 
-// ErrTooLong is the answer to a file over its limit.
+// ErrTooLong reports that a file exceeds its size limit.
 var ErrTooLong = errors.New("file is longer than it may be")
 
-// ReadFile is the content of a small file, at most limit bytes of it.
+// ReadFile reads a file. It fails with [ErrTooLong] above limit bytes.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -77,7 +78,7 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// Read is the content of a small file that is open, at most limit bytes of it.
+// Read reads all of f. It fails with [ErrTooLong] above limit bytes.
 func Read(f io.Reader, limit int64) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {

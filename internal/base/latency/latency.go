@@ -1,7 +1,7 @@
-// Package latency counts how long things take, in histograms that the hot path can
-// afford: an observation is two atomic additions, and allocates nothing.
+// Package latency provides duration histograms that are cheap enough for the
+// hot path. An observation costs two atomic additions and no allocation.
 //
-// It starts no goroutine. Keyed.mu is taken alone.
+// The package starts no goroutines. Keyed.mu is taken alone.
 package latency
 
 import (
@@ -34,7 +34,7 @@ func (h *Histogram) Observe(d time.Duration) {
 
 // Counts is a snapshot of a histogram.
 type Counts struct {
-	Buckets [len(Bounds) + 1]uint64 `json:"buckets"` // durations up to each of [Bounds] and over the one before; last, the longer ones
+	Buckets [len(Bounds) + 1]uint64 `json:"buckets"` // non-cumulative counts per entry of [Bounds], then the overflow bucket
 	Sum     time.Duration           `json:"sum_ns"`
 }
 
@@ -65,6 +65,6 @@ func (c *Counts) Add(o *Counts) {
 
 var start = time.Now()
 
-// Now is the time since the start of the process by the monotonic clock. It is shorter
-// than a [time.Time] and takes half as long to read.
+// Now returns the monotonic time since the process started. It is smaller than
+// a [time.Time] and takes half as long to read.
 func Now() time.Duration { return time.Since(start) }

@@ -1,26 +1,26 @@
-// Package lockorder has mutexes with a rank in the lock order. The types of [Rank] are
-// the lock order of a process in the mesh, the outermost first.
+// Package lockorder provides mutexes that check the lock order. The [Rank]
+// types define the order for a process in the mesh, outermost first.
 //
-// A binary built with the tag invariants, as the tests under the race detector are,
-// panics when a goroutine locks a mutex whose rank is not above those of the mutexes
-// that it holds. In all others a [Mutex] is a sync.Mutex.
+// With the build tag invariants, which the race detector runs use, Lock panics
+// unless the mutex ranks after every mutex that the goroutine holds. Without
+// the tag, a [Mutex] is a plain sync.Mutex.
 package lockorder
 
 // Rank is the place of a mutex in the order.
 type Rank interface{ rank() int }
 
 type (
-	// Adoption: a layout is put on the disk and made known.
+	// Adoption guards persisting and publishing a layout.
 	Adoption struct{}
-	// Watches: clients that wait to be told of changes.
+	// Watches guards the clients that wait for changes.
 	Watches struct{}
-	// Operations: the machine of operations.
+	// Operations guards the operation state machine.
 	Operations struct{}
-	// Paths: the machine of paths, and the map of links.
+	// Paths guards the path state machine and the map of links.
 	Paths struct{}
-	// Members: what is known of other members.
+	// Members guards the state of other members.
 	Members struct{}
-	// Leaf: a few fields; no other lock of a rank is taken meanwhile.
+	// Leaf guards a few fields. No ranked lock is taken while it is held.
 	Leaf struct{}
 )
 

@@ -1,10 +1,10 @@
-// Package memory gives memory back to the system after a load.
+// Package memory returns memory to the operating system after a burst of load.
 //
-// A burst of large requests leaves garbage on the heap. The Go runtime collects it
-// when the heap has doubled, which a node without load may not reach for minutes,
-// and keeps freed pages for the next burst. So a node that has become quiet
-// collects once and gives the pages back. The package has no goroutines and no
-// locks of its own.
+// A burst of large requests leaves garbage on the heap. The Go runtime collects
+// when the heap has doubled, which can take minutes on an idle node, and it
+// keeps the freed pages. [Trim] therefore forces a collection and releases the
+// pages once the node is idle. The package has no goroutines or locks of its
+// own.
 package memory
 
 import (
@@ -23,20 +23,20 @@ const (
 
 // sample is the state of the heap, in bytes.
 type sample struct {
-	allocated uint64 // by the process, since it began
-	held      uint64 // of the system's memory, used or free
+	allocated uint64 // total since the process started
+	held      uint64 // heap memory held from the system, used or free
 }
 
 // trigger decides when to collect.
 type trigger struct {
 	last  sample
-	quiet int       // looks in a row without load
+	quiet int       // consecutive idle samples
 	after uint64    // what was held after the last collection
-	rest  time.Time // no collection before
+	rest  time.Time // earliest time of the next collection
 }
 
-// due reports whether to collect now: nothing much has been allocated for two
-// looks, and a good deal more is held than after the last collection.
+// due reports whether to collect: the last two samples showed little
+// allocation, and the heap has grown substantially since the last collection.
 func (m *trigger) due(now time.Time, s sample) bool {
 	grown := s.allocated - m.last.allocated
 	m.last = s
@@ -82,7 +82,7 @@ func Trim(ctx context.Context, log *slog.Logger) {
 			if !m.due(now, s) {
 				continue
 			}
-			runtime.GC() // twice in all: what pools keep survives one
+			runtime.GC() // FreeOSMemory collects again; sync.Pool contents survive one collection
 			debug.FreeOSMemory()
 			after := read()
 			m.collected(now, after.held)

@@ -1,6 +1,6 @@
-// Package usage reads what this process uses of the machine, as the system counts
-// it: processor time and resident memory. Where the system does not tell, a figure
-// is 0.
+// Package usage reads this process's CPU time, resident memory and open file
+// count from the operating system. A value that the system does not provide is
+// 0.
 //
-// It owns no state, starts no goroutine and takes no lock.
+// The package has no state, goroutines or locks.
 package usage

@@ -19,7 +19,8 @@ func Resident() uint64 {
 	return residentOf(string(text), os.Getpagesize())
 }
 
-// residentOf reads statm: numbers of pages, the second of which are resident.
+// residentOf parses /proc/self/statm, whose second field is the number of
+// resident pages.
 func residentOf(statm string, page int) uint64 {
 	fields := strings.Fields(statm)
 	if len(fields) < 2 {

@@ -9,13 +9,13 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 )
 
-// Files are how many files and sockets this process has open, and how many it may. Where the
-// system does not tell, a figure is 0.
+// Files returns the number of open file descriptors and their limit. A value
+// that cannot be read is 0.
 func Files() (open, limit uint64) {
 	if f, err := files.OS().Open("/proc/self/fd"); err == nil {
 		if dir, ok := f.(fs.ReadDirFile); ok {
-			names, _ := dir.ReadDir(-1)         // what it can read is counted
-			open = uint64(max(0, len(names)-1)) // without this one
+			names, _ := dir.ReadDir(-1)         // on error, count the entries that were read
+			open = uint64(max(0, len(names)-1)) // exclude f itself
 		}
 		_ = f.Close()
 	}

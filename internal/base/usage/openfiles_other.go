@@ -2,5 +2,5 @@
 
 package usage
 
-// Files is 0: this system is not asked.
+// Files returns zeros on this system.
 func Files() (open, limit uint64) { return 0, 0 }

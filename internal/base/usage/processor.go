@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Processor is the processor time of this process since its start, in user and in
-// system mode, of all threads.
+// Processor returns the user and system CPU time that all threads of this
+// process have used.
 func Processor() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

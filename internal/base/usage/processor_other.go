@@ -4,5 +4,5 @@ package usage
 
 import "time"
 
-// Processor is 0: this system is not asked.
+// Processor returns 0 on this system.
 func Processor() time.Duration { return 0 }

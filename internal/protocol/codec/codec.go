@@ -6,17 +6,19 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Message is a struct that travels. Append adds its encoding to b; Decode
-// reads it and leaves the reader's error to be asked by [Unmarshal].
+// Message is a struct with a binary encoding. Append appends the encoding to b.
+// Decode reads it and records any error in the Reader, which [Unmarshal]
+// checks.
 type Message interface {
 	Append(b []byte) []byte
 	Decode(r *Reader)
 }
 
-// Unmarshal decodes b into m, wholly or with a Protocol error.
+// Unmarshal decodes b into m. It fails with Protocol if b is malformed.
 func Unmarshal(b []byte, m Message) error { return new(Reader).Unmarshal(b, m) }
 
-// Unmarshal is the function of that name, for callers that have memory for the reader.
+// Unmarshal is like the function [Unmarshal], but reuses r to avoid an
+// allocation.
 func (r *Reader) Unmarshal(b []byte, m Message) error {
 	*r = Reader{b: b}
 	m.Decode(r)
@@ -27,9 +29,9 @@ func (r *Reader) Unmarshal(b []byte, m Message) error {
 	return nil
 }
 
-// Reader takes values off the front of a message. After the first value that
-// does not fit, it is bad and yields zeros; nothing it returns is larger than
-// the bytes that are really there.
+// Reader decodes values from the front of a message. After the first invalid or
+// truncated value, it returns only zeros and Bad reports true. It never returns
+// more bytes than the message contains.
 type Reader struct {
 	b   []byte
 	bad bool
@@ -38,14 +40,14 @@ type Reader struct {
 // NewReader reads from b, which the values it returns may alias.
 func NewReader(b []byte) *Reader { return &Reader{b: b} }
 
-// Bad reports whether something did not fit.
+// Bad reports whether the message is malformed.
 func (r *Reader) Bad() bool { return r.bad }
 
 // Fail marks the message as malformed.
 func (r *Reader) Fail() { r.bad, r.b = true, nil }
 
-// More reports whether there are bytes left: a field that a later protocol
-// appended is there.
+// More reports whether bytes remain. Use it to detect fields that later
+// versions append.
 func (r *Reader) More() bool { return len(r.b) > 0 }
 
 func (r *Reader) take(n int) []byte {
@@ -102,8 +104,8 @@ func (r *Reader) U64() uint64 {
 // I64 reads eight bytes as a signed number.
 func (r *Reader) I64() int64 { return int64(r.U64()) }
 
-// Uvarint reads an unsigned number of variable size, as [binary.AppendUvarint] writes
-// it. Messages have none; rows of indexes do.
+// Uvarint reads an integer written by [binary.AppendUvarint]. Only index rows
+// use varints; messages do not.
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
@@ -130,8 +132,9 @@ func (r *Reader) Bytes(limit int) []byte {
 // String reads a string of at most limit bytes.
 func (r *Reader) String(limit int) string { return string(r.Bytes(limit)) }
 
-// Count reads the length of a list of at most limit elements that take at
-// least size bytes each, so that a short message cannot ask for a long list.
+// Count reads the length of a list that has at most limit elements of at least
+// size bytes each. It checks that the elements fit in the message, so a short
+// message cannot cause a large allocation.
 func (r *Reader) Count(limit, size int) int {
 	n := int(r.U32())
 	if n > limit || n*size > len(r.b) {

@@ -1,7 +1,13 @@
-// Package record defines the transactions of an object: [Record] is one transaction,
-// [Entry] is a record without payload; [Manifest] and [ChunkMeta] describe the chunks
-// of a large object; [Vote] and [Watermark] are a replica's state of an object. Package
-// codec encodes them on disk and on the wire, so a change of one changes both formats.
+// Package record defines the data model of an object's log.
 //
-// It owns no state, starts no goroutine and takes no lock.
+//   - [Record] is one transaction, and [Entry] is its fixed-size header.
+//   - [Manifest] and [ChunkMeta] describe the chunks of a large object.
+//   - [Vote] and [Watermark] are a replica's state of an object.
+//
+// A base is a transaction that replaces everything before it, such as a put or
+// a remove. An object's current content is its latest base plus the later
+// appends.
+//
+// The same encoding is used on disk and on the wire, so changing a type changes
+// both formats. The package has no state, goroutines or locks.
 package record

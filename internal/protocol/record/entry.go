@@ -7,13 +7,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Entry is a transaction without its payload: what logs, votes and listings
-// are made of.
+// Entry is a transaction without its name, metadata and payload. Logs, replica
+// states and listings are built from entries.
 type Entry struct {
 	Version  foci.Version
 	Op       Op
 	Manifest bool   // the payload is a manifest of chunks, not content
-	Size     uint64 // bytes of content that the transaction stands for
+	Size     uint64 // content size in bytes, including content stored in chunks
 	Length   uint32 // bytes of payload
 	Hash     Hash   // of operation, manifest flag, metadata and payload
 }
@@ -21,8 +21,8 @@ type Entry struct {
 // EntrySize is the length of an encoded Entry.
 const EntrySize = 16 + 1 + 1 + 8 + 4 + 16
 
-// Sum is the entry's part in the sum of a vote: a hash over everything that
-// makes it this transaction.
+// Sum returns the entry's contribution to [Vote.Sum]: a hash of its version,
+// operation and content hash.
 func (e *Entry) Sum() Hash {
 	var b [16 + 1 + 16]byte
 	v := e.Version.Bytes()

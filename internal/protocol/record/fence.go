@@ -6,11 +6,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Fence is a fencing token: the number under which a lock was held. A change with a fence is
-// made only if the object has seen no greater token of that lock.
+// Fence is a fencing token: the number under which a lock was held. A fenced
+// write succeeds only if the object has seen no greater token for that lock.
 type Fence struct {
 	Lock  LockID
-	Token uint64 // from 1 on; zero: no fence
+	Token uint64 // starts at 1; zero means no fence
 }
 
 // LockID is the beginning of the SHA-256 of a lock's name.
@@ -25,7 +25,7 @@ func LockIDOf(name string) LockID {
 // IsZero reports whether there is no fence.
 func (f *Fence) IsZero() bool { return f.Token == 0 }
 
-// MaxFences is of how many locks an object remembers the tokens.
+// MaxFences is the maximum number of locks whose tokens an object remembers.
 const MaxFences = 3
 
 const fenceSize = 16 + 8
@@ -33,7 +33,7 @@ const fenceSize = 16 + 8
 // Fences are the greatest tokens that an object has seen, at most one of each lock.
 type Fences []Fence
 
-// Of is the token of a lock; zero: none was seen.
+// Of returns the token of a lock, or zero if none was seen.
 func (s Fences) Of(l LockID) uint64 {
 	for i := range s {
 		if s[i].Lock == l {
@@ -43,7 +43,8 @@ func (s Fences) Of(l LockID) uint64 {
 	return 0
 }
 
-// With is s with a fence, unless it has a greater token of that lock. s does not change.
+// With returns s with f added, unless s already has an equal or greater token
+// for that lock. It does not modify s.
 func (s Fences) With(f Fence) Fences {
 	if f.IsZero() || f.Token <= s.Of(f.Lock) {
 		return s

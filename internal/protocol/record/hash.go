@@ -10,8 +10,8 @@ import (
 // Hash is the xxh3-128 of a transaction's content.
 type Hash [16]byte
 
-// Add adds o to h as a 128-bit number modulo 2^128: a sum in which order does
-// not matter, so that a late append costs O(1).
+// Add returns h + o modulo 2^128. The sum is independent of order, so an append
+// that arrives late updates it in O(1).
 func (h Hash) Add(o Hash) Hash {
 	lo := binary.LittleEndian.Uint64(h[:8])
 	hi := binary.LittleEndian.Uint64(h[8:])
@@ -28,7 +28,7 @@ func (h Hash) Add(o Hash) Hash {
 	return out
 }
 
-// Sub takes away what [Hash.Add] has added.
+// Sub returns h - o, undoing [Hash.Add].
 func (h Hash) Sub(o Hash) Hash {
 	lo, borrow := bits.Sub64(binary.LittleEndian.Uint64(h[:8]), binary.LittleEndian.Uint64(o[:8]), 0)
 	hi, _ := bits.Sub64(binary.LittleEndian.Uint64(h[8:]), binary.LittleEndian.Uint64(o[8:]), borrow)

@@ -7,29 +7,30 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Lineage says what a record of compare-and-set ([Op.IsBallot]) stands for, and which
-// transactions took effect before it. The record's metadata begins with it. So the writer
-// of a transaction that was outbid can find out whether it took effect.
+// Lineage is the history that a compare-and-set (CAS) record carries at the
+// start of its metadata; see [Op.IsBallot]. It identifies the record's content
+// and the transactions that took effect before it. A writer that lost to a
+// higher ballot uses it to learn whether its transaction took effect.
 type Lineage struct {
-	// Of is the content that the record has confirmed under a new ballot; zero: the
-	// record is a change of its own.
+	// Of is the existing content that the record confirms under a new ballot. It is
+	// zero if the record is a new change.
 	Of State
-	// Since: all transactions that took effect, and are newer than this, are in Done.
+	// Since bounds Done: every newer transaction that took effect is in Done.
 	Since foci.Version
 	// Blind is the newest put or remove without a condition that took effect.
 	Blind foci.Version
 	Done  []foci.Version // the newest last
-	// Fences are the tokens that the object has seen. A record has some if and only if its
-	// operation [Op.IsFenced]. At most [MaxFences].
+	// Fences holds the tokens that the object has seen, at most [MaxFences]. It is
+	// non-empty exactly if the operation satisfies [Op.IsFenced].
 	Fences Fences
 }
 
 // State identifies the content of an object. It stays the same when that content is
 // confirmed under a new ballot.
 type State struct {
-	Newest  foci.Version // of the transactions that make it up; zero: there are none
-	Sum     Hash         // of all of them, as in a [Vote]
-	Several bool         // there are appends: then Newest alone does not identify it
+	Newest  foci.Version // the content's newest transaction; zero if there is none
+	Sum     Hash         // sum of the content's transactions, as in a [Vote]
+	Several bool         // the content has appends, so Newest alone does not identify it
 }
 
 // Same reports whether both are the same content.
@@ -40,15 +41,16 @@ func (s *State) Same(o *State) bool {
 	return s.Newest == o.Newest
 }
 
-// MaxDone is how many transactions a lineage lists: a writer that was outbid and comes back
-// after more than these does not learn whether its own took effect.
+// MaxDone is the maximum number of transactions in a lineage. A writer that
+// lost to a higher ballot cannot learn its outcome once more transactions than
+// this have followed.
 const MaxDone = 16
 
 const (
 	lineageFixed  = 1 + 16 + 16 + 16 + 16
-	lineageCount  = MaxDone<<1 - 1 // of the first byte: how many are in Done
-	lineageOfMany = 1 << 7         // of the first byte: Of.Several
-	lineageFences = 5              // of the first byte, from this bit on: how many fences, two bits
+	lineageCount  = MaxDone<<1 - 1 // mask in the first byte: len(Done)
+	lineageOfMany = 1 << 7         // flag in the first byte: Of.Several
+	lineageFences = 5              // shift in the first byte: len(Fences), two bits
 )
 
 // lineageSize is the length of the lineage that metadata begins with.
@@ -111,7 +113,8 @@ func LineageOf(meta []byte) (l Lineage, err error) {
 	return l, err
 }
 
-// Op is the operation of a record of compare-and-set with this lineage, of the object of a name.
+// Op returns the operation for a compare-and-set record of object n with this
+// lineage.
 func (l *Lineage) Op(tombstone bool, n foci.Name) Op {
 	op := OpSwap
 	switch {
@@ -127,7 +130,7 @@ func (l *Lineage) Op(tombstone bool, n foci.Name) Op {
 	return op
 }
 
-// checkLineage reports a record of compare-and-set that does not say what it stands for.
+// checkLineage validates the lineage and payload of a compare-and-set record.
 func (c *Record) checkLineage() error {
 	if !c.Op.IsBallot() {
 		return nil

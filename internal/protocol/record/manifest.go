@@ -5,8 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Manifest says which chunks have the content of a large object, or of a part
-// of one.
+// Manifest identifies the chunks that hold a large object, or one part of it.
 type Manifest struct {
 	Upload  foci.UploadID
 	Chunk   uint32 // bytes of each chunk but the last
@@ -48,8 +47,8 @@ func (m *Manifest) Decode(r *codec.Reader) {
 	}
 }
 
-// Head is the payload of a put or append whose content is in chunks: the
-// manifests of its parts in order, one after the other. Most heads have one.
+// Head is the payload of a put or append whose content is stored in chunks. It
+// lists the manifests of the parts in order. Most heads have one manifest.
 type Head []Manifest
 
 // Size is the number of bytes of content.

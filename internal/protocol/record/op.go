@@ -5,12 +5,18 @@ import "fmt"
 // Op is what a transaction does to its object.
 type Op uint8
 
-// The operations. Chunk is a part of a large object: never listed. Void, Restore and
-// Retract take an earlier version away and name it in a [Void]: Void an older one,
-// Restore and Retract the current one, whose place they take. Swap and Clear are a put
-// and a remove by compare-and-set, whose version is a ballot: see [Lineage]. FencedSwap and
-// FencedClear are the same of an object that has seen a [Fence], StrictSwap and StrictClear if that is
-// one of its own name: see [Op.IsStrict].
+// The operations. Besides put, append and remove there are:
+//
+//   - Chunk, which stores part of a large object and is never listed.
+//   - Void, Restore and Retract, which delete the version named in a [Void].
+//     Void deletes an older version. Restore and Retract delete the current
+//     version and take its place.
+//   - Swap and Clear, a put and a remove by compare-and-set. Their version is a
+//     ballot; see [Lineage].
+//   - FencedSwap and FencedClear, the same for an object that has seen a
+//     [Fence].
+//   - StrictSwap and StrictClear, the same when the fence's lock has the
+//     object's own name; see [Op.IsStrict].
 const (
 	OpPut         Op = 1
 	OpAppend      Op = 2
@@ -58,18 +64,19 @@ func (o Op) IsTombstone() bool {
 // IsBallot reports whether the version of the transaction is a ballot of compare-and-set.
 func (o Op) IsBallot() bool { return o >= OpSwap && o <= OpStrictClear }
 
-// IsFenced reports whether the record has the fencing tokens that the object has seen. Such a
-// record is followed by others of compare-and-set alone, and as a tombstone it is kept for
-// ever, so that no token is forgotten.
+// IsFenced reports whether the record carries the object's fencing tokens. Only
+// a compare-and-set record may replace such a record. A fenced tombstone is
+// kept forever, so that no token is lost.
 func (o Op) IsFenced() bool { return o >= OpFencedSwap && o <= OpStrictClear }
 
-// IsStrict reports whether the object is changed by compare-and-set alone: appends above the record are refused, too.
-// So a client that has changed it needs no new promises for its next change.
+// IsStrict reports whether the object can be changed only by compare-and-set,
+// which also rules out appends. The client that made the last change can
+// therefore skip the prepare phase for its next change.
 func (o Op) IsStrict() bool { return o == OpStrictSwap || o == OpStrictClear }
 
-// Voids reports whether the operation takes an earlier version away. Such a record
-// must be kept while a replica in any group may hold an older record of the object:
-// without it reads by version would show what it took away.
+// Voids reports whether the operation deletes an earlier version. Such a record
+// must be kept while a replica in any group may hold an older record of the
+// object. Otherwise a read by version could return the deleted version.
 func (o Op) Voids() bool { return o == OpVoid || o == OpRestore || o == OpRetract }
 
 // Valid reports whether the operation is known.

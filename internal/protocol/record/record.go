@@ -10,17 +10,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Record is one transaction with everything that makes it up.
+// Record is a complete transaction: header, name, metadata and payload.
 type Record struct {
 	Entry
 	ID      foci.ID
-	Name    foci.Name // of a chunk: its bucket, and the object's key for people
-	Meta    []byte    // the client's metadata, opaque here; of a chunk: its ChunkMeta
+	Name    foci.Name // for a chunk: the bucket, and the object's key for display only
+	Meta    []byte    // opaque client metadata; for a chunk, its ChunkMeta
 	Payload []byte    // travels as the body of the message, not in the encoding
 }
 
-// SealFrom fills Length and Hash from the metadata and size bytes that r gives;
-// the payload itself is not kept. It reads into scratch, or into new memory if that is nil.
+// SealFrom sets Length and Hash from the metadata and from size payload bytes
+// read from r, without keeping the payload. scratch is the read buffer and may
+// be nil.
 func (c *Record) SealFrom(r io.Reader, size int64, scratch []byte) error {
 	h := xxh3.NewSeed(uint64(c.Op))
 	if len(c.Meta) > 0 || c.Manifest {
@@ -40,8 +41,7 @@ func (c *Record) Seal() {
 	c.Hash = ContentHash(c.Op, c.Manifest, c.Meta, c.Payload)
 }
 
-// Check reports a record whose parts do not belong together or break a rule.
-// It reads the payload.
+// Check validates the record, which includes hashing its payload.
 func (c *Record) Check() error {
 	switch {
 	case !c.Op.Valid():
@@ -68,8 +68,8 @@ func (c *Record) Check() error {
 	return c.Name.Validate()
 }
 
-// placed reports whether the id is that of the name, or of the chunk that the
-// metadata names: a chunk must not be stored in an object's place.
+// placed reports whether the ID matches the name or, for a chunk, the metadata.
+// This prevents a chunk from being stored under an object's ID.
 func (c *Record) placed() bool {
 	if c.Op != OpChunk {
 		return c.ID == foci.ObjectID(c.Name)
@@ -86,8 +86,8 @@ func (c *Record) Append(b []byte) []byte {
 	return codec.AppendBytes(b, c.Meta)
 }
 
-// Decode reads what Append wrote; Payload stays as it is. An unknown operation is
-// decoded: Check names it.
+// Decode reads what Append wrote and leaves Payload unchanged. It accepts
+// unknown operations, so that Check can report them clearly.
 func (c *Record) Decode(r *codec.Reader) {
 	c.decode(r)
 	r.Fixed(c.ID[:])
@@ -96,7 +96,8 @@ func (c *Record) Decode(r *codec.Reader) {
 	c.Meta = r.Bytes(foci.MaxMetaLen)
 }
 
-// ChunkMeta is the metadata of a chunk: with the bucket it makes up its id.
+// ChunkMeta is the metadata of a chunk. Together with the bucket it determines
+// the chunk's ID.
 type ChunkMeta struct {
 	Upload foci.UploadID
 	Index  uint32

@@ -5,11 +5,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Void says which earlier transaction an operation that [Op.Voids] takes away. The
-// record's metadata begins with it.
+// Void names the earlier transaction that a record deletes; see [Op.Voids]. It
+// is stored at the start of the record's metadata.
 type Void struct {
-	Version foci.Version // of that transaction
-	Above   bool         // and the appends above it, up to the next base
+	Version foci.Version // the deleted transaction
+	Above   bool         // also delete the later appends, up to the next base
 }
 
 // VoidSize is the length of an encoded Void.
@@ -23,19 +23,20 @@ func (w *Void) Append(b []byte) []byte {
 // Decode decodes.
 func (w *Void) Decode(r *codec.Reader) { w.Version, w.Above = r.Version(), r.Bool() }
 
-// Covers reports whether the transaction v is taken away; base is the newest base at or
-// below v, zero if there is none.
+// Covers reports whether w deletes transaction v. base is the newest base at or
+// below v, or zero if there is none.
 func (w *Void) Covers(v, base foci.Version) bool {
 	return v == w.Version || w.Above && w.Version.Less(v) && !w.Version.Less(base)
 }
 
-// VoidOf reads the Void that metadata begins with. meta may be cut behind it.
+// VoidOf decodes the Void at the start of meta. The rest of meta may be
+// missing.
 func VoidOf(meta []byte) (w Void, err error) {
 	return w, codec.Unmarshal(meta[:min(len(meta), VoidSize)], &w)
 }
 
-// Standing is the beginning of the metadata of a record of op that says what the record does to
-// others, or stands for: a [Void] or a [Lineage].
+// Standing returns the prefix of meta that holds the [Void] or [Lineage] of a
+// record of op.
 func Standing(op Op, meta []byte) []byte { return meta[:len(meta)-len(ContentMeta(op, meta))] }
 
 // ContentMeta is the metadata of the content that a record of op stores.
@@ -49,8 +50,8 @@ func ContentMeta(op Op, meta []byte) []byte {
 	return meta
 }
 
-// checkVoid reports a record that takes a version away and does not say which, or one
-// that is not older than itself.
+// checkVoid validates a record that deletes a version: it must name a version
+// older than itself.
 func (c *Record) checkVoid() error {
 	if !c.Op.Voids() {
 		return nil

@@ -5,11 +5,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Watermark is the GC watermark of a range of ids: what a backend remembers of
-// removed objects whose records, tombstones included, it has dropped.
+// Watermark is the garbage collection watermark of a range of IDs. It is all
+// that a backend remembers of removed objects after it has dropped their
+// records and tombstones.
 type Watermark struct {
 	Version foci.Version // every dropped record is at or below it
-	Drops   uint64       // number of drops: Version alone does not change with each
+	Drops   uint64       // counts drops, because not every drop raises Version
 }
 
 const watermarkSize = 16 + 8
@@ -31,26 +32,27 @@ func (f Watermark) Raise(v foci.Version) Watermark {
 	return f
 }
 
-// MaxCount is the most transactions from the base up that a replica holds.
-// Writers stop at foci.MaxAppends appends. Appends already under way then exceed
-// that and must fit, or replicas that took different ones could never converge.
+// MaxCount is the maximum number of transactions that a replica holds from the
+// base onward. Writers stop at foci.MaxAppends, but concurrent appends can
+// exceed that. They must fit too, or replicas that accepted different appends
+// could never converge.
 const MaxCount = 2*foci.MaxAppends + 1
 
-// Vote is a replica's answer to a version query: its state of one object, small
-// whatever the object's size.
-// Two replicas hold the same current content when Base, Count and Sum agree.
+// Vote is a replica's state of one object, as returned by a version query. Its
+// size is independent of the object's size. Two replicas hold the same current
+// content if Base, Count and Sum are equal.
 type Vote struct {
 	Base      foci.Version // latest base; zero when there is none
 	BaseOp    Op           // of the base; 0 when there is none
-	Count     uint32       // transactions from the base up, but for voids
-	Sum       Hash         // commutative sum of their Entry.Sum, and of those of the voids among them
+	Count     uint32       // transactions from the base onward, excluding voids
+	Sum       Hash         // sum of Entry.Sum from the base onward, including voids
 	Size      uint64       // bytes of content from the base up
 	Newest    foci.Version // newest version held
 	Watermark Watermark    // of the object's range
 }
 
-// Include counts a transaction from the base up. A void is no content: it is in the sum
-// alone, so that two replicas of which one lacks it differ.
+// Include adds a transaction at or above the base. A void is not content, so it
+// changes only Sum, which lets replicas detect that one of them lacks it.
 func (v *Vote) Include(e *Entry) {
 	v.Sum = v.Sum.Add(e.Sum())
 	if e.Op != OpVoid {

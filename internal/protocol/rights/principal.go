@@ -6,9 +6,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Principal is who a peer has proved to be: "node/UUID" or "client/NAME", as its
-// certificate says. It is empty where nothing is proved, as on loopback without
-// a key: such peers cannot be told apart, so neither shares nor rights bind them.
+// Principal is a peer's authenticated identity, taken from its certificate:
+// "node/UUID" or "client/NAME". It is empty without authentication, such as on
+// loopback without a key. Such peers cannot be told apart, so neither resource
+// shares nor rights restrict them.
 type Principal string
 
 const (

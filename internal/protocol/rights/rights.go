@@ -10,7 +10,7 @@ import (
 // Op is one kind of thing that a principal may do to a bucket.
 type Op uint8
 
-// The operations, as bits. Admin is never about one bucket.
+// The operations, as bit flags. Admin cannot be limited to a bucket.
 const (
 	Read Op = 1 << iota
 	Write
@@ -23,12 +23,12 @@ const MaxBuckets = 64
 // MaxText is the longest text form, in bytes.
 const MaxText = MaxBuckets*(foci.MaxBucketLen+len("=rw,")) + len("*=rw,admin")
 
-// Reserved is how the names of buckets begin that the cluster keeps for itself:
-// only Admin reads or writes them.
+// Reserved is the name prefix of the cluster's internal buckets. Reading or
+// writing them requires Admin.
 const Reserved = "foci."
 
-// Rights are what a principal may do: on all buckets, and more on some. The zero
-// value is no right at all.
+// Rights holds a principal's permissions: a set for all buckets, plus extra
+// permissions on named buckets. The zero value allows nothing.
 type Rights struct {
 	all     Op
 	buckets []bucket // sorted by name
@@ -39,15 +39,15 @@ type bucket struct {
 	ops  Op
 }
 
-// Full are the rights of members, and of everybody where nothing is proved.
+// Full returns all rights. Members have them, as does every peer when
+// authentication is off.
 func Full() Rights { return Rights{all: Read | Write | Admin} }
 
-// Data are those of a client that was given none by name: to read and to write
-// all buckets.
+// Data returns the default rights of a client: read and write on all buckets.
 func Data() Rights { return Rights{all: Read | Write} }
 
-// Allows reports whether they hold an operation on a bucket; "" is all buckets,
-// and what is no bucket's.
+// Allows reports whether r permits op on the named bucket. An empty name stands
+// for all buckets, and for requests that concern no bucket.
 func (r Rights) Allows(op Op, name string) bool {
 	if IsReserved(name) {
 		return r.all&Admin != 0
@@ -62,7 +62,8 @@ func (r Rights) Allows(op Op, name string) bool {
 // Everything reports whether no request can be refused for lack of a right.
 func (r Rights) Everything() bool { return r.all == Read|Write|Admin }
 
-// Named are the buckets on which they hold more than on all others, in order.
+// Named returns the sorted names of the buckets that have their own
+// permissions.
 func (r Rights) Named() []string {
 	names := make([]string, len(r.buckets))
 	for i := range r.buckets {
@@ -71,14 +72,15 @@ func (r Rights) Named() []string {
 	return names
 }
 
-// Restoring is the object that a cluster has while a backup is restored into it.
+// Restoring names the marker object that exists while a backup is being
+// restored.
 var Restoring = foci.Name{Bucket: Reserved + "restore", Key: "progress"}
 
 // IsReserved reports whether a bucket is one that the cluster keeps for itself.
 func IsReserved(bucket string) bool { return strings.HasPrefix(bucket, Reserved) }
 
-// Scoped reports whether there is a bucket, not reserved, that these rights do not
-// allow to read and to write. A request under such rights must name its bucket.
+// Scoped reports whether r lacks read or write access to some unreserved
+// bucket. Requests made with such rights must name their bucket.
 func (r Rights) Scoped() bool { return r.all&(Read|Write) != Read|Write }
 
 // String is the text form: "*=rw,admin", "photos=r,music=rw", or "" for none.

@@ -1,6 +1,7 @@
-// Package version is the clock rule: which version a new transaction takes,
-// and which versions a replica accepts. A bad clock harms one key at most,
-// because nobody ever merges a version into a clock.
+// Package version implements the clock rules: how a new transaction chooses its
+// version, and which versions a replica accepts. Versions are never merged into
+// a clock, so a version from a bad clock affects only its own key. The package
+// has no state, goroutines or locks.
 package version
 
 import (
@@ -9,13 +10,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Next is the version of a new transaction that must be newer than seen, the
-// newest version that a quorum knows of the object. Its time is what the
-// caller's clock says, but never above the median of the replicas' clocks, so
-// that one fast clock does not push a key into the future. The nonce is drawn
-// afresh for every transaction and must not be 0.
+// Next returns the version for a new transaction. It is newer than seen, the
+// object's newest version known to a quorum. Otherwise its time is the caller's
+// clock, own, capped at the median of the replicas' clocks so that one fast
+// clock cannot push a key into the future. The nonce must be fresh for every
+// transaction and must not be 0.
 //
-// It fails with TooLarge when there is no time left above seen.
+// Next fails with TooLarge if seen already has the largest possible time.
 func Next(seen foci.Version, own int64, clocks []int64, nonce uint64) (foci.Version, error) {
 	t := max(seen.Time+1, min(own, median(clocks, own)))
 	if t >= foci.MaxTime {
@@ -24,30 +25,31 @@ func Next(seen foci.Version, own int64, clocks []int64, nonce uint64) (foci.Vers
 	return foci.Version{Time: max(t, 1), Nonce: nonce}, nil
 }
 
-// Above is the first version above seen, for a transaction that must not hide what is
-// written meanwhile: Next takes a later one, except in an object that is ahead of the
-// clocks, where at the same time the smaller nonce of Above is the older one. nonce is
-// as for Next.
+// Above returns a version just above seen, for a transaction that must not hide
+// concurrent writes. Those writes use Next, which normally picks a later time.
+// If the object is ahead of the clocks, both pick the same time, and Above's
+// shortened nonce makes its version the older one. nonce is as for Next.
 //
-// It fails with TooLarge as Next does.
+// Above fails with TooLarge as Next does.
 func Above(seen foci.Version, nonce uint64) (foci.Version, error) {
 	return Next(seen, 0, nil, nonce>>16|1)
 }
 
-// Evidence is what a replica knows of a version's time beyond its own clock.
+// Evidence is the information, besides its own clock, that a replica uses to
+// validate a version's time.
 type Evidence struct {
 	// Held is the newest time that an owner of the object is known to hold
 	// durably: of a version of the object, or of the watermark of its range.
 	Held int64
-	// Unproved says that the sender proved no identity and is no member.
+	// Unproved reports that the sender is neither authenticated nor a member.
 	Unproved bool
 }
 
-// Accept reports whether a replica whose clock says now takes a version of
-// time t. A time beyond now + [foci.MaxClockAhead] needs evidence: a write takes
-// the newest time that it saw plus one, and a repair carries a record that an
-// owner holds, so for both of them there is an owner that holds t-1 or more. It
-// fails with ClockAhead, before anything is stored.
+// Accept returns nil if a replica whose clock reads now may store a version
+// with time t. A time beyond now + [foci.MaxClockAhead] needs evidence that an
+// owner holds t-1 or later. Legitimate requests always have it: a write uses
+// the newest time it saw plus one, and a repair copies a record that an owner
+// holds. Without evidence, Accept fails with ClockAhead.
 func Accept(t int64, e Evidence, now int64) error {
 	switch {
 	case t < 0 || t >= foci.MaxTime:

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Offset is a measurement of another node's clock: it is By ahead of this one's
-// (behind, when By is negative), give or take Bound.
+// Offset is a measurement of another node's clock. That clock is By ahead of
+// the local clock (behind if By is negative), with an error of at most Bound.
 type Offset struct{ By, Bound time.Duration }
 
 // ahead is 1 when the other clock is certainly over [foci.MaxClockAhead] ahead,
@@ -25,15 +25,16 @@ func (o Offset) ahead() int {
 	return 0
 }
 
-// Off is how far this node's clock is ahead of the median of all clocks, its own included, or
-// behind (negative); 0 while it may be right.
+// Off returns how far the local clock is ahead of the median of all clocks,
+// including itself. It is negative if the clock is behind, and 0 if the
+// difference is within the measurement error.
 func Off(others []Offset) time.Duration {
 	by := []Offset{{}}
 	by = append(by, others...)
 	slices.SortFunc(by, func(a, b Offset) int { return cmp.Compare(a.By, b.By) })
 	m := by[len(by)/2]
 	if len(by)%2 == 0 && by[len(by)/2-1].By.Abs() < m.By.Abs() {
-		m = by[len(by)/2-1] // of two nodes neither can tell
+		m = by[len(by)/2-1] // prefer the nearer median: with two nodes, neither knows which is wrong
 	}
 	if m.By.Abs() <= m.Bound {
 		return 0
@@ -41,20 +42,21 @@ func Off(others []Offset) time.Duration {
 	return -m.By
 }
 
-// Astray says that this node's clock is wrong: it differs from most others in
-// one direction.
+// Astray describes the skew of a node whose clock differs from most other
+// clocks in the same direction.
 type Astray struct {
 	Off    time.Duration // this node's clock minus the median of those that differ
-	Differ int           // nodes whose clocks differ so
-	Of     int           // storing nodes of the layout, this one counted
+	Differ int           // number of nodes that differ in that direction
+	Of     int           // number of storage nodes in the layout, including this one
 }
 
-// Watch judges this node's clock by those of the other storing nodes of the
-// layout, of which there are of, this one counted. It is astray when over half
-// of these differ from it by over [foci.MaxClockAhead] in one direction. A node
-// whose clock is not known does not count as one that differs, so a node that
-// is cut off goes on to vote, and of two nodes neither can tell whose clock is
-// wrong.
+// Watch reports whether the local clock is skewed. others holds the offsets of
+// the layout's other storage nodes, and of is the number of storage nodes
+// including this one. The clock is skewed if more than half of the nodes differ
+// from it by over [foci.MaxClockAhead] in the same direction.
+//
+// Unknown clocks do not count as different, so an isolated node keeps answering
+// version queries. With two nodes, neither can tell which clock is wrong.
 func Watch(others []Offset, of int) (Astray, bool) {
 	for _, direction := range []int{1, -1} {
 		var by []time.Duration
@@ -71,7 +73,7 @@ func Watch(others []Offset, of int) (Astray, bool) {
 	return Astray{}, false
 }
 
-// Err is what a node that is astray answers in place of a vote.
+// Err returns the error with which a clock-skewed node answers version queries.
 func (a Astray) Err() *foci.Error {
 	where := "ahead of"
 	off := a.Off.Round(time.Second)

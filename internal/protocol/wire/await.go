@@ -10,8 +10,8 @@ import (
 // MaxAwait is the longest that a replica lets an Await wait.
 const MaxAwait = 20 * time.Second
 
-// Await asks a replica to answer when it has a transaction of the object that is newer than
-// After, and after Wait at the latest (a long poll).
+// Await is a long poll. The replica responds when it has a transaction of the
+// object newer than After, or when Wait has elapsed.
 type Await struct {
 	Target
 	ID    foci.ID
@@ -43,7 +43,7 @@ func (a *Await) needs() Need { return a.reads(a.ID) }
 // Awaited answers Await.
 type Awaited struct {
 	Epoch  foci.Epoch
-	Newest foci.Version // of the object, at the replica; not newer than After: the time is over
+	Newest foci.Version // the replica's newest version; not newer than After on timeout
 }
 
 // Append encodes.

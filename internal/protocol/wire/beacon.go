@@ -12,10 +12,10 @@ const MaxBeacon = 1400
 // each other without configured addresses.
 type Beacon struct {
 	Time    int64  // of the sender's clock, nanoseconds since 1970
-	Nonce   uint64 // of the packet: no two of one sender's have the same within its window
+	Nonce   uint64 // unique among the sender's packets within the replay window
 	Cluster string
-	// Route is the sender's entry. When its addresses do not all fit, the counter
-	// is 0, so that the whole one replaces it.
+	// Route is the sender's entry. If some addresses do not fit in the packet,
+	// Counter is 0, so that the complete entry replaces this one.
 	Route Route
 }
 
@@ -35,7 +35,7 @@ func (b *Beacon) Decode(r *codec.Reader) {
 	}
 }
 
-// Fit leaves out addresses until the beacon takes at most so many bytes.
+// Fit drops addresses until the encoded beacon is at most room bytes.
 func (b *Beacon) Fit(room int) {
 	for len(b.Route.Addrs) > 0 && 8+8+4+len(b.Cluster)+b.Route.size() > room {
 		b.Route.Addrs = b.Route.Addrs[:len(b.Route.Addrs)-1]

@@ -11,14 +11,15 @@ const (
 	MaxDoubts = 4096
 )
 
-// Bequest is what a backend that takes over a part of the ring must know of the promises that
-// an old owner has made to compare-and-set.
+// Bequest is the handoff state of a range transfer: the compare-and-set
+// promises of the old owner, which the new owner must honor.
 type Bequest struct {
-	// Promised: the old owner takes no older record of any object, but for those in Ahead.
+	// Promised is the version below which the old owner rejects records, for all
+	// objects except those in Ahead.
 	Promised foci.Version
-	// Ahead and Doubts are told with the sums of the whole ring only.
-	Ahead  []Ahead // by id
-	Doubts []Doubt // ascending, none overlaps with another
+	// Ahead and Doubts are sent only with the sums of the whole ring.
+	Ahead  []Ahead // sorted by ID
+	Doubts []Doubt // sorted and disjoint
 }
 
 // Ahead is a promise for one object, far ahead of the clocks.
@@ -27,8 +28,8 @@ type Ahead struct {
 	Ballot foci.Version
 }
 
-// Doubt is a part of the ring in which old owners of the backend did not all have the same.
-// Of records up to a version it is not known whether they count.
+// Doubt is a token range in which a backend's previous owners had diverged. It
+// is unknown whether records up to version Until took effect.
 type Doubt struct {
 	Arc
 	Until foci.Version

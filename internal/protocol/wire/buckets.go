@@ -8,8 +8,9 @@ import (
 // MaxBuckets is the most names in one answer to Buckets.
 const MaxBuckets = 1024
 
-// Buckets asks one backend for the names of buckets of which it has a key, or the tombstone of
-// one, in order. It names only those that the asker may read.
+// Buckets asks one backend for the sorted names of the buckets in which it has
+// a key or a tombstone. The response includes only buckets that the requester
+// may read.
 type Buckets struct {
 	Target
 	After string // exclusive; "" = from the beginning

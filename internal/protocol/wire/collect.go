@@ -5,22 +5,22 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxUploads is the most uploads in one question.
+// MaxUploads is the maximum number of uploads in one request.
 const MaxUploads = 256
 
-// Upload is an upload that an object may name.
+// Upload identifies an upload that an object may reference.
 type Upload struct {
 	Object  foci.ID
 	Upload  foci.UploadID
 	Version foci.Version // of its chunks
 }
 
-// Uploads asks a replica which uploads its objects do not name, so that their chunks may be
-// freed.
+// Uploads asks a replica which uploads are not referenced by their objects, so
+// that their chunks can be freed.
 type Uploads struct {
 	Target
-	// Refuse: the replica is to refuse from now on heads that name such an upload for the first
-	// time. Without it an answer is of the moment.
+	// Refuse makes the replica reject future heads that newly reference such an
+	// upload. Without Refuse, the response can become stale at any time.
 	Refuse  bool
 	Uploads []Upload
 }
@@ -51,15 +51,15 @@ func (u *Uploads) Decode(r *codec.Reader) {
 // About is zero: the request is for the backend that the target names.
 func (u *Uploads) About() foci.ID { return foci.ID{} }
 
-// Removed asks a replica whether of some objects it has nothing but a tombstone, of that
-// version, or nothing any more.
+// Removed asks a replica whether, for each object, it holds nothing or only the
+// given tombstone.
 type Removed struct {
 	Target
-	Destroy bool // it is to destroy these tombstones
+	Destroy bool // also destroy these tombstones
 	Objects []Tombstone
 }
 
-// MaxRemoved is the most objects in one question.
+// MaxRemoved is the maximum number of objects in one request.
 const MaxRemoved = 1024
 
 // Tombstone is the remove of an object.
@@ -91,10 +91,10 @@ func (m *Removed) Decode(r *codec.Reader) {
 // About is zero: the request is for the backend that the target names.
 func (m *Removed) About() foci.ID { return foci.ID{} }
 
-// Verdicts answers Uploads or Removed, in the order of the question.
+// Verdicts is the response to Uploads or Removed, in request order.
 type Verdicts struct {
 	Epoch foci.Epoch
-	Yes   []bool // no object names the upload; only the tombstone is left
+	Yes   []bool // Uploads: the upload is unreferenced; Removed: at most the tombstone is left
 }
 
 // Append encodes.

@@ -16,7 +16,8 @@ const (
 	MaxArcs       = 4096          // in one request
 )
 
-// Arc is the prefixes of ids from First to Last, both included. It does not wrap.
+// Arc is a token range: the IDs whose first 8 bytes are between First and Last
+// inclusive. It does not wrap around.
 type Arc struct{ First, Last uint64 }
 
 // IDs returns the first and the last id in a.
@@ -35,11 +36,13 @@ func (a Arc) Within(o Arc) (part Arc, ok bool) {
 	return part, part.First <= part.Last
 }
 
-// Compared is what two replicas compare: the ids in some arcs, which ascend.
+// Compared selects the IDs that two replicas compare, as ascending token
+// ranges.
 type Compared struct {
 	Arcs []Arc
-	// Removed: a lone tombstone counts, as it must when a range is handed over. It does
-	// not when replicas are compared, which may destroy it at different times.
+	// Removed includes objects that consist only of a tombstone. A range transfer
+	// needs them. Anti-entropy excludes them, because replicas destroy tombstones
+	// at different times.
 	Removed bool
 }
 
@@ -70,7 +73,7 @@ type Sums struct {
 	Compared
 	From, To uint8
 	Cells    []uint32
-	Set      uint32 // of groups: only objects whose buckets are on it count; 0: the default groups
+	Set      uint32 // count only buckets stored on this set of groups; 0 = the default groups
 }
 
 // Append encodes.
@@ -90,7 +93,7 @@ func (s *Sums) Decode(r *codec.Reader) {
 // About is zero: the request is for the backend that the target names.
 func (s *Sums) About() foci.ID { return foci.ID{} }
 
-// laterU32 reads a field that earlier programs do not send; missing: 0.
+// laterU32 reads a trailing field that older builds omit, or returns 0.
 func laterU32(r *codec.Reader) uint32 {
 	if !r.More() {
 		return 0
@@ -119,10 +122,10 @@ type SumsReply struct {
 	Epoch foci.Epoch
 	Depth uint8 // of the replica's tree
 	Sums  []record.Sum
-	// Watermark is the newest in the arcs, if a lone tombstone counts: who takes them over
-	// goes on refusing what is older.
+	// Watermark is the newest watermark in the token ranges, if Compared.Removed
+	// was set. The new owner of the ranges must keep rejecting older records.
 	Watermark foci.Version
-	Bequest   // if a lone tombstone counts
+	Bequest   // only if Compared.Removed was set
 	// KeepsHistory reports that the replica keeps all history until a retention is configured.
 	// A backend that takes over the token ranges must do the same.
 	KeepsHistory bool
@@ -151,17 +154,18 @@ func (s *SumsReply) Decode(r *codec.Reader) {
 	s.KeepsHistory = r.More() && r.Bool()
 }
 
-// Objects asks for the objects and chunks in some cells of one level, which ascend,
-// above an id.
+// Objects asks for the objects and chunks with IDs above After in the given
+// cells of one level. Cells must be ascending.
 type Objects struct {
 	Target
 	Compared
 	Level uint8
 	Cells []uint32
 	After foci.ID
-	// History asks only for those that have records below their current content, which the
-	// sums leave out; others may be among them. Level and cells do not count. Earlier programs
-	// do not know the field, and answer with all.
+	// History asks for the objects that have records older than their current
+	// content, which the sums do not cover. The response may include other objects.
+	// Level and Cells are ignored. Older builds ignore History and return all
+	// objects.
 	History bool
 	Set     uint32 // as in Sums
 }

@@ -1,5 +1,7 @@
-// Package wire defines every message between processes, and the table of methods.
-// Package codec encodes the messages; package record has the parts that logs keep.
+// Package wire defines the messages that processes exchange, and the method
+// table (table.go) that pairs each request with its response and access rule.
+// Package codec provides the encoding, and package record defines the parts
+// that are also stored in logs.
 //
-// It owns no state, starts no goroutine and takes no lock.
+// The package has no mutable state, goroutines or locks.
 package wire

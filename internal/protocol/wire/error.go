@@ -42,7 +42,7 @@ func (e *Error) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes; a kind from the future becomes Internal.
+// Decode decodes. An unknown kind becomes Internal.
 func (e *Error) Decode(r *codec.Reader) {
 	e.Kind = foci.Kind(r.U8())
 	if e.Kind >= foci.NumKinds {

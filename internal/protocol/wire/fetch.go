@@ -9,10 +9,10 @@ import (
 // MaxFetchEntries is the most entries in one answer to Fetch.
 const MaxFetchEntries = 4096
 
-// Fetch asks for the log of an object in version order, from a version on, and
-// for content: the payloads of the first entries, as many as fit in MaxBytes,
-// the first one beginning at Offset and cut when it is longer. With MaxBytes
-// zero it is the log alone.
+// Fetch asks for an object's log in version order, starting at From. The
+// response includes the payloads of as many leading entries as fit in MaxBytes.
+// The first payload starts at Offset and is truncated if it is too long. If
+// MaxBytes is zero, no payloads are returned.
 type Fetch struct {
 	Target
 	ID       foci.ID
@@ -49,9 +49,9 @@ func (f *Fetch) Decode(r *codec.Reader) {
 	}
 }
 
-// FetchedEntry is an entry of the log and how many bytes of its payload are in
-// the body. The first entry, and every one with all its payload, carries its
-// metadata too.
+// FetchedEntry is a log entry. Bytes is how much of its payload is in the body.
+// Meta is set for the first entry and for every entry whose payload is
+// complete.
 type FetchedEntry struct {
 	record.Entry
 	Bytes uint32
@@ -65,8 +65,8 @@ type FetchReply struct {
 	Entries []FetchedEntry
 	More    bool // the log goes on after the last entry, up to the To of the request
 
-	// Since: if history was asked for, the log may lack transactions below this
-	// version, which the replica's retention does not keep; zero: it has all.
+	// Since is set when history was requested. Transactions below it may be missing
+	// because of the replica's retention. Zero means that the log is complete.
 	Since foci.Version
 }
 

@@ -13,11 +13,11 @@ type Hint struct {
 	ID     foci.ID
 	Missed foci.Group
 	Scope
-	// Now asks the replica to bring the group what it lacks at once, and to answer
-	// when that is done; nothing is remembered. A reader that may not write asks
-	// so for its write-back.
+	// Now asks the replica to repair the group immediately and respond when done,
+	// instead of storing a hint. Readers without write permission use it for
+	// write-back.
 	Now bool
-	// Version is that of the record that the group has missed; zero: that is not known.
+	// Version is the version of the missed record, or zero if it is unknown.
 	Version foci.Version
 }
 
@@ -32,7 +32,7 @@ func (h *Hint) Decode(r *codec.Reader) {
 	h.decode(r)
 	r.Fixed(h.ID[:])
 	h.Missed = foci.Group(r.U32())
-	if h.Scope, h.Now = (Scope{}), false; r.More() { // since protocol 2, both
+	if h.Scope, h.Now = (Scope{}), false; r.More() { // both fields were added in protocol 2
 		h.decodeScope(r)
 		h.Now = r.Bool()
 	}
@@ -41,8 +41,8 @@ func (h *Hint) Decode(r *codec.Reader) {
 	}
 }
 
-// HintReply says that the hint is durable, or, with Now, that the group lacks
-// nothing of the content that the replica held when it was asked.
+// HintReply confirms that the hint is durable. With Now, it confirms that the
+// group has all the content that the replica held at the time of the request.
 type HintReply struct{ Epoch foci.Epoch }
 
 // Append encodes.
@@ -56,7 +56,7 @@ func (h *Hint) About() foci.ID { return h.ID }
 
 func (h *Hint) needs() Need {
 	if h.Now {
-		return h.reads(h.ID) // it moves what is stored already, for a read
+		return h.reads(h.ID) // it only copies existing data on behalf of a read
 	}
 	return Need{Op: rights.Write, Verb: "write", Scope: &h.Scope, ID: h.ID}
 }

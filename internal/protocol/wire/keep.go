@@ -2,18 +2,19 @@ package wire
 
 import "github.com/foci-store/foci/internal/protocol/codec"
 
-// Keep carries a message between the keepers of the layout in its body, and the answer in
-// that of the reply. Package layout/keeper says what they are.
+// Keep carries a message between layout keepers, the nodes that agree on the
+// layout. The message is the request's body, and the response is the reply's
+// body. Package keeper defines both.
 type Keep struct{ Empty }
 
-// MaxChange is the length of a Change's request, in bytes: a new weight for each of some
+// MaxChange is the maximum size of Change.Request in bytes, enough to reweight
 // thousands of backends.
 const MaxChange = 1 << 20
 
 // Change asks a node to change the layout, for an administrator. The body of the reply is a
 // status.Change as JSON.
 type Change struct {
-	Plan    bool   // only say what would move
+	Plan    bool   // dry run: only report what would move
 	Request []byte // a status.ChangeRequest as JSON
 }
 

@@ -9,13 +9,15 @@ import (
 
 // Limits of a listing.
 const (
-	// MaxListed is the most keys in one answer to List: a page of 1,000 of a client,
-	// the next one, which says that there is another page, and some removed keys.
+	// MaxListed is the maximum number of keys in one ListReply. It fits a client's
+	// page of 1,000 keys, one more key to detect a further page, and some removed
+	// keys.
 	MaxListed = 1024
-	// defaultListed is the most keys for a client that names no limit, or too high a
-	// one: the limit of earlier builds.
+	// defaultListed is the limit used when a request's limit is zero or too high.
+	// It equals the limit of older builds.
 	defaultListed = 1000
-	// MaxListedMeta is the most metadata in one answer, in bytes; the keys leave room for it in a head.
+	// MaxListedMeta is the maximum bytes of metadata in one ListReply. It fits in a
+	// head alongside the keys.
 	MaxListedMeta = 512 << 10
 )
 
@@ -28,19 +30,20 @@ type List struct {
 	After  string // exclusive; "" = from the beginning
 	Limit  uint32 // 0 or more than MaxListed: 1000
 
-	// Delimiter: of the keys that are equal up to its first occurrence after Prefix
-	// the backend returns the first one that is not removed (the witness of their
-	// common prefix), and skips the others. "": all keys. A replica that does not know
-	// this field returns all keys.
+	// Delimiter groups the keys that are equal up to its first occurrence after
+	// Prefix. For each group, the backend returns only the first key that is not
+	// removed, called the witness of the common prefix. If Delimiter is empty, or
+	// the replica is too old to know it, all keys are returned.
 	Delimiter string
 	Removed   bool // a removed key is a witness too
 
-	// Describe asks for metadata, too. A replica that does not know this field tells none.
+	// Describe selects the keys whose metadata is also returned. Older replicas
+	// return no metadata.
 	Describe Share
 }
 
-// Share is a part of the keys: one replica tells the metadata of the first half and another one that of the second, so
-// that neither reads all.
+// Share selects a subset of the keys. A client asks two replicas for half of
+// the metadata each, so that neither has to read all of it.
 type Share uint8
 
 // The shares of keys, by the lowest bit of the object's id.
@@ -85,16 +88,16 @@ type Listed struct {
 	Key  string
 	Vote record.Vote
 	Tag  Tag
-	// Skips: the key is the witness of its common prefix, and the page has no more
-	// keys of that prefix.
+	// Skips reports that the key is the witness of its common prefix, and that the
+	// page omits the other keys with that prefix.
 	Skips bool
 
-	Described bool   // Meta counts
-	Meta      []byte // of the content of the base
+	Described bool   // Meta is valid
+	Meta      []byte // the content metadata of the base record
 }
 
-// Tag describes the content of an object that is one put, or one append to nothing.
-// The size and the time of the content are those of the vote.
+// Tag describes an object that consists of a single put or a single append. The
+// content's size and time are in the [record.Vote].
 type Tag struct {
 	Content Content
 	Hash    record.Hash // of the record (ADR 0003); zero without Content
@@ -105,13 +108,13 @@ type Content uint8
 
 // The kinds of content.
 const (
-	Untagged Content = 0 // removed, or more than one record, or of a replica that tells no tags
+	Untagged Content = 0 // removed, several records, or a replica without tag support
 	Whole    Content = 1 // the record's payload
 	Chunked  Content = 2 // in chunks, which the payload names
 )
 
-// Describes reports whether the tag is of the content that a vote counts: the sum of
-// a vote on a single record follows from the record's hash.
+// Describes reports whether the tag matches the replica state v. For a single
+// record, the state's sum can be computed from the record's hash.
 func (t *Tag) Describes(v *record.Vote) bool {
 	e := record.Entry{Version: v.Base, Op: v.BaseOp, Hash: t.Hash}
 	if v.Base.IsZero() {
@@ -126,13 +129,13 @@ type ListReply struct {
 	Keys  []Listed
 	More  bool // there are keys after Until
 
-	// Until is where the page ends, if More: it has all that was asked for up to this
-	// key. "": it ends with its last key, or with the common prefix of which that is
-	// the witness.
+	// Until is where the page ends, if More is set: the page is complete up to this
+	// key. If Until is empty, the page ends with its last key, or with the common
+	// prefix of which that key is the witness.
 	Until string
 }
 
-// tagged and skips are bits of what is said of a key behind the list of keys.
+// Bits of the per-key flag byte that follows the list of keys.
 const (
 	contentBits   = 0x03
 	skipsBit      = 0x04
@@ -150,7 +153,7 @@ func (l *ListReply) Append(b []byte) []byte {
 	return l.appendMore(b)
 }
 
-// appendMore encodes what earlier builds did not have.
+// appendMore encodes the trailing fields that older builds lack.
 func (l *ListReply) appendMore(b []byte) []byte {
 	b = codec.AppendString(b, l.Until)
 	for i := range l.Keys {

@@ -5,7 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxLives is how many backends of one node a message can tell of.
+// MaxLives is the maximum number of backends in one message.
 const MaxLives = 1024
 
 // LogPos is a position in the log of a backend.
@@ -25,13 +25,14 @@ func (p LogPos) append(b []byte) []byte {
 
 func (p *LogPos) decode(r *codec.Reader) { p.Segment, p.Offset = r.U64(), int64(r.U64()) }
 
-// Life is what a node knows of one life of a backend.
+// Life describes one disk generation of a backend and its log position. Nodes
+// exchange these to detect a disk that was replaced or rolled back.
 type Life struct {
 	Backend foci.BackendID
-	Birth   foci.Birth // of its directory
-	Began   LogPos     // where the log ended when the node was started
-	End     LogPos     // what the log has durably reached since
-	New     bool       // the directory has not voted yet
+	Birth   foci.Birth // the disk generation of the backend's directory
+	Began   LogPos     // the end of the log when the node started
+	End     LogPos     // the durable end of the log
+	New     bool       // the directory has not taken part in a quorum yet
 }
 
 const lifeSize = 16 + 16 + 4*8 + 1
@@ -59,7 +60,8 @@ func decodeLives(r *codec.Reader) []Life {
 	return all
 }
 
-// Lives tells another node of the backends of the sender, and asks what it knows.
+// Lives reports the sender's backends to another node for rollback detection,
+// and asks what that node remembers about them.
 type Lives struct {
 	Founding bool // the sender had only new backends when it was started
 	Lives    []Life
@@ -73,10 +75,10 @@ func (l *Lives) Append(b []byte) []byte {
 // Decode decodes.
 func (l *Lives) Decode(r *codec.Reader) { l.Founding, l.Lives = r.Bool(), decodeLives(r) }
 
-// LivesReply has the lives that the answerer knew before, of those backends of which it
-// knew another one, or that their logs had been longer.
+// LivesReply returns what the responder remembers of those backends for which
+// it knew a different disk generation or a longer log.
 type LivesReply struct {
-	Founding bool // the answerer had only new backends when it was started
+	Founding bool // the responder had only new backends when it was started
 	Known    []Life
 }
 

@@ -8,23 +8,24 @@ import (
 
 // Need is the right that a request needs.
 type Need struct {
-	Anyone bool      // no right at all
+	Anyone bool      // no right is required
 	Op     rights.Op // the right
-	Or     rights.Op // another one that will do; 0 = none
+	Or     rights.Op // an alternative right; 0 = none
 	Verb   string    // what the request does, for the error
 
-	// Where: the bucket of the preimage in Scope, which must be that of ID; or,
-	// without a Scope, Bucket. "" = all buckets.
+	// Scope, ID and Bucket identify the bucket. If Scope is set, the bucket comes
+	// from its preimage, which must hash to ID. Otherwise it is Bucket, where ""
+	// means all buckets.
 	Scope  *Scope
 	ID     foci.ID
 	Bucket string
 }
 
-// guarded is a request whose need depends on what it says.
+// guarded is a request whose required right depends on its fields.
 type guarded interface{ needs() Need }
 
-// NeedOf is the need of a request. A message that the table of methods does not
-// open to anyone, and that names no need, is for administrators.
+// NeedOf returns the right that a request requires. Requests are admin-only
+// unless they define their own requirement or their method is open to Anyone.
 func NeedOf(m codec.Message) Need {
 	if g, ok := m.(guarded); ok {
 		return g.needs()

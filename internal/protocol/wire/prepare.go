@@ -8,9 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/version"
 )
 
-// Prepare is the first phase of a compare-and-set: it asks a replica to promise that it
-// will take no record of the object that is older than the ballot, and for its vote. With a zero
-// ballot it promises nothing, and tells its vote all the same.
+// Prepare is the first phase of a compare-and-set. It asks a replica to return
+// its state of the object and to promise that it will reject records older than
+// Ballot. With a zero Ballot, the replica returns its state and promises
+// nothing.
 type Prepare struct {
 	Target
 	ID     foci.ID
@@ -18,8 +19,8 @@ type Prepare struct {
 	Limit  uint32 // entries in the reply; at most MaxFetchEntries
 	Scope
 
-	// Evidence is what the replica itself has found out about the ballot's time. It does not
-	// travel.
+	// Evidence is the replica's own evidence for the ballot's time. It is not
+	// encoded.
 	Evidence version.Evidence
 }
 
@@ -38,14 +39,14 @@ func (p *Prepare) Decode(r *codec.Reader) {
 	p.decodeScope(r)
 }
 
-// PrepareReply is a promise, with the replica's vote and its log from the base up, all of
-// it durable.
+// PrepareReply is a promise. It carries the replica's state and its log from
+// the base onward, all of which is durable.
 type PrepareReply struct {
 	Epoch foci.Epoch
 	Clock int64
 	Promises
-	// Outbid: the replica has promised, or holds, something newer than the ballot: that is
-	// Promised, and there is no vote.
+	// Outbid reports that the replica has promised or stored a version newer than
+	// the ballot. Promised is then that version, and Vote is not set.
 	Outbid  bool
 	Vote    record.Vote
 	Name    foci.Name
@@ -76,16 +77,16 @@ func (p *PrepareReply) Decode(r *codec.Reader) {
 // About is the object.
 func (p *Prepare) About() foci.ID { return p.ID }
 
-// needs is the right to write; who has that may know the object's state, as with a
-// [Query] for a write.
+// needs requires write permission. A writer may see the object's state, as with
+// a [Query] for a write.
 func (p *Prepare) needs() Need {
 	n := p.reads(p.ID)
 	n.Op, n.Verb = rights.Write, "write"
 	return n
 }
 
-// AddFenced puts a record before the entries that is older than the base, and has fencing tokens that the
-// base has not.
+// AddFenced prepends a record that is older than the base and has fencing
+// tokens that the base lacks.
 func (p *PrepareReply) AddFenced(e []FetchedEntry) {
 	if len(p.Entries) == MaxFetchEntries {
 		p.Entries, p.More = p.Entries[:MaxFetchEntries-1], true

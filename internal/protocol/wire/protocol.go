@@ -19,8 +19,8 @@ type Protocols struct {
 // Spoken are the versions that this code speaks.
 func Spoken() Protocols { return Protocols{MinProtocol, MaxProtocol} }
 
-// String is "1-2", or "2" for a single version. Nodes that speak 1 alone do not
-// tell; the zero value stands for them.
+// String returns "1-2", or "2" for a single version. The zero value prints as
+// "1", because nodes that speak only protocol 1 report no range.
 func (p Protocols) String() string {
 	switch {
 	case p == Protocols{}:

@@ -8,11 +8,11 @@ import (
 // MaxPulled is the most objects in one Pull.
 const MaxPulled = 1024
 
-// Pull asks a replica for all that it has of some objects and chunks. A backend fills
-// itself so.
+// Pull asks a replica for all its records of some objects and chunks. A backend
+// uses it to copy data from another replica.
 type Pull struct {
 	Target
-	From foci.Version // of the first object: what is older is there already
+	From foci.Version // applies to the first object, whose older records the requester has
 	IDs  []foci.ID
 	Part PullPart
 }
@@ -20,11 +20,12 @@ type Pull struct {
 // PullPart says which part of the logs is wanted.
 type PullPart uint8
 
-// The parts. Earlier programs do not know the field: they ask for all, and answer with it.
+// The parts. Older builds do not know the field, and always request and return
+// everything.
 const (
 	PullAll     PullPart = iota
-	PullObjects          // the logs of objects; those of chunks are empty in the answer
-	PullOutline          // these logs without payloads
+	PullObjects          // object logs only; chunk logs are returned empty
+	PullOutline          // object logs without payloads
 )
 
 // Append encodes.
@@ -55,9 +56,10 @@ func (p *Pull) Decode(r *codec.Reader) {
 // About is zero: the request is for the backend that the target names.
 func (p *Pull) About() foci.ID { return foci.ID{} }
 
-// Pulled has the logs of the first objects of a Pull, one for each, in its order. Every
-// entry has its whole payload, or none if the outline was asked for; the payloads follow
-// each other in the body. If More of the last log is set, the next Pull goes on with it.
+// Pulled holds one log for each of the leading objects of a Pull, in request
+// order. Every entry has its complete payload, or none with PullOutline. The
+// payloads are concatenated in the body. If the last log has More set, the next
+// Pull continues with that object.
 type Pulled struct {
 	Epoch foci.Epoch
 	Logs  []FetchReply
@@ -69,7 +71,7 @@ func (p *Pulled) Append(b []byte) []byte {
 	for i := range p.Logs {
 		b = p.Logs[i].Append(b)
 	}
-	return codec.AppendU64(b, uint64(p.Epoch)) // last, so that no log ends the message: its end may be missing
+	return codec.AppendU64(b, uint64(p.Epoch)) // goes last, because a log's trailing fields are optional at the end of a message
 }
 
 // Decode decodes.

@@ -7,12 +7,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// MaxInline is the most content that a query's answer may carry: a window of a stream, so that
-// all of it is sent without waiting for credit.
+// MaxInline is the maximum content in a query response. It equals the default
+// stream window, so the content can be sent without waiting for credit.
 const MaxInline = 256 << 10
 
-// Query asks for a vote, and for the content with it when it is one record of
-// at most Inline bytes.
+// Query asks for a replica's state of an object. The response includes the
+// content if that is a single record of at most Inline bytes.
 type Query struct {
 	Target
 	ID     foci.ID
@@ -21,18 +21,18 @@ type Query struct {
 	For Purpose
 }
 
-// Purpose says what a vote is for.
+// Purpose is the reason for a query.
 type Purpose uint8
 
 // The purposes of a query.
 const (
-	Unsaid   Purpose = 0 // by an earlier build: without content, most likely for a write
+	Unsaid   Purpose = 0 // sent by older builds; probably a write if Inline is 0
 	ForRead  Purpose = 1
-	ForWrite Purpose = 2 // the first half of a write: most likely there is no such object yet
-	ForStat  Purpose = 3 // a read of the metadata; the content is not wanted, whatever Inline says
+	ForWrite Purpose = 2 // the first phase of a write; the object probably does not exist yet
+	ForStat  Purpose = 3 // metadata only, regardless of Inline
 )
 
-// Writes reports whether the vote is for a write.
+// Writes reports whether the query is the first phase of a write.
 func (q *Query) Writes() bool {
 	return q.For == ForWrite || q.For == Unsaid && q.Inline == 0
 }
@@ -55,8 +55,8 @@ func (q *Query) Decode(r *codec.Reader) {
 	}
 }
 
-// QueryReply is a vote, the replica's clock, and perhaps the one record that
-// makes up the content; its payload is the body.
+// QueryReply carries the replica's state and clock. If Inline is set, it also
+// carries the object's single record, with the payload as the body.
 type QueryReply struct {
 	Epoch  foci.Epoch
 	Clock  int64
@@ -65,25 +65,27 @@ type QueryReply struct {
 	Entry  record.Entry // when Inline or Stat
 	Meta   []byte       // when Inline or Stat
 
-	// Stat: Entry and Meta are those of the vote's base; there is no body. It answers a
-	// query ForStat only.
+	// Stat reports that Entry and Meta describe the base record and that there is
+	// no body. It is set only in response to ForStat.
 	Stat bool
 
 	Promises
 }
 
-// Promises is what compare-and-set adds to a vote.
+// Promises is the compare-and-set part of a replica's state.
 type Promises struct {
-	// Promised: the replica takes no record of the object that is older.
+	// Promised is the version below which the replica rejects records of the
+	// object.
 	Promised foci.Version
-	// Inherited: records up to this version were taken over from old owners that did not all
-	// have the same; zero: there are none. An owner that is gone may have promised to take none
-	// of them: see [Doubt].
+	// Inherited is the version up to which records came from previous owners that
+	// had diverged, or zero. An owner that is gone may have promised to reject
+	// these records; see [Doubt].
 	Inherited foci.Version
 }
 
-// Doubts reports whether some content from a base up is Inherited. Then the replica's vote is
-// none for it, until it is confirmed.
+// Doubts reports whether the content from base onward includes Inherited
+// records. If so, the replica does not count toward a quorum for that content
+// until the content is confirmed.
 func (p *Promises) Doubts(base foci.Version) bool {
 	return !p.Inherited.IsZero() && !p.Inherited.Less(base)
 }
@@ -151,8 +153,9 @@ func (q *Query) About() foci.ID { return q.ID }
 func (q *Query) needs() Need {
 	n := q.reads(q.ID)
 	if q.Inline == 0 && q.Writes() {
-		// A write begins with votes. They say that there is an object, and how
-		// much: a client that may write may know, for its version must be above.
+		// A write starts with a query, because its version must exceed the current one.
+		// A client with only write permission may therefore learn an object's existence
+		// and size.
 		n.Or = rights.Write
 	}
 	return n

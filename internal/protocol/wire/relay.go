@@ -6,14 +6,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Forward asks a node to relay a request to another one that the asker cannot
-// reach itself. Its body is the body of that request; the reply is the reply of
-// that node, or an error whose From tells which of the two failed. A Forward is
-// never relayed: there is one hop.
+// Forward asks a node to relay a request to a node that the requester cannot
+// reach. Its body is the inner request's body. The reply is the destination's
+// reply, or an error whose From field tells which of the two nodes failed. A
+// Forward is never itself relayed, so there is at most one hop.
 type Forward struct {
 	Node   foci.NodeID // the request's destination
 	Method Method
-	Class  foci.Class // of the channel by which it is passed on
+	Class  foci.Class // the class of the relay's outgoing channel
 	Head   []byte     // of the request
 }
 
@@ -44,14 +44,14 @@ const MaxPrincipal = 128
 // maxEnvelope bounds what Relayed adds to the head of a request.
 const maxEnvelope = 8 << 10
 
-// Relayed is a request that a relay passes on, with the principal that asked the
-// relay. A node serves it with the rights of that principal, not with those of
-// the relay, and only when the relay is a member. Its body is the body of the
-// request. It is what [Forward] becomes on the second leg, since protocol 2.
+// Relayed is the form that a [Forward] takes on the second hop, from protocol 2
+// on. It carries the original requester's principal and rights. The destination
+// accepts it only from a member, and applies the requester's rights instead of
+// the relay's. Its body is the inner request's body.
 type Relayed struct {
 	Asker    rights.Principal
 	Rights   rights.Rights
-	Protocol uint16 // of the channel from the asker to the relay
+	Protocol uint16 // of the channel from the requester to the relay
 	Method   Method
 	Head     []byte // of the request
 }

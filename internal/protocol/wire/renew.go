@@ -10,8 +10,8 @@ const (
 	MaxAuthorities = 8
 )
 
-// Renew asks for a certificate for another public key, with the identity and the
-// rights that the asker has proved on this channel.
+// Renew asks for a certificate for PublicKey, with the identity and rights that
+// the requester has authenticated on this channel.
 type Renew struct {
 	PublicKey []byte // PKIX, DER
 }
@@ -25,7 +25,7 @@ func (q *Renew) Decode(r *codec.Reader) { q.PublicKey = r.Bytes(MaxPublicKey) }
 // Renewed answers a Renew.
 type Renewed struct {
 	Certificate []byte   // DER
-	Authorities [][]byte // that the answerer trusts, DER, in its order
+	Authorities [][]byte // the responder's trusted authorities, in order, as DER
 }
 
 // Append encodes.

@@ -31,7 +31,7 @@ type Route struct {
 	Role        foci.Role
 	Addrs       []string // host:port:family-table; none = the node has left
 
-	// Proof travels in a list of its own, after all routes of a message.
+	// Proof is encoded in a separate list, after all the routes of a message.
 	Proof RouteProof
 }
 
@@ -51,8 +51,8 @@ const (
 // IsZero reports whether there is no proof.
 func (p *RouteProof) IsZero() bool { return len(p.Cert) == 0 && len(p.Sig) == 0 }
 
-// signedRoute is the label before a signed route: a signature of anything else
-// does not verify as one of a route.
+// signedRoute prefixes a route before signing, so that no other signature can
+// pass as a route's.
 const signedRoute = "foci route 1\x00"
 
 // Signed is the input of the signature: a label, then the encoded route.

@@ -31,8 +31,9 @@ func decodeSums(rd *codec.Reader) []uint64 {
 	return sums
 }
 
-// Routes carries entries and asks for others (gossip). The answer is one too: the
-// entries asked for and, of those carried, newer ones.
+// Routes gossips route entries and requests others. The response is also a
+// Routes, with the requested entries and any newer versions of the entries
+// sent.
 type Routes struct {
 	Epoch  foci.Epoch // of the sender's layout; 0 = none
 	Routes []Route
@@ -73,8 +74,8 @@ func (d *Digest) Decode(r *codec.Reader) {
 	d.Sums = decodeSums(r)
 }
 
-// Versions answers Digest: as many sums as the digest had, and the versions of the
-// entries that count in sums that differ.
+// Versions is the response to Digest. It has the same number of sums as the
+// digest, and the versions of the entries whose sums differ.
 type Versions struct {
 	Epoch    foci.Epoch
 	Sums     []uint64

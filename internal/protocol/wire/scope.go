@@ -13,9 +13,9 @@ import (
 // a key.
 const MaxScope = foci.MaxBucketLen + 1 + foci.MaxKeyLen
 
-// Scope is the preimage of the id in a request: the id is its SHA-512. It begins
-// with the bucket, so a replica knows the bucket before it looks into its store.
-// It is empty in the requests of members, and of protocol 1.
+// Scope is the preimage of a request's ID, which is its SHA-512 hash. The
+// preimage starts with the bucket name, so a replica can check rights without
+// reading its store. Scope is empty in requests from members and in protocol 1.
 type Scope struct{ Preimage []byte }
 
 // ObjectScope is the preimage of an object's id.
@@ -23,7 +23,7 @@ func ObjectScope(n foci.Name) Scope {
 	return ObjectScopeIn(make([]byte, 0, len(n.Bucket)+1+len(n.Key)), n)
 }
 
-// ObjectScopeIn is ObjectScope in the memory of b, if that is enough.
+// ObjectScopeIn is like ObjectScope, but reuses b if it is large enough.
 func ObjectScopeIn(b []byte, n foci.Name) Scope {
 	return Scope{append(append(append(b[:0], n.Bucket...), 0), n.Key...)}
 }
@@ -41,8 +41,8 @@ func (s *Scope) Declare(of Scope) { *s = of }
 // Named reports whether the request has a preimage at all.
 func (s *Scope) Named() bool { return len(s.Preimage) > 0 }
 
-// Within is the bucket of the preimage; ok reports whether there is one and the
-// id is the preimage's hash.
+// Within returns the preimage's bucket. ok is false if the preimage is missing
+// or does not hash to id.
 func (s *Scope) Within(id foci.ID) (bucket string, ok bool) {
 	end := bytes.IndexAny(s.Preimage, "\x00\x01")
 	if end <= 0 || sha512.Sum512(s.Preimage) != id {
@@ -61,7 +61,7 @@ func (s *Scope) decodeScope(r *codec.Reader) {
 	}
 }
 
-// reads is the need of a request for the object of a scope.
+// reads returns the right required to read the scope's object.
 func (s *Scope) reads(id foci.ID) Need {
 	return Need{Op: rights.Read, Verb: "read", Scope: s, ID: id}
 }

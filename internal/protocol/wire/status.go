@@ -10,11 +10,12 @@ import (
 // AskNode asks a process to describe itself.
 const AskNode = "node"
 
-// Do begins a question that has the process do something first.
+// Do is the prefix of requests that make the process perform an action before
+// it responds.
 const Do = "do "
 
-// Ask is a question about a process, by name (see package status); the answer is
-// JSON in the body.
+// Ask requests a named status report from a process; see package status. The
+// response is JSON in the body.
 type Ask struct{ What string }
 
 // Append encodes.
@@ -23,9 +24,10 @@ func (a *Ask) Append(b []byte) []byte { return codec.AppendString(b, a.What) }
 // Decode decodes.
 func (a *Ask) Decode(r *codec.Reader) { a.What = r.String(64) }
 
-// needs: every client may know what a node tells of itself, as it finds its path
-// by that. Links, pending transactions and traces show what others do, on
-// whichever bucket. What a process is told to do costs time of its disks.
+// needs opens AskNode to every client, because clients need it to choose a
+// path. Actions require Admin, because they cost disk time. Other reports
+// require read access to all buckets, because links, pending transactions and
+// traces reveal other clients' activity.
 func (a *Ask) needs() Need {
 	switch {
 	case a.What == AskNode:

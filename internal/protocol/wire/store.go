@@ -11,30 +11,30 @@ import (
 // Store asks a replica to keep a record.
 type Store struct {
 	Target
-	// Seen is the newest time that the sender's phase one was told of. Replicas
-	// ignore it: it is the sender's claim.
+	// Seen is the newest time that the sender saw in its first phase. Replicas
+	// ignore it, because they cannot verify it.
 	Seen int64
-	// Repair marks a record that some replica already holds, sent by a reader
-	// that found it missing. It may be at or below the replica's watermark, but
-	// only while that watermark is still Watermark, the one that the reader saw.
+	// Repair marks a read repair: a record that some replica already holds. The
+	// record may be at or below this replica's watermark, provided that the
+	// watermark still equals Watermark, the value that the reader saw.
 	Repair    bool
 	Watermark record.Watermark
 	Record    record.Record // payload in the body
-	// Held marks a repair of a record that so many owners hold that every quorum of
-	// promises has seen it: see package promise.
+	// Held marks a repair of a record that enough owners hold for every prepare
+	// quorum to have seen it; see package promise.
 	Held bool
 
-	// Evidence is what the replica itself has found out about the record's
-	// time. It does not travel.
+	// Evidence is the replica's own evidence for the record's time. It is not
+	// encoded.
 	Evidence version.Evidence
-	// Checked says that this process has checked the record: see [record.Record.Check].
-	// It does not travel.
+	// Checked reports that this process has run [record.Record.Check]. It is not
+	// encoded.
 	Checked bool
-	// Sums are the CRC32Cs of the payload's blocks of 64 KiB, as far as this process has verified
-	// them on arrival; 0 or missing: unknown. They do not travel.
+	// Sums holds the CRC32C of each 64 KiB payload block that this process verified
+	// on arrival. A zero or missing sum is unknown. Sums is not encoded.
 	Sums []uint32
-	// Inherited says that the backend takes the record over from an old owner of its range. It does not
-	// travel.
+	// Inherited reports that the record comes from a previous owner in a range
+	// transfer. It is not encoded.
 	Inherited bool
 }
 
@@ -142,6 +142,6 @@ func (h *Have) About() foci.ID { return h.ID }
 
 func (h *Have) needs() Need {
 	n := h.reads(h.ID)
-	n.Or = rights.Write // whether a record has arrived is asked by its writer
+	n.Or = rights.Write // a writer may ask whether its record has arrived
 	return n
 }

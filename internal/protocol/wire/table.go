@@ -9,9 +9,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// The table of methods, in the order of numbers: the heads of request and reply,
-// number, name, classes, who may ask, and traits. Numbers are part of the
-// protocol. A new method is one row here, its two messages, and a handler.
+// The method table. Each row gives the request and reply types, the method
+// number and name, the allowed traffic classes, the access rule, and traits.
+// The numbers are part of the protocol. To add a method, add a row, its two
+// messages and a handler.
 var (
 	MethodPing    = define[Ping, Empty](1, "ping", every, Anyone)
 	MethodRoutes  = define[Routes, Routes](2, "routes", state, Anyone)
@@ -47,16 +48,17 @@ var (
 	MethodChange = define[Change, Empty](27, "change", state, Admins, relayed, slow)
 )
 
-// Method says what a request asks for.
+// Method is the number that identifies a request's type.
 type Method uint16
 
-// Who may ask by a method.
+// Who is a method's access rule.
 type Who uint8
 
-// Zero is for administrators, so a row that says nothing is closed.
+// The access rules. The zero value is Admins, so methods are admin-only by
+// default.
 const (
 	Admins   Who = iota
-	Anyone       // no right is needed, or the handler judges the request itself
+	Anyone       // no right is required, or the handler checks rights itself
 	Members      // nodes and node clients
 	ByRights     // the request says what right it needs
 )
@@ -65,15 +67,16 @@ const (
 type Row struct {
 	Method  Method
 	Name    string
-	Classes Classes // by which it travels
+	Classes Classes // traffic classes that may carry it
 	Who     Who
-	// Relayed: a node that a client reaches passes the request on, by the same
-	// class. What concerns the asker's own place in the mesh is for its neighbours.
+	// Relayed reports whether a node may relay the request, on the same class.
+	// Requests about the requester's own place in the mesh go only to directly
+	// connected peers.
 	Relayed bool
-	// Slow: serving it may wait for a disk or build a long answer, so it does not
-	// run on the goroutine that reads the channel.
+	// Slow reports that the handler may wait for a disk or build a long response,
+	// so it does not run on the channel's reader goroutine.
 	Slow bool
-	// Aimed: the request is an [Aimed] one, to a replica.
+	// Aimed reports that the request implements [Aimed] and addresses a replica.
 	Aimed bool
 
 	NewRequest, NewReply func() codec.Message
@@ -126,7 +129,8 @@ func define[Q, A any, PQ interface {
 	return number
 }
 
-// OfNodes reports whether only nodes serve the method: the others are those of every member.
+// OfNodes reports whether only nodes serve the method. Every member serves the
+// other methods.
 func (m Method) OfNodes() bool { return m >= MethodQuery }
 
 // Methods are the rows of the table, in the order of their numbers.
@@ -150,7 +154,7 @@ func (m Method) String() string {
 	return "method " + strconv.Itoa(int(m))
 }
 
-// MethodOf is the method of a request; 0 for what is none.
+// MethodOf returns the method of a request, or 0 if q is not a request.
 func MethodOf(q codec.Message) Method { return methodsOf[reflect.TypeOf(q)] }
 
 // Relayable reports whether a request may be passed on, by a class.

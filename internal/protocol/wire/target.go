@@ -13,15 +13,15 @@ type Target struct {
 	Epoch   foci.Epoch
 	Group   foci.Group
 	Backend foci.BackendID // zero: the owner of the id in the group
-	Trace   foci.TraceID   // of the operation that asks
+	Trace   foci.TraceID   // of the requesting operation
 }
 
 // Aimed is a request to a replica: it begins with a target.
 type Aimed interface {
 	codec.Message
 	Aim() *Target
-	// About is the id of the object or chunk, which says who its owner is; zero:
-	// the request is for the backend that the target names.
+	// About returns the ID of the object or chunk, which determines the owner. It
+	// returns zero if the request is for the target backend as a whole.
 	About() foci.ID
 }
 
@@ -38,7 +38,7 @@ func TraceOf(m Method, head []byte) foci.TraceID {
 	return foci.TraceID(binary.LittleEndian.Uint64(head[TraceOffset:]))
 }
 
-// Aim is the target itself, of whatever message it is a part of.
+// Aim returns t, so that messages that embed a Target implement [Aimed].
 func (t *Target) Aim() *Target { return t }
 
 func (t *Target) append(b []byte) []byte {

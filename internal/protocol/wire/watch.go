@@ -10,8 +10,8 @@ import (
 // MaxWatch is the longest that a watch waits.
 const MaxWatch = 30 * time.Second
 
-// Watch asks to be answered when the receiver's layout, table or links differ from
-// those in its last answer, and after Wait at the latest.
+// Watch is a long poll. The receiver responds when its layout, member table or
+// links differ from its last response, or when Wait has elapsed.
 type Watch struct {
 	Epoch foci.Epoch
 	Sums  []uint64      // of the last answer; none at first
@@ -52,12 +52,12 @@ func decodeAuthorities(r *codec.Reader) []byte {
 type Watched struct {
 	Epoch  foci.Epoch
 	Sums   []uint64
-	Ups    uint64        // how many links have come up at the answerer
+	Ups    uint64        // number of links that have come up at the responder
 	Up     []foci.NodeID // the peers of the links that came up since the last answer
-	Routes []Route       // those that count in sums that differ
+	Routes []Route       // the entries whose sums differ
 
-	// Authorities is a digest of the authorities that the answerer trusts: so a
-	// client whose channels stay open learns that keys were rotated.
+	// Authorities is a digest of the responder's trusted authorities. It tells a
+	// client with long-lived channels that keys were rotated.
 	Authorities []byte
 }
 
