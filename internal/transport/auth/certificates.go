@@ -112,7 +112,7 @@ func (c *Certificates) check(l *loaded, chain []*x509.Certificate, use x509.ExtK
 		Roots: l.roots, Intermediates: between, CurrentTime: when, KeyUsages: []x509.ExtKeyUsage{use},
 	})
 	if err != nil {
-		return Name{}, unbelieved(err, leaf, now)
+		return Name{}, untrustedError(err, leaf, now)
 	}
 	n, err := nameOf(leaf)
 	if err == nil {
@@ -127,8 +127,8 @@ func pastSlack(leaf *x509.Certificate, now time.Time) bool {
 	return now.After(leaf.NotAfter.Add(slack))
 }
 
-// unbelieved returns the error for a certificate that failed verification.
-func unbelieved(err error, leaf *x509.Certificate, now time.Time) error {
+// untrustedError returns the error for a certificate that failed verification.
+func untrustedError(err error, leaf *x509.Certificate, now time.Time) error {
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError
 	switch {

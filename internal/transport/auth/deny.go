@@ -135,8 +135,8 @@ func (c *Certificates) setDenied(d *denied) {
 	c.changes.Add(1)
 }
 
-// lookDenied reads the deny list again when its file has changed; c.mu is held.
-func (c *Certificates) lookDenied() {
+// reloadDenied reads the deny list again when its file has changed; c.mu is held.
+func (c *Certificates) reloadDenied() {
 	if c.denyFile == nil {
 		return
 	}
@@ -157,7 +157,7 @@ type denyFile struct {
 	path string
 	seen string // stamp of the file version in force
 	list *denied
-	complaint
+	lastError
 
 	expected bool // expected reports whether the operator named the file, so that it should exist.
 	missing  bool // missing reports whether the list in force is empty for lack of a file.

@@ -20,7 +20,7 @@ type Keys struct {
 	list   []Key
 	looked time.Time
 	seen   string // stamp of the file version in use
-	complaint
+	lastError
 }
 
 // TheseKeys returns a fixed set of keys that has no file.

@@ -7,10 +7,10 @@ import (
 // Shown is the certificate that a peer presented. It is kept for revalidation
 // while the channel is open. A nil *Shown means no certificate.
 type Shown struct {
-	name   Name
-	chain  []*x509.Certificate
-	use    x509.ExtKeyUsage
-	judged uint64 // Certificates.changes at the last validation
+	name        Name
+	chain       []*x509.Certificate
+	use         x509.ExtKeyUsage
+	validatedAt uint64 // Certificates.changes at the last validation
 }
 
 // Name is the identity in it; the zero Name for none.
@@ -28,7 +28,7 @@ func (c *Certificates) Judge(s *Shown) error {
 	c.current()                 // reload changed files
 	changes := c.changes.Load() // load before the authorities, as in Conn.Peer
 	l, now := c.cur.Load(), c.now()
-	if s.judged == changes {
+	if s.validatedAt == changes {
 		if pastSlack(s.chain[0], now) {
 			return expired(s.chain[0])
 		}
@@ -37,6 +37,6 @@ func (c *Certificates) Judge(s *Shown) error {
 	if _, err := c.check(l, s.chain, s.use, now); err != nil {
 		return err
 	}
-	s.judged = changes
+	s.validatedAt = changes
 	return nil
 }

@@ -39,7 +39,7 @@ type Certificates struct {
 	mu        sync.Mutex
 	looked    time.Time
 	seen      string    // stamp of the source version in use
-	complaint           // the last reload error
+	lastError           // the last reload error
 	denyFile  *denyFile // nil: none
 }
 
@@ -90,7 +90,7 @@ func (c *Certificates) current() *loaded {
 		if now := c.now(); now.Sub(c.looked) >= reloadEvery {
 			c.looked = now
 			c.reload(now)
-			c.lookDenied()
+			c.reloadDenied()
 		}
 	}
 	return c.cur.Load()
@@ -118,11 +118,11 @@ func (c *Certificates) reload(now time.Time) {
 	c.log.Info("certificates read again", "name", l.name, "ends", l.own.Leaf.NotAfter)
 }
 
-// complaint remembers a file's last reload error, so that it is logged once.
-type complaint struct{ last string }
+// lastError remembers a file's last reload error, so that it is logged once.
+type lastError struct{ last string }
 
 // isNew reports whether there is an error that was not logged yet.
-func (c *complaint) isNew(err error) bool {
+func (c *lastError) isNew(err error) bool {
 	text := ""
 	if err != nil {
 		text = err.Error()
@@ -162,7 +162,7 @@ func (c *Certificates) Accept(conn net.Conn) Conn {
 // handshake began, and fails with Denied.
 func (c Conn) Peer() (*Shown, error) {
 	// Load the counter first, so that a concurrent change causes a revalidation.
-	s := &Shown{chain: c.ConnectionState().PeerCertificates, use: c.use, judged: c.of.changes.Load()}
+	s := &Shown{chain: c.ConnectionState().PeerCertificates, use: c.use, validatedAt: c.of.changes.Load()}
 	l := c.of.current()
 	var err error
 	s.name, err = c.of.check(l, s.chain, c.use, c.of.now())

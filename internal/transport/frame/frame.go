@@ -158,7 +158,7 @@ func (h *Header) broken() string {
 	}
 	switch h.Type {
 	case Request, Reply:
-		return h.brokenMessage()
+		return h.messageViolation()
 	case Hello, Welcome, Refuse, Ping, Pong, GoAway:
 		if h.Stream != 0 {
 			return "belongs to no stream but names one"
@@ -174,10 +174,10 @@ func (h *Header) broken() string {
 	default:
 		return "of an unknown type"
 	}
-	return h.brokenOther()
+	return h.otherViolation()
 }
 
-func (h *Header) brokenMessage() string {
+func (h *Header) messageViolation() string {
 	switch {
 	case h.Stream == 0:
 		return "names no stream"
@@ -190,7 +190,7 @@ func (h *Header) brokenMessage() string {
 	case h.Type == Reply && h.Method != 0:
 		return "has fields that a reply has not"
 	case h.Packing() != 0:
-		return h.brokenPacking()
+		return h.packingViolation()
 	case h.Flags&FlagError != 0 && !h.Whole():
 		return "is an error in more than one frame"
 	case h.Type == Reply && h.Flags > FlagError:
@@ -201,13 +201,13 @@ func (h *Header) brokenMessage() string {
 	return ""
 }
 
-func (h *Header) brokenOther() string {
+func (h *Header) otherViolation() string {
 	most := uint32(0)
 	if h.Type == Data && h.Packing() != 0 {
 		if h.Method != 0 || h.Head != 0 {
 			return "has fields that its type has not"
 		}
-		return h.brokenPacking()
+		return h.packingViolation()
 	}
 	switch h.Type {
 	case Hello, Welcome, Refuse:

@@ -27,9 +27,9 @@ func (h *Header) Raw() int {
 	return int(h.Head) + int(h.Body)
 }
 
-// brokenPacking describes the rule that a compressed frame violates, or returns
+// packingViolation describes the rule that a compressed frame violates, or returns
 // "".
-func (h *Header) brokenPacking() string {
+func (h *Header) packingViolation() string {
 	switch p := h.Packing(); {
 	case p == AllPackings:
 		return "is compressed in two ways"

@@ -28,13 +28,13 @@ const (
 	peekLong = 1 << 10
 
 	// A reader begins with a small buffer and grows it while reads fill it.
-	readLeast = 1 << 10
-	readMost  = 64 << 10
+	minRead = 1 << 10
+	maxRead = 64 << 10
 )
 
 // NewReader returns a reader of the frames that come from src.
 func NewReader(src io.Reader) *Reader {
-	f := &Reader{src: src, size: readLeast}
+	f := &Reader{src: src, size: minRead}
 	if tcp, ok := src.(*net.TCPConn); ok {
 		f.src, f.bare = nowait.Wrap(tcp), newBareReader(tcp)
 	}
@@ -51,7 +51,7 @@ func (f *Reader) Header(h *Header) error {
 	return ParseHeader(b, h)
 }
 
-// peek returns the next n bytes, at most readMost, without consuming them. They
+// peek returns the next n bytes, at most maxRead, without consuming them. They
 // are valid until the next call.
 func (f *Reader) peek(n int) ([]byte, error) {
 	for f.w-f.r < n {
@@ -112,7 +112,7 @@ func (f *Reader) read(most int) error {
 	got, err := f.src.Read(f.buf[f.w:most])
 	f.w += got
 	if f.pool != nil && got == most {
-		f.size = min(4*f.size, readMost)
+		f.size = min(4*f.size, maxRead)
 	}
 	if got > 0 {
 		return nil
@@ -128,9 +128,9 @@ func (f *Reader) read(most int) error {
 func readSize(size, got int) int {
 	switch {
 	case got >= size:
-		return min(4*size, readMost)
-	case got < readLeast:
-		return readLeast
+		return min(4*size, maxRead)
+	case got < minRead:
+		return minRead
 	}
 	return size
 }
@@ -166,7 +166,7 @@ func (f *Reader) Small(n int) ([]byte, error) {
 
 // Full fills dst with contents.
 func (f *Reader) Full(dst []byte) error {
-	f.long = len(dst) > readMost/4
+	f.long = len(dst) > maxRead/4
 	n := copy(dst, f.buf[f.r:f.w])
 	f.r += n
 	if n == len(dst) {
@@ -182,7 +182,7 @@ func (f *Reader) Full(dst []byte) error {
 // Skip throws n bytes of contents away.
 func (f *Reader) Skip(n int) error {
 	for n > 0 {
-		k := min(n, readLeast)
+		k := min(n, minRead)
 		if have := f.w - f.r; have > 0 {
 			k = min(n, have)
 		}

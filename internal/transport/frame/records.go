@@ -37,7 +37,7 @@ func UnderTLS(conn net.Conn) net.Conn {
 	if bare == nil {
 		return conn
 	}
-	return &recordConn{Conn: nowait.Wrap(tcp), bare: bare, size: readLeast}
+	return &recordConn{Conn: nowait.Wrap(tcp), bare: bare, size: minRead}
 }
 
 // below unwraps a connection until it finds one of type T.
@@ -112,18 +112,18 @@ func (c *recordConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// recordMost is the most that TLS puts into one record, in bytes.
-const recordMost = 16 << 10
+// maxRecord is the most that TLS puts into one record, in bytes.
+const maxRecord = 16 << 10
 
-// corkMost is the maximum size of a batched write: four fragments and their
+// maxCorked is the maximum size of a batched write: four fragments and their
 // headers.
-const corkMost = 272 << 10
+const maxCorked = 272 << 10
 
 // cork buffers writes until uncork. n estimates their total size.
 func (c *recordConn) cork(n int) {
 	const overhead = 1 << 10 // of the records
 	c.mu.Lock()
-	c.kept = buffer.New(min(n+overhead, corkMost))
+	c.kept = buffer.New(min(n+overhead, maxCorked))
 	c.out = c.kept.B[:0]
 	c.mu.Unlock()
 }

@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mostUnsent limits the unsent bytes that the kernel queues for a connection.
+// maxUnsent limits the unsent bytes that the kernel queues for a connection.
 // By default the kernel queues megabytes, which on a slow path delays pings by
 // seconds and makes the path look broken.
-const mostUnsent = 256 << 10
+const maxUnsent = 256 << 10
 
 // BoundUnsent limits the unsent bytes that the kernel queues for conn. It does
 // nothing if conn is closed or is not TCP.
@@ -20,7 +20,7 @@ func BoundUnsent(conn net.Conn) {
 	}
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, mostUnsent)
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
 		})
 	}
 }

@@ -41,7 +41,7 @@ func TestUnsent(t *testing.T) {
 	if done := raw.Control(func(fd uintptr) { unsent, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD) }); done != nil || err != nil {
 		t.Fatal(done, err)
 	}
-	if unsent == 0 || unsent > 2*mostUnsent {
-		t.Errorf("%d bytes are not sent yet, want up to %d", unsent, 2*mostUnsent)
+	if unsent == 0 || unsent > 2*maxUnsent {
+		t.Errorf("%d bytes are not sent yet, want up to %d", unsent, 2*maxUnsent)
 	}
 }

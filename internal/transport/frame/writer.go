@@ -34,7 +34,7 @@ func (w *Writer) Init(conn net.Conn, written *atomic.Int64) {
 
 // Write writes b.
 func (w *Writer) Write(b []byte) error {
-	if w.records != nil && len(b) > recordMost {
+	if w.records != nil && len(b) > maxRecord {
 		return w.writeRecords(b)
 	}
 	return w.write(b)
@@ -69,17 +69,17 @@ func (w *Writer) writeRecords(slices ...[]byte) error {
 // however short. It copies only the records that span several slices.
 func (w *Writer) join(slices [][]byte) error {
 	if w.joint == nil {
-		w.joint = buffer.New(recordMost)
+		w.joint = buffer.New(maxRecord)
 	}
 	begun := w.joint.B[:0]
 	for _, s := range slices {
 		if len(begun) > 0 {
-			n := min(len(s), recordMost-len(begun))
-			if begun, s = append(begun, s[:n]...), s[n:]; len(begun) < recordMost {
+			n := min(len(s), maxRecord-len(begun))
+			if begun, s = append(begun, s[:n]...), s[n:]; len(begun) < maxRecord {
 				continue
 			}
 		}
-		whole := len(s) - len(s)%recordMost
+		whole := len(s) - len(s)%maxRecord
 		if err := w.write(begun, s[:whole]); err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ type recordedConn struct {
 
 func (c *recordedConn) Write(p []byte) (int, error) {
 	c.got = append(c.got, p...)
-	if len(p)%recordMost != 0 {
+	if len(p)%maxRecord != 0 {
 		c.short++
 	}
 	return len(p), nil
@@ -41,7 +41,7 @@ func (c *recordedConn) Write(p []byte) (int, error) {
 
 // TestRecordsAreFull: however the slices are cut, only the last record is short.
 func TestRecordsAreFull(t *testing.T) {
-	for _, n := range []int{0, 1, recordMost - 1, recordMost, recordMost + 1, 1 << 20, 1<<20 + 1} {
+	for _, n := range []int{0, 1, maxRecord - 1, maxRecord, maxRecord + 1, 1 << 20, 1<<20 + 1} {
 		var (
 			conn    recordedConn
 			w       Writer
@@ -50,7 +50,7 @@ func TestRecordsAreFull(t *testing.T) {
 		all, slices := cut(n)
 		w.Init(&conn, &written)
 		err := w.WriteAll(slices)
-		if err != nil || !bytes.Equal(conn.got, all) || written.Load() != int64(n) || conn.short != min(n%recordMost, 1) {
+		if err != nil || !bytes.Equal(conn.got, all) || written.Load() != int64(n) || conn.short != min(n%maxRecord, 1) {
 			t.Errorf("%d bytes: %d written, %d counted, %d short records: %v", n, len(conn.got), written.Load(), conn.short, err)
 		}
 		w.Rest()
@@ -62,7 +62,7 @@ func TestWriteBeyondTheCork(t *testing.T) {
 	config := conntest.TLS(t)
 	near, far := conntest.Pair(t)
 	client, server := tls.Client(UnderTLS(near), config), tls.Server(UnderTLS(far), config)
-	all, slices := cut(4 * corkMost)
+	all, slices := cut(4 * maxCorked)
 	failed := make(chan error, 1)
 	go func() {
 		defer client.Close()

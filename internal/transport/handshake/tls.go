@@ -101,7 +101,7 @@ func (s *bounded) Read(p []byte) (int, error) {
 // handshake runs the server side of TLS and validates the peer's certificate.
 // Both are CPU-heavy, so they share one token. shook is false if TLS itself
 // failed.
-func (s *bounded) handshake(c auth.Conn) (shown *auth.Shown, shook bool, err error) {
+func (s *bounded) handshake(c auth.Conn) (shown *auth.Shown, tlsOK bool, err error) {
 	s.turns <- struct{}{}
 	s.turn = true
 	defer func() {
@@ -140,9 +140,9 @@ func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 	}
 	defer e.shaking.enter(conn)()
 	c := certs.Accept(s)
-	shown, shook, err := s.handshake(c)
+	shown, tlsOK, err := s.handshake(c)
 	switch {
-	case !shook:
+	case !tlsOK:
 		return conn, nil, foci.Errorf(foci.Denied, "TLS: %w", err)
 	case err != nil:
 		return conn, nil, refuse(c.Conn, err)

@@ -62,8 +62,8 @@ func (m *Mesh) admit(conn net.Conn, table foci.Table) (*stream.Server, error) {
 func (m *Mesh) refused(from net.Addr, err error) {
 	n := m.refusals.Add(1)
 	now := time.Since(m.began).Milliseconds()
-	last := m.refusalTold.Load()
-	if now-last < 1000 && n > 1 || !m.refusalTold.CompareAndSwap(last, now) {
+	last := m.refusalLogged.Load()
+	if now-last < 1000 && n > 1 || !m.refusalLogged.CompareAndSwap(last, now) {
 		m.log.Debug("connection refused", "from", from, "err", err)
 		return
 	}

@@ -38,7 +38,7 @@ func (m *Mesh) open(ctx context.Context, addr route.Address, expect foci.NodeID,
 	}
 	if err != nil {
 		_ = conn.Close() // the handshake failed already
-		return nil, greetError(addr.HostPort(), err)
+		return nil, handshakeError(addr.HostPort(), err)
 	}
 	_ = o.Conn.SetDeadline(time.Time{}) // fails only on a closed connection, which the first read reports
 	o.Streams = min(o.Streams, uint32(m.cfg.Limits.ChannelRequests))
@@ -46,8 +46,8 @@ func (m *Mesh) open(ctx context.Context, addr route.Address, expect foci.NodeID,
 	return stream.NewClient(&m.streams, o), nil
 }
 
-// greetError wraps a handshake error with the address and a remedy.
-func greetError(addr string, err error) error {
+// handshakeError wraps a handshake error with the address and a remedy.
+func handshakeError(addr string, err error) error {
 	e := &foci.Error{Kind: foci.KindOf(err), Op: "dial", Where: addr, Err: err}
 	var answered *frame.PeerError
 	var ours *foci.Error

@@ -19,7 +19,7 @@ func (l *Link) step(tell func(out []link.Effect, now time.Duration) []link.Effec
 	out := tell(nil, l.now())
 	l.record(out, l.peer)
 	l.mu.Unlock()
-	l.carryOut(out)
+	l.execute(out)
 }
 
 func (l *Link) now() time.Duration { return time.Since(l.mesh.began) }
@@ -47,7 +47,7 @@ func (l *Link) record(out []link.Effect, peer Identity) {
 	}
 	if at, ok := l.machine.NextWake(); ok && at < l.wakeAt {
 		l.wakeAt = at
-		l.wakeKeeper()
+		l.wakeTimers()
 	}
 }
 
@@ -69,8 +69,8 @@ func collapse(told []PeerEvent) []PeerEvent {
 	return append(told[:0], last)
 }
 
-// carryOut executes the state machine's effects. l.mu is not held.
-func (l *Link) carryOut(out []link.Effect) {
+// execute applies the state machine's effects. l.mu is not held.
+func (l *Link) execute(out []link.Effect) {
 	for i := range out {
 		switch e := &out[i]; e.Do {
 		case link.Dial:
@@ -97,7 +97,7 @@ func (l *Link) carryOut(out []link.Effect) {
 }
 
 // runTimers runs the state machine's timers until the link is removed.
-func (l *Link) keep() {
+func (l *Link) runTimers() {
 	for {
 		l.mu.Lock()
 		at, ok := l.machine.NextWake()
@@ -121,8 +121,8 @@ func (l *Link) keep() {
 	}
 }
 
-// wakeKeeper makes runTimers recompute its next deadline.
-func (l *Link) wakeKeeper() {
+// wakeTimers makes runTimers recompute its next deadline.
+func (l *Link) wakeTimers() {
 	select {
 	case l.kick <- struct{}{}:
 	default:
@@ -188,7 +188,7 @@ func (l *Link) adopt(ch *stream.Client, where link.Slot, attempt uint64, addr ro
 	} else {
 		l.mesh.log.Debug("channel open", "peer", l.node, "class", ch.Class, "n", ch.Index, "addr", ch.Peer.Addr, "table", ch.Peer.Table)
 	}
-	l.carryOut(out)
+	l.execute(out)
 	return err
 }
 
@@ -220,7 +220,7 @@ func (o *owner) Orphaned(q *Request, ch *stream.Client, why error) {
 	out, waits, err := l.machine.Move(nil, l.now(), ask, ch.Peer.Incarnation, why)
 	l.record(out, l.peer)
 	l.mu.Unlock()
-	l.carryOut(out)
+	l.execute(out)
 	if err == nil {
 		ch.Moved()
 		l.moved.Add(1)

@@ -179,7 +179,7 @@ func (l *Link) submit(q *Request) (waits bool, err error) {
 	}
 	l.record(out, l.peer)
 	l.mu.Unlock()
-	l.carryOut(out)
+	l.execute(out)
 	return waits, err
 }
 
@@ -189,7 +189,7 @@ func (l *Link) requeue(q *Request) error {
 	out, _, err := l.machine.Again(nil, l.now(), l.describe(q))
 	l.record(out, l.peer)
 	l.mu.Unlock()
-	l.carryOut(out)
+	l.execute(out)
 	return err
 }
 

@@ -31,16 +31,16 @@ type Mesh struct {
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
-	sent        stream.Sent   // requests of this process in flight
-	collecting  stream.Budget // bodies of replies being collected in memory
-	shares      *stream.Shares
-	streams     stream.Config
-	dials       chan struct{}
-	handshakes  *handshake.Endpoint
-	refusals    atomic.Int64
-	refusalTold atomic.Int64 // when a refusal was last logged, in milliseconds since began
-	events      events
-	conns       atomic.Uint64 // total number of channels opened by this process
+	sent          stream.Sent   // requests of this process in flight
+	collecting    stream.Budget // bodies of replies being collected in memory
+	shares        *stream.Shares
+	streams       stream.Config
+	dials         chan struct{}
+	handshakes    *handshake.Endpoint
+	refusals      atomic.Int64
+	refusalLogged atomic.Int64 // when a refusal was last logged, in milliseconds since began
+	events        events
+	conns         atomic.Uint64 // total number of channels opened by this process
 
 	mu          sync.Mutex     // guards what follows
 	listeners   []net.Listener // in the order of Config.Listen; nil: no interface has the address
@@ -93,11 +93,11 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m.tasks.Go(m.reportPeers)
 	m.tasks.Go(m.watch)
-	if m.moving() {
+	if m.bindsInterface() {
 		m.tasks.Go(m.followInterfaces)
 	}
 	if cfg.Auth.Certificates() != nil {
-		m.tasks.Go(m.judge)
+		m.tasks.Go(m.revalidate)
 	}
 	return m, nil
 }
@@ -157,7 +157,7 @@ func (m *Mesh) AddPeer(p Peer) (*Link, error) {
 		l = newLink(m, p)
 		l.machine.Inbound(nil, l.now(), m.inboundFrom[p.Node])
 		m.links[p.Node] = l
-		m.tasks.Go(l.keep)
+		m.tasks.Go(l.runTimers)
 	}
 	m.mu.Unlock()
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect {

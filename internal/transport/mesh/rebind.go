@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
 
-// moving reports whether any listener is bound to an address that can disappear
+// bindsInterface reports whether any listener is bound to an address that can disappear
 // with its interface. Loopback and unspecified addresses cannot.
-func (m *Mesh) moving() bool {
+func (m *Mesh) bindsInterface() bool {
 	return slices.ContainsFunc(m.cfg.Listen, func(l Listener) bool { return l.ip().IsValid() })
 }
 

@@ -8,37 +8,37 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
-// judge periodically closes the incoming and outgoing channels whose peer
+// revalidate periodically closes the incoming and outgoing channels whose peer
 // certificate has been revoked, has expired, or comes from an authority that is
 // no longer trusted. Their requests move to other channels, as after any
 // channel loss.
-func (m *Mesh) judge() {
+func (m *Mesh) revalidate() {
 	tick := time.NewTicker(m.cfg.Timing.Judge)
 	defer tick.Stop()
-	believed := m.cfg.Auth.Certificates().Digest()
+	trusted := m.cfg.Auth.Certificates().Digest()
 	for {
 		select {
 		case <-m.ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if now := m.cfg.Auth.Certificates().Digest(); !bytes.Equal(now, believed) {
-			believed = now
+		if now := m.cfg.Auth.Certificates().Digest(); !bytes.Equal(now, trusted) {
+			trusted = now
 			m.handshakes.Doubt()
 		}
 		for _, ch := range m.accepted() {
-			m.judgeOne(&ch.Opened, ch.Close)
+			m.revalidateOne(&ch.Opened, ch.Close)
 		}
 		for _, l := range m.Peers() {
 			for _, ch := range l.channelList() {
-				m.judgeOne(&ch.Opened, ch.Close)
+				m.revalidateOne(&ch.Opened, ch.Close)
 			}
 		}
 	}
 }
 
-// judgeOne closes a channel whose certificate is no longer valid.
-func (m *Mesh) judgeOne(o *handshake.Opened, end func(error)) {
+// revalidateOne closes a channel whose certificate is no longer valid.
+func (m *Mesh) revalidateOne(o *handshake.Opened, end func(error)) {
 	if o.Certificate == nil {
 		return
 	}

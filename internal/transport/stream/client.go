@@ -30,10 +30,10 @@ type Owner interface {
 type Client struct {
 	noReplies
 	conn
-	ID    link.Conn // the owner's ID for this channel
-	owner Owner
-	life  life
-	lent  Reply // the reply that is being received: see lend
+	ID        link.Conn // the owner's ID for this channel
+	owner     Owner
+	pingStats pingStats
+	lent      Reply // the reply that is being received: see lend
 }
 
 // ErrGone is the error of a channel that takes no more requests; another may.
@@ -94,7 +94,7 @@ func (c *Client) Send(q *Request) error {
 		q.out = &outgoing{header: h, head: q.Head, body: q.Body, sums: q.Sums, source: q.Source, size: q.size, credit: int64(c.Window), pack: c.packs(q.size - int64(len(q.Head)))}
 		c.send(s, q.out)
 	}
-	c.rouse()
+	c.wakeWriter()
 	return nil
 }
 
@@ -152,8 +152,8 @@ func (c *Client) onReply(f *frame.Reader, h *frame.Header) error {
 	case q == nil:
 		return c.skip(f, h, !whole)
 	case !whole:
-		return c.onPiece(f, h, b)
-	case q.Receiver != nil && q.copied && h.Packing() == 0 && h.Raw() <= lendMost:
+		return c.onFragment(f, h, b)
+	case q.Receiver != nil && q.copied && h.Packing() == 0 && h.Raw() <= maxLend:
 		return c.lend(f, h, q)
 	}
 	r, contents := newReply(h.Raw(), q.Reuse)

@@ -93,7 +93,7 @@ func (c *Client) cancel(q *Request, err error) bool {
 
 // broken ends a request whose body cannot be read: the peer is told that no more
 // of it will arrive.
-func (c *Client) broken(p *piece, cause error) {
+func (c *Client) broken(p *fragment, cause error) {
 	err := foci.Errorf(foci.Internal, "reading a body to be sent, at byte %d: %w", p.off, cause)
 	w := frame.EncodeError(err)
 	id := p.o.header.Stream
@@ -159,9 +159,9 @@ func (c *conn) lost(why error) error {
 	}
 }
 
-// lendMost is the size in bytes of the largest reply that is delivered directly
+// maxLend is the size in bytes of the largest reply that is delivered directly
 // from the channel's read buffer.
-const lendMost = 4 << 10
+const maxLend = 4 << 10
 
 // lend finishes a request with a short reply whose head points into the
 // channel's read buffer, which [Receiver] allows. Only the body is allocated.

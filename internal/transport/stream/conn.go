@@ -36,7 +36,7 @@ type conn struct {
 	wake      sync.Cond  // wakes the writer
 	idle      bool       // the writer waits
 	retire    bool       // the writer should end, because it was idle for long
-	parked    bool       // the writer has exited; rouse starts a new one
+	parked    bool       // the writer has exited; wakeWriter starts a new one
 	out       []byte     // whole frames to be written
 	outN      int        // number of frames in out
 	spare     []byte     // buffer that replaces out when the writer takes it
@@ -64,7 +64,7 @@ type side interface {
 	// unwanted is called when the rest of a message is thrown away; mu is held.
 	unwanted(id uint32)
 	// broken ends a message whose source has failed.
-	broken(p *piece, cause error)
+	broken(p *fragment, cause error)
 	Close(why error)
 	replier
 }
@@ -120,8 +120,8 @@ func (c *conn) Written() int64 { return c.count.bytesOut.Load() }
 // Done returns a Go channel that is closed when the connection closes.
 func (c *conn) Done() <-chan struct{} { return c.closed }
 
-// rouse wakes the writer; c.mu is held.
-func (c *conn) rouse() {
+// wakeWriter wakes the writer; c.mu is held.
+func (c *conn) wakeWriter() {
 	switch {
 	case c.parked && c.err == nil: // the reader is still running, so it is safe to add a task
 		c.parked = false
@@ -136,7 +136,7 @@ func (c *conn) rouse() {
 func (c *conn) control(h frame.Header, contents []byte) {
 	c.out = frame.Append(c.out, &h, contents, nil)
 	c.outN++
-	c.rouse()
+	c.wakeWriter()
 }
 
 // abort queues the end of a message that has begun; c.mu is held.
@@ -150,7 +150,7 @@ func (c *conn) end(id uint32) {
 	c.load.Store(int32(c.streams.used))
 }
 
-// send queues a message to be sent in pieces; c.mu is held.
+// send queues a message to be sent in fragments; c.mu is held.
 func (c *conn) send(s *stream, o *outgoing) {
 	s.out = o
 	o.update()
@@ -198,9 +198,9 @@ func (c *conn) abandon(b *Body) {
 	}
 }
 
-// mostAhead limits the credit that a channel grants in advance. It allows 640
+// maxAdvanceCredit limits the credit that a channel grants in advance. It allows 640
 // MB/s on a link with a 50 ms round trip.
-const mostAhead = 32 << 20
+const maxAdvanceCredit = 32 << 20
 
 // grantRest grants credit for the entire remainder of a body that is received
 // directly into its destination, so the sender does not wait a round trip per
@@ -214,7 +214,7 @@ func (c *conn) grantRest(b *Body) {
 		return
 	}
 	n := s.left - s.credit
-	if n <= 0 || c.ahead+n > mostAhead {
+	if n <= 0 || c.ahead+n > maxAdvanceCredit {
 		return
 	}
 	c.control(frame.Header{Type: frame.Credit, Body: uint32(n)}, nil)
@@ -261,7 +261,7 @@ func (c *conn) shut(why error) (queued unwritten) {
 	c.streams = table{}
 	c.load.Store(0)
 	queued, c.unwritten = c.unwritten, unwritten{}
-	c.rouse()
+	c.wakeWriter()
 	close(c.closed)
 	return queued
 }

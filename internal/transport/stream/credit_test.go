@@ -42,7 +42,7 @@ func TestCreditComesBack(t *testing.T) {
 		testwait.Until(t, 10*time.Second, "the credit of the "+name+" side", func() error {
 			side.mu.Lock()
 			defer side.mu.Unlock()
-			if side.ahead < 0 || side.ahead > mostAhead {
+			if side.ahead < 0 || side.ahead > maxAdvanceCredit {
 				return fmt.Errorf("%d bytes were granted ahead", side.ahead)
 			}
 			if got, want := side.credit+side.owed-side.ahead, int64(frame.WindowsPer*frame.DefWindow); got != want {

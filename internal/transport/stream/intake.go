@@ -65,7 +65,7 @@ func (in *Incoming) leaveIntake() {
 	shares.mu.Lock()
 	decisions := shares.intake.Leave(nil, latency.Now(), in.ticket)
 	shares.mu.Unlock()
-	carryOut(decisions)
+	applyDecisions(decisions)
 }
 
 // TickIntake serves the queued bodies. It must be called several times within a sender's stall
@@ -74,11 +74,11 @@ func (s *Shares) TickIntake() {
 	s.mu.Lock()
 	decisions := s.intake.Tick(nil, latency.Now(), func(t *share.Ticket) int64 { return t.Ref.(*Body).received.Load() })
 	s.mu.Unlock()
-	carryOut(decisions)
+	applyDecisions(decisions)
 }
 
-// carryOut carries out the decisions of the intake. The caller holds no lock.
-func carryOut(decisions []share.Decision) {
+// applyDecisions carries out the decisions of the intake. The caller holds no lock.
+func applyDecisions(decisions []share.Decision) {
 	for _, d := range decisions {
 		switch b := d.Ticket.Ref.(*Body); d.Verdict {
 		case share.Admit:

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// life holds the results of a channel's pings.
-type life struct {
+// pingStats holds the results of a channel's pings.
+type pingStats struct {
 	asked atomic.Int64 // send time of the oldest unanswered ping, in ns since the channel opened; 0 if none
 	clock atomic.Int64 // the local wall clock at the latest ping
 	rtt   atomic.Int64 // ns, smoothed
@@ -25,8 +25,8 @@ type life struct {
 	trips roundTrips
 }
 
-// repeated is the minimum delay that a TCP retransmission adds to a round trip.
-const repeated = 190 * time.Millisecond
+// retransmitDelay is the minimum delay that a TCP retransmission adds to a round trip.
+const retransmitDelay = 190 * time.Millisecond
 
 // Ping sends a ping.
 func (c *Client) Ping() {
@@ -36,10 +36,10 @@ func (c *Client) Ping() {
 	if c.err != nil {
 		return
 	}
-	c.life.sent.Add(1)
-	c.life.clock.Store(c.cfg.Now())
-	if !c.life.asked.CompareAndSwap(0, now) {
-		c.life.late.Add(1)
+	c.pingStats.sent.Add(1)
+	c.pingStats.clock.Store(c.cfg.Now())
+	if !c.pingStats.asked.CompareAndSwap(0, now) {
+		c.pingStats.late.Add(1)
 	}
 	var b [8]byte
 	binary.LittleEndian.PutUint64(b[:], uint64(now))
@@ -47,42 +47,42 @@ func (c *Client) Ping() {
 }
 
 // Pinging reports whether a ping is not answered yet.
-func (c *Client) Pinging() bool { return c.life.asked.Load() != 0 }
+func (c *Client) Pinging() bool { return c.pingStats.asked.Load() != 0 }
 
 // Pings are the results so far.
 func (c *Client) Pings() path.Pings {
-	return path.Pings{RTT: time.Duration(c.life.rtt.Load()), Sent: c.life.sent.Load(), Late: c.life.late.Load(), Slow: c.life.slow.Load()}
+	return path.Pings{RTT: time.Duration(c.pingStats.rtt.Load()), Sent: c.pingStats.sent.Load(), Late: c.pingStats.late.Load(), Slow: c.pingStats.slow.Load()}
 }
 
 // onPong handles a pong. Unsolicited pongs are ignored.
 func (c *Client) onPong(contents []byte) {
 	asked, clock, known := splitPong(contents)
-	if len(asked) != 8 || c.life.asked.Swap(0) == 0 {
+	if len(asked) != 8 || c.pingStats.asked.Swap(0) == 0 {
 		return
 	}
 	rtt := time.Since(c.born) - time.Duration(binary.LittleEndian.Uint64(asked))
 	if rtt <= 0 {
 		return
 	}
-	c.life.trips.add(rtt)
+	c.pingStats.trips.add(rtt)
 	if c.cfg.Trips != nil {
 		c.cfg.Trips.Observe(Path{c.Peer.Node, c.Peer.Table}, rtt)
 	}
-	least := time.Duration(c.life.least.Load())
+	least := time.Duration(c.pingStats.least.Load())
 	if least == 0 || rtt < least {
-		c.life.least.Store(int64(rtt))
-	} else if rtt-least >= repeated {
-		c.life.slow.Add(1)
+		c.pingStats.least.Store(int64(rtt))
+	} else if rtt-least >= retransmitDelay {
+		c.pingStats.slow.Add(1)
 	}
-	old := time.Duration(c.life.rtt.Load())
+	old := time.Duration(c.pingStats.rtt.Load())
 	if old == 0 {
 		old = rtt
 	}
 	smooth := old + (rtt-old)/8
-	c.life.rtt.Store(int64(smooth))
+	c.pingStats.rtt.Store(int64(smooth))
 	var reading *ClockReading
 	if known {
-		reading = measure(clock, c.life.clock.Load(), c.cfg.Now(), rtt)
+		reading = measure(clock, c.pingStats.clock.Load(), c.cfg.Now(), rtt)
 	}
 	c.owner.Pinged(smooth, reading)
 }

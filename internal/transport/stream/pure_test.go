@@ -126,7 +126,7 @@ func TestNearestToItsEndGoesFirst(t *testing.T) {
 	}
 }
 
-// TestSendQueue: on a slow path pieces of long messages take turns, never go over the
+// TestSendQueue: on a slow path fragments of long messages take turns, never go over the
 // credit of their stream or of the channel, and whole messages go first.
 func TestSendQueue(t *testing.T) {
 	q := sendQueue{credit: 400 << 10, slow: true}

@@ -77,16 +77,16 @@ func (c *conn) onData(f *frame.Reader, h *frame.Header) (last bool, err error) {
 	switch {
 	case err != nil:
 	case b != nil:
-		err = c.onPiece(f, h, b)
+		err = c.onFragment(f, h, b)
 	default:
 		err = c.skip(f, h, true)
 	}
 	return last, err
 }
 
-// onPiece reads a fragment of a long message. It delivers the message once the
+// onFragment reads a fragment of a long message. It delivers the message once the
 // head is complete or the message has failed.
-func (c *conn) onPiece(f *frame.Reader, h *frame.Header, b *Body) error {
+func (c *conn) onFragment(f *frame.Reader, h *frame.Header, b *Body) error {
 	if err := b.receive(f, h); err != nil {
 		return err
 	}
@@ -144,6 +144,6 @@ func (c *conn) onCredit(h *frame.Header) error {
 	if c.sendq.credit > frame.MaxGrant {
 		return foci.Errorf(foci.Protocol, "the peer grants more credit than there may be")
 	}
-	c.rouse()
+	c.wakeWriter()
 	return nil
 }

@@ -38,7 +38,7 @@ func TestStallAndTheRest(t *testing.T) {
 
 // TestProgress is who is to blame for a request that does not move.
 func TestProgress(t *testing.T) {
-	const piece = frame.MaxPiece
+	const fragment = frame.MaxPiece
 	type look struct {
 		left, credit, channel, took int64
 		arriving                    int
@@ -49,9 +49,9 @@ func TestProgress(t *testing.T) {
 		"it stops":               {{100, 9, 9, 1, 1, 0}, {100, 9, 9, 1, 1, 1}, {100, 9, 9, 1, 1, 2}},
 		"it goes on":             {{100, 9, 9, 1, 1, 0}, {100, 9, 9, 1, 1, 1}, {99, 9, 9, 2, 1, 0}, {99, 9, 9, 2, 1, 1}},
 		"no credit":              {{100, 0, 9, 1, 1, 0}, {100, 0, 9, 1, 1, 0}, {100, 9, 0, 1, 1, 0}, {100, 9, 9, 1, 1, 1}},
-		"the turn of others":     {{100, 9, 9, 1, 9, 0}, {100, 9, 9, piece, 9, 0}, {100, 9, 9, 8 * turnEvery * piece, 9, 0}, {100, 9, 9, 17 * turnEvery * piece, 9, 0}},
-		"only others move":       {{100, 9, 9, 1, 2, 0}, {100, 9, 9, 5 * turnEvery * piece, 2, 1}, {100, 9, 9, 9 * turnEvery * piece, 2, 2}},
-		"others stop, too":       {{100, 9, 9, 1, 9, 0}, {100, 9, 9, piece, 9, 0}, {100, 9, 9, piece, 9, 1}},
+		"the turn of others":     {{100, 9, 9, 1, 9, 0}, {100, 9, 9, fragment, 9, 0}, {100, 9, 9, 8 * turnEvery * fragment, 9, 0}, {100, 9, 9, 17 * turnEvery * fragment, 9, 0}},
+		"only others move":       {{100, 9, 9, 1, 2, 0}, {100, 9, 9, 5 * turnEvery * fragment, 2, 1}, {100, 9, 9, 9 * turnEvery * fragment, 2, 2}},
+		"others stop, too":       {{100, 9, 9, 1, 9, 0}, {100, 9, 9, fragment, 9, 0}, {100, 9, 9, fragment, 9, 1}},
 		"one byte now and again": {{100, 9, 9, 1, 1, 0}, {100, 9, 9, 1, 1, 1}, {99, 9, 9, 2, 1, 0}, {99, 9, 9, 2, 1, 1}, {98, 9, 9, 3, 1, 0}},
 	} {
 		var p progress

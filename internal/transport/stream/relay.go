@@ -149,7 +149,7 @@ func (r *relay) answer(reply *Reply) {
 	ch.advance(id, f, r.explain) // it may have ended before pipe was called
 }
 
-// explain returns the error to send to the asker.
+// explain returns the error to send to the requester.
 func (r *relay) explain(err error) error {
 	var answered *frame.PeerError
 	switch {
@@ -166,7 +166,7 @@ func (r *relay) explain(err error) error {
 	return &foci.Error{Kind: foci.Unreachable, Where: r.peer(), Msg: "was lost while a request was relayed to it", Err: err}
 }
 
-// peer names the peer; the asker adds this node's name.
+// peer names the peer; the requester adds this node's name.
 func (r *relay) peer() string { return "node " + r.to.Node().Short() }
 
 func (r *relay) fail(err error) {
@@ -301,7 +301,7 @@ func (q *Request) advance() {
 	if q.out != nil && q.channel.Load() == ch {
 		q.out.update()
 		ch.sendq.add(q.out)
-		ch.rouse()
+		ch.wakeWriter()
 	}
 }
 
@@ -319,12 +319,12 @@ func (s *Server) advance(id uint32, f *feed, explain func(error) error) {
 	if err == nil {
 		o.update()
 		s.sendq.add(o)
-		s.rouse()
+		s.wakeWriter()
 		s.mu.Unlock()
 		return
 	}
 	after := s.drop(o)
-	s.breakOff(o, explain(err))
+	s.abortReply(o, explain(err))
 	s.end(id)
 	s.mu.Unlock()
 	if after != nil {

@@ -97,7 +97,7 @@ func (s *Server) enqueueReply(st *stream, in *Incoming, a *answer, n int64) {
 			},
 		})
 	}
-	s.rouse()
+	s.wakeWriter()
 }
 
 var errCanceledByPeer = foci.Errorf(foci.Canceled, "canceled by the caller")
@@ -112,9 +112,9 @@ func failureOf(w *wire.Error) answer {
 	return answer{flags: frame.FlagError, head: head, size: int64(len(head))}
 }
 
-// breakOff aborts a reply, or replaces it by an error when nothing of it was sent;
+// abortReply aborts a reply, or replaces it by an error when nothing of it was sent;
 // s.mu is held.
-func (s *Server) breakOff(o *outgoing, err error) {
+func (s *Server) abortReply(o *outgoing, err error) {
 	w := frame.EncodeError(err)
 	if o.off == 0 {
 		s.answerError(o.header.Stream, &w)
@@ -188,9 +188,9 @@ func (s *Server) exchange(in *Incoming, a *answer) (n int64, over bool) {
 	return n, shares.replies.Over(s.account.replies)
 }
 
-// overdue charges n bytes of reply memory regardless of the limits, and reports
+// chargeReply charges n bytes of reply memory regardless of the limits, and reports
 // whether the peer has used up its share.
-func (s *Server) overdue(n int64) bool {
+func (s *Server) chargeReply(n int64) bool {
 	shares := s.cfg.Shares
 	shares.mu.Lock()
 	defer shares.mu.Unlock()

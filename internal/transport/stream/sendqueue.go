@@ -61,8 +61,8 @@ func (o *outgoing) room() int64 {
 	return frame.MaxPiece
 }
 
-// piece is the part of a message that one frame carries.
-type piece struct {
+// fragment is the part of a message that one frame carries.
+type fragment struct {
 	o    *outgoing
 	off  int64
 	n    int
@@ -75,11 +75,11 @@ type piece struct {
 // bytes left. With equal shares, all bodies would occupy the peer's memory at
 // once and all would finish late.
 type sendQueue struct {
-	short  queue[*outgoing]
-	long   queue[*outgoing] // long messages that have stream credit
-	credit int64            // of the channel
-	pieces uint8            // fragments sent since the last round-robin turn
-	slow   bool             // the path is slow, so long messages are sent round-robin
+	short     queue[*outgoing]
+	long      queue[*outgoing] // long messages that have stream credit
+	credit    int64            // of the channel
+	fragments uint8            // fragments sent since the last round-robin turn
+	slow      bool             // the path is slow, so long messages are sent round-robin
 }
 
 // turnEvery is the interval, in fragments, at which the longest-waiting message
@@ -105,13 +105,13 @@ func (s *sendQueue) grant(o *outgoing, n int64) {
 	s.add(o)
 }
 
-// ready reports whether next would give a piece.
+// ready reports whether next would give a fragment.
 func (s *sendQueue) ready() bool {
 	return s.short.len() > 0 || s.credit > 0 && s.long.len() > 0
 }
 
-// next takes the next piece; false when none may be sent now.
-func (s *sendQueue) next() (piece, bool) {
+// next takes the next fragment; false when none may be sent now.
+func (s *sendQueue) next() (fragment, bool) {
 	for s.short.len() > 0 {
 		o := s.short.pop()
 		o.queued = false
@@ -139,13 +139,13 @@ func (s *sendQueue) next() (piece, bool) {
 		s.add(o)
 		return p, true
 	}
-	return piece{}, false
+	return fragment{}, false
 }
 
 // longNext takes a long message out of its queue.
 func (s *sendQueue) longNext() *outgoing {
-	if s.pieces++; s.slow || s.pieces >= turnEvery {
-		s.pieces = 0
+	if s.fragments++; s.slow || s.fragments >= turnEvery {
+		s.fragments = 0
 		return s.long.pop()
 	}
 	waiting := s.long.items[s.long.at:]
@@ -165,8 +165,8 @@ func (s *sendQueue) trim() {
 	}
 }
 
-func (s *sendQueue) take(o *outgoing, n int) piece {
-	p := piece{o: o, off: o.off, n: n}
+func (s *sendQueue) take(o *outgoing, n int) fragment {
+	p := fragment{o: o, off: o.off, n: n}
 	o.off += int64(n)
 	o.busy++
 	p.last = o.off == o.size
@@ -175,7 +175,7 @@ func (s *sendQueue) take(o *outgoing, n int) piece {
 
 // parts returns the fragment's bytes of the head and of the body. A body from a
 // Source is read into scratch, which must be large enough for the fragment.
-func (p *piece) parts(scratch []byte) (head, body []byte, err error) {
+func (p *fragment) parts(scratch []byte) (head, body []byte, err error) {
 	o, off, n := p.o, p.off, int64(p.n)
 	if hl := int64(len(o.head)); off < hl {
 		k := min(n, hl-off)
@@ -204,8 +204,8 @@ type summer interface {
 	Sum() (sum uint32, known bool)
 }
 
-// sum is the checksum of a piece, whose parts are given.
-func (p *piece) sum(head, body []byte) uint32 {
+// sum is the checksum of a fragment, whose parts are given.
+func (p *fragment) sum(head, body []byte) uint32 {
 	if s, is := p.o.source.(summer); is && len(head) == 0 {
 		if sum, known := s.Sum(); known {
 			return sum
@@ -222,8 +222,8 @@ func isBlock(at, n, size int64) bool {
 	return n > 0 && at%frame.MaxPiece == 0 && n == min(frame.MaxPiece, size-at)
 }
 
-// frame is the header of the frame that carries a piece, without Size and Sum.
-func (p *piece) frame() frame.Header {
+// frame is the header of the frame that carries a fragment, without Size and Sum.
+func (p *fragment) frame() frame.Header {
 	h := frame.Header{Type: frame.Data, Stream: p.o.header.Stream}
 	if p.off == 0 {
 		h = p.o.header

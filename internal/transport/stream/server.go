@@ -123,7 +123,7 @@ func (s *Server) onRequest(f *frame.Reader, h *frame.Header) error {
 		in.Fail(lacks)
 		return s.skip(f, h, !whole)
 	case !whole:
-		return s.onPiece(f, h, b)
+		return s.onFragment(f, h, b)
 	}
 	in.buf = buffer.New(h.Raw())
 	damaged, err := f.Contents(h, in.buf.B)
@@ -203,7 +203,7 @@ func (s *Server) onCancel(h *frame.Header) {
 		hangUp = in.cancelRelay.Load()
 	} else {
 		after = s.drop(st.out)
-		s.breakOff(st.out, errCanceledByPeer)
+		s.abortReply(st.out, errCanceledByPeer)
 		s.end(h.Stream)
 	}
 	s.mu.Unlock()
@@ -229,7 +229,7 @@ func (s *Server) onPing(contents []byte) error {
 		return err
 	}
 	s.unwritten.own += n
-	if s.overdue(n) && len(s.out) > clogged {
+	if s.chargeReply(n) && len(s.out) > clogged {
 		s.clogged.Store(true)
 	}
 	return nil
@@ -257,7 +257,7 @@ func (s *Server) emptied() {
 // finished reports whether the last reply after GoAway has been written.
 func (s *Server) finished() bool { return s.drain && s.streams.used == 0 }
 
-// last ends a stream: the peer may use its slot again once it has the last piece
+// last ends a stream: the peer may use its slot again once it has the last fragment
 // of the reply.
 func (s *Server) last(id uint32) { s.end(id) }
 
@@ -266,7 +266,7 @@ func (s *Server) unwanted(uint32) {}
 // broken ends a reply whose body cannot be read. It aborts the reply, or sends
 // an error instead if nothing was sent yet. The error keeps the cause's kind,
 // because a record may turn out to be corrupt partway through.
-func (s *Server) broken(p *piece, cause error) {
+func (s *Server) broken(p *fragment, cause error) {
 	w := frame.EncodeError(foci.Errorf(foci.KindOf(cause), "reading a body to be sent, at byte %d: %w", p.off, cause))
 	id := p.o.header.Stream
 	s.mu.Lock()

@@ -202,7 +202,7 @@ func (s *Shares) release(ch *Server, in *Incoming) {
 // reply) from the relaying peer to the original requester. The handler must
 // call it before anything can answer the request. On error the request is
 // charged to nobody, and the handler must fail it with that error.
-func (in *Incoming) Rebill(asker share.Who) error {
+func (in *Incoming) Rebill(requester share.Who) error {
 	ch := in.ch
 	if ch == nil { // a request of this process's own stays its own
 		return nil
@@ -214,8 +214,8 @@ func (in *Incoming) Rebill(asker share.Who) error {
 		return nil
 	}
 	a := &account{
-		requests: s.requests.Join(asker), bytes: s.bytes.Join(asker), replies: s.replies.Join(asker),
-		vital: asker.Member && vital(in.Class),
+		requests: s.requests.Join(requester), bytes: s.bytes.Join(requester), replies: s.replies.Join(requester),
+		vital: requester.Member && vital(in.Class),
 	}
 	s.give(in.account, in.held)
 	if why, ok := s.charge(a, in.held); !ok {

@@ -75,8 +75,8 @@ func (c *conn) Stats() Stats {
 // Stats is a snapshot.
 func (c *Client) Stats() Stats {
 	s := c.conn.Stats()
-	s.RTT = time.Duration(c.life.rtt.Load())
-	s.RTTp50, s.RTTp99 = c.life.trips.quantiles()
+	s.RTT = time.Duration(c.pingStats.rtt.Load())
+	s.RTTp50, s.RTTp99 = c.pingStats.trips.quantiles()
 	return s
 }
 

@@ -29,7 +29,7 @@ func TestCloseOverTLS(t *testing.T) {
 	ch := serve(t, config(t), client)
 	ch.mu.Lock()
 	ch.out = make([]byte, 32<<20) // more than the system takes in
-	ch.rouse()
+	ch.wakeWriter()
 	ch.mu.Unlock()
 	for held := 0; held < 100; held++ { // it writes all that it can
 		if time.Sleep(5 * time.Millisecond); !under.busy.Load() {

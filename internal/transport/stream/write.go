@@ -11,26 +11,26 @@ import (
 )
 
 const (
-	flushPieces = 4         // maximum fragments per write
-	keepOut     = 512 << 10 // most memory that a queue keeps between two writes
+	flushFragments = 4         // maximum fragments per write
+	keepOut        = 512 << 10 // most memory that a queue keeps between two writes
 )
 
 // writer is the state of the goroutine that writes a channel.
 type writer struct {
-	ch       *conn
-	out      []byte    // the queue that is being written
-	counts   unwritten // memory charged for the replies in out
-	pieces   []piece
-	headers  []byte
-	slices   net.Buffers
-	frames   frame.Writer
-	scratch  [flushPieces]*buffer.Buffer // for bodies that are read from a source
-	packed   [flushPieces]*buffer.Buffer // compressed pieces
-	extra    int                         // fragments beyond the first for which memory is reserved
-	dull     int                         // consecutive bodies that did not compress
-	deadline time.Time
-	slow     bool // the last write of fragments took longer than slowWrite
-	retired  bool // exiting because the channel is idle
+	ch             *conn
+	out            []byte    // the queue that is being written
+	counts         unwritten // memory charged for the replies in out
+	fragments      []fragment
+	headers        []byte
+	slices         net.Buffers
+	frames         frame.Writer
+	scratch        [flushFragments]*buffer.Buffer // for bodies that are read from a source
+	packed         [flushFragments]*buffer.Buffer // compressed fragments
+	extra          int                            // fragments beyond the first for which memory is reserved
+	incompressible int                            // consecutive bodies that did not compress
+	deadline       time.Time
+	slow           bool // the last write of fragments took longer than slowWrite
+	retired        bool // exiting because the channel is idle
 }
 
 // write writes what is queued until the channel is closed.
@@ -82,8 +82,8 @@ func (w *writer) next() bool {
 	w.out, ch.out, ch.outN, ch.spare = ch.out, ch.spare[:0], 0, nil
 	w.counts, ch.unwritten = ch.unwritten, unwritten{}
 	ch.side.emptied()
-	w.pieces, ch.sendq.slow = w.pieces[:0], w.slow
-	for len(w.pieces) < w.most() && w.roomy(len(w.pieces)) {
+	w.fragments, ch.sendq.slow = w.fragments[:0], w.slow
+	for len(w.fragments) < w.most() && w.reserveFragment(len(w.fragments)) {
 		p, ok := ch.sendq.next()
 		if !ok {
 			break
@@ -91,7 +91,7 @@ func (w *writer) next() bool {
 		if p.last {
 			ch.side.last(p.o.header.Stream)
 		}
-		w.pieces = append(w.pieces, p)
+		w.fragments = append(w.fragments, p)
 	}
 	return true
 }
@@ -102,12 +102,12 @@ func (w *writer) most() int {
 	if w.slow {
 		return 1
 	}
-	return flushPieces
+	return flushFragments
 }
 
-// roomy reports whether there is memory for fragment i. The first fragment is
+// reserveFragment reports whether there is memory for fragment i. The first fragment is
 // charged with its message. Further fragments must fit in the peer's share.
-func (w *writer) roomy(i int) bool {
+func (w *writer) reserveFragment(i int) bool {
 	switch {
 	case i < 1+w.extra || w.ch.sendq.long.len() == 0:
 		return true
@@ -135,7 +135,7 @@ func (w *writer) rest() {
 	}
 }
 
-// flush writes the queue and the pieces with one call, if it can.
+// flush writes the queue and the fragments with one call, if it can.
 func (w *writer) flush() error {
 	ch := w.ch
 	now := time.Now()
@@ -143,17 +143,17 @@ func (w *writer) flush() error {
 		w.deadline = now.Add(ch.cfg.WriteTimeout)
 		_ = ch.Conn.SetWriteDeadline(w.deadline) // fails only on a closed connection, which the write reports
 	}
-	if len(w.pieces) == 0 {
+	if len(w.fragments) == 0 {
 		return w.frames.Write(w.out)
 	}
 	w.headers, w.slices = w.headers[:0], w.slices[:0]
 	if cap(w.headers) == 0 {
-		w.headers = make([]byte, 0, flushPieces*frame.HeaderSize)
+		w.headers = make([]byte, 0, flushFragments*frame.HeaderSize)
 	}
 	if len(w.out) > 0 {
 		w.slices = append(w.slices, w.out)
 	}
-	for i := range w.pieces {
+	for i := range w.fragments {
 		w.add(i)
 	}
 	defer func() {
@@ -165,7 +165,7 @@ func (w *writer) flush() error {
 
 // add appends the header and payload of fragment i to w.slices.
 func (w *writer) add(i int) {
-	p := &w.pieces[i]
+	p := &w.fragments[i]
 	var scratch []byte
 	if p.o.source != nil {
 		if w.scratch[i] == nil {
@@ -211,11 +211,11 @@ func (w *writer) settle() {
 	w.ch.side.unread(w.counts)
 	w.counts = unwritten{}
 	var after []func()
-	if len(w.pieces) == 0 {
+	if len(w.fragments) == 0 {
 		return
 	}
 	ch.mu.Lock()
-	for _, p := range w.pieces {
+	for _, p := range w.fragments {
 		o := p.o
 		o.busy--
 		if p.paid {
@@ -229,15 +229,15 @@ func (w *writer) settle() {
 			o.after = nil
 		}
 	}
-	clear(w.pieces)
+	clear(w.fragments)
 	ch.mu.Unlock()
 	for _, f := range after {
 		f()
 	}
 }
 
-// unsent returns the credit of a piece that is not going to be written.
-func (c *conn) unsent(p *piece) {
+// unsent returns the credit of a fragment that is not going to be written.
+func (c *conn) unsent(p *fragment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p.paid {
@@ -249,10 +249,10 @@ const (
 	packLeast = 4 << 10 // shorter bodies are never compressed
 	packFirst = 4 << 10 // body bytes in the uncompressed first frame of a long message
 
-	// After packDull consecutive bodies fail to compress, only one body in
+	// After packGiveUp consecutive bodies fail to compress, only one body in
 	// packAgain is tried, because the traffic is probably compressed already.
-	packDull  = 4
-	packAgain = 16
+	packGiveUp = 4
+	packAgain  = 16
 )
 
 // packs reports whether a body of n bytes may be sent compressed.
@@ -261,15 +261,15 @@ func (c *conn) packs(n int64) bool { return c.Packing != 0 && n > packLeast }
 // shrink compresses fragment i, or returns nil if that does not pay. The result
 // is valid until fragment i of the next write.
 func (w *writer) shrink(i int, h *frame.Header, head, body []byte) []byte {
-	p := &w.pieces[i]
+	p := &w.fragments[i]
 	o, n := p.o, len(head)+len(body)
 	first := p.off == 0
 	switch {
 	case !o.pack || n < packLeast || n > frame.MaxFrame || first && !p.last || !first && len(head) > 0:
 		return nil
-	case first && w.dull >= packDull:
-		w.dull++
-		if w.dull%packAgain > 0 {
+	case first && w.incompressible >= packGiveUp:
+		w.incompressible++
+		if w.incompressible%packAgain > 0 {
 			return nil
 		}
 	}
@@ -285,10 +285,10 @@ func (w *writer) shrink(i int, h *frame.Header, head, body []byte) []byte {
 	out := frame.Compress(w.ch.Packing, w.packed[i].B[:n], src)
 	if out == nil {
 		o.pack = false
-		w.dull++
+		w.incompressible++
 		return nil
 	}
-	w.dull = 0
+	w.incompressible = 0
 	h.Flags |= uint8(w.ch.Packing)
 	if h.Type == frame.Data {
 		h.Body = uint32(n)
