@@ -14,7 +14,7 @@ var sizes = [...]int{1 << 10, 4 << 10, 8 << 10, 16 << 10, 64 << 10, 80 << 10, 27
 // firstLong is the first class with a free list.
 const firstLong = 4
 
-// pools are those of the short classes.
+// pools holds the free buffers of the small size classes.
 var pools [firstLong]sync.Pool
 
 // Buffer is reusable memory. B is the part in use.

@@ -31,7 +31,7 @@ type sample struct {
 type trigger struct {
 	last  sample
 	quiet int       // consecutive idle samples
-	after uint64    // what was held after the last collection
+	after uint64    // bytes held after the last collection
 	rest  time.Time // earliest time of the next collection
 }
 

@@ -25,7 +25,7 @@ func (q *Buckets) Decode(r *codec.Reader) {
 	q.After = r.String(foci.MaxBucketLen)
 }
 
-// About is zero: the names are those of a backend.
+// About returns zero, because the request addresses a whole backend.
 func (q *Buckets) About() foci.ID { return foci.ID{} }
 
 // BucketsReply answers Buckets.

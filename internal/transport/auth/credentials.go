@@ -105,8 +105,8 @@ func (c *Credentials) Keys() *Keys {
 	return c.keys
 }
 
-// Certificates are those of TLS: nil without credentials, and for a cluster key
-// before [Credentials.For].
+// Certificates returns the TLS certificates. It returns nil if c is nil, or if
+// c has only cluster keys and [Credentials.For] has not bound it.
 func (c *Credentials) Certificates() *Certificates {
 	if c == nil {
 		return nil

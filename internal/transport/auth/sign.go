@@ -61,7 +61,7 @@ func (c *Certificates) VerifyMember(certDER, msg, sig []byte, now time.Time) (fo
 	return name.Node, nil
 }
 
-// signed reports whether a signature of a message is that of a key.
+// signed reports whether sig is key's signature of msg.
 func signed(key crypto.PublicKey, msg, sig []byte) bool {
 	switch k := key.(type) {
 	case ed25519.PublicKey:

@@ -18,9 +18,10 @@ type Arrival struct {
 	welcome Welcome
 }
 
-// Accept runs the listening side of a handshake, up to the answer to hello: TLS if
-// this process has a certificate, then hello. table is that of the listener. When it
-// fails it has sent the reason to the peer.
+// Accept runs the listening side of a handshake: TLS, if configured, and then
+// the hello. table is the listener's route table. If Accept rejects the peer's
+// hello or certificate, it sends the reason to the peer. Otherwise the caller
+// must answer through the returned Arrival.
 func (e *Endpoint) Accept(bare net.Conn, table foci.Table) (*Arrival, error) {
 	conn, shown, err := e.acceptTLS(bare)
 	if err != nil {

@@ -19,7 +19,7 @@ type selves struct {
 	out map[[NonceSize]byte]bool // guarded by mu; true: received
 }
 
-// begin draws a nonce for a hello.
+// begin generates and registers a nonce for a hello.
 func (s *selves) begin() (nonce [NonceSize]byte) {
 	_, _ = rand.Read(nonce[:]) // never fails
 	s.mu.Lock()

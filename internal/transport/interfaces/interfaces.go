@@ -1,7 +1,7 @@
-// Package interfaces tells whether this host has an IP address, and when that may have
-// changed: an interface was added, removed, or set up or down.
+// Package interfaces reports whether this host has an IP address, and watches
+// for network interfaces being added, removed, or brought up or down.
 //
-// It owns no state. [Watch] runs on the goroutine of its caller.
+// The package has no state. [Watch] runs on its caller's goroutine.
 package interfaces
 
 import (

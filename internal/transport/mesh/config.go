@@ -59,8 +59,8 @@ type Config struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// Listener is one address to bind and the route table of the peers that dial it.
-// What is advertised to others is not part of the mesh.
+// Listener is an address to bind, and the route table of the peers that dial
+// it. The mesh does not advertise addresses.
 type Listener struct {
 	Addr  string // host:port
 	Table foci.Table

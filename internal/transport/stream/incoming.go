@@ -148,7 +148,7 @@ func (in *Incoming) Lend(n int) []byte {
 	return in.lent.B
 }
 
-// free gives back the memory of the request, and what was lent for its answer.
+// free releases the request's buffers and the buffer from Lend.
 func (in *Incoming) free() {
 	in.buf.Free()
 	in.collect.Swap(nil).Free()

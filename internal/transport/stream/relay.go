@@ -77,8 +77,8 @@ func (r *relay) window(size int64) int64 {
 	return min(size, int64(r.in.ch.cfg.Window))
 }
 
-// more sends what has arrived of the request, or cancels it when no more will
-// arrive.
+// more forwards the newly arrived bytes of the request, or cancels the request
+// if its body has failed.
 func (r *relay) more() {
 	if r.in.canceled.Load() || r.bodyError() != nil {
 		r.q.Cancel()
@@ -175,7 +175,8 @@ func (r *relay) fail(err error) {
 	r.in.FailWith(&w)
 }
 
-// end counts a relay that is over, once, and gives back what it held.
+// end records the relay's outcome and releases its reservations. Later calls do
+// nothing.
 func (r *relay) end(bytes int64, err error) {
 	if !r.shares.endRelay(r) {
 		return
@@ -216,7 +217,8 @@ func (s *Shares) growRelay(r *relay, more int64) bool {
 	return true
 }
 
-// endRelay gives back what a relay held. It reports whether that was the first call.
+// endRelay releases a relay's reservations, and reports whether this was the
+// first call.
 func (s *Shares) endRelay(r *relay) bool {
 	a := r.in.ch.account
 	s.mu.Lock()
@@ -238,7 +240,7 @@ type feed struct {
 	onEnd func() // called when the message is sent or dropped; may be nil
 }
 
-// Size is that of the whole body.
+// Size returns the length of the complete body.
 func (f *feed) Size() int64 { return f.body.size }
 
 // ReadAt takes the next bytes, which must have arrived; it never waits.
@@ -290,7 +292,7 @@ func (o *outgoing) update() {
 	}
 }
 
-// advance sends what has arrived of the body of a relayed request.
+// advance forwards the newly arrived bytes of a relayed request.
 func (q *Request) advance() {
 	ch := q.channel.Load()
 	if ch == nil {
@@ -305,8 +307,8 @@ func (q *Request) advance() {
 	}
 }
 
-// advance sends what has arrived of the body of a relayed reply, and ends the reply
-// when no more will arrive; explain makes the error that its receiver gets.
+// advance forwards the newly arrived bytes of a relayed reply, or aborts the
+// reply if its body has failed. explain builds the error for the requester.
 func (s *Server) advance(id uint32, f *feed, explain func(error) error) {
 	s.mu.Lock()
 	st := s.streams.get(id)

@@ -222,7 +222,7 @@ func (q *Request) done(r *Reply, err error) {
 	q.Done(r, err)
 }
 
-// uncount gives back, once, what Begin took.
+// uncount releases the quota that Begin charged. Later calls do nothing.
 func (q *Request) uncount() {
 	if u := q.quota.Swap(nil); u != nil {
 		u.give(q.Class, q.size)

@@ -158,7 +158,7 @@ func (s *sendQueue) longNext() *outgoing {
 	return s.long.remove(nearest)
 }
 
-// trim gives back the memory of queues in which nothing waits.
+// trim frees the queues' memory if they are empty.
 func (s *sendQueue) trim() {
 	if s.short.len() == 0 && s.long.len() == 0 {
 		s.short, s.long = queue[*outgoing]{}, queue[*outgoing]{}
