@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// admit accepts or refuses one item, in log order; an accepted one joins the batch.
+// admit validates one item in log order, and either adds it to the batch or answers its caller.
 func (c *committer) admit(batch *commitBatch, it *item) {
 	switch {
 	case it.erase:
@@ -65,18 +65,19 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	}
 	loc := c.log.Append(it.record())
 	if err := c.plan.add(batch.rows, o, r, after, placed{Placed: index.Placed{Entry: r.Entry, Loc: loc}, batch: batch}, &batch.totals); err != nil {
-		// Rows are put together in memory: only a bug comes here, and the
-		// record is in the batch already.
+		// Rows are built in memory, so only a bug can cause an error. The record is already in
+		// the batch and cannot be taken out.
 		panic(err)
 	}
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// judge returns why a record is refused that the log does not have. vote is of its object.
+// validate returns an error if a new record must be rejected. vote is the current state of the
+// record's object.
 func (c *committer) judge(s *wire.Store, vote *record.Vote) error {
 	c.b.evidence(s)
 	err := object.Admit(s, vote.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
-	if err == nil { // a replay does not ask: compaction has moved bases behind appends
+	if err == nil { // replay skips this check, because compaction can move a base behind its appends
 		err = object.Fits(vote, &s.Record.Entry)
 	}
 	if err == nil {
@@ -88,11 +89,11 @@ func (c *committer) judge(s *wire.Store, vote *record.Vote) error {
 	return err
 }
 
-// open is the object of an item, or nil if the index cannot be read and the item was
-// refused. [plan.close] follows it.
+// open returns the pending state of the item's object. The caller must call [plan.close]
+// afterwards. If the index cannot be read, open fails the item and returns nil.
 func (c *committer) open(it *item, id *foci.ID) *onWay {
 	if it.seen.batch < c.gone {
-		it.seen.known = false // what it says may be outdated
+		it.seen.known = false // the cached row may be stale
 	}
 	o, err := c.plan.open(id, &it.seen)
 	if err != nil {
@@ -102,8 +103,8 @@ func (c *committer) open(it *item, id *foci.ID) *onWay {
 	return o
 }
 
-// relocate adds the copy of a record to the batch, or drops a record, if the object's
-// log still has it at the old place. Otherwise there is nothing to be done.
+// relocate adds a compaction copy or drop to the batch. It does nothing if the record is no
+// longer at the location where compaction found it.
 func (c *committer) relocate(batch *commitBatch, it *item) {
 	r := &it.rec.Record
 	o := c.open(it, &r.ID)
@@ -113,7 +114,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 	defer c.plan.close(&r.ID, o)
 	at, found := placed{Placed: index.Placed{Entry: r.Entry, Loc: it.from}}, true
 	var err error
-	// If nothing of the object is on its way, the index is as compaction has seen it.
+	// If the object has no pending records, compaction's view of the index is still current.
 	if !it.seen.known || len(o.entries) > 0 {
 		at, found, err = c.plan.find(o, &r.ID, r.Version)
 	}
@@ -122,7 +123,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		return
 	}
 	if !found || at.Loc != it.from {
-		c.repeat(it, at.batch) // readers must find the other place before the segment goes
+		c.repeat(it, at.batch) // the new location must be visible before the segment is removed
 		return
 	}
 	if it.drop {
@@ -138,7 +139,8 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// repeat answers for a record that is stored already, or will be with its batch.
+// repeat reports a duplicate to the item's caller. If the original is in a pending batch, the
+// caller waits for that batch.
 func (c *committer) repeat(it *item, batch *commitBatch) {
 	if batch != nil {
 		waits, err := batch.share(it)
@@ -159,7 +161,8 @@ func (c *committer) refuse(it *item, err error) {
 	it.done(false, err)
 }
 
-// admitControl adds an epoch or a watermark, unless it changes nothing, or a hint.
+// admitControl adds an epoch, watermark or hint record to the batch. An epoch that the log
+// already has is not written again.
 func (c *committer) admitControl(batch *commitBatch, it *item) {
 	switch it.rec.Kind {
 	case segment.Epoch:

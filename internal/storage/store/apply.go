@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// enter makes one batch visible. It never returns when the index fails in the
-// middle, and waits while the disk is full.
+// enter applies a batch to the index, which makes it visible. It blocks while the disk is full,
+// and may never return if the index fails during the call.
 func (b *Backend) enter(batch *commitBatch) error {
 	t := b.totals.load()
 	t.Add(batch.totals)
@@ -26,13 +26,13 @@ func (b *Backend) enter(batch *commitBatch) error {
 	b.visibleBytes.Store(uint64(batch.end.Offset))
 	end := batch.end
 	b.reached.Store(&end)
-	f := batch.watermarks // the batch will be used again
+	f := batch.watermarks // copied because the batch is reused
 	b.watermarks.Store(&f)
 	b.epoch.Store(uint64(batch.epoch))
 	return nil
 }
 
-// settle ends a batch.
+// settle answers the callers of a batch. An index error makes the backend read-only.
 func (b *Backend) settle(batch *commitBatch, err error) {
 	if err != nil {
 		err = b.stop(&foci.Error{
@@ -43,8 +43,8 @@ func (b *Backend) settle(batch *commitBatch, err error) {
 	b.answer(batch, err)
 }
 
-// answer calls back all callers of the batch, once. A caller that repeats one of its
-// records gets the same result, marked as a duplicate once the batch is visible.
+// answer runs the callbacks of the batch, at most once. Callers that sent a duplicate of one of
+// its records get the same result, with dup set on success.
 func (b *Backend) answer(batch *commitBatch, err error) {
 	batch.mu.Lock()
 	first := !batch.finished

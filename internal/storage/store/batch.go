@@ -12,25 +12,26 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// commitBatch is what one fsync commits. While one enters the index the next is
-// written and fsynced; a few more are remembered.
+// commitBatch is the set of records that one fsync commits. One batch is applied to the index
+// while the next is written. The committer also retains the last few applied batches; see
+// rememberedBatches.
 type commitBatch struct {
 	number     uint64
-	items      []item    // admitted
-	ids        []foci.ID // of the admitted records, which are their callers' again once done
+	items      []item    // the items that were admitted
+	ids        []foci.ID // copied from the admitted records, whose memory returns to the callers
 	taken      []item
 	end        segment.Pos
 	rows       *index.Rows
 	totals     index.Totals
-	live       []segmentLive    // that the batch changes
-	changes    []digest.Change  // of the sums
-	erases     bool             // objects are erased
-	forgets    bool             // of these, some are not tombstones that the watermark tells of
+	live       []segmentLive    // new live counts of the segments that the batch changes
+	changes    []digest.Change  // changes to the digest sums
+	erases     bool             // the batch erases objects
+	forgets    bool             // an erased object is not a tombstone covered by the watermark
 	watermarks index.Watermarks // after the batch
 	epoch      foci.Epoch
 
-	before  <-chan struct{} // closed: the batch before has entered, or never will
-	entered chan struct{}   // closed: so has this one
+	before  <-chan struct{} // closed when the previous batch has been applied or has failed
+	entered chan struct{}   // closed when this batch has been applied or has failed
 
 	mu       sync.Mutex // guards the fields below
 	finished bool
@@ -38,8 +39,8 @@ type commitBatch struct {
 	again    []item // duplicates of records of this batch: they share its outcome
 }
 
-// share makes the item wait for the batch; if the batch has ended it returns the
-// outcome.
+// share makes the item wait for the batch. If the batch has already finished, share returns its
+// result instead.
 func (batch *commitBatch) share(it *item) (waits bool, err error) {
 	batch.mu.Lock()
 	defer batch.mu.Unlock()
@@ -56,8 +57,8 @@ func (batch *commitBatch) answered() bool {
 	return batch.finished
 }
 
-// claim ends the batch with err and returns copies of its items, whose callers are to
-// be answered; none if that was done before. The batch may be reused.
+// claim finishes the batch with err and returns copies of the items whose callers still need an
+// answer. The copies stay valid when the batch is reused.
 func (batch *commitBatch) claim(err error) []item {
 	batch.mu.Lock()
 	defer batch.mu.Unlock()
@@ -76,9 +77,9 @@ func (batch *commitBatch) release() {
 	batch.items, batch.taken, batch.again = batch.items[:0], batch.taken[:0], batch.again[:0]
 }
 
-// pace waits for the last batch's callers to be answered, unless as many
-// others wait already. Callers that send one record after the other would
-// else fall into two halves that take turns, at half the records per fsync.
+// pace waits until the callers of the previous batch have been answered, unless at least as
+// many records are already queued. Without this wait, sequential writers split into two
+// alternating groups, which halves the records per fsync.
 func (c *committer) pace() {
 	for c.moving() > 0 && c.b.queue.ready() < c.last {
 		c.reclaim(<-c.back)
@@ -96,7 +97,8 @@ func (c *committer) pace() {
 // maxYields bounds how long a batch is held back while it grows.
 const maxYields = 64
 
-// moving is how many batches have not come back from the index.
+// moving returns the number of batches that are waiting for the index or have not been
+// reclaimed.
 func (c *committer) moving() int { return movingBatches - 1 - len(c.free) }
 
 // idle returns a batch that can be filled.
@@ -109,7 +111,7 @@ func (c *committer) idle() *commitBatch {
 	return batch
 }
 
-// settle takes back the batches that have entered the index.
+// settle reclaims the batches that have been applied to the index, without blocking.
 func (c *committer) settle() {
 	for {
 		select {
@@ -121,14 +123,14 @@ func (c *committer) settle() {
 	}
 }
 
-// drain waits until all batches but the one in hand have entered the index.
+// drain waits until all batches except the current one have been applied to the index.
 func (c *committer) drain() {
 	for c.moving() > 0 {
 		c.reclaim(<-c.back)
 	}
 }
 
-// reclaim remembers a batch that has entered the index, in place of the oldest.
+// reclaim retains an applied batch and recycles the oldest retained batch.
 func (c *committer) reclaim(batch *commitBatch) {
 	invariant.Check(len(c.past) == 0 || c.past[len(c.past)-1].number < batch.number, "batches come back in the order of the log")
 	batch.release()

@@ -7,21 +7,21 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 )
 
-// Buckets is what a layout says of buckets that a backend must know.
+// Buckets provides the per-bucket settings of a layout that a backend needs.
 type Buckets interface {
 	// AsOf is the epoch of the layout.
 	AsOf() foci.Epoch
-	// SetOf is a number for the set of groups on which a bucket is; 0: the default ones.
+	// SetOf returns the number of the set of groups that stores a bucket. Set 0 is the default.
 	SetOf(bucket string) uint32
-	// Sets are the numbers of all sets but 0.
+	// Sets returns the numbers of all sets except 0.
 	Sets() []uint32
-	// Retentions are those of buckets that have their own, in place of HistoryVersions and
-	// HistoryAge. A bucket never gets another one while it has objects. The backend does not
-	// change the map.
+	// Retentions returns the per-bucket overrides of HistoryVersions and HistoryAge. A bucket's
+	// retention never changes while the bucket has objects. The backend does not modify the
+	// map.
 	Retentions() map[string]compaction.Retention
 }
 
-// alike is buckets of which none differs from another.
+// defaultBuckets is a Buckets in which every bucket has the default settings.
 type alike struct{}
 
 func (alike) AsOf() foci.Epoch                            { return math.MaxUint64 }
@@ -31,7 +31,8 @@ func (alike) Retentions() map[string]compaction.Retention { return nil }
 
 func (b *Backend) setOf(bucket string) uint32 { return b.opts.Buckets().SetOf(bucket) }
 
-// TrackSets has sums of all sets of groups kept, after the layout has changed.
+// TrackSets starts maintaining digest sums for every set of groups. Call it after a layout
+// change.
 func (b *Backend) TrackSets() {
 	if b.notReady == nil {
 		b.sums.Track(b.opts.Buckets().Sets())

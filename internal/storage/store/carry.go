@@ -13,7 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// carryControl has the control records of the segment that still count written again.
+// carryControl carries the segment's control records: it rewrites those that are still needed
+// (hints, the epoch and watermarks) at the end of the log.
 func (w *sweep) carryControl() error {
 	if !w.control {
 		return nil
@@ -36,11 +37,10 @@ func (w *sweep) carryControl() error {
 
 func hintOf(r *segment.Record) Hint { return Hint{Group: groupOf(r), ID: r.ID} }
 
-// maxHintsSeen bounds the hints of a segment that are remembered, so that each is
-// carried about once.
+// maxHintsSeen bounds the set that a sweep uses to avoid carrying the same hint twice.
 const maxHintsSeen = 1 << 14
 
-// first reports whether the hint of a record was not seen before in the segment.
+// first reports whether this is the first record of its hint in the segment.
 func (w *sweep) first(h *segment.Head) bool {
 	k := hintOf(&h.Record)
 	if w.hints[k] {
@@ -53,9 +53,9 @@ func (w *sweep) first(h *segment.Head) bool {
 	return true
 }
 
-// carries returns how many bytes a control record takes when it is carried: else a
-// segment full of them would be all garbage, and so would be its copy. Epoch and
-// watermarks are carried once, however many records the segment has of them.
+// carries returns the bytes needed to carry a control record. If these bytes were not counted,
+// a segment of control records would look like pure garbage, and so would its copy. The epoch
+// and the watermarks are counted once per segment.
 func (w *sweep) carries(h *segment.Head, loc segment.Loc) (bytes uint64, err error) {
 	switch h.Kind {
 	case segment.Epoch:
@@ -80,14 +80,14 @@ func (w *sweep) carries(h *segment.Head, loc segment.Loc) (bytes uint64, err err
 	return bytes, nil
 }
 
-// oldest reports whether no segment before this one is replayed.
+// oldest reports whether the sweep's segment is the first that a replay would read.
 func (w *sweep) oldest() bool {
 	all := w.k.manifest.Entries()
 	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.State == segment.Live })
 	return i >= 0 && all[i].Number == w.number
 }
 
-// carryWatermarks writes the watermarks of all ranges, with how often each was raised.
+// carryWatermarks rewrites the watermark and the raise count of every range.
 func (w *sweep) carryWatermarks() error {
 	for _, r := range w.k.b.watermarks.Load().Ranges() {
 		rec := watermarkRecord(r.From, r.To, r.Watermark.Version)
@@ -99,8 +99,8 @@ func (w *sweep) carryWatermarks() error {
 	return nil
 }
 
-// carried adds a control record that compaction carries to the batch. What it says is
-// as of now: it may have changed since compaction has read it.
+// carried adds a carried control record to the batch. Epochs and watermarks are written with
+// their current values, which may have changed since compaction read them.
 func (c *committer) carried(batch *commitBatch, it *item) {
 	switch it.rec.Kind {
 	case segment.Epoch:
@@ -124,15 +124,15 @@ func (c *committer) carried(batch *commitBatch, it *item) {
 	batch.items = append(batch.items, *it)
 }
 
-// absoluteRecord says what the watermark of a range is, whatever it was before.
+// absoluteRecord returns a record that sets a range's watermark instead of raising it.
 func absoluteRecord(r index.WatermarkRange) *segment.Record {
 	rec := watermarkRecord(r.From, r.To, r.Watermark.Version)
 	rec.Copy, rec.Absolute, rec.Entry.Size = true, true, r.Watermark.Drops
 	return rec
 }
 
-// carryHint writes a hint again that is still kept. Of one that is not, it writes that,
-// if an older segment may have it.
+// carryHint rewrites a hint that still exists. For a deleted hint it writes an Unhint record,
+// if an older segment could still contain the hint.
 func (w *sweep) carryHint(k Hint) error {
 	for {
 		done, err := w.tryHint(k)
@@ -145,10 +145,11 @@ func (w *sweep) carryHint(k Hint) error {
 	}
 }
 
-// hintMoves is how long compaction waits for a hint that is being kept or dropped.
+// hintMoves is the delay before compaction retries a hint that is in use.
 const hintMoves = time.Millisecond
 
-// tryHint is carryHint, but for a hint that is being kept, delivered or dropped.
+// tryHint makes one attempt for carryHint. It returns false if the hint is being stored,
+// delivered or deleted.
 func (w *sweep) tryHint(k Hint) (done bool, err error) {
 	b := w.k.b
 	m, moving := b.hints.carry(k)
@@ -183,9 +184,8 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 	return true, err
 }
 
-// forgetRemoving ends the removals that the end of the process has interrupted: their
-// segments were not replayed, and rows that still point into one are of records that
-// were dropped.
+// forgetRemoving completes the segment removals that a crash or shutdown interrupted. These
+// segments were not replayed. Any row that still points into one belongs to a dropped record.
 func (r *replayer) forgetRemoving(m *segment.Manifest, fs vfs.FS) error {
 	for _, s := range m.Entries() {
 		if s.State != segment.Removing {
@@ -208,7 +208,7 @@ func (r *replayer) forgetRemoving(m *segment.Manifest, fs vfs.FS) error {
 
 // forgetSegment deletes, durably, the rows that point into a segment.
 func (r *replayer) forgetSegment(s segment.Entry, fs vfs.FS) error {
-	if err := r.flush(); err != nil { // what was replayed counts
+	if err := r.flush(); err != nil { // the replayed rows must be visible to the lookups below
 		return err
 	}
 	f, err := segment.OpenFile(fs, r.b.segmentsDir(), s.Number)
@@ -219,7 +219,7 @@ func (r *replayer) forgetSegment(s segment.Entry, fs vfs.FS) error {
 		return damagedRemoval(err)
 	}
 	defer func() { _ = f.Close() }()
-	var failed error // not for want of a sound segment
+	var failed error // an error from forget or flush, as opposed to a read error
 	err = f.Walk(segment.HeaderSize, s.Sealed, func(h *segment.Head, loc segment.Loc) error {
 		if h.Kind != segment.Object {
 			return nil
@@ -241,8 +241,8 @@ func (r *replayer) forgetSegment(s segment.Entry, fs vfs.FS) error {
 	return r.index.Flush()
 }
 
-// damagedRemoval has the index rebuilt when the segment cannot be read: then nothing
-// points into it.
+// damagedRemoval turns a corrupt segment into an error that triggers an index rebuild. The
+// rebuilt index has no rows that point into the segment.
 func damagedRemoval(err error) error {
 	if foci.KindOf(err) == foci.Corrupt {
 		return index.Damaged(err)

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	movingBatches     = 3 // in the committer's hand, on its way to the index, entering it
-	rememberedBatches = 5 // visible, but what a caller looked up may be from before
+	movingBatches     = 3 // one being written, one waiting for the index, one being applied
+	rememberedBatches = 5 // applied batches that stay in the plan, because a caller's lookup may predate them
 )
 
-// committer writes the log. The worker whose turn it is has its fields for
-// itself, but for entries.
+// committer writes the log. The worker that holds turn has exclusive use of all fields except
+// entries.
 type committer struct {
 	b    *Backend
 	turn sync.Mutex // guards what follows
@@ -25,30 +25,30 @@ type committer struct {
 	plan *plan
 	over bool              // the queue is closed and empty
 	free []*commitBatch    // to be filled
-	past []*commitBatch    // remembered, oldest first
-	gone uint64            // number of the newest forgotten batch
+	past []*commitBatch    // applied batches that are still in the plan, oldest first
+	gone uint64            // number of the newest batch that has left the plan
 	next uint64            // number of the next batch
 	last int               // how many records the last batch had
-	back chan *commitBatch // those that have entered the index, or never will
+	back chan *commitBatch // receives batches that have been applied or have failed
 
-	log        segment.Batch // the records of the commit batch in hand
+	log        segment.Batch // the encoded records of the current batch
 	manifest   *segment.Manifest
 	end        *segment.End
-	unnoted    segment.Pos      // what the length note should say and does not; zero: nothing
+	unnoted    segment.Pos      // position that could not be written to the length note; zero if none
 	created    *segment.Writer  // a segment that the manifest does not list yet; nil: none
 	writer     *segment.Writer  // nil: the next batch begins a new segment
 	prev       uint64           // the newest segment
-	sealed     uint32           // its length, when writer is nil
+	sealed     uint32           // length of the newest segment, when writer is nil
 	watermarks index.Watermarks // as of the last batch, visible or not
 	epoch      foci.Epoch
 	adopted    seal
-	unsure     bool // records since the last mark
+	unsure     bool // records have been written since the last mark
 
 	entries entries // has a lock of its own
 }
 
-// take fills a batch from the queue and commits it. It returns nil when nothing
-// of it was committed, and false when there will be no more.
+// take fills a batch from the queue and commits it. It returns a nil batch if nothing was
+// committed, and false once the queue is closed and empty.
 func (c *committer) take() (*commitBatch, bool) {
 	c.turn.Lock()
 	defer c.turn.Unlock()
@@ -74,8 +74,8 @@ func (c *committer) take() (*commitBatch, bool) {
 	return batch, true
 }
 
-// commit writes a batch to the log and reports whether it has, and something
-// is to enter the index.
+// commit writes a batch to the log. It reports whether the batch must now be applied to the
+// index.
 func (c *committer) commit(batch *commitBatch) bool {
 	if batch.taken = c.adoptKnown(batch.taken); len(batch.taken) == 0 {
 		c.recycle(batch)
@@ -85,7 +85,7 @@ func (c *committer) commit(batch *commitBatch) bool {
 		c.fail(batch, err)
 		return false
 	}
-	c.end.Sync() // of the batch before: the disk is idle while this one is admitted
+	c.end.Sync() // sync the previous batch's length note; the disk is idle during admission
 	batch.rows = c.b.index.NewRows()
 	c.log.Reset(c.writer)
 	batch.number = c.next
@@ -117,7 +117,7 @@ func (c *committer) commit(batch *commitBatch) bool {
 	return true
 }
 
-// countLiving adds to the batch what lives in each segment after it.
+// countLiving adds the new live counts of the changed segments to the batch.
 func (c *committer) countLiving(batch *commitBatch) (err error) {
 	batch.live, err = c.plan.live.write(batch.rows, batch.live[:0])
 	return err
@@ -176,8 +176,8 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 	batch.taken = kept
 }
 
-// begin creates the next segment, unless that was done before and only the manifest
-// could not be written.
+// begin creates the next segment and adds it to the manifest. If an earlier call failed to
+// write the manifest, begin reuses the segment from that call.
 func (c *committer) begin() error {
 	if c.created == nil {
 		h := segment.NewHeader(c.b.id, c.prev, c.sealed)
@@ -200,7 +200,7 @@ func (c *committer) begin() error {
 // seal ends the segment at what is known to be synced.
 func (c *committer) seal() {
 	c.sealed = c.writer.Synced()
-	_ = c.writer.Close() // everything that counts is synced
+	_ = c.writer.Close() // all acknowledged data is already synced
 	c.writer = nil
 }
 
@@ -222,9 +222,9 @@ func (c *committer) write(batch *commitBatch) error {
 	return nil
 }
 
-// note notes how far the log is synced. The records up to there are durable, so their
-// callers hear so even when it fails. But then no more records are taken before it has
-// succeeded: what was written of the note is at most one batch behind.
+// note writes the synced end of the log to the length note. If that fails, the current batch is
+// still acknowledged, because its records are durable. Further batches are rejected until the
+// write succeeds, so the note is at most one batch behind.
 func (c *committer) note(end segment.Pos) error {
 	err := c.end.Write(end)
 	if err == nil {
@@ -253,12 +253,12 @@ func (c *committer) broken(err error) error {
 	return e
 }
 
-// fail refuses all items of a batch that could not be committed, before it waits for
-// the batches before it, which may wait for space. It drops what was planned for the
-// batch.
+// fail rejects all items of a batch that could not be committed, and discards the plan. It
+// answers the callers before it waits for earlier batches, because those may be blocked on disk
+// space.
 func (c *committer) fail(batch *commitBatch, err error) {
 	refused := batch.taken
-	if batch.rows != nil { // the rest has been refused one by one
+	if batch.rows != nil { // items that were not admitted have already been answered
 		refused = append(batch.items, batch.again...)
 	}
 	c.b.refuse(refused, err)
@@ -272,7 +272,7 @@ func (c *committer) fail(batch *commitBatch, err error) {
 	c.recycle(batch)
 }
 
-// refuse refuses items that the queue has given out.
+// refuse fails items that have been taken from the queue.
 func (b *Backend) refuse(items []item, err error) {
 	b.queue.finish(items...)
 	for i := range items {
@@ -280,8 +280,8 @@ func (b *Backend) refuse(items []item, err error) {
 	}
 }
 
-// mark is the last record of an orderly end: it says that everything before it
-// was synced, so that damage to the last records is not mistaken for a crash.
+// mark writes the last record of a clean shutdown and closes the log. The mark proves that all
+// earlier records were synced, so recovery does not mistake damage to them for a torn write.
 func (c *committer) mark() {
 	if c.created != nil {
 		_ = c.created.Close() // it is empty
@@ -294,7 +294,7 @@ func (c *committer) mark() {
 		var b segment.Batch
 		b.Reset(c.writer)
 		b.Append(&segment.Record{Kind: segment.Mark})
-		// The mark adds nothing to what is durable.
+		// Errors are ignored, because all records are already durable.
 		if c.writer.Write(&b) == nil && c.writer.Sync() == nil {
 			_ = c.note(b.End())
 		}

@@ -17,27 +17,27 @@ type sweep struct {
 	sealed uint32
 	file   *segment.Reading
 	judge  judge
-	fates  []fate // of its records, in their order, as far as they are known: a byte each
-	record int    // the one that walk has in hand
+	fates  []fate // outcome of each record in log order, one byte each
+	record int    // index of the record that walk is visiting
 
 	keep    uint64 // bytes of the records that must be copied or carried
-	waits   uint64 // of these, history that stays because an older record is left
-	drops   bool   // it has records that are dropped
-	control bool   // it has records that are not about an object
+	waits   uint64 // the part of keep that is history blocked by an older record
+	drops   bool   // the segment has records to drop
+	control bool   // the segment has control records
 
-	// Of these, it has:
+	// The kinds of control records that the segment has:
 	epoch, watermark bool
 	hints            map[Hint]bool
-	settled          bool // a hint that is not kept any more, which no older segment has
+	settled          bool // a deleted hint was not carried, because no older segment can have it
 
 	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
 	// extend the backend's retention during the sweep.
 	retention compaction.Retention
 }
 
-// compact compacts a segment, unless most of its garbage is history that must be kept.
-// Until the manifest says that the segment is being removed nothing has changed but the
-// places of records, and any error leaves the segment as it is.
+// compact compacts a segment, unless most of its garbage is history that must be kept. Until
+// the manifest marks the segment as being removed, only record locations change, and an error
+// leaves the segment in place.
 func (k *compactor) compact(s compaction.Segment) error {
 	file, err := k.b.files.Acquire(s.Number)
 	if err != nil {
@@ -50,7 +50,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 	if errors.Is(err, errNotWorth) {
 		return nil
 	}
-	if err == nil && w.settled { // the segment will not be replayed: the index must know
+	if err == nil && w.settled { // the segment will not be replayed, so the hint deletion must be durable in the index
 		err = k.b.flushIndex()
 	}
 	if err == nil {
@@ -63,13 +63,13 @@ func (k *compactor) compact(s compaction.Segment) error {
 	return w.finish()
 }
 
-// finish removes a segment that has been copied. The manifest says that it is being
-// removed; so the next start does this, if an error ends it here.
+// finish removes a segment whose live records have been copied. The manifest already marks the
+// segment as being removed, so after an error resume or the next start completes the removal.
 func (w *sweep) finish() error {
 	if w.drops {
 		file, err := w.k.b.files.Acquire(w.number)
 		switch {
-		case errors.Is(err, segment.ErrRemoved): // and only the manifest does not say so yet
+		case errors.Is(err, segment.ErrRemoved): // the file is gone; only the manifest update is missing
 		case err != nil:
 			return err
 		default:
@@ -84,7 +84,7 @@ func (w *sweep) finish() error {
 	return w.k.remove(w.number, uint64(w.sealed))
 }
 
-// resume ends the removals that an error has interrupted.
+// resume completes the removals that an error interrupted.
 func (k *compactor) resume() error {
 	for _, e := range k.manifest.Entries() {
 		if e.State != segment.Removing || k.chooser.Left()[e.Number] != "" {
@@ -98,7 +98,7 @@ func (k *compactor) resume() error {
 	return nil
 }
 
-// copyAll copies what the segment has that counts, control records first.
+// copyAll copies every record of the segment that is still needed, control records first.
 func (w *sweep) copyAll(s compaction.Segment) error {
 	if err := w.lookAt(s); err != nil {
 		return err
@@ -115,8 +115,8 @@ func (w *sweep) copyAll(s compaction.Segment) error {
 	return errors.Join(err, w.k.flight.wait())
 }
 
-// copy has a record that counts written again at the end of the log. All of it is read
-// and verified before.
+// copy rewrites a record at the end of the log if the index still points at it. The whole
+// record is verified first.
 func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	if h.Kind != segment.Object {
 		return nil
@@ -137,7 +137,7 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	return w.send(item{rec: &rec, from: loc, seen: seen})
 }
 
-// send queues an item of compaction. It waits for the pace, and for room in memory.
+// send queues a compaction item, subject to the rate limit and the in-flight limits.
 func (w *sweep) send(it item) error {
 	k := w.k
 	bytes := it.space()
@@ -145,7 +145,7 @@ func (w *sweep) send(it item) error {
 	most, records := int64(maxFlight), maxFlightRecords
 	if busy && !k.pace.urgent {
 		most, records = busyFlight, busyRecords
-		if k.pace.pressed { // as many as there are others
+		if k.pace.pressed { // allow as many copies in the queue as foreground records
 			most, records = 4*busyFlight, max(busyRecords, k.b.queue.len()-k.flight.len())
 		}
 		k.note(func(c *CompactionStats) { c.Paused = "others are served" })
@@ -185,8 +185,8 @@ func (w *sweep) send(it item) error {
 	}
 }
 
-// busy reports whether others are served, or were just now: records of theirs wait, or
-// content is read. Compaction takes the time of a processor from both.
+// busy reports whether the backend has recently had foreground writes or reads. Compaction
+// competes with both for CPU time.
 func (k *compactor) busy() bool {
 	now, reads := time.Now(), k.b.files.Uses()
 	if reads != k.reads || k.b.queue.len() > k.flight.len() {
@@ -203,7 +203,7 @@ const fullQueue = 5 * time.Millisecond
 
 func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.b.closing) }
 
-// remove removes a segment of which nothing counts any more.
+// remove deletes a segment that has no needed records left.
 func (k *compactor) remove(number, bytes uint64) error {
 	if err := k.b.flushIndex(); err != nil {
 		return err
@@ -220,8 +220,8 @@ func (k *compactor) remove(number, bytes uint64) error {
 	return nil
 }
 
-// flushIndex writes the index out: rows that were deleted do not come back, and none on
-// the disk points at a segment that is removed. It does not wait for an index that fails, or has no space, meanwhile.
+// flushIndex makes the index durable, so that deleted rows cannot reappear and no row on disk
+// points into a removed segment. It returns early if the index fails or runs out of space.
 func (b *Backend) flushIndex() error {
 	x := b.index
 	ended := make(chan error, 1)

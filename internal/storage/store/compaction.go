@@ -12,8 +12,17 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// compactor gives the space of what does not count any more back to the disk, segment
-// by segment. Its goroutine begins when the backend takes records.
+// compactor reclaims disk space one segment at a time. Its goroutine starts when the backend
+// begins to accept writes. For each segment it:
+//
+//  1. Classifies every record as dead, to be copied, or to be dropped.
+//  2. Copies the needed records to the end of the log, through the normal commit queue.
+//  3. Marks the segment as being removed in the manifest.
+//  4. Deletes the index rows of the dropped records.
+//  5. Flushes the index, deletes the file and updates the manifest.
+//
+// Nothing is lost before step 3, and a replay skips the segment after step 3. Compaction can
+// therefore be interrupted at any point.
 type compactor struct {
 	b        *Backend
 	manifest *segment.Manifest
@@ -23,11 +32,11 @@ type compactor struct {
 	flight   flight
 	pace     pace
 	began    time.Time
-	reads    uint64    // of others until now
-	idle     time.Time // when the backend will be, if nothing more is asked of it
-	told     string    // why it is interrupted; empty: it is not
+	reads    uint64    // foreground read count at the last check
+	idle     time.Time // when the backend counts as idle if no more requests arrive
+	told     string    // the interruption that was logged last; empty if none
 
-	ask   chan chan<- error // a caller wants all garbage compacted, and hears how it ended
+	ask   chan chan<- error // requests a full compaction and receives its result
 	look  chan struct{}     // the disk has become full, or a segment was sealed
 	soon  chan struct{}     // like ask, but the caller does not wait for the end
 	ended chan struct{}
@@ -36,27 +45,27 @@ type compactor struct {
 	stats CompactionStats
 }
 
-// CompactionStats is what the compaction of a backend has done since its start, and
-// what it does now.
+// CompactionStats reports the current compaction activity and the totals since the backend was
+// opened.
 type CompactionStats struct {
 	Log     uint64 // bytes of all segments
-	Live    uint64 // bytes of these that are content of objects
-	Asked   bool   // a caller has asked for it, and it has not ended
-	Ended   int64  // when the last one that was asked for did, in nanoseconds since 1970; 0: none
+	Live    uint64 // the part of Log that is current object content
+	Asked   bool   // a compaction requested by CompactSoon has not finished
+	Ended   int64  // when the last requested compaction finished, in Unix nanoseconds; 0: never
 	Running uint64 // the segment that is compacted; 0: none
-	Paused  string // why that does not go on at full speed; empty: it does
+	Paused  string // why compaction is throttled; empty at full speed
 	Copied  uint64 // bytes
 	Dropped uint64 // records of history
 	Freed   uint64 // bytes of segments that were removed
 	Removed uint64 // segments
-	Left    int    // segments that cannot be compacted, because something of them cannot be read
-	Why     string // about one of these
+	Left    int    // segments that cannot be compacted because of read errors
+	Why     string // the latest such error
 }
 
-// What of the settings is not worth one.
+// Tuning values that are not configurable.
 const (
 	compactEvery   = 5 * time.Second
-	recheckHistory = time.Minute // or once there is more garbage
+	recheckHistory = time.Minute // delay before a skipped segment is checked again, unless its garbage grows
 	indexSlack     = 8 * mib     // left for the index on a full disk
 )
 
@@ -74,8 +83,8 @@ func (b *Backend) startCompaction(m *segment.Manifest) {
 	go k.work()
 }
 
-// Compact compacts every segment with enough garbage, those included that were left
-// before, and returns when none is left.
+// Compact compacts every segment with enough garbage, and returns when none remains. It also
+// retries segments that were skipped earlier.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
 func (b *Backend) Compact() error {
@@ -96,8 +105,7 @@ func (b *Backend) Compact() error {
 	return <-ended
 }
 
-// CompactSoon has every segment with enough garbage compacted, as Compact does, but does
-// not wait for that.
+// CompactSoon starts the same work as Compact but does not wait for it.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
 func (b *Backend) CompactSoon() error {
@@ -118,7 +126,7 @@ func (b *Backend) CompactSoon() error {
 	return nil
 }
 
-// wakeCompaction says that the disk is full, or that a segment was sealed.
+// wakeCompaction notifies the compactor that the disk is full or a segment was sealed.
 func (b *Backend) wakeCompaction() {
 	if k := b.compaction.Load(); k != nil {
 		select {
@@ -152,7 +160,7 @@ func (k *compactor) work() {
 		}
 		if wanted {
 			k.note(func(c *CompactionStats) {
-				c.Asked = len(k.soon) > 0 // again, meanwhile
+				c.Asked = len(k.soon) > 0 // another request may have arrived meanwhile
 				if err == nil {
 					c.Ended = k.b.opts.Now()
 				}
@@ -164,7 +172,7 @@ func (k *compactor) work() {
 	}
 }
 
-// all compacts segments until none is worth it.
+// all compacts segments until no segment has enough garbage.
 func (k *compactor) all() error {
 	if err := k.stopped(); err != nil {
 		return err
@@ -183,8 +191,8 @@ func (k *compactor) all() error {
 	}
 }
 
-// attempt works on a segment. One that cannot be read is left, and the others go on;
-// other errors are returned.
+// attempt runs work on a segment. It returns shutdown and temporary errors. After any other
+// error, such as a read error, it marks the segment as skipped and returns nil.
 func (k *compactor) attempt(number uint64, work func() error) error {
 	k.note(func(c *CompactionStats) { c.Running = number })
 	k.pace.resume()
@@ -197,7 +205,7 @@ func (k *compactor) attempt(number uint64, work func() error) error {
 	case kind == foci.Closed:
 		return err
 	case kind == foci.ReadOnly || kind == foci.Busy || kind == foci.NotReady:
-		if why := err.Error(); why != k.told { // else a full disk fills the log, and the list of events
+		if why := err.Error(); why != k.told { // log once, or a full disk would flood the log and the event list
 			k.told = why
 			k.b.log.Warn("compaction is interrupted", "segment", number, "err", err)
 		}
@@ -229,8 +237,8 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 	return s, ok, nil
 }
 
-// segments returns the segments that can be compacted: all of their records are in the
-// index.
+// segments returns the sealed segments whose records are all in the index, the total size of
+// the log, and its live bytes.
 func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64) {
 	entries := k.manifest.Entries()
 	live := k.b.live.clone()
@@ -246,8 +254,8 @@ func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64
 	return sealed, total + k.b.visibleBytes.Load(), alive
 }
 
-// space is what a compaction may take of the disk: all but a little, the reserved
-// space included, since it gives back more.
+// space returns the disk space that compaction may use: all free space except indexSlack.
+// Compaction may use the reserve, because it frees more than it writes.
 func (b *Backend) space() compaction.Space {
 	free, ok := vfs.Free(b.opts.FS, b.opts.Dir)
 	if !ok {
@@ -278,14 +286,14 @@ func (k *compactor) stopped() error {
 	return nil
 }
 
-// awaitCompaction waits for the compactor to end; closing is closed.
+// awaitCompaction waits for the compactor to exit. b.closing must already be closed.
 func (b *Backend) awaitCompaction() {
 	if k := b.compaction.Load(); k != nil {
 		<-k.ended
 	}
 }
 
-// CompactionStats is a snapshot.
+// CompactionStats returns a snapshot of the compaction statistics.
 func (b *Backend) CompactionStats() (s CompactionStats) {
 	k := b.compaction.Load()
 	if k == nil {
@@ -298,7 +306,7 @@ func (b *Backend) CompactionStats() (s CompactionStats) {
 	return s
 }
 
-// addCompaction adds what the stats say of compaction.
+// addCompaction fills in the compaction fields of s.
 func (b *Backend) addCompaction(s *Stats) {
 	c := b.CompactionStats()
 	s.LogBytes, s.LiveBytes, s.Compacts, s.Paused = c.Log, c.Live, c.Running, c.Paused

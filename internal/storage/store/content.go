@@ -10,29 +10,29 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Content is the payload of an answer to a fetch. ReadAt reads it from the segments a
-// block at a time and verifies each block before it returns a byte of it. So little of
-// it is in memory, and damage ends the reading with Corrupt.
+// Content streams the payload of a fetch response. ReadAt reads one block at a time and
+// verifies the block before returning any of it, so memory use is small and damage results in a
+// Corrupt error.
 //
-// It holds no file open between two reads; when the backend is closed meanwhile, ReadAt
-// fails with Closed. One goroutine at a time may use it; it is read in order.
+// A Content holds no file open between reads. If the backend is closed, ReadAt fails with
+// Closed. A Content must be read sequentially and is not safe for concurrent use.
 type Content struct {
 	b     *Backend
 	id    foci.ID
 	parts []payloadPart
 	size  int64
 
-	at    int64          // of the next byte that is read
-	part  int            // the part that it is in
-	done  uint32         // bytes of that part before it
-	head  *segment.Head  // of that part, once it has been read
+	at    int64          // offset of the next byte to return
+	part  int            // index of the current part
+	done  uint32         // bytes of the current part that have been loaded
+	head  *segment.Head  // head of the current part; nil until it is read
 	block []byte         // verified bytes that come next
-	sum   uint32         // of the block, as it was read
-	known bool           // sum is that of what ReadAt has returned last
+	sum   uint32         // checksum of the block that was loaded last
+	known bool           // sum covers exactly the bytes that ReadAt returned last
 	spare *buffer.Buffer // memory of block
 }
 
-// aheadFrom is the least number of bytes for which the disk is asked to read ahead.
+// aheadFrom is the part size above which read-ahead is requested.
 const aheadFrom = 4 * segment.Block
 
 // payloadPart is a range of one record's payload.
@@ -42,10 +42,10 @@ type payloadPart struct {
 	off, n  uint32
 }
 
-// Size is how many bytes there are.
+// Size returns the length of the content in bytes.
 func (c *Content) Size() int64 { return c.size }
 
-// Held is about how much memory it takes besides one block.
+// Held estimates the memory that c uses, excluding one block.
 func (c *Content) Held() int64 { return int64(len(c.parts))*56 + segment.MaxHead }
 
 // add appends a range; h is the record's head if it has been read.
@@ -60,7 +60,7 @@ func (c *Content) add(p *index.Placed, h *segment.Head, off, n uint32) {
 	c.size += int64(n)
 }
 
-// ReadAt reads the bytes after those read last; off must be their position.
+// ReadAt reads the next bytes. off must equal the number of bytes read so far.
 //
 // Kinds of errors: Corrupt, Closed, NotReady, Invalid, Gone (the version was reclaimed
 // meanwhile, see [Options.HistoryAge]).
@@ -84,11 +84,11 @@ func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// Sum is the CRC32C of the bytes that ReadAt has returned last, if they were one whole block,
-// which was verified by it.
+// Sum returns the verified CRC32C of the bytes that ReadAt returned last. known is true only if
+// those bytes were exactly one block.
 func (c *Content) Sum() (sum uint32, known bool) { return c.sum, c.known }
 
-// Close gives up the rest.
+// Close releases the buffer and discards the unread content.
 func (c *Content) Close() error {
 	c.spare.Free()
 	c.parts, c.head, c.block, c.spare = nil, nil, nil, nil
@@ -118,7 +118,7 @@ func (c *Content) next(p []byte) error {
 	return c.load(p)
 }
 
-// load is next for a block that exists, of a backend that is in use.
+// load implements next. The block must exist, and the caller must have called enterUse.
 func (c *Content) load(p []byte) error {
 	first := true
 	return again(func() error {

@@ -8,14 +8,15 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// onlyTombstone reports whether a tombstone is all that the index has of an object, and may be
-// destroyed: one with fencing tokens stays. The log has no more either, unless it has [originals].
+// onlyTombstone reports whether the index has only a destroyable tombstone for an object. A
+// tombstone with fencing tokens is never destroyed. The log may still hold other records of the
+// object; see [originals].
 func onlyTombstone(s *index.Summary) bool {
 	return s.Total == 1 && s.Vote.BaseOp.IsTombstone() && !s.Vote.BaseOp.IsFenced()
 }
 
-// OnlyTombstone reports whether of an object only the tombstone of this version is left, or
-// nothing any more.
+// OnlyTombstone reports whether the object consists of only the tombstone with version v, or is
+// absent and covered by a watermark of at least v.
 //
 // Kinds of errors: NotReady, Corrupt (the index), Closed.
 func (b *Backend) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
@@ -31,14 +32,14 @@ func (b *Backend) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	return !b.Watermark(id).Version.Less(v), err
 }
 
-// maxRaised is how many ranges with watermarks of their own Destroy adds to: each commit
-// writes all of them.
+// maxRaised is the number of watermark ranges at which Destroy stops creating new ones. Every
+// commit writes all ranges to the index.
 const maxRaised = 16
 
-// raised is where the watermark rises before tombstones are destroyed. Each rise has the
-// repairs of old records begin again that are under way there. So it is from the first id to
-// the last, which a collector has chosen close together; but all ids once there are many
-// ranges, by which those with an older watermark become one.
+// raised returns the prefix range whose watermark must rise before the tombstones are
+// destroyed. A raise restarts the repairs of old records in its range, so the range normally
+// spans only the given ids, which the collector picks close together. Once there are maxRaised
+// ranges, it spans all ids, which merges the ranges that have older watermarks.
 func (b *Backend) raised(ids []foci.ID) (from, to uint64) {
 	if len(b.watermarks.Load().Ranges()) >= maxRaised {
 		return 0, math.MaxUint64
@@ -50,10 +51,10 @@ func (b *Backend) raised(ids []foci.ID) (from, to uint64) {
 	return from, to
 }
 
-// Destroy removes tombstones. It first raises the watermark of their range to the newest of
-// them, so that nothing they had removed comes back by a late repair. It returns
-// which are gone; an object that has something else by now stays. If the index is lost, a
-// tombstone is there again until compaction removes its segment.
+// Destroy deletes tombstones. It first raises the watermark of their range to the newest
+// tombstone, so that a late repair cannot bring back deleted data. gone reports which objects
+// no longer exist; an object that has received another record is kept. If the index is rebuilt,
+// a destroyed tombstone reappears until compaction removes its segment.
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Closed.
 func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {
@@ -76,7 +77,7 @@ func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	for i := range ids {
 		r, seen, found := b.anyRecord(&ids[i])
 		if found != nil && foci.KindOf(found) == foci.Corrupt {
-			continue // it stays until it is mended, and the others must not wait for that
+			continue // keep it until it is repaired, without blocking the others
 		}
 		if err = found; err != nil {
 			break

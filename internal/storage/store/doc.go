@@ -1,50 +1,61 @@
-// Package store keeps one backend: one directory on one disk. Append-only segments
-// (package segment) hold the records. An index (package index) holds the positions of
-// records and can be rebuilt from the segments.
+// Package store implements a backend: the durable storage in one directory on one disk. Records
+// are appended to a log of segments (package segment). An index (package index) maps objects to
+// log positions and can be rebuilt from the log. Call [Open], write with [Backend.Put], read
+// with [Backend.Query] and [Backend.Fetch], and finish with [Backend.Close].
 //
-// A record is visible, to every method here, only after its fsync. Writes are
-// committed in batches (group commit): while one commit batch is being fsynced, the
-// next one gathers, and the one before enters the index.
+// A record becomes visible to readers only after its fsync. Writes use group commit: while one
+// batch is being fsynced, the next batch collects in the queue and the previous batch is
+// applied to the index.
 //
-// A removal is a record too, a tombstone. When records are destroyed, the watermark
-// of their range of ids is raised first, durably.
+// A delete is stored as a record, called a tombstone. Before tombstones are destroyed, the
+// watermark of their id range is raised durably, so that a late repair cannot bring back the
+// deleted data.
 //
-// A backend refuses stores of older layouts in log order ([Backend.Adopt]), so that its
-// ranges can move to others without losing one. [Backend.Forget] then removes them here.
+// After [Backend.Adopt], a backend rejects writes that were routed by an outdated layout. The
+// cutoff is a position in the log, so a token range can move to another backend without losing
+// a write. [Backend.Forget] then deletes the local copy of the range.
+//
+// Two types from other packages appear throughout: a [record.Vote] is this replica's state of
+// one object, and a [ring.Arc] is a token range.
 //
 // # Goroutines
 //
-// An open backend has three workers ([committer.work]) and a watcher. The workers
-// take turns: the one whose turn it is takes records from the queue, decides on them
-// in log order, writes and fsyncs them; then it enters the batch into the index,
-// after the batches before it, and answers the callers. So a batch stays on one
-// goroutine. The watcher answers in place of workers that cannot, because the index
-// has failed or waits for space. All end when the queue is closed and empty. A
-// backend that is opened on a full disk has others until there is space: the attempt
-// to open the index, and one that waits for it.
+// An open backend has three workers ([committer.work]) and a watcher. A worker carries one
+// batch through all of these steps:
 //
-// Packages sums and scrubber have a goroutine each, from the start of the workers to
-// Close. They use the index as any reader does.
+//  1. Lock committer.turn and take records from the queue.
+//  2. Validate the records in log order and build their index rows.
+//  3. Write and fsync the batch, then unlock committer.turn.
+//  4. Wait for the previous batch, then apply the rows to the index.
+//  5. Run the callers' callbacks.
 //
-// Callbacks (the done of Put and Hint) run on one of these goroutines, or before the
-// call returns. A lock may be held (committer.turn, or for reading Backend.life): a
-// callback must be quick, and must not call Close.
+// If the index has failed or is waiting for disk space, the workers can block, and the watcher
+// fails their callers instead. Workers and watcher exit when the queue is closed and empty. A
+// backend that is opened on a full disk runs two other goroutines until space is available: one
+// opens the index, and one waits for the result.
+//
+// The compactor and packages sums and scrubber each run a goroutine from the start of the
+// workers until Close. They read the index like any other reader.
+//
+// The done callbacks of Put and Hint run on one of these goroutines, or before the call
+// returns. They may run with committer.turn held or Backend.life read-locked, so a callback
+// must be quick and must not call Close.
 //
 // # Locks
 //
-// In this order, where two are held at once:
+// Acquire locks in this order:
 //
-//	sums.Keeper.gate   a batch of rows and the sums change; a scan takes its state
-//	Backend.life       held for reading while index and files are used; for writing by Close and when the index is replaced
-//	committer.turn     the log and the plan: the worker whose turn it is
-//	promises.mu        the table of promises, and its file
-//	entries.mu         the batches between the log and the index
-//	hints.mu           hints that are being kept, delivered or dropped
-//	commitBatch.mu     the outcome of a batch, and repeats of its records
-//	queue.mu           records that are accepted and not yet visible
-//	sharedLive.mu      what lives in each segment
-//	sightingSlot.mu    one slot of the versions that queries have seen
-//	Backend.naming     the directory's identity, or left.json, is written
+//	sums.Keeper.gate   orders a batch's changes to rows and sums against a scan's snapshot
+//	Backend.life       read-locked to use the index and files; write-locked to close or replace the index
+//	committer.turn     the log writer and the plan
+//	promises.mu        the promise table and its file
+//	entries.mu         batches that are in the log but not yet in the index
+//	hints.mu           hints that are being stored, delivered or deleted
+//	commitBatch.mu     the result of a batch, and duplicates that wait for it
+//	queue.mu           records that are accepted but not yet visible
+//	sharedLive.mu      live record counts per segment
+//	sightingSlot.mu    one slot of the lookup cache
+//	Backend.naming     writes to backend.json and left.json
 //
 // Everything else belongs to one goroutine, is set before the backend is shared, or
 // is atomic.

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// erase forgets an object, if it is still as Forget has seen it. Else it has a new record,
-// and stays.
+// erase deletes an object from the index, unless the object has received a record since Forget
+// or Destroy looked it up.
 func (c *committer) erase(batch *commitBatch, it *item) {
 	r, saw := &it.rec.Record, it.seen.sum
 	o := c.open(it, &r.ID)
@@ -16,7 +16,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 		return
 	}
 	defer c.plan.close(&r.ID, o)
-	if o.sum.Vote != saw.Vote || o.sum.Total > saw.Total { // fewer: compaction has dropped history
+	if o.sum.Vote != saw.Vote || o.sum.Total > saw.Total { // a lower total only means that compaction dropped history
 		c.repeat(it, nil)
 		return
 	}
@@ -29,13 +29,13 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 	if err := c.plan.erase(batch, o, r); err != nil {
 		panic(err) // as in admit
 	}
-	if !batch.erases { // sums that were saved at the same position would be taken for those after it
+	if !batch.erases { // advance the log position, or sums saved before the erase would look current
 		c.log.Append(&segment.Record{Kind: segment.Mark})
 	}
 	batch.items, batch.ids, batch.erases = append(batch.items, *it), append(batch.ids, r.ID), true
 }
 
-// all notes every transaction of an object as superseded.
+// all collects every transaction of an object in p.stale.
 func (p *plan) all(o *onWay, id *foci.ID) (err error) {
 	p.stale = p.stale[:0]
 	for at := range p.since(o, id, foci.Version{}, &err) {
@@ -44,7 +44,7 @@ func (p *plan) all(o *onWay, id *foci.ID) (err error) {
 	return err
 }
 
-// erase deletes all rows of an object; all has found its transactions.
+// erase deletes all rows of an object. The caller must have called [plan.all] first.
 func (p *plan) erase(batch *commitBatch, o *onWay, r *record.Record) error {
 	rows, before := batch.rows, &o.sum
 	for i := range p.stale {
@@ -54,7 +54,7 @@ func (p *plan) erase(batch *commitBatch, o *onWay, r *record.Record) error {
 		if !at.Entry.Version.Less(before.Vote.Base) {
 			p.live.ends(at.Loc)
 		}
-		if before.Total == 1 { // it has no row of its own
+		if before.Total == 1 { // a single transaction has no version row
 			continue
 		}
 		if err := rows.DeleteVersion(&r.ID, at.Entry.Version); err != nil {
@@ -73,8 +73,8 @@ func (p *plan) erase(batch *commitBatch, o *onWay, r *record.Record) error {
 	return rows.DeleteObject(&r.ID)
 }
 
-// noteErased has the index say, with the rows of a batch, that the records of what was
-// forgotten need none: a scrub would take that for damage.
+// noteErased records in the batch that the erased records have no index rows on purpose.
+// Otherwise a scrub would report the missing rows as damage.
 func (c *committer) noteErased(batch *commitBatch) error {
 	end := c.log.End()
 	return batch.rows.SetForgotten(c.b.changeForgotten(func(f *index.Forgotten) index.Forgotten {
@@ -92,7 +92,7 @@ func (b *Backend) changeForgotten(change func(*index.Forgotten) index.Forgotten)
 	}
 }
 
-// eraseItem forgets an object, of which h is any record.
+// eraseItem returns an item that erases an object. h is any record of that object.
 func eraseItem(h *record.Record, seen sighting, done func(dup bool, err error)) item {
 	rec := &segment.Record{Kind: segment.Object}
 	rec.ID, rec.Name, rec.Op = h.ID, h.Name, h.Op

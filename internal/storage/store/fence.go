@@ -6,9 +6,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// addFenced adds to a promise the newest record with fencing tokens that is below a plain base. One
-// comes there only when the backend takes a part of the ring over, or is repaired: see
-// [promise.Fenced]. So the history, which is short, is read for plain bases alone.
+// addFenced adds the newest record with fencing tokens below a plain (non-ballot) base to a
+// Prepare response. Such a record arrives only through a range transfer or a repair; see
+// [promise.Fenced]. The history is therefore read only for plain bases, and is short.
 func (b *Backend) addFenced(id foci.ID, rep *wire.PrepareReply) error {
 	base := &rep.Vote
 	if base.BaseOp == 0 || base.BaseOp.IsBallot() {

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// maxFetchedMeta bounds the metadata in one answer, which is not counted by
-// the request.
+// maxFetchedMeta bounds the metadata in one response. The request's byte limit does not cover
+// metadata.
 const maxFetchedMeta = 1 * mib
 
 var errMisplaced = errors.New("it points at a record of another object")
@@ -36,8 +36,7 @@ func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []
 	return rep, body, nil
 }
 
-// entries is the part of the object's log that was asked for, and whether the
-// log goes on after it.
+// entries returns the requested part of the object's log, and whether more entries follow.
 func (b *Backend) entries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
 	batch := b.visibleBatch.Load()
 	s, ok, err := b.index.Object(&f.ID)
@@ -59,7 +58,7 @@ func (b *Backend) entries(f *wire.Fetch) (places []index.Placed, more bool, err 
 	}
 	places, more, err = b.scanned(f, limit)
 	for i := 0; i < maxMoves && err == nil && len(places) == 0 && batch != b.visibleBatch.Load(); i++ {
-		// Its history may have been dropped meanwhile: then its row alone says what is left.
+		// Compaction may have dropped the history meanwhile, leaving only the object row.
 		batch = b.visibleBatch.Load()
 		if s, _, err = b.index.Object(&f.ID); err == nil && s.Total == 1 {
 			return b.entries(f)
@@ -87,7 +86,7 @@ func (b *Backend) scanned(f *wire.Fetch, limit int) (places []index.Placed, more
 	return places, more, err
 }
 
-// answering fills an answer to Fetch.
+// fetchBuilder builds a Fetch response.
 type answering struct {
 	b       *Backend
 	f       *wire.Fetch
@@ -96,9 +95,8 @@ type answering struct {
 	meta    int // bytes of metadata so far
 }
 
-// add adds the payload of the i-th entry, if it fits; goOn says whether the
-// next may follow it. The first entry is read even when no payload is wanted,
-// for the object's name.
+// add adds the payload of entry i if it fits, and reports whether another entry may follow. The
+// head of the first entry is always read, because it has the object's name.
 func (c *answering) add(i int, p *index.Placed) (goOn bool, err error) {
 	off, left := uint32(0), c.f.MaxBytes-uint32(c.content.size)
 	if i == 0 {
@@ -130,8 +128,8 @@ func (c *answering) add(i int, p *index.Placed) (goOn bool, err error) {
 	return off+n == p.Entry.Length && c.f.MaxBytes > 0, nil
 }
 
-// voids adds to each entry that takes a version away which one that is, and to each ballot what it
-// stands for, if the metadata is not there yet.
+// voids adds the metadata that void and ballot entries need, unless it is already present: the
+// version that a void cancels, or the operation that a ballot stands for.
 func (c *answering) voids(places []index.Placed) error {
 	for i := range places {
 		e := &c.rep.Entries[i]

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// maxFlight is how many bytes of copies compaction has in memory, unless one record is
-// longer; busyFlight while others are served, so that no commit batch is mostly copies.
+// Limits on the copies that compaction has in the commit queue. A single larger record is
+// allowed. The busy limits apply under foreground load, so that copies never dominate a batch.
 const (
 	maxFlight  = 4 * mib
 	busyFlight = 256 << 10
 
-	maxFlightRecords = 512 // each takes a while of a commit batch
+	maxFlightRecords = 512 // each record adds to the commit time of a batch
 	busyRecords      = 16
 )
 
-// flight is the records that compaction has given to the queue.
+// flight counts the compaction records that are queued but not yet visible.
 type flight struct {
 	mu      sync.Mutex // guards the fields below
 	changed sync.Cond
@@ -25,7 +25,7 @@ type flight struct {
 	err     error // the first failure
 }
 
-// enter waits until there is room for so many bytes.
+// enter waits until a record of the given size fits within the byte and record limits.
 func (f *flight) enter(bytes, most int64, records int) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -51,8 +51,7 @@ func (f *flight) leave(bytes int64, err error) {
 	f.changed.Broadcast()
 }
 
-// wait waits until all records are visible, and returns the first failure. The next
-// records begin anew.
+// wait blocks until all records have finished, then returns and clears the first error.
 func (f *flight) wait() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -70,20 +69,21 @@ func (f *flight) len() int {
 	return f.records
 }
 
-// pace bounds how fast compaction copies. One goroutine has it for itself.
+// pace is the rate limiter of compaction. Only the compactor's goroutine uses it.
 type pace struct {
 	rate    *atomic.Int64 // bytes each second; negative: no bound
-	urgent  bool          // no bound now: the disk is nearly full
-	pressed bool          // the whole rate, also while others are served: garbage grows
+	urgent  bool          // ignore the limit, because the disk is nearly full
+	pressed bool          // use the full rate even under foreground load, because garbage is growing
 	next    time.Time
-	resumed time.Time // when the work under way has begun
+	resumed time.Time // start of the current stretch of work
 }
 
-// busyRest is how many times longer than it works compaction rests while others are
-// served: it takes the time of a processor, too.
+// busyRest is the ratio of rest time to work time under foreground load. It limits the CPU time
+// of compaction as well as its I/O.
 const busyRest = 7
 
-// wait waits before so many bytes are copied. It reports false when stop is closed.
+// wait sleeps until the given number of bytes may be copied. It returns false if stop is
+// closed.
 func (p *pace) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
 	rate := p.rate.Load()
 	if rate < 0 || p.urgent {
@@ -104,10 +104,10 @@ func (p *pace) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
 	return ok
 }
 
-// resume says that work begins now; what was before is not counted as work.
+// resume starts a new stretch of work. Earlier time does not count as work.
 func (p *pace) resume() { p.resumed = time.Now() }
 
-// sleep waits, and reports false when stop is closed before.
+// sleep waits for d. It returns false if stop is closed first.
 func sleep(d time.Duration, stop <-chan struct{}) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -119,8 +119,8 @@ func sleep(d time.Duration, stop <-chan struct{}) bool {
 	}
 }
 
-// paceSlack is how much time without copies is made up for.
+// paceSlack is the most idle time that compaction may make up for with a burst.
 const paceSlack = 20 * time.Millisecond
 
-// paceStep is the shortest wait: timers are not more exact.
+// paceStep is the shortest sleep. Timers are not more precise than this.
 const paceStep = 2 * time.Millisecond

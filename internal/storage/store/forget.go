@@ -12,18 +12,19 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// forgetStep is how many objects Forget has in hand.
+// forgetStep is the number of objects that Forget deletes in one step.
 const forgetStep = 256
 
-// Forget removes all objects and chunks in some arcs, with their history, and leaves hints
-// about them. It is for ranges that other backends own by now: no tombstone is left, and no
-// watermark is raised. Compaction then gives the space back.
+// Forget deletes all objects and chunks in the given token ranges, including their history.
+// Hints for them are kept. Use it for ranges that have moved to other backends: it writes no
+// tombstones and raises no watermark. Compaction reclaims the space later.
 //
-// It goes step by step, and calls pace after each with the number of objects that it has
-// removed; pace may wait. An object that gets a record while it is being removed stays.
-// When Forget returns without an error, a restart brings nothing back, and neither does the
-// log when the index is lost: records of an epoch before the given one do not count there.
-// The backend may own the arcs again by a layout of that epoch or a later one.
+// Forget works in steps. After each step it calls pace, which may block, with the number of
+// objects deleted. An object that receives a record during its deletion is kept.
+//
+// After a successful call, neither a restart nor an index rebuild brings the objects back,
+// because replay ignores records in these ranges whose epoch is lower than before. A layout of
+// epoch before or later may assign the ranges to the backend again.
 //
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.
@@ -36,7 +37,7 @@ func (b *Backend) Forget(ctx context.Context, arcs []ring.Arc, before foci.Epoch
 	var canceled error
 	for _, a := range arcs {
 		if err := f.arc(a); foci.KindOf(err) == foci.Canceled && err != nil {
-			canceled = err // what is gone is noted: the backend may own all again before the next run
+			canceled = err // still record the progress: the backend may own the ranges again before the next run
 			break
 		} else if err != nil {
 			return f.objects, err
@@ -62,8 +63,8 @@ type forgetting struct {
 	ctx     context.Context
 	pace    func(objects int)
 	objects int
-	gone    []ring.Arc // of which all is forgotten
-	left    error      // why the first object was left
+	gone    []ring.Arc // token ranges that have been deleted completely
+	left    error      // error of the first object that could not be deleted
 }
 
 func (f *forgetting) arc(a ring.Arc) error {
@@ -104,7 +105,7 @@ func (b *Backend) idsAfter(after, last foci.ID) (ids []foci.ID, err error) {
 	return ids, err
 }
 
-// step removes some objects, and returns how many when they are gone.
+// step deletes the given objects, waits for the result, and returns the number deleted.
 func (f *forgetting) step(ids []foci.ID) (n int, err error) {
 	type outcome struct {
 		stays bool
@@ -182,7 +183,7 @@ func (b *Backend) anyHead(id *foci.ID, s *index.Summary) (r *record.Record, err 
 	}
 	failed := b.index.Versions(id, foci.Version{}, func(p index.Placed) bool {
 		r, err = b.headOf(id, p.Loc)
-		return foci.KindOf(err) == foci.Corrupt // the next one may be sound
+		return foci.KindOf(err) == foci.Corrupt // try the next record, which may be intact
 	})
 	return r, errors.Join(failed, err)
 }

@@ -9,16 +9,15 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// attempt opens the index and recovers, on a goroutine of its own, which waits
-// while the disk is full. A backend that is opened on a full disk serves reads
-// meanwhile, from an index that changes in memory only; it takes records once
-// the attempt has ended.
+// attempt opens the index and runs recovery on its own goroutine, which blocks while the disk
+// is full. Meanwhile the backend serves reads from an index whose changes stay in memory. The
+// backend accepts writes once the attempt has finished.
 type attempt struct {
 	files *vfs.Waiting
 	done  chan recovered
 }
 
-// recovered is the outcome of an attempt. Without an index it has failed.
+// recovered is the result of an attempt. index is nil if the index could not be opened.
 type recovered struct {
 	index     *index.Index
 	committer *committer
@@ -49,7 +48,7 @@ func (b *Backend) openAndRecover(files *vfs.Waiting) (r recovered) {
 	if r.err == nil {
 		r.err = r.index.Settle()
 	}
-	log.Plain() // from now on a record for which there is no space is refused
+	log.Plain() // from here on, log writes fail on a full disk instead of waiting
 	return r
 }
 
@@ -58,7 +57,7 @@ func (b *Backend) indexOptions() *index.Options {
 	return &index.Options{FS: o.FS, Dir: o.Dir, Backend: b.id, CacheBytes: o.CacheBytes, MemTableBytes: o.MemTableBytes, Logger: o.Logger}
 }
 
-// openFull opens a backend whose disk is full. The attempt goes on.
+// openFull opens a backend for reading while its disk is full. The attempt keeps running.
 func (b *Backend) openFull(a *attempt) error {
 	x, err := index.OpenFork(b.indexOptions(), a.files)
 	if err == nil {
@@ -88,16 +87,16 @@ func (b *Backend) openFull(a *attempt) error {
 	}
 }
 
-// untouched is a file system in which nothing is cleared away.
+// noRemoveFS is a file system that ignores Remove.
 type untouched struct{ vfs.FS }
 
 // Remove implements [vfs.FS].
 func (untouched) Remove(string) error { return nil }
 
-// replayInMemory replays the log into an index in memory. The tail is made
-// durable where it lies: there is no space to copy it. files are those of the attempt,
-// which may find space at any time: it must not create a segment between the listing
-// of the segments and the reading of their manifest.
+// replayInMemory replays the log into an in-memory index. It makes the tail durable in place,
+// because there is no space for a copy. files belongs to the attempt, which can resume at any
+// time. It is frozen so that the attempt cannot create a segment between the directory listing
+// and the read of the manifest.
 func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	var chain *segment.Chain
 	err := files.Freeze(func() (err error) {
@@ -137,8 +136,7 @@ func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	return nil
 }
 
-// promote waits for the attempt and puts its index in the place of the one in
-// memory.
+// promote waits for the attempt, then replaces the in-memory index with the real one.
 func (b *Backend) promote(a *attempt) {
 	var r recovered
 	select {
@@ -156,7 +154,7 @@ func (b *Backend) promote(a *attempt) {
 		if r.index != nil {
 			r.index.Close()
 		}
-		a.files.CutAll() // an index that was given up may still write
+		a.files.CutAll() // an abandoned index may still write
 		<-b.closing
 		b.refuseQueued(why)
 		return
@@ -171,8 +169,8 @@ func (b *Backend) promote(a *attempt) {
 	b.log.Info("there is space again: records are taken")
 }
 
-// refuseQueued refuses what waits, when nothing has been committed and nothing
-// will be. The queue is closed.
+// refuseQueued fails all queued items of a backend whose workers never started. The queue must
+// be closed.
 func (b *Backend) refuseQueued(why error) {
 	for {
 		items, ok := b.queue.take(nil, b.opts.MaxQueueRecords, b.opts.MaxQueueBytes)

@@ -5,16 +5,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// A hint is stored with its giver, the peer that sent it, so that the shares of a
-// backend's hints hold after a restart. A hint without a giver counts as a member's:
-// members have no share of their own, and an older release stored no giver.
+// Each hint is stored with the peer that sent it, so that per-peer hint quotas survive a
+// restart. A hint without a sender is charged to the cluster members, which have no individual
+// quotas. Older releases stored no sender.
 const (
 	byMember = 1
 	byClient = 2 // the principal follows
 )
 
-// giverTag is the metadata of a hint's record and the value of its row; nothing
-// for a member.
+// senderTag encodes a hint's sender for the record metadata and the index row. It returns nil
+// for a cluster member.
 func giverTag(w share.Who) []byte {
 	if w.Member {
 		return nil
@@ -22,7 +22,7 @@ func giverTag(w share.Who) []byte {
 	return append([]byte{byClient}, w.Principal...)
 }
 
-// giverOf returns the giver of a hint with this row.
+// senderOf decodes the sender from a hint's row.
 func giverOf(row []byte) share.Who {
 	if len(row) > 0 && row[0] == byClient {
 		return share.Who{Principal: rights.Principal(row[1:])}
@@ -38,7 +38,7 @@ func giver(w share.Who) share.Who {
 	return w
 }
 
-// count counts one more hint of a peer, or says why the peer may give no more.
+// count charges one hint to a peer's quota, or returns why the quota is exhausted.
 func (h *hints) count(w share.Who) (why string, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -51,7 +51,7 @@ func (h *hints) count(w share.Who) (why string, ok bool) {
 	return "", true
 }
 
-// uncount counts one less.
+// uncount returns one hint to a peer's quota.
 func (h *hints) uncount(w share.Who) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

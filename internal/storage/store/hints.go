@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Hint says that a group may lack transactions of an object that this backend has
-// (hinted handoff). Delivering a hint compares the two and copies what is missing.
+// Hint records that a group may be missing transactions of an object that this backend has
+// (hinted handoff). Delivery compares the two replicas and copies the missing transactions.
 type Hint struct {
 	Group foci.Group
 	ID    foci.ID
@@ -23,7 +23,7 @@ type GivenHint struct {
 	By share.Who
 }
 
-// LastHint is after all hints for a group.
+// LastHint returns a key that sorts after all hints for a group.
 func LastHint(g foci.Group) Hint {
 	k := Hint{Group: g}
 	for i := range k.ID {
@@ -32,27 +32,27 @@ func LastHint(g foci.Group) Hint {
 	return k
 }
 
-// hints are those of one backend. Their rows are in the index; this is the state of
-// hints that are changing, so that a hint given again while it is delivered is not
-// lost, and one given again at another time costs no write.
+// hints is the in-memory state of a backend's hints, whose rows are in the index. It ensures
+// that a hint that arrives again during delivery is not lost, and that a repeat at any other
+// time costs no write.
 type hints struct {
 	mu      sync.Mutex  // guards the fields below
-	pool    *share.Pool // counts rows, and those on their way to the index, by giver
-	refused uint64      // for want of room
+	pool    *share.Pool // counts stored and pending hints per sender
+	refused uint64      // hints rejected by the quota
 	moving  map[Hint]*movingHint
-	missed  map[Hint]foci.Version // from there on; of a hint without it any transaction may be missing
+	missed  map[Hint]foci.Version // oldest missed version; without an entry, any transaction may be missing
 }
 
-// movingHint is a hint that is being kept, looked up, delivered or dropped. At most
-// one of these happens to a hint at a time.
+// movingHint is the state of a hint that is being stored, looked up, delivered or deleted. Only
+// one of these operations runs on a hint at a time.
 type movingHint struct {
-	followed bool          // being delivered; else being kept or dropped
-	again    bool          // given again while it is delivered
+	followed bool          // the hint is being delivered
+	again    bool          // the hint arrived again during delivery
 	waiting  []func(error) // callers that wait for it to be durable
-	by       share.Who     // the first of these
-	row      share.Who     // the giver of the row in the index
-	missed   object.Missed // as these callers say, or those since it is delivered
-	brings   foci.Version  // what is delivered begins there
+	by       share.Who     // sender of the first waiting call
+	row      share.Who     // sender that the index row names
+	missed   object.Missed // versions reported by the waiting calls, or by calls during delivery
+	brings   foci.Version  // oldest version that the current delivery covers
 }
 
 func (h *hints) init(most int) {
@@ -65,9 +65,9 @@ func (h *hints) stats() (n int, refused uint64) {
 	return int(h.pool.Used()), h.refused
 }
 
-// Hint keeps a hint that a peer gives, and calls done once: with nil when it is
-// durable. v is the transaction that the group has missed; zero: that is not known.
-// Hints for one object and group are one, however often they are given: the first peer's.
+// Hint stores a hint from a peer and calls done once, with nil when the hint is durable. v is
+// the transaction that the group missed, or zero if unknown. Hints for the same object and
+// group are merged and charged to the first peer.
 //
 // Kinds of errors: NotFound (this backend has nothing of the object), TooLarge
 // (too many hints are kept, of all or of this peer's), Busy, ReadOnly, NotReady,
@@ -104,8 +104,8 @@ func (b *Backend) hint(k Hint, v foci.Version, by share.Who, done func(error)) e
 	return nil
 }
 
-// give registers a caller of Hint. It reports whether this caller must keep the
-// hint; otherwise done was called, or will be.
+// give registers a caller of Hint and reports whether that caller must store the hint. If not,
+// done has been called or will be called by the operation in progress.
 func (h *hints) give(k Hint, v foci.Version, by share.Who, done func(error)) bool {
 	h.mu.Lock()
 	m := h.moving[k]
@@ -155,7 +155,7 @@ func (b *Backend) keep(k Hint, by share.Who) {
 	}
 }
 
-// kept calls back the callers that wait for a hint; anew: it had no row.
+// kept runs the callbacks that wait for a hint. anew means that the hint had no row before.
 func (h *hints) kept(k Hint, anew bool, err error) {
 	h.mu.Lock()
 	m := h.moving[k]
@@ -169,11 +169,11 @@ func (h *hints) kept(k Hint, anew bool, err error) {
 	}
 }
 
-// maxMissed bounds the hints of which it is known what the group has missed: 100 bytes each.
+// maxMissed bounds the entries in hints.missed, which take about 100 bytes each.
 const maxMissed = 16 << 10
 
-// note remembers what the group of a hint has missed, until the backend is closed; anew: nothing was
-// missed before. mu is held.
+// note records, in memory only, the oldest version that a hint's group has missed. anew means
+// that the group had missed nothing earlier. h.mu must be held.
 func (h *hints) note(k Hint, m object.Missed, anew bool) {
 	from, known := h.missed[k]
 	switch {
@@ -187,10 +187,12 @@ func (h *hints) note(k Hint, m object.Missed, anew bool) {
 	}
 }
 
-// Follow begins to deliver a hint: what the group has missed is not older than from. The
-// caller ends that by end: with true if the group has been brought all that it lacked from
-// there on, which drops the hint. end is nil if the hint is being delivered, kept or dropped
-// already, or is not kept any more: it may have been dropped since it was listed.
+// Follow starts the delivery of a hint. The group has missed nothing older than from. The
+// caller must call end afterwards. Passing true means that the group now has everything since
+// from, and deletes the hint.
+//
+// end is nil if another operation is using the hint, or if the hint has been deleted since it
+// was listed.
 func (b *Backend) Follow(k Hint) (from foci.Version, end func(brought bool)) {
 	if b.enterUse() != nil {
 		return from, nil
@@ -223,8 +225,8 @@ func (b *Backend) Follow(k Hint) (from foci.Version, end func(brought bool)) {
 	return from, func(brought bool) { b.followed(k, m, brought) }
 }
 
-// followed ends a delivery. It drops the hint if all was brought and the hint was not
-// given again meanwhile.
+// followed finishes a delivery. It deletes the hint if the delivery was complete and the hint
+// did not arrive again meanwhile.
 func (b *Backend) followed(k Hint, m *movingHint, brought bool) {
 	h := &b.hints
 	h.mu.Lock()
@@ -250,7 +252,7 @@ func (b *Backend) followed(k Hint, m *movingHint, brought bool) {
 	}
 }
 
-// droppedHint keeps the hint anew if it was given while it was being dropped.
+// droppedHint finishes a deletion. It stores the hint again if it arrived during the deletion.
 func (b *Backend) droppedHint(k Hint, m *movingHint, err error) {
 	h := &b.hints
 	h.mu.Lock()
@@ -261,15 +263,15 @@ func (b *Backend) droppedHint(k Hint, m *movingHint, err error) {
 	h.mu.Unlock()
 	switch {
 	case !wanted:
-	case err != nil: // the row may be there or not: it must not be relied on
+	case err != nil: // the row may or may not exist, so fail the waiting callers
 		h.kept(k, false, err)
 	default:
 		b.keep(k, by)
 	}
 }
 
-// carry begins to write a hint, or that there is none, once more. moving says that it is
-// being kept, delivered or dropped.
+// carry reserves a hint so that compaction can rewrite it or its deletion. moving reports that
+// another operation is using the hint.
 func (h *hints) carry(k Hint) (m *movingHint, moving bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -281,7 +283,7 @@ func (h *hints) carry(k Hint) (m *movingHint, moving bool) {
 	return m, false
 }
 
-// carried ends that of a hint whose row stays.
+// carried releases the reservation of carry for a hint that still exists.
 func (h *hints) carried(k Hint, m *movingHint) {
 	h.mu.Lock()
 	delete(h.moving, k)
@@ -293,8 +295,8 @@ func (h *hints) carried(k Hint, m *movingHint) {
 	}
 }
 
-// Hints lists at most limit hints after one, by group and id; the zero Hint is
-// before all.
+// Hints returns up to limit hints that sort after the given hint, ordered by group and id. Pass
+// the zero Hint to start at the beginning.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Hints(after Hint, limit int) (list []GivenHint, err error) {
@@ -309,8 +311,8 @@ func (b *Backend) Hints(after Hint, limit int) (list []GivenHint, err error) {
 	return list, err
 }
 
-// Exceeds reports whether an object has more than n transactions from a version on: those that the
-// delivery of a hint compares.
+// Exceeds reports whether an object has more than n transactions at or after version from.
+// These are the transactions that a hint delivery compares.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Exceeds(id foci.ID, from foci.Version, n int) (bool, error) {
@@ -326,7 +328,7 @@ func (b *Backend) Exceeds(id foci.ID, from foci.Version, n int) (bool, error) {
 	return n < 0, err
 }
 
-// countHints counts the rows, by who gave them, at start, whatever the limits.
+// countHints counts the stored hints per sender at startup, ignoring the quotas.
 func countHints(x *index.Index, most int) (*share.Pool, error) {
 	pool := share.New(int64(most))
 	err := x.Hints(0, new(foci.ID), func(_ foci.Group, _ foci.ID, row []byte) bool {
@@ -336,7 +338,7 @@ func countHints(x *index.Index, most int) (*share.Pool, error) {
 	return pool, err
 }
 
-// hintRow writes or removes the row that a record speaks of.
+// hintRow applies a Hint or Unhint record to the index rows.
 func hintRow(rows *index.Rows, r *segment.Record) error {
 	g := groupOf(r)
 	if r.Kind == segment.Unhint {

@@ -27,19 +27,19 @@ const (
 	maxIdentityBytes = 4 << 10
 )
 
-// identity is the content of backend.json: what the directory is.
+// identity is the content of backend.json.
 type identity struct {
 	Format  int            `json:"format"`
 	Backend foci.BackendID `json:"backend"`
 	Cluster string         `json:"cluster"`
-	Birth   foci.Birth     `json:"birth,omitzero"` // zero: made by a program that knew no births
+	Birth   foci.Birth     `json:"birth,omitzero"` // disk generation; zero if created by a release without them
 	New     bool           `json:"new,omitempty"`  // see [Backend.New]
 
 	// KeepHistory is the durable form of [Backend.KeepsHistory].
 	KeepHistory bool `json:"keep_history,omitempty"`
 }
 
-// lock keeps other processes out of the directory, which it makes if needed.
+// lock creates the directory if needed and locks it against other processes.
 func lock(o *Options) (io.Closer, error) {
 	err := vfs.MkdirAll(o.FS, o.FS.PathJoin(o.Dir, segmentsDir))
 	if err == nil {
@@ -60,7 +60,8 @@ func lock(o *Options) (io.Closer, error) {
 	}
 }
 
-// identify reads the directory's identity, or makes a new backend as o asks for.
+// identify reads and checks the directory's identity. If there is none, it creates a new
+// backend.
 func identify(o *Options) (identity, error) {
 	path := o.FS.PathJoin(o.Dir, IdentityFile)
 	b, err := vfs.ReadFile(o.FS, path, maxIdentityBytes)
@@ -106,8 +107,8 @@ func quote(s string) string {
 	return string(b)
 }
 
-// found makes a new backend. Its description comes last: a directory that has
-// one has had a first segment, so a missing segment is always noticed.
+// found creates a new backend. It writes backend.json last, so every directory with that file
+// has had a first segment, and a missing segment is always detected.
 func found(o *Options, path string) (identity, error) {
 	segments := o.FS.PathJoin(o.Dir, segmentsDir)
 	if err := segment.RemoveUnused(o.FS, segments); err != nil {
@@ -164,7 +165,7 @@ func (id identity) write(fs vfs.FS, path string) error {
 	return vfs.WriteFile(fs, path, append(b, '\n'))
 }
 
-// Held returns the backend whose directory it is; zero if that cannot be read.
+// Held returns the id of the backend in dir, or zero if the id cannot be read.
 func Held(fsys vfs.FS, dir string) foci.BackendID {
 	var id identity
 	if b, err := vfs.ReadFile(fsys, fsys.PathJoin(dir, IdentityFile), maxIdentityBytes); err != nil || json.Unmarshal(b, &id) != nil {
@@ -173,7 +174,7 @@ func Held(fsys vfs.FS, dir string) foci.BackendID {
 	return id.Backend
 }
 
-// Exists reports whether a directory is a backend's.
+// Exists reports whether dir contains a backend.
 func Exists(fsys vfs.FS, dir string) bool {
 	_, err := fsys.Stat(fsys.PathJoin(dir, IdentityFile))
 	return err == nil

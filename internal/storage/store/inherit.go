@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Bequest is what a backend must promise that takes over some arcs from this one. all: also what
-// concerns single objects.
+// Bequest returns the handoff state for some token ranges: the compare-and-set promises that
+// their next owner must honor. If all is true, it includes per-object state.
 func (b *Backend) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 	if p := &b.promises; p.any.Load() {
 		p.mu.Lock()
@@ -18,7 +18,7 @@ func (b *Backend) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 	return q
 }
 
-// Inherit promises what an old owner has promised. It returns when that is durable.
+// Inherit adopts the promises of a range's previous owner. It returns when they are durable.
 //
 // Kinds of errors: ReadOnly; ClockAhead: too many objects are far ahead of the clock.
 func (b *Backend) Inherit(q *wire.Bequest) error {
@@ -35,8 +35,8 @@ func (b *Backend) Inherit(q *wire.Bequest) error {
 	return err
 }
 
-// TakeOver notes, before the backend votes for what it has taken over, which records an old owner
-// may have promised not to take. It returns when that is durable.
+// TakeOver records which records a previous owner may have promised to reject. Call it before
+// the backend joins quorums for the transferred ranges. It returns when the change is durable.
 //
 // Kinds of errors: ReadOnly.
 func (b *Backend) TakeOver(h *promise.Heir) error {
@@ -50,7 +50,8 @@ func (b *Backend) TakeOver(h *promise.Heir) error {
 	return b.note(&n)
 }
 
-// disowned returns why the backend does not acknowledge a version that it has.
+// disowned returns an error if the backend must not acknowledge a version although it stores
+// it.
 func (b *Backend) disowned(id foci.ID, op record.Op, v foci.Version) error {
 	p := &b.promises
 	if !p.any.Load() {

@@ -8,33 +8,33 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// fate is what becomes of a record when its segment is compacted.
+// disposition is what compaction does with a record.
 type fate uint8
 
 const (
-	unknown fate = iota // nothing has looked yet
+	unknown fate = iota // not classified yet
 	dead                // no row points at it
 	copied              // it is content, or history that is kept
 	waits               // it is copied only because an older record is left
 	dropped             // it is history beyond retention
 )
 
-// judge decides on the records of one segment, in the order of their ids.
+// classifier determines the disposition of a segment's records, in id order.
 type judge struct {
 	b       *Backend
 	segment uint64
 	now     int64
 	ids     *inOrder
 
-	id      foci.ID // of the object with history that was looked at last
+	id      foci.ID // the object whose history was loaded last
 	reach   compaction.Reach
-	history []index.Placed // of that object, as far as it fits
+	history []index.Placed // that object's history, up to maxHistory entries
 }
 
-// maxHistory bounds the transactions of an object that are kept for a second look.
+// maxHistory bounds the transactions that the classifier caches for one object.
 const maxHistory = 1 << 8
 
-// fate decides on a record of an object at a place.
+// disposition classifies the object record at loc.
 func (j *judge) fate(r *record.Record, loc segment.Loc) (fate, error) {
 	seen, err := j.ids.look(&r.ID)
 	if err != nil {
@@ -78,7 +78,8 @@ func (j *judge) recall(r *record.Record) (p index.Placed, found bool) {
 	return p, false
 }
 
-// lookAt looks at all of an object's history. It reads that once, unless it is long.
+// lookAt loads an object's history and computes which part may be dropped. It reads the index a
+// second time only if the history exceeds maxHistory.
 func (j *judge) lookAt(id *foci.ID, bucket string, base foci.Version) error {
 	cut := j.b.retentionOf(bucket).Cut(j.now)
 	j.id, j.history = *id, j.history[:0]

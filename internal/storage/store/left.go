@@ -16,17 +16,17 @@ import (
 const (
 	leftFile     = "left.json"
 	maxLeftBytes = 16 << 20
-	maxLeft      = 64      // times that a backend has left a part of the ring; older ones are not remembered
-	maxLeftArcs  = 1 << 18 // of all times, of at most 45 bytes each; one time has fewer, as a ring has so many points
+	maxLeft      = 64      // most entries in left.json; older entries are discarded
+	maxLeftArcs  = 1 << 18 // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
 )
 
-// left says which records in the log do not count because the backend has forgotten their
-// objects. The index says that, too, but can be lost. An object could have been removed
-// everywhere since, and the log would be the only one that knows it: then a new index would
-// bring it back if the backend owned it again.
+// left is the content of left.json: the token ranges that Forget has deleted. The index has the
+// same information but can be lost. Without this file, an index rebuild would restore the
+// forgotten records from the log. If the backend then owned the range again, objects that the
+// cluster has since deleted would reappear.
 type left struct {
 	Times []leaving `json:"times"`
-	Sum   *uint32   `json:"sum"` // the CRC-32C of the times, as they are encoded; the first files have none
+	Sum   *uint32   `json:"sum"` // CRC-32C of the encoded Times; absent in the oldest files
 }
 
 func (l *left) sum() uint32 {
@@ -34,13 +34,13 @@ func (l *left) sum() uint32 {
 	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
 }
 
-// leaving is what a backend has forgotten at a time.
+// leaving describes one call of Forget.
 type leaving struct {
-	Before foci.Epoch  `json:"before"` // records of an earlier epoch do not count
+	Before foci.Epoch  `json:"before"` // records of earlier epochs are ignored
 	Arcs   [][2]uint64 `json:"arcs"`   // first and last prefix, ascending
 }
 
-// has reports whether a record of that prefix and epoch does not count.
+// has reports whether replay must ignore a record with this prefix and epoch.
 func (l *left) has(prefix uint64, e foci.Epoch) bool {
 	return l != nil && slices.ContainsFunc(l.Times, func(t leaving) bool {
 		if e >= t.Before {
@@ -51,7 +51,7 @@ func (l *left) has(prefix uint64, e foci.Epoch) bool {
 	})
 }
 
-// arcs are the arcs of all times.
+// arcs returns the token ranges of all entries.
 func (l *left) arcs() (all []ring.Arc) {
 	for i := range l.Times {
 		all = append(all, l.Times[i].arcs()...)
@@ -59,8 +59,8 @@ func (l *left) arcs() (all []ring.Arc) {
 	return all
 }
 
-// with returns l with one more time. Of the times before, only those arcs are kept that this
-// one does not have.
+// with returns a copy of l with one more entry. Ranges that the new entry supersedes are
+// removed from older entries.
 func (l *left) with(arcs []ring.Arc, before foci.Epoch) *left {
 	times, n := []leaving{leavingOf(arcs, before)}, len(arcs)
 	if l == nil {
@@ -96,7 +96,7 @@ func (t *leaving) arcs() (all []ring.Arc) {
 	return all
 }
 
-// readLeft reads the file, which is missing in most directories.
+// readLeft reads left.json. It returns nil if the file does not exist, which is the usual case.
 func (b *Backend) readLeft() (*left, error) {
 	name := b.opts.FS.PathJoin(b.opts.Dir, leftFile)
 	text, err := vfs.ReadFile(b.opts.FS, name, maxLeftBytes)
@@ -119,8 +119,8 @@ func (b *Backend) readLeft() (*left, error) {
 	return l, nil
 }
 
-// noteLeft writes the file with one more time, unless it has that already. Whether anything
-// was forgotten does not matter: a run before this one may have ended without a note.
+// noteLeft adds an entry to left.json unless the entry exists. It does so even if this run
+// deleted nothing, because an earlier run may have stopped before writing the file.
 func (b *Backend) noteLeft(arcs []ring.Arc, before foci.Epoch) error {
 	b.naming.Lock()
 	defer b.naming.Unlock()

@@ -7,16 +7,17 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Birth identifies this life of the backend. It is zero for a directory that was made
-// before there were births, and stays so.
+// Birth returns the disk generation, a random id that distinguishes this directory from earlier
+// directories of the same backend. It is zero for a directory created by a release without disk
+// generations.
 func (b *Backend) Birth() foci.Birth { return b.identity.Load().Birth }
 
-// New reports whether it is not known that this directory is the backend's first, or
-// has taken the place of a lost one: it was made, and [Backend.Settle] was not called
-// since, at any start.
+// New reports whether [Backend.Settle] has not been called since the directory was created or
+// given a new generation. Until then it is unknown whether the directory is the backend's first
+// or replaces a lost one.
 func (b *Backend) New() bool { return b.identity.Load().New }
 
-// Settle makes durable that the directory is not new any more.
+// Settle durably clears the flag that [Backend.New] reports.
 func (b *Backend) Settle() error {
 	return b.rename(func(id *identity) error {
 		id.New = false
@@ -24,8 +25,8 @@ func (b *Backend) Settle() error {
 	})
 }
 
-// Rebirth gives the directory a new birth, durably, and makes it new: its content is not
-// that of the backend.
+// Rebirth durably assigns a new disk generation and marks the directory as new. Use it when the
+// directory does not hold the data that the backend had.
 func (b *Backend) Rebirth() error {
 	return b.rename(func(id *identity) (err error) {
 		id.New = true
@@ -34,12 +35,12 @@ func (b *Backend) Rebirth() error {
 	})
 }
 
-// rename changes the identity on the disk.
+// rename applies change to the identity and rewrites backend.json.
 func (b *Backend) rename(change func(*identity) error) error {
 	b.naming.Lock()
 	defer b.naming.Unlock()
 	if err := b.refusal(); err != nil {
-		return err // a directory that is still being opened may be migrated just now
+		return err // a directory that is still being opened may be in the middle of a migration
 	}
 	id := *b.identity.Load()
 	if err := change(&id); err != nil {
@@ -52,13 +53,13 @@ func (b *Backend) rename(change func(*identity) error) error {
 	return nil
 }
 
-// Began is where the log ended when Open found it. It is not before any End of an
-// earlier start, unless the directory was replaced by an older copy. It is zero if the
-// log is damaged.
+// Began returns the end of the log at the time of Open, or zero if the log is damaged. The
+// position is never before an End from an earlier run, unless the directory was rolled back to
+// an older copy.
 func (b *Backend) Began() (segment uint64, offset int64) { return place(b.began.Load()) }
 
-// End is a position that the log has durably reached. It never goes back in the life of
-// a directory.
+// End returns a position that the log has durably reached. It never decreases for a given
+// directory.
 func (b *Backend) End() (segment uint64, offset int64) {
 	if p := b.reached.Load(); p != nil {
 		return place(p)
@@ -73,7 +74,7 @@ func place(p *segment.Pos) (segment uint64, offset int64) {
 	return p.Segment, int64(p.Offset)
 }
 
-// noteBegan notes where the log ends, before the tail is written again in another segment.
+// noteBegan records the end of the log before recovery copies the tail to a new segment.
 func (b *Backend) noteBegan(newest uint64, tail *segment.Tail) {
 	end := segment.Pos{Segment: newest, Offset: tail.Proven}
 	if n := len(tail.Whole); n > 0 {

@@ -9,12 +9,12 @@ import (
 	"github.com/foci-store/foci/internal/storage/sums"
 )
 
-// maxScanned bounds the rows that one page reads: a common prefix may have millions of
-// removed keys before its first witness, or no witness at all.
+// maxScanned bounds the rows that one page reads. A common prefix may have millions of deleted
+// keys before its first existing key, or no existing key at all.
 const maxScanned = 16 * wire.MaxListed
 
-// List returns a page of a bucket's keys, removed ones included; of a common prefix
-// only the first key that is evidence of it. The caller sets rep.Epoch.
+// List returns a page of a bucket's keys, including deleted keys. For a common prefix it
+// returns only the first key that proves that the prefix exists. The caller sets rep.Epoch.
 //
 // Kinds of errors: Invalid (bucket), NotReady, Corrupt, Closed.
 func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
@@ -39,8 +39,8 @@ func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
 	return rep, err
 }
 
-// describe adds metadata to a share of the keys. Those that it cannot read, or whose objects have changed since they were
-// listed, stay without: the asker reads them from a quorum.
+// describe adds metadata to the keys in the given share. It skips keys that cannot be read or
+// have changed since they were listed; the requester reads those from a quorum.
 func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 	size := 0
 	for i := range p.Keys {
@@ -64,9 +64,9 @@ func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 	}
 }
 
-// base returns the record with an object's base version, without its payload; nil if it cannot be read. at is where the
-// listing saw it. The record may have moved since, and the place may be unknown; then the index is asked again, which
-// takes three times as long.
+// base returns an object's base record without its payload, or nil if it cannot be read. at is
+// the location that the listing saw. If at is unknown or the record has moved, base looks it up
+// in the index, which takes three times as long.
 func (b *Backend) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record.Record) {
 	if at != (segment.Loc{}) {
 		if h, err := b.head(id, at); err == nil && h.Version == v {
@@ -83,8 +83,8 @@ func (b *Backend) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record
 	return rec
 }
 
-// Buckets calls yield for the buckets above one of which the backend has a key, removed ones
-// included, in order, until it returns false.
+// Buckets calls yield, in order, for each bucket that sorts after above and has a key here,
+// including deleted keys. It stops when yield returns false.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Buckets(above string, yield func(bucket string) bool) error {
@@ -101,7 +101,7 @@ type page struct {
 	limit   int
 	removed bool          // a removed key is evidence of its common prefix
 	rows    int           // that were read
-	passed  string        // a key of a common prefix that is no evidence of it, if it was the last row
+	passed  string        // key of the last row, if it was a deleted key skipped under a common prefix
 	places  []segment.Loc // as [index.Listing.Loc], of each key
 }
 
@@ -122,7 +122,7 @@ func (p *page) add(k *index.Listing) index.Step {
 	return index.Skip
 }
 
-// tagOf is the tag as it travels.
+// tagOf converts an index tag to its wire form.
 func tagOf(t *index.Tag) wire.Tag {
 	switch {
 	case !t.Has:
@@ -134,11 +134,12 @@ func tagOf(t *index.Tag) wire.Tag {
 	}
 }
 
-// addWatermarks adds the watermarks to votes that were read before: as in Query.
+// addWatermarks fills in the watermark of each key. As in Query, watermarks must be read after
+// the rows.
 func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
 	all := *b.watermarks.Load()
 	if len(all) == 0 {
-		return // it saves the ids
+		return // avoid hashing the names
 	}
 	for i := range keys {
 		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: keys[i].Key})
@@ -155,12 +156,13 @@ func (b *Backend) votes(from, to foci.ID, yield func(foci.ID, uint32, *record.Vo
 	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool { return yield(id, s.Set, &s.Vote) })
 }
 
-// Sums are the digest sums of the backend's objects and chunks whose buckets are on one set of
-// groups; 0: the default ones.
+// Sums returns the digest sums of the objects and chunks in one set of groups. Set 0 is the
+// default.
 func (b *Backend) Sums(set uint32) *sums.Keeper { return b.sums.Of(set) }
 
-// Histories calls fn for every object and chunk with from ≤ id ≤ to, in order, until it returns
-// false. earlier says that it belongs to a set, and has records below its current content.
+// Histories calls fn for every object and chunk with from ≤ id ≤ to, in order, until fn returns
+// false. earlier reports that the object belongs to set and has records older than its current
+// content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, earlier bool) bool) error {

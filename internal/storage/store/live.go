@@ -11,14 +11,14 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// living counts the living records of each segment while the plan changes them: those
-// from their object's base up, and chunks. One goroutine has it for itself.
+// living counts the live records of each segment as the plan changes. Chunks and records at or
+// above their object's base are live. It is not safe for concurrent use.
 type living struct {
 	by      map[uint64]index.Live
-	changed []uint64 // segments, some of them several times
+	changed []uint64 // segment numbers, possibly with duplicates
 }
 
-// begins counts a record.
+// begins counts a new live record.
 func (l *living) begins(at segment.Loc) {
 	n := l.by[at.Segment]
 	n.Records++
@@ -26,7 +26,7 @@ func (l *living) begins(at segment.Loc) {
 	l.set(at.Segment, n)
 }
 
-// ends counts a record no more: it was superseded, or copied.
+// ends uncounts a record that was superseded or copied.
 func (l *living) ends(at segment.Loc) {
 	n := l.by[at.Segment]
 	invariant.Check(n.Records > 0 && n.Bytes >= at.Space(), "a segment loses no more than lives in it")
@@ -61,13 +61,13 @@ func (l *living) write(rows *index.Rows, dst []segmentLive) ([]segmentLive, erro
 	return dst, nil
 }
 
-// segmentLive is what lives in one segment.
+// segmentLive is the live count of one segment.
 type segmentLive struct {
 	segment uint64
 	index.Live
 }
 
-// sharedLive is what lives in each segment as the index says it.
+// sharedLive holds the per-segment live counts that match the index, for concurrent readers.
 type sharedLive struct {
 	mu sync.Mutex // guards by
 	by map[uint64]index.Live
@@ -98,7 +98,7 @@ func (s *sharedLive) clone() map[uint64]index.Live {
 	return maps.Clone(s.by)
 }
 
-// move makes at the place of a transaction that was at from.
+// move changes a transaction's location from from to at.
 func (p *plan) move(rows *index.Rows, o *onWay, r *record.Record, from segment.Loc, at placed) error {
 	if !r.Version.Less(o.sum.Vote.Base) {
 		p.live.ends(from)
@@ -120,8 +120,7 @@ func (p *plan) move(rows *index.Rows, o *onWay, r *record.Record, from segment.L
 	return setListed(rows, r, &o.sum)
 }
 
-// remove deletes the rows of a transaction below the object's base. at is what find
-// has found of it.
+// remove deletes the rows of a transaction below the object's base. at is the result of find.
 func (p *plan) remove(rows *index.Rows, o *onWay, r *record.Record, at placed, t *index.Totals) error {
 	invariant.Check(r.Version.Less(o.sum.Vote.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--
@@ -134,7 +133,7 @@ func (p *plan) remove(rows *index.Rows, o *onWay, r *record.Record, at placed, t
 	if err := rows.DeleteVersion(&r.ID, r.Version); err != nil {
 		return err
 	}
-	if o.sum.Total--; o.sum.Total == 1 { // the object's row alone says it
+	if o.sum.Total--; o.sum.Total == 1 { // a single transaction is stored in the object row only
 		invariant.Check(o.sum.Sole, "an object's only record is its content")
 		if err := rows.DeleteVersion(&r.ID, o.sum.Entry.Version); err != nil {
 			return err

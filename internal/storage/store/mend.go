@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Bad returns the known bad records that can be repaired: those of which the transaction
-// is known. There may be more, which were found when the list was full: once some of it are
-// mended, a scrub lists these.
+// Bad returns the damaged records that can be repaired, because their transaction is known.
+// more reports that the list overflowed; a scrub lists the remaining records once some have
+// been repaired.
 func (b *Backend) Bad() (known []damage.Record, more bool) {
 	listed, over := b.bad.All()
 	known = listed[:0]
@@ -22,9 +22,9 @@ func (b *Backend) Bad() (known []damage.Record, more bool) {
 	return known, over > 0
 }
 
-// Mend stores the transaction of a bad record again, as another group has it, and returns
-// when that is durable. If the transaction has a sound record, or none any more, nothing is
-// stored. Then the bad record is no longer listed.
+// Mend repairs a damaged record with r, a copy from another group, and returns when the repair
+// is durable. It writes nothing if the transaction has an intact record or no longer exists. On
+// success, the record is removed from the damage list.
 //
 // Kinds of errors: Conflict (it is another transaction of that version), Invalid, ReadOnly,
 // NotReady, Busy, Closed.
@@ -57,7 +57,7 @@ func (b *Backend) replace(r *record.Record, from segment.Loc, seen sighting) err
 		k.copied.leave(from.Segment)
 	}
 	ended := make(chan error, 1)
-	// As compaction does, it is written as a copy, and takes the place of the original.
+	// Write the record as a compaction copy, so that it replaces the original.
 	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: b.Epoch(), Record: *r}
 	if err := b.queue.put(item{rec: rec, from: from, seen: seen, done: func(_ bool, err error) { ended <- err }}); err != nil {
 		return err
@@ -65,8 +65,8 @@ func (b *Backend) replace(r *record.Record, from segment.Loc, seen sighting) err
 	return <-ended
 }
 
-// rotten returns the place of a transaction whose record is damaged; zero if it is sound,
-// or not there.
+// findDamaged returns the location of a transaction's record if the record is damaged. It
+// returns zero if the record is intact or absent.
 func (b *Backend) rotten(r *record.Record) (at segment.Loc, seen sighting, err error) {
 	if err := b.refusal(); err != nil {
 		return at, seen, err

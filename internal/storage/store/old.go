@@ -11,10 +11,12 @@ import (
 // oldStep is how many rows Old looks at in one call.
 const oldStep = 16 << 10
 
-// Old returns the heads of what may have to be collected: chunks with content, and
-// tombstones of which nothing else is left, that were stored until a time each, in
-// nanoseconds since 1970. It looks at the next rows after an id, up to last, and continues after next,
-// until that is last. What cannot be read is left out.
+// Old returns the heads of garbage collection candidates: non-empty chunks no newer than
+// chunks, and lone tombstones no newer than tombstones. Both times are in Unix nanoseconds.
+// Unreadable records are skipped.
+//
+// One call scans a limited number of rows in (after, last]. Call Old again with next as after
+// until next equals last.
 //
 // Kinds of errors: NotReady, Corrupt (the index), Closed.
 func (b *Backend) Old(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
@@ -44,8 +46,8 @@ func (b *Backend) Old(after, last foci.ID, chunks, tombstones int64) (found []re
 	return found, next, err
 }
 
-// Names reports whether a record of an object that is kept names an upload. Records that
-// compaction may drop do not count: see [compaction.Retention].
+// Names reports whether a retained record of an object references an upload. Records that
+// compaction may drop are ignored; see [compaction.Retention].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Names(id foci.ID, upload foci.UploadID) (named bool, err error) {
@@ -63,7 +65,7 @@ func (b *Backend) Names(id foci.ID, upload foci.UploadID) (named bool, err error
 	return named, err
 }
 
-// heads are the places of an object's kept transactions whose content is in chunks.
+// heads returns the locations of an object's retained transactions whose content is in chunks.
 func (b *Backend) heads(id *foci.ID) (heads []index.Placed, err error) {
 	s, ok, err := b.index.Object(id)
 	if err != nil || !ok {

@@ -11,8 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Options say where a backend is and how much it may take. Zero values mean
-// what each field says.
+// Options configures a backend. Each field documents the meaning of its zero value.
 type Options struct {
 	FS      vfs.FS         // nil: the operating system's
 	Dir     string         // the backend's directory; made when missing
@@ -23,34 +22,37 @@ type Options struct {
 	SegmentBytes    int64 // a segment is closed beyond this size; 0: 256 MiB; at most 1 GiB
 	MaxBatchRecords int   // records committed by one fsync; 0: 1024
 	MaxBatchBytes   int64 // bytes committed by one fsync; 0: 16 MiB
-	MaxQueueRecords int   // records that wait for their fsync, over it Put is Busy; 0: 8192
-	MaxQueueBytes   int64 // bytes that wait for their fsync, over it Put is Busy; 0: 64 MiB
-	MaxHints        int   // hints kept, one for each object and group; over it Hint is TooLarge; 0: 1,048,576
+	MaxQueueRecords int   // records waiting for fsync before Put returns Busy; 0: 8192
+	MaxQueueBytes   int64 // bytes waiting for fsync before Put returns Busy; 0: 64 MiB
+	MaxHints        int   // stored hints before Hint returns TooLarge; 0: 1,048,576
 	ReserveBytes    int64 // free space that writes leave on the disk; 0: 64 MiB; negative: none
 	CacheBytes      int64 // the index's block cache; 0: 16 MiB
-	MemTableBytes   int64 // the index's memory table, small, because its searches miss the processor's cache; 0: 4 MiB
+	MemTableBytes   int64 // size of the index's memtable, kept small because searches in it miss the CPU cache; 0: 4 MiB
 
-	ScrubEvery time.Duration // from the beginning of a scrub of all records to the next; 0: 14 days; negative: only when asked for
+	ScrubEvery time.Duration // time between the starts of full scrubs; 0: 14 days; negative: only on request
 	ScrubRate  int64         // bytes that a scrub reads in a second, at most; 0: 5 % of the rate measured at its start, and 5 % of the time
 
-	NoCompaction    bool          // segments are compacted only when Compact asks for it
-	CompactGarbage  int           // percent of a segment that must be garbage for it to be compacted; 0: 40, see TestWriteAmplification
-	CompactRate     int64         // bytes copied each second, an eighth of that while others are served; without bound while garbage or a full disk press; 0: 32 MiB; negative: no bound
+	NoCompaction   bool // segments are compacted only when Compact asks for it
+	CompactGarbage int  // percent of a segment that must be garbage for it to be compacted; 0: 40, see TestWriteAmplification
+	// CompactRate is the bytes per second that compaction copies. Under foreground load it uses
+	// an eighth of the rate, unless garbage keeps growing. No limit applies while the disk is
+	// nearly full. Zero means 32 MiB, and a negative value means no limit.
+	CompactRate     int64
 	HistoryVersions int           // earlier puts or removes of an object that are kept, with their appends; at most 1024
-	HistoryAge      time.Duration // what was replaced is kept for this long, so that its readers can finish; 0: 1 minute; negative: not at all
+	HistoryAge      time.Duration // how long replaced versions are kept, so that readers can finish; 0: 1 minute; negative: not at all
 
-	Buckets func() Buckets // nil: all are alike
+	Buckets func() Buckets // returns the per-bucket settings; nil: defaults for all buckets
 
-	// Changed is called when a transaction has become visible, before its sender is answered. It
-	// must not wait. Nil: nothing wants to know.
+	// Changed, if not nil, is called when a transaction becomes visible, before its sender gets
+	// a response. It must not block.
 	Changed func(foci.ID, foci.Version)
 
 	Logger *slog.Logger // nil: slog.Default
 
 	retentionSet bool // HistoryVersions or HistoryAge was given; see [Backend.KeepsHistory]
 
-	scrubDelay time.Duration // until a scrub goes on after the start; 0: a minute
-	spaceRetry time.Duration // while the disk is full the index tries again so often; 0: 100 ms
+	scrubDelay time.Duration // delay before scrubbing resumes after startup; 0: a minute
+	spaceRetry time.Duration // retry interval of index writes on a full disk; 0: 100 ms
 }
 
 const (

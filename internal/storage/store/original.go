@@ -17,17 +17,17 @@ const (
 	maxCopiedBytes = 4 << 20
 )
 
-// originals are the segments that may have records beside their copies, because a compaction
-// was given up or a record was mended. When a copy is dropped later, no row says that the
-// original is still there. A new index would have it again. So while the log has such
-// segments, no tombstone is known to be all that is left of an object.
+// originals tracks the segments that may still hold records that were copied elsewhere, because
+// a compaction was abandoned or a record was repaired. If such a copy is dropped later, no row
+// refers to the original, but an index rebuild would restore it. While any such segment exists,
+// a tombstone therefore cannot be assumed to be its object's only record.
 type originals struct {
 	b        *Backend
 	manifest *segment.Manifest
 
 	mu    sync.Mutex // guards what follows, and the file
-	noted []uint64   // as the file says: those of which a record was copied
-	left  []uint64   // of these, the ones that nothing works on for the first time
+	noted []uint64   // content of the file: segments from which records were copied
+	left  []uint64   // the noted segments that outlived the attempt that copied from them
 }
 
 // read reads the file. If that fails, any segment may have originals.
@@ -51,7 +51,7 @@ func (o *originals) read() {
 
 func (o *originals) name() string { return o.b.opts.FS.PathJoin(o.b.opts.Dir, copiedFile) }
 
-// note makes durable that records of a segment are being copied.
+// note durably records that records are about to be copied from a segment.
 func (o *originals) note(number uint64) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -70,7 +70,7 @@ func (o *originals) note(number uint64) error {
 	return nil
 }
 
-// leave says that a segment stays although some of it may have been copied.
+// leave records that a segment remains although some of its records may have been copied.
 func (o *originals) leave(number uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -79,7 +79,7 @@ func (o *originals) leave(number uint64) {
 	}
 }
 
-// any reports whether the log has such segments.
+// any reports whether any segment may hold originals.
 func (o *originals) any() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

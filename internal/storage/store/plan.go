@@ -11,48 +11,48 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// plan turns records, in log order, into rows of the index. It sees what is in
-// the index and, over it, what is on its way there. The committing goroutine
-// (at start the replaying one) has it for itself.
+// plan turns records into index rows, in log order. It overlays the index with the pending
+// records, which are admitted but may not be in the index yet. Only the worker that holds
+// committer.turn uses it, or the replayer at startup.
 type plan struct {
 	index   *index.Index
 	objects map[foci.ID]*onWay
 	spare   []*onWay
 	live    living
-	stale   []index.Placed // what next has found to be superseded
+	stale   []index.Placed // records that the last call of next found to be superseded
 
 	setOf func(bucket string) uint32
 
 	key     digest.Key
-	changes *[]digest.Change // of the sums, by the batch in hand; nil: not wanted
+	changes *[]digest.Change // collects the current batch's digest changes; nil disables this
 }
 
-// onWay is an object with transactions that the index may not have yet.
+// pendingObject is an object with transactions that the index may not have yet.
 type onWay struct {
 	sum     index.Summary
-	entries []placed // on their way, oldest first
+	entries []placed // pending transactions, oldest first
 
-	// first was the only transaction until now: it has been in the index for
-	// long, perhaps, but its version row is on its way. Zero: none.
+	// first is the transaction that used to be the object's only one. It may have been in the
+	// index for a long time, but its version row is pending. It is zero if there is none.
 	first placed
 }
 
-// placed is a transaction on its way, and the batch that brings it. The newest of one
-// version counts: it may have been copied to another place, or dropped, meanwhile.
+// placed is a pending transaction and its batch. If a version has several entries because it
+// was copied or dropped, the newest entry applies.
 type placed struct {
 	index.Placed
 	batch *commitBatch
 	gone  bool
-	clear bool // not a transaction: the object was forgotten, with all before this
+	clear bool // marks an erase of the object and all earlier entries; not a transaction
 }
 
-// newPlan is a plan for an index in which the segments have these living records.
+// newPlan returns a plan for an index with the given per-segment live counts.
 func newPlan(x *index.Index, live map[uint64]index.Live, setOf func(bucket string) uint32) *plan {
 	return &plan{index: x, setOf: setOf, objects: make(map[foci.ID]*onWay), live: living{by: live}}
 }
 
-// open is the object with everything before the next record. seen is its row
-// in the index, if that is known.
+// open returns the object's state including its pending records. If seen is known, it saves the
+// index lookup.
 func (p *plan) open(id *foci.ID, seen *sighting) (*onWay, error) {
 	if o := p.objects[*id]; o != nil {
 		return o, nil
@@ -76,18 +76,18 @@ func (p *plan) open(id *foci.ID, seen *sighting) (*onWay, error) {
 	return o, nil
 }
 
-// release says that the object's oldest record on its way has entered the
-// index. Batches enter in order, and so do their records.
+// release drops the object's oldest pending record, which is now in the index. Records reach
+// the index in log order.
 func (p *plan) release(id *foci.ID) {
 	o := p.objects[*id]
 	if o == nil {
 		return
 	}
-	o.entries = slices.Delete(o.entries, 0, 1) // its memory is used again
+	o.entries = slices.Delete(o.entries, 0, 1) // keeps the backing array for reuse
 	p.close(id, o)
 }
 
-// close forgets the object again if nothing of it is on its way.
+// close removes the object from the plan if it has no pending records.
 func (p *plan) close(id *foci.ID, o *onWay) {
 	if len(o.entries) == 0 {
 		p.drop(id, o)
@@ -102,22 +102,22 @@ func (p *plan) drop(id *foci.ID, o *onWay) {
 	}
 }
 
-// forget drops everything that is on its way.
+// forget drops all pending state.
 func (p *plan) forget() {
 	for id, o := range p.objects {
 		p.drop(&id, o)
 	}
 }
 
-// find is the transaction of a version: on its way (with its batch), or in the
-// index (batch nil), or nowhere.
+// find looks up a version among the pending records and then in the index. at.batch is nil if
+// the version is not pending.
 func (p *plan) find(o *onWay, id *foci.ID, v foci.Version) (at placed, ok bool, err error) {
 	if o.sum.Total == 0 || o.sum.Vote.Newest.Less(v) {
 		return at, false, nil
 	}
 	for i := len(o.entries) - 1; i >= 0; i-- {
 		switch e := &o.entries[i]; {
-		case e.clear: // what the index has is on its way out
+		case e.clear: // the index rows are about to be erased
 			return at, false, nil
 		case e.Entry.Version == v:
 			return *e, !e.gone, nil
@@ -136,8 +136,8 @@ func (p *plan) find(o *onWay, id *foci.ID, v foci.Version) (at placed, ok bool, 
 	return at, ok, err
 }
 
-// next is the object's summary after e, without a place for e yet, and notes which
-// records e supersedes.
+// next returns the object's summary after applying e, without a location for e. It collects the
+// records that e supersedes in p.stale.
 func (p *plan) next(o *onWay, id *foci.ID, e *record.Entry) (index.Summary, error) {
 	var err error
 	before := &o.sum.Vote
@@ -152,7 +152,7 @@ func (p *plan) next(o *onWay, id *foci.ID, e *record.Entry) (index.Summary, erro
 // superseded notes the records of the object's content that a base of version v
 // supersedes.
 func (p *plan) superseded(o *onWay, id *foci.ID, v foci.Version) (err error) {
-	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.Vote.Sum { // else there are voids, too
+	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.Vote.Sum { // the sums differ if there are also voids
 		if o.sum.Entry.Version.Less(v) {
 			p.stale = append(p.stale, o.sum.Placed)
 		}
@@ -176,8 +176,8 @@ func entriesOf(all iter.Seq[index.Placed]) iter.Seq[record.Entry] {
 	}
 }
 
-// since is every transaction of the object from a version on, with its newest place,
-// in any order.
+// since iterates over the object's transactions at or after from, with their latest locations,
+// in no particular order.
 func (p *plan) since(o *onWay, id *foci.ID, from foci.Version, failed *error) iter.Seq[index.Placed] {
 	return func(yield func(index.Placed) bool) {
 		seen := make(map[foci.Version]bool, 1+len(o.entries))
@@ -210,8 +210,7 @@ func (p *plan) since(o *onWay, id *foci.ID, from foci.Version, failed *error) it
 	}
 }
 
-// add writes the rows of a record that was placed at loc, and makes after,
-// which next foretold, the object's state.
+// add writes the rows of a new record and sets the object's state to after, the result of next.
 func (p *plan) add(rows *index.Rows, o *onWay, r *record.Record, after index.Summary, at placed, t *index.Totals) error {
 	before := &o.sum
 	t.Records++
@@ -225,7 +224,7 @@ func (p *plan) add(rows *index.Rows, o *onWay, r *record.Record, after index.Sum
 	switch {
 	case before.Total == 0, after.Vote.Count == 1 && (after.Vote.Base == r.Version || before.Vote.Count == 0):
 		after.Sole, after.Placed = true, index.Placed{Entry: r.Entry, Loc: at.Loc}
-	case after.Vote.Count == 1: // of a void above it, or of history
+	case after.Vote.Count == 1: // r is a void above the sole record, or history
 		after.Sole, after.Placed = before.Sole, before.Placed
 	}
 	if after.Set = p.setOf(r.Name.Bucket); before.Total == 0 {
@@ -250,7 +249,8 @@ func (p *plan) add(rows *index.Rows, o *onWay, r *record.Record, after index.Sum
 	return setListed(rows, r, &after)
 }
 
-// setListed replaces the rows of the object that r is of; a chunk is not listed.
+// setListed writes the object row and the listing row of r's object. Chunks have no listing
+// row.
 func setListed(rows *index.Rows, r *record.Record, s *index.Summary) error {
 	if r.Op == record.OpChunk {
 		return setObject(rows, r, s)
@@ -258,16 +258,16 @@ func setListed(rows *index.Rows, r *record.Record, s *index.Summary) error {
 	return rows.SetListed(&r.ID, r.Name, s)
 }
 
-// setObject replaces the row of the object that r is of.
+// setObject writes the object row of r's object.
 func setObject(rows *index.Rows, r *record.Record, s *index.Summary) error {
 	name := r.Name
-	if r.Op == record.OpChunk { // its id follows from the upload
+	if r.Op == record.OpChunk { // a chunk's id derives from its upload, not from the name
 		name = foci.Name{}
 	}
 	return rows.SetObject(&r.ID, name, s)
 }
 
-// change appends what becomes of the sums when an object changes.
+// change appends the digest changes that result from an object's change.
 func (p *plan) change(all []digest.Change, id *foci.ID, before, after *index.Summary) []digest.Change {
 	var none record.Vote
 	to := func(set uint32, from, to *record.Vote) {
@@ -279,7 +279,7 @@ func (p *plan) change(all []digest.Change, id *foci.ID, before, after *index.Sum
 	}
 	if before.Set == after.Set {
 		to(after.Set, &before.Vote, &after.Vote)
-	} else { // its bucket has other groups now
+	} else { // the bucket has moved to another set of groups
 		to(before.Set, &before.Vote, &none)
 		to(after.Set, &none, &after.Vote)
 	}

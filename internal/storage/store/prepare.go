@@ -7,9 +7,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Prepare promises a ballot, unless the backend has promised or holds something newer, and
-// answers with its vote and its log from the base up. All that was written before is in it,
-// and is durable. It waits for that, but needs no fsync of its own, or one in seconds.
+// Prepare promises a ballot, unless the backend has promised or stored something newer. The
+// response has the replica state and the object's log from its base. Prepare waits until all
+// earlier writes are durable and included. It needs an fsync of its own at most once every few
+// seconds.
 //
 // Kinds of errors: as Put.
 func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, error) {
@@ -44,7 +45,8 @@ type preparing struct {
 	outbid foci.Version
 }
 
-// promise promises a ballot in log order: what was queued before is in the log, or refused.
+// promise handles a Prepare in log order, so every item queued earlier has been admitted or
+// rejected.
 func (c *committer) promise(batch *commitBatch, it *item) {
 	m := it.prepare.m
 	if err := c.outdated(&wire.Store{Target: m.Target, Record: record.Record{ID: m.ID}}); err != nil {
@@ -75,8 +77,8 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 	batch.items = append(batch.items, *it)
 }
 
-// vouch fills in the vote of a promise. Something newer than the ballot may have come
-// meanwhile; the vote would count that.
+// fillReplicaState adds the replica state and log to a Prepare response. If a record newer than
+// the ballot has arrived meanwhile, it reports the ballot as outbid instead.
 func (b *Backend) vouch(m *wire.Prepare, rep *wire.PrepareReply) error {
 	for range maxMoves {
 		v, _, err := b.Query(m.ID, 0)

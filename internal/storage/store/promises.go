@@ -23,24 +23,24 @@ const (
 	maxPromisesBytes = 2 << 20 // twice what the limits of package wire allow
 )
 
-// promises are what the backend has promised to compare-and-set. What must survive a restart
-// is in a file of its own, which is written once in seconds: a backend without compare-and-set
-// has none, and its puts take no lock here.
+// promises holds the backend's compare-and-set promises. The part that must survive a restart
+// is in promises.json, which is written at most once every few seconds. A backend that has
+// never seen a compare-and-set has no such file, and its puts do not take mu.
 type promises struct {
-	any atomic.Bool // something was promised at some time
+	any atomic.Bool // the backend has made at least one promise
 
 	mu        sync.Mutex // guards the fields below
 	table     *promise.Table
 	durable   promise.Durable
-	unwritten bool // the file lacks something
+	unwritten bool // the last write of the file failed
 }
 
-// promisesText is the file.
+// promisesText is the content of promises.json.
 type promisesText struct {
 	Mark   int64          `json:"mark"`             // nanoseconds since 1970
 	Ahead  []promisedText `json:"ahead"`            // by id
 	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Estate]
-	Doubts []byte         `json:"doubts,omitempty"` // as in a message
+	Doubts []byte         `json:"doubts,omitempty"` // in wire encoding
 	summed
 }
 
@@ -50,16 +50,16 @@ type promisedText struct {
 	Taken  foci.Version `json:"taken,omitzero"`
 }
 
-// doubtsText are doubts in the file.
+// doubtsText encodes and decodes promisesText.Doubts.
 type doubtsText []wire.Doubt
 
-// Append encodes.
+// Append appends the wire encoding of d to b.
 func (d doubtsText) Append(b []byte) []byte { return wire.AppendDoubts(b, d) }
 
-// Decode decodes.
+// Decode reads the wire encoding from r.
 func (d *doubtsText) Decode(r *codec.Reader) { *d = wire.DecodeDoubts(r) }
 
-// readPromises reads the file, which is missing in most directories.
+// readPromises loads promises.json if it exists.
 func (b *Backend) readPromises() error {
 	p := &b.promises
 	name := b.opts.FS.PathJoin(b.opts.Dir, promisesFile)
@@ -89,8 +89,9 @@ func (b *Backend) readPromises() error {
 	return nil
 }
 
-// note makes durable what a promise needs; p.mu is held. When it fails the promise stands in
-// memory, but no proposer is told of it, or of any other, before the file is written.
+// note makes a change to the promises durable. b.promises.mu must be held. After a failure the
+// promise stays in memory, but no promise is reported to a proposer until the file has been
+// written.
 func (b *Backend) note(n *promise.Note) error {
 	p := &b.promises
 	if n.IsZero() && !p.unwritten {
@@ -113,7 +114,7 @@ func (b *Backend) note(n *promise.Note) error {
 	return nil
 }
 
-// promised judges a record that the log does not have by what was promised.
+// promised validates a new record against the promises.
 func (b *Backend) promised(s *wire.Store) error {
 	p := &b.promises
 	if !p.any.Load() && !s.Record.Op.IsBallot() {
@@ -122,14 +123,14 @@ func (b *Backend) promised(s *wire.Store) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n, err := p.table.Store(s, b.opts.Now())
-	if err == nil && !n.IsZero() { // else nothing depends on the file, even if it lacks something
+	if err == nil && !n.IsZero() { // with no change, the record does not depend on the file being current
 		err = b.note(&n)
 	}
 	return err
 }
 
-// evidence is what the backend knows of a record's time beyond its clock: no ballot was
-// promised without evidence.
+// evidence adds the time of the object's promised ballot to the clock evidence of s. The ballot
+// can be trusted, because it needed evidence itself when it was promised.
 func (b *Backend) evidence(s *wire.Store) {
 	p := &b.promises
 	if !p.any.Load() {
@@ -142,10 +143,10 @@ func (b *Backend) evidence(s *wire.Store) {
 	}
 }
 
-// Promises is what the backend has promised for an object: it goes with its vote.
+// Promises returns the promises for an object, which are sent along with its replica state v.
 func (b *Backend) Promises(id foci.ID, v *record.Vote) (w wire.Promises) {
 	p := &b.promises
-	if p.any.Load() && v.BaseOp != record.OpChunk { // nothing is ever promised for one
+	if p.any.Load() && v.BaseOp != record.OpChunk { // chunks never have promises
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		w.Promised, w.Inherited = p.table.Of(id), p.table.Inherited(id)

@@ -6,11 +6,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Put stores a record and calls done once: when the record is fsynced and visible (dup:
-// it was before), or with an error when it is not stored. s and its payload belong to
-// the store until then. done must be quick; it may run before Put returns. Put reads
-// the index, and so perhaps the disk. The caller has checked the record
-// ([record.Record.Check]), and says so with s.Checked: else Put computes the id once more.
+// Put stores a record and calls done once, either when the record is fsynced and visible or
+// with an error. dup reports that the record was already stored. The caller must not modify s
+// or its payload until done is called. done must be quick and may run before Put returns.
+//
+// Put reads the index and may block on the disk. The caller must have validated the record with
+// [record.Record.Check]. Setting s.Checked saves Put from recomputing the id.
 //
 // Kinds of errors: Busy (too much waits already), StaleLayout (see [Backend.Adopt]),
 // ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (the index), Closed.
@@ -36,7 +37,8 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	defer b.leaveUse()
 	it := item{store: s, done: done}
 	visible := b.visibleBatch.Load()
-	// A little younger than what is remembered: it still has to wait.
+	// Use only a recent cached row: it must still be covered by the plan after its time in the
+	// queue.
 	if seen, ok := b.sightings.recall(&s.Record.ID, visible-min(visible, rememberedBatches/2)); ok {
 		it.seen = seen
 		return b.queue.put(it)
@@ -48,8 +50,9 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	return b.queue.put(it)
 }
 
-// look reads an object's row, the zero Summary if there is none, and records a batch that
-// the row includes at least. absent says that most likely there is none.
+// look reads an object's row, or the zero Summary if there is none, together with the number of
+// a batch that the row is known to include. absent is a hint that the object probably does not
+// exist.
 func (b *Backend) look(id *foci.ID, absent bool) (s sighting, err error) {
 	s.batch = b.visibleBatch.Load()
 	if absent {
@@ -61,8 +64,8 @@ func (b *Backend) look(id *foci.ID, absent bool) (s sighting, err error) {
 	return s, err
 }
 
-// checkShape checks what the log and the index rely on. It does not read the payload.
-// The id, a hash of the name, it takes from a caller that has checked the record.
+// checkShape validates the properties that the log and the index rely on, without reading the
+// payload. It skips the check of the id, a hash of the name, if s.Checked is set.
 func checkShape(s *wire.Store) error {
 	r, placed := &s.Record, s.Checked
 	switch {
@@ -91,7 +94,7 @@ func (b *Backend) refusal() error {
 	return nil
 }
 
-// takesNothing returns why there is no committer that takes items; nil if there is one.
+// committerError returns an error if no committer is accepting items.
 func (b *Backend) takesNothing() error {
 	if b.notReady != nil {
 		return b.notReady
@@ -113,7 +116,7 @@ func (b *Backend) noSpace(why string) *foci.Error {
 	}
 }
 
-// stop refuses all further records, for good. It returns why.
+// stop makes the backend read-only until it is reopened. It returns the first reason given.
 func (b *Backend) stop(why *foci.Error) error {
 	if b.stopped.CompareAndSwap(nil, why) {
 		b.log.Error("backend is read-only", "err", why)

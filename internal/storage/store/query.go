@@ -10,16 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Query returns the backend's vote on an object. If the content is exactly one put of
-// at most inline bytes, or what a restore stored again, rec is that. With inline 0 rec
-// is nil, even for an empty content with its metadata.
+// Query returns this replica's state of an object. If the content is a single put or restore of
+// at most inline bytes, Query also returns that record. If inline is 0, rec is always nil, even
+// for empty content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Query(id foci.ID, inline uint32) (v record.Vote, rec *record.Record, err error) {
 	return b.QueryLent(id, inline, nil)
 }
 
-// QueryLent is Query with rec in lent memory; if from is nil, in memory of its own.
+// QueryLent is like Query but borrows the memory for rec from a Lender. If from is nil, it
+// allocates.
 func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v record.Vote, rec *record.Record, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, nil, err
@@ -32,8 +33,8 @@ func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v r
 	return v, rec, err
 }
 
-// again calls read, and calls it again when the segment that a row pointed at has been
-// removed meanwhile: then the row has changed.
+// again calls read, and retries if compaction removed a segment between the index lookup and
+// the read. The retry finds the record's new location.
 func again(read func() error) (err error) {
 	for range maxMoves {
 		if err = read(); !errors.Is(err, segment.ErrRemoved) {
@@ -43,8 +44,8 @@ func again(read func() error) (err error) {
 	return err
 }
 
-// maxMoves bounds how often a record may move between a look at its row and the reading
-// of its segment. Each takes the compaction of a whole segment.
+// maxMoves bounds the attempts to read a record that keeps moving. Each move takes the
+// compaction of a whole segment.
 const maxMoves = 4
 
 func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v record.Vote, rec *record.Record, err error) {
@@ -64,8 +65,8 @@ func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v recor
 	return v, &h.Record.Record, nil
 }
 
-// Vote returns the backend's vote on an object for the first half of a write, when
-// most likely there is no such object yet.
+// Vote returns this replica's state of an object for the first phase of a write. It is
+// optimized for objects that do not exist.
 //
 // Kinds of errors: as Query.
 func (b *Backend) Vote(id foci.ID) (v record.Vote, err error) {
@@ -76,8 +77,8 @@ func (b *Backend) Vote(id foci.ID) (v record.Vote, err error) {
 	return b.vote(&id, true, new(sighting))
 }
 
-// Stat is Query for the metadata: rec is the put, restore or chunk that is the base,
-// without its payload, whatever was appended to it; nil if there is none.
+// Stat is like Query but returns metadata. rec is the base record (a put, restore or chunk)
+// without its payload, regardless of later appends. It is nil if there is no such record.
 //
 // Kinds of errors: as Query.
 func (b *Backend) Stat(id foci.ID) (v record.Vote, rec *record.Record, err error) {
@@ -127,7 +128,8 @@ func (b *Backend) head(id *foci.ID, at segment.Loc) (*segment.Head, error) {
 	return h, err
 }
 
-// vote looks an object up; absent says that most likely there is none.
+// vote returns the replica state and caches the row. absent is a hint that the object probably
+// does not exist.
 func (b *Backend) vote(id *foci.ID, absent bool, seen *sighting) (v record.Vote, err error) {
 	if *seen, err = b.look(id, absent); err != nil {
 		return v, err
@@ -170,8 +172,8 @@ func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveStat
 		return wire.HaveNo, err
 	}
 	defer b.leaveUse()
-	// First the queue, then the index: a record that leaves the queue in between is
-	// found in the index. A visible record may be queued, too: it was sent again.
+	// Check the queue before the index, so that a record that leaves the queue in between is
+	// found in the index. A resent record can be in both.
 	w, waits := b.queue.find(id, v)
 	has, _, found, err := b.placeOf(&id, v)
 	switch {
@@ -200,8 +202,8 @@ func (b *Backend) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sig
 	return p, seen, found, err
 }
 
-// placeIn finds the place of a transaction in the object's row; sure is false when only
-// the rows of versions have it, or not.
+// placeIn looks for a transaction in the object row. If sure is false, the caller must check
+// the version rows.
 func placeIn(s *index.Summary, v foci.Version) (p index.Placed, found, sure bool) {
 	switch {
 	case s.Total == 0 || s.Vote.Newest.Less(v):

@@ -12,22 +12,22 @@ import (
 
 // item is one record on its way into the log.
 type item struct {
-	store   *wire.Store     // of an object
-	rec     *segment.Record // of anything else
-	from    segment.Loc     // of a copy, or of a record to be dropped: where it is now
+	store   *wire.Store     // set for a write of an object record
+	rec     *segment.Record // set for copies, drops, erases and control records
+	from    segment.Loc     // current location of the record to copy or drop
 	drop    bool            // drop the record; nothing is written to the log
 	erase   bool            // forget all records of the object; a commit batch writes one mark for them
-	seal    *seal           // of an epoch record
+	seal    *seal           // set for an epoch record
 	prepare *preparing      // promise a ballot; nothing is written to the log
-	bytes   int64           // what it takes in the log and in the queue; set by queue.put
+	bytes   int64           // size in the log and in the queue; set by queue.put
 	seen    sighting
 
-	reserved bool // it may take the reserved space: it gives space back, or is needed to
+	reserved bool // may use the reserved disk space, because the item helps to free space
 	done     func(dup bool, err error)
 }
 
-// sighting is an object's row as it was when a batch had become visible. It
-// saves the committing goroutine the search.
+// sighting is a cached object row that includes at least the given batch. It saves the
+// committer an index lookup.
 type sighting struct {
 	known bool
 	batch uint64
@@ -56,7 +56,7 @@ type waiting struct {
 	version foci.Version
 }
 
-// waiter is how often a transaction waits, and its content.
+// waiter describes a queued transaction. n counts its copies in the queue.
 type waiter struct {
 	hash record.Hash
 	op   record.Op
@@ -72,7 +72,7 @@ type queue struct {
 	mu      sync.Mutex // guards the fields below
 	arrived sync.Cond
 	items   []item // not yet taken
-	records int    // taken or not, until done
+	records int    // unfinished items, including those that a worker has taken
 	bytes   int64
 	waiting map[waiting]waiter
 	closed  bool
@@ -84,8 +84,9 @@ func newQueue(o *Options) *queue {
 	return q
 }
 
-// put accepts items, all or none of them, or fails with Busy or Closed. A seal is not Busy:
-// it must come through while stores keep the queue full, and each caller has one at a time.
+// put queues all items or none, and fails with Busy or Closed. A seal is exempt from the
+// limits, because it must get through while writes keep the queue full. Each caller has only
+// one seal queued at a time.
 func (q *queue) put(items ...item) error {
 	bytes := int64(0)
 	for i := range items {
@@ -205,9 +206,9 @@ func (q *queue) close() {
 
 func errClosed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
 
-// sightings remembers what queries have just seen. A put asks for a vote right
-// before it stores, so its record's object need not be searched for again.
-// A caller of recall must check that the batch of the sighting is still remembered.
+// sightings caches the rows that queries have just read. A put requests the replica state right
+// before it writes, so the write can reuse that lookup. The caller of recall must check that
+// the plan still covers the sighting's batch.
 type sightings struct{ slots [1024]sightingSlot }
 
 type sightingSlot struct {
@@ -228,7 +229,7 @@ func (t *sightings) note(id *foci.ID, s sighting) {
 	k.mu.Unlock()
 }
 
-// recall is the sighting of an object that is not older than a batch.
+// recall returns the object's cached row if the row includes the given batch.
 func (t *sightings) recall(id *foci.ID, batch uint64) (s sighting, ok bool) {
 	k := t.slot(id)
 	k.mu.Lock()

@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// replayRecords is how many records enter the index at once at start.
+// replayRecords is the number of records per index commit during replay.
 const replayRecords = 1024
 
 // replayer brings an index up to the end of the log at start.
@@ -27,13 +27,13 @@ type replayer struct {
 	n         int
 	meta      index.Meta
 	forgotten index.Forgotten
-	leaves    bool        // records were left out because the backend had forgotten their objects
+	leaves    bool        // records were skipped because of left.json
 	from      segment.Pos // where the replay began
 	chain     *segment.Chain
-	lost      error // of the first damaged range of the log
+	lost      error // error for the first damaged range of the log
 	segments  int
 	grown     bool         // transactions were added
-	hints     *share.Pool  // rows
+	hints     *share.Pool  // counts the stored hints
 	after     func() error // called after each batch of rows; nil: nothing
 }
 
@@ -125,8 +125,8 @@ func (b *Backend) load(fs vfs.FS) (*segment.Chain, error) {
 	return segment.Load(fs, b.segmentsDir(), b.id)
 }
 
-// unchanged is the position at which the index was closed, if nothing was added to it
-// since; else zero.
+// unchanged returns the index's cursor from before the replay, or zero if the replay added
+// transactions.
 func (r *replayer) unchanged() segment.Pos {
 	if r.grown {
 		return segment.Pos{}
@@ -206,10 +206,10 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 	return r.flush()
 }
 
-// bad lists a range of the log that had been synced and holds no valid record. Of what
-// object it was cannot be known, so no vote of the backend can be trusted; but the rest
-// of the log is indexed. The cursor stays before the range, and the next start indexes
-// the log anew: it finds the range again.
+// bad records a synced range of the log that holds no valid record. The affected objects are
+// unknown, so no replica state of this backend can be trusted. The rest of the log is still
+// indexed. The cursor stays before the range and the next start rebuilds the index, so the
+// damage is found again.
 func (r *replayer) bad(number uint64, from, to uint32) error {
 	if r.lost == nil {
 		r.index.Distrust(r.b.indexOptions())
@@ -249,10 +249,9 @@ func (r *replayer) watermark(rec *segment.Record) {
 	r.meta.Watermarks = r.meta.Watermarks.Set(from, to, record.Watermark{Version: v, Drops: rec.Entry.Size})
 }
 
-// object indexes a record, unless its version is indexed already: then the earlier
-// record was acknowledged, and this one never was. A copy replaces the place, and so
-// does any record where the place is in a segment that is being removed: the record
-// there was dropped, and this one was stored anew.
+// object indexes a record. If the version is already indexed, the earlier record was the
+// acknowledged one and stays, with two exceptions that update the location: the new record is a
+// copy, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	if l := r.b.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), Arcs: r.forgotten.Arcs}
@@ -313,8 +312,8 @@ func (r *replayer) flush() error {
 	return nil
 }
 
-// watermarkRecord says that the watermark of the prefixes from..to is v; watermarkOf reads
-// it.
+// watermarkRecord returns a record that raises the watermark of the prefixes from..to to v.
+// watermarkOf decodes it.
 func watermarkRecord(from, to uint64, v foci.Version) *segment.Record {
 	r := &segment.Record{Kind: segment.Watermark}
 	r.Version = v

@@ -14,8 +14,9 @@ func (b *Backend) retention() compaction.Retention {
 	return compaction.Retention{Versions: b.opts.HistoryVersions, Age: max(b.opts.HistoryAge, 0)}
 }
 
-// retentionOf is how much history is kept of the objects of a bucket: all, while the layout is
-// older than one that the backend has adopted, by which the bucket may have a retention of its own.
+// retentionOf returns the retention of a bucket. While the known layout is older than the
+// adopted epoch, it keeps all history, because the newer layout may give the bucket its own
+// retention.
 func (b *Backend) retentionOf(bucket string) compaction.Retention {
 	all := b.opts.Buckets()
 	if all.AsOf() < b.Epoch() {
@@ -27,13 +28,13 @@ func (b *Backend) retentionOf(bucket string) compaction.Retention {
 	return b.retention()
 }
 
-// present is the cut of what compaction may drop now.
+// present returns the cut below which compaction may drop history at this time.
 func (b *Backend) present() []compaction.Cut {
 	return []compaction.Cut{b.retention().Cut(b.opts.Now())}
 }
 
-// ownRetention is the retention of an object's bucket, if it has its own. The name is read from
-// the log, unless no bucket has one.
+// ownRetention returns the retention of an object's bucket, if the bucket overrides the
+// default. It reads the bucket name from the log only if some bucket has an override.
 func (b *Backend) ownRetention(id *foci.ID, s *index.Summary) (r compaction.Retention, own bool, err error) {
 	all := b.opts.Buckets().Retentions()
 	if len(all) == 0 {

@@ -13,7 +13,7 @@ import (
 type ScrubStatus struct {
 	scrubber.Status
 	Bad  []damage.Record // known bad records, in the order of the log
-	Over uint64          // how many more were found
+	Over uint64          // damaged records that were found but are not listed
 }
 
 // startScrub starts the scrub of a backend that takes records.
@@ -62,7 +62,7 @@ func (b *Backend) Scrub() error {
 	return nil
 }
 
-// addScrub adds what the stats say of the scrub.
+// addScrub fills in the scrub fields of s.
 func (b *Backend) addScrub(s *Stats) {
 	if b.scrub.Load() == nil {
 		return
@@ -77,7 +77,7 @@ func (b *Backend) addScrub(s *Stats) {
 // maxShown is the most bad records that ScrubStatus has; the others are counted.
 const maxShown = 256
 
-// ScrubStatus describes the scrub as it is.
+// ScrubStatus returns the scrub's progress and the known damage.
 func (b *Backend) ScrubStatus() (st ScrubStatus) {
 	if s := b.scrub.Load(); s != nil {
 		st.Status = s.Status()

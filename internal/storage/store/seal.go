@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// seal is the layout by which the committer judges stores. What was admitted before it is
-// in the log before the layout's epoch record.
+// seal is the layout against which the committer validates writes. Every write admitted before
+// the seal precedes the layout's epoch record in the log.
 type seal struct {
 	epoch foci.Epoch                     // of the layout
 	since func(prefix uint64) foci.Epoch // when the owners of an id last changed
@@ -27,8 +27,9 @@ type Sealed foci.Epoch
 
 func (s Sealed) Error() string { return fmt.Sprintf("the layout here is of epoch %d", uint64(s)) }
 
-// refuses returns why a store is refused: the owners of its id have changed since its
-// epoch. Repeats of stored records are refused, too: an acknowledgement is a vote.
+// refuses returns an error if the owners of the record's id have changed since the write's
+// epoch. Duplicates of stored records are rejected too, because an acknowledgment counts toward
+// a quorum.
 func (s *seal) refuses(m *wire.Store) error {
 	if m.Epoch >= s.since(m.Record.ID.Prefix()) {
 		return nil
@@ -36,14 +37,14 @@ func (s *seal) refuses(m *wire.Store) error {
 	return &foci.Error{Kind: foci.StaleLayout, Msg: fmt.Sprintf("a store by the layout of epoch %d", m.Epoch), Err: Sealed(s.epoch)}
 }
 
-// Adopt makes the backend work by the layout of epoch e: from now on it refuses, with
-// StaleLayout and [Sealed], each store of an epoch below since(prefix of its id). When
-// Adopt returns, the epoch is durable, and every store that was admitted before is
-// visible. So a reader that looks then finds all that older layouts can ever store.
+// Adopt switches the backend to the layout of epoch e. From then on, a write whose epoch is
+// below since(prefix of its id) fails with StaleLayout and [Sealed]. When Adopt returns, the
+// epoch is durable and every write admitted earlier is visible. A reader therefore sees
+// everything that older layouts will ever store here.
 //
-// An epoch that the backend has already takes no record; a lower one changes nothing.
-// After a start, since is the epoch of the log for all ids until Adopt is called. Adopt
-// may take the reserved space of a full disk: its ranges must be able to move away.
+// Adopting the current epoch writes no record, and adopting a lower epoch changes nothing.
+// Between startup and the first call, the epoch in the log applies to all ids. Adopt may use
+// the reserved disk space, so that ranges can move off a full disk.
 //
 // since must be quick and must not change. Kinds of errors: ReadOnly, NotReady, Closed; the
 // seal is in effect then, but not durable, and Adopt can be called again.
@@ -73,8 +74,9 @@ func epochItem(s seal) item {
 	return item{rec: r, seal: &s, reserved: true}
 }
 
-// adopt takes the seal of an epoch record. It reports whether the log has that epoch: then
-// the caller is answered with the records before it, and nothing is written.
+// adopt applies the seal of an epoch record, and reports whether the log already has that
+// epoch. In that case nothing is written, and the caller is answered together with the
+// preceding records.
 func (c *committer) adopt(batch *commitBatch, it *item) (known bool) {
 	if it.seal.epoch >= c.adopted.epoch {
 		c.adopted = *it.seal
@@ -90,8 +92,8 @@ func (c *committer) adopt(batch *commitBatch, it *item) (known bool) {
 	return true
 }
 
-// adoptKnown adopts the epochs at the head of a batch that the log has. These need no
-// segment, so a start does not begin one.
+// adoptKnown handles the leading items whose epochs are already in the log, and returns the
+// rest. These items need no segment, so a restart alone does not create one.
 func (c *committer) adoptKnown(items []item) []item {
 	n := 0
 	for n < len(items) && items[n].seal != nil && items[n].seal.epoch <= c.epoch {

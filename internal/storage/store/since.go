@@ -9,15 +9,15 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// since returns the version below which the log of an object may lack transactions,
-// because compaction has dropped them, or may do so at any time; zero if it has all.
-// It is asked after the log has been read, and only if history was asked for.
+// since returns the version below which compaction has dropped, or may drop, transactions of
+// the object. It returns zero if the log is complete or f requests no history. Call it after
+// reading the log.
 func (b *Backend) since(f *wire.Fetch) (foci.Version, error) {
 	return b.cut(&f.ID, f.From, func() []compaction.Cut { return append(b.horizons(), b.present()...) })
 }
 
-// mayLack reports whether compaction may have dropped a transaction of an object, Forget its
-// record at a place, or Destroy a tombstone.
+// mayLack reports whether a record may legitimately have no index row, because compaction,
+// Forget or Destroy deleted it.
 func (b *Backend) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
 	if b.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !b.Watermark(*id).Version.Less(e.Version) {
 		return true, nil
@@ -26,7 +26,7 @@ func (b *Backend) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, e
 	return e.Version.Less(cut), err
 }
 
-// horizons are the cuts of what compaction may have dropped until now.
+// horizons returns the cuts below which past compactions may have dropped history.
 func (b *Backend) horizons() (cuts []compaction.Cut) {
 	if dropped := b.dropped.Load(); dropped != nil {
 		for _, h := range *dropped {
@@ -36,9 +36,9 @@ func (b *Backend) horizons() (cuts []compaction.Cut) {
 	return cuts
 }
 
-// cut returns the newest version of an object at which one of the cuts is; zero if from is
-// no history. Objects of buckets with a retention of their own have had that from their first
-// record on: nothing else has dropped anything of them.
+// cut returns the newest version at which any of the usual cuts falls for an object, or zero if
+// from is not in its history. If the bucket has its own retention, only that retention is used,
+// because it has applied since the object's first record.
 func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
 	s, ok, err := b.index.Object(id)
 	if err != nil || !ok || !from.Less(s.Vote.Base) {
@@ -75,8 +75,8 @@ func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.
 	return newest, err
 }
 
-// markRemoving has the manifest say that a segment is being removed, and what history
-// goes with it.
+// markRemoving records in the manifest that the segment is being removed, along with the
+// horizon of the history that is dropped with it.
 func (w *sweep) markRemoving() error {
 	m := w.k.manifest
 	if !w.drops {

@@ -25,38 +25,38 @@ import (
 type Stats struct {
 	Records  uint64 // transactions, of objects and chunks
 	Objects  uint64 // objects and chunks that have at least one transaction
-	Bytes    uint64 // of their payloads
+	Bytes    uint64 // total payload size
 	Segments int
 	Queued   int    // records that wait for their fsync
-	Hints    int    // objects, each with a group that may lack something of it
+	Hints    int    // stored hints, one per object and group
 	Unhinted uint64 // hints refused because there were too many, since the start
 	Damaged  uint64 // records found to be damaged
 	ReadOnly string // why writes are refused; empty: they are accepted
 	NotReady string // why requests are refused; empty: they are answered
 
-	Scrubbed   int64   // when the last scrub of all records ended, in nanoseconds since 1970; 0: none has
-	ScrubPart  float64 // of the scrub under way: how much of the log was read; 0 to 1
-	ScrubLate  bool    // the limit of the scrub's rate is too low for its period
-	IndexWrong string  // how a scrub found index and log to differ; empty: it did not
+	Scrubbed   int64   // when the last full scrub ended, in Unix nanoseconds; 0: never
+	ScrubPart  float64 // progress of the running scrub, from 0 to 1
+	ScrubLate  bool    // the scrub's rate limit is too low to finish within its period
+	IndexWrong string  // a mismatch between index and log that a scrub found; empty if none
 	LiveSum    string  // digest sum of all objects but lone tombstones; empty: not complete yet
 	AllSum     string  // digest sum of all objects
 
-	Free      uint64 // bytes on the disk; 0: unknown, or full
-	LogBytes  uint64 // of all segments
-	LiveBytes uint64 // of these: content of objects; the rest is history and garbage
+	Free      uint64 // free bytes on the disk; 0: unknown, or full
+	LogBytes  uint64 // total size of all segments
+	LiveBytes uint64 // the part of LogBytes that is current content, not history or garbage
 	Compacts  uint64 // number of the segment that is being compacted; 0: none
 	Paused    string // why compaction is slow; empty: it is not
 	Copied    uint64 // bytes that compaction has written again, since the start
 	Freed     uint64 // bytes of the segments that it has removed, since the start
 	Dropped   uint64 // records of history that it has dropped, since the start
-	Left      int    // segments that it cannot compact, because something of them cannot be read
+	Left      int    // segments that cannot be compacted because of read errors
 
 	KeepsHistory bool // see [Backend.KeepsHistory]
 
-	Syncs latency.Counts // of the fsync of each commit batch
+	Syncs latency.Counts // fsync latency of the commit batches
 }
 
-// Backend is an open directory. All methods may be called at the same time.
+// Backend is an open backend directory. It is safe for concurrent use.
 type Backend struct {
 	opts   Options
 	id     foci.BackendID
@@ -66,7 +66,7 @@ type Backend struct {
 	index  *index.Index
 	files  *segment.Files
 	queue  *queue
-	ended  chan struct{} // nothing is committed any more
+	ended  chan struct{} // closed when no more batches will be committed
 
 	life    sync.RWMutex // held for reading while index and files are used
 	closed  bool
@@ -87,18 +87,18 @@ type Backend struct {
 	sums         *sums.Sets
 	bad          damage.List
 	dropped      atomic.Pointer[[]segment.Horizon] // what history compaction may have dropped
-	unlogged     atomic.Pointer[seal]              // the newest one that could not be written to the log; nil: none
+	unlogged     atomic.Pointer[seal]              // the newest seal that could not be written to the log; nil: none
 	forgotten    atomic.Pointer[index.Forgotten]   // what Forget has removed
-	left         atomic.Pointer[left]              // the same, for the day when the index is lost; nil: nothing
+	left         atomic.Pointer[left]              // content of left.json, for index rebuilds; nil: none
 	scrub        atomic.Pointer[scrubber.Scrubber] // nil: not started
 	compaction   atomic.Pointer[compactor]
 	keepsHistory atomic.Bool
 	scrubRate    atomic.Int64                 // as in the options, unless SetRates has changed it
-	compactRate  atomic.Int64                 // the same
-	takeover     atomic.Pointer[takeoverText] // the note of this start; nil: none
+	compactRate  atomic.Int64                 // likewise
+	takeover     atomic.Pointer[takeoverText] // progress saved since Open; nil: none
 
 	visibleSegment atomic.Uint64 // all records of the segments before it are in the index
-	visibleBytes   atomic.Uint64 // of the segment after those that are in the index
+	visibleBytes   atomic.Uint64 // indexed bytes of visibleSegment
 
 	naming   sync.Mutex               // held while the identity, or left.json, is written
 	identity atomic.Pointer[identity] // as it stands on the disk
@@ -106,9 +106,9 @@ type Backend struct {
 	reached  atomic.Pointer[segment.Pos]
 
 	notReady error                      // the log is damaged; set once, by Open
-	stopped  atomic.Pointer[foci.Error] // why no record will be taken any more
+	stopped  atomic.Pointer[foci.Error] // why the backend is read-only until it is reopened
 	full     atomic.Pointer[foci.Error] // why the last batch could not be written
-	inMemory atomic.Pointer[foci.Error] // the disk was full at start: why no records are taken yet
+	inMemory atomic.Pointer[foci.Error] // why writes are rejected after a start on a full disk
 }
 
 // maxOpenSegments is how many segments are kept open for reading.
@@ -252,8 +252,9 @@ func (b *Backend) NewestWatermark(arcs []ring.Arc) foci.Version {
 	return b.watermarks.Load().Newest(arcs)
 }
 
-// RaiseWatermarks raises the watermark to v if it is lower anywhere in some arcs, and between
-// these, too: a backend has many, and each record of its own would be an fsync and a range.
+// RaiseWatermarks raises the watermark to v in the given token ranges where it is lower. It
+// also raises the gaps between them: a backend has many ranges, and raising each separately
+// would cost an fsync and a watermark range.
 func (b *Backend) RaiseWatermarks(arcs []ring.Arc, v foci.Version) error {
 	below := b.watermarks.Load().Below(arcs, v)
 	if len(below) == 0 {
@@ -297,7 +298,7 @@ func (b *Backend) control(it item) error {
 	return <-ended
 }
 
-// Stats is a snapshot.
+// Stats returns a snapshot of the backend's statistics.
 func (b *Backend) Stats() Stats {
 	t := b.totals.load()
 	s := Stats{
@@ -345,8 +346,8 @@ func (b *Backend) Close() error {
 	return errors.Join(b.files.Close(), b.lock.Close())
 }
 
-// awaitEnd waits until nothing is committed any more, and gives up an index that
-// commits would wait for.
+// awaitEnd waits until the committer has stopped. It abandons the index if a full disk blocks
+// it.
 func (b *Backend) awaitEnd() {
 	for {
 		b.life.RLock()
@@ -359,10 +360,10 @@ func (b *Backend) awaitEnd() {
 			x.Abandon()
 			<-b.ended
 			return
-		case <-time.After(awaitEndLook): // the index may be another one
+		case <-time.After(awaitEndLook): // promote may have replaced the index
 		}
 	}
 }
 
-// awaitEndLook is how often Close looks which index the backend has.
+// awaitEndLook is how often Close checks whether the index has been replaced.
 const awaitEndLook = time.Second

@@ -7,7 +7,8 @@ import (
 	"hash/crc32"
 )
 
-// summed is the last field of a small file of JSON that is replaced as a whole.
+// summed adds a checksum to a small JSON file that is replaced atomically. Embed it as the last
+// field.
 type summed struct {
 	Sum uint32 `json:"sum"` // the CRC-32C of the file with 0 in this place
 }
@@ -23,7 +24,7 @@ func encodeSummed(t interface{ sum() *uint32 }) []byte {
 	return text
 }
 
-// decodeSummed decodes what encodeSummed has written, and fails if anything else stands there.
+// decodeSummed decodes the output of encodeSummed. It fails if the text differs in any way.
 func decodeSummed(text []byte, t interface{ sum() *uint32 }) error {
 	if err := json.Unmarshal(text, t); err != nil {
 		return err

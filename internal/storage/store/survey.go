@@ -14,7 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// lookAt finds out what becomes of each record, and how much must be copied.
+// lookAt classifies each record and totals the bytes to copy. It returns errNotWorth if the
+// segment should be skipped.
 func (w *sweep) lookAt(s compaction.Segment) error {
 	err := w.walkByID(func(h *headAt) error {
 		f, err := w.judge.fate(&h.Record, h.loc)
@@ -64,11 +65,11 @@ func (w *sweep) drop() error {
 				w.k.note(func(c *CompactionStats) { c.Dropped++ })
 			}
 		}})
-	}, nil, except(invariant.On, dead, copied, waits)...) // with invariants on, no row may point here any more
+	}, nil, except(invariant.On, dead, copied, waits)...) // with invariants on, check that no row points here any more
 	return errors.Join(err, w.k.flight.wait())
 }
 
-// except returns the fates whose records need no second look, unless all get one.
+// except returns the dispositions that a walk may skip, or nil if none is true.
 func except(none bool, f ...fate) []fate {
 	if none {
 		return nil
@@ -76,7 +77,7 @@ func except(none bool, f ...fate) []fate {
 	return f
 }
 
-// walk calls fn for each record of the segment, but for those of some fates.
+// walk calls fn for each record of the segment whose disposition is not in but.
 func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...fate) error {
 	w.record = -1
 	return w.file.Walk(segment.HeaderSize, w.sealed, func(h *segment.Head, loc segment.Loc) error {
@@ -94,19 +95,19 @@ func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...fate) err
 type headAt struct {
 	record.Record
 	loc    segment.Loc
-	record int // which one of the segment it is
+	record int // index of the record in the segment
 }
 
-// How many records walkByID sorts, some MiB of memory, and for how many it looks at one
-// moment of the index.
+// headsAtOnce is the number of records that walkByID sorts together, which takes a few MiB.
+// headsAtATime is the number that it looks up in one index snapshot.
 const (
 	headsAtOnce  = 1 << 14
 	headsAtATime = 1 << 8
 )
 
-// walkByID is walk for the records of objects, many at a time and in the order of their
-// ids: neighbours share blocks of the index, and to read one takes longer than all else
-// that compaction does with a record. each gets all records before that, in their order.
+// walkByID is like walk but passes object records to fn in batches sorted by id. Neighboring
+// ids share index blocks, and reading a block costs more than all other work on a record. If
+// each is not nil, it first receives every record in log order.
 func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segment.Loc) error, but ...fate) error {
 	var all []headAt
 	sorted := func() error {
@@ -154,7 +155,7 @@ func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
 	return errors.Join(err, w.judge.ids.rows.Close())
 }
 
-// inOrder looks up objects in the order of their ids, at one moment of the index.
+// inOrder looks up objects in ascending id order in one index snapshot.
 type inOrder struct {
 	rows  *index.Ascending
 	batch uint64 // for sightings
@@ -191,7 +192,7 @@ func (o *inOrder) placeIn(s *index.Summary, id *foci.ID, v foci.Version) (p inde
 	return p, found, err
 }
 
-// look waits until the pace allows a look at the index.
+// look waits until the rate limit allows an index lookup.
 func (w *sweep) look() error {
 	if err := w.k.stopped(); err != nil {
 		return err
@@ -202,5 +203,5 @@ func (w *sweep) look() error {
 	return nil
 }
 
-// lookCost is what a look counts for the pace, in bytes: it takes the time of a processor.
+// lookCost is the number of bytes that an index lookup is charged, to account for its CPU time.
 const lookCost = 512

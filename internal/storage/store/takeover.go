@@ -14,17 +14,17 @@ const (
 	maxTakeoverBytes = 1 << 20
 )
 
-// takeoverText is the file.
+// takeoverText is the content of takeover.json.
 type takeoverText struct {
-	Segment  uint64 `json:"segment"` // what is noted is in the log before this position
+	Segment  uint64 `json:"segment"` // the transferred data precedes this log position
 	Offset   int64  `json:"offset"`
 	At       int64  `json:"at"` // nanoseconds since 1970
 	Progress []byte `json:"progress"`
 	summed
 }
 
-// NoteProgress keeps how far the backend has come with what it takes over, in place of the note
-// before. All that the note says must be durable.
+// NoteProgress saves the progress of a range transfer, replacing the previous value. All data
+// that progress covers must already be durable.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed, TooLarge.
 func (b *Backend) NoteProgress(progress []byte) error {
@@ -44,9 +44,9 @@ func (b *Backend) NoteProgress(progress []byte) error {
 	return nil
 }
 
-// Progress returns what NoteProgress has kept, and how old it is; nil if there is nothing that can
-// be used. A note of an earlier start that is ahead of the log is none: the log is an older copy, or
-// has lost its end.
+// Progress returns the value saved by NoteProgress and its age, or nil if there is no usable
+// value. A value from an earlier run is ignored if it is ahead of the log, which means that the
+// log was rolled back or truncated.
 func (b *Backend) Progress() (progress []byte, age time.Duration) {
 	t := b.takeover.Load()
 	if t == nil {

@@ -8,10 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// work is one of several workers. A batch stays with its worker from the queue
-// until its callers are answered: while one enters its batch into the index,
-// another may wait behind it with a batch that is fsynced, and a third writes
-// the next. Batches enter in the order of the log, each with its cursor.
+// work is the loop of one worker. A batch stays with its worker from the queue until its
+// callers are answered. While one worker applies a batch to the index, a second may wait with
+// an fsynced batch, and a third writes the next. Batches are applied in log order, each with
+// its cursor.
 func (c *committer) work() {
 	for {
 		batch, ok := c.take()
@@ -21,9 +21,8 @@ func (c *committer) work() {
 	}
 }
 
-// enter makes a batch visible and answers its callers. It reports false when the
-// index has failed in the middle of that and [committer.watch] has answered in
-// its place: then the worker ends.
+// enter makes a batch visible and answers its callers. It returns false if the index failed
+// meanwhile and [committer.watch] answered instead; the worker must then exit.
 func (c *committer) enter(batch *commitBatch) bool {
 	<-batch.before
 	err := c.entries.begin(batch)
@@ -37,8 +36,8 @@ func (c *committer) enter(batch *commitBatch) bool {
 	return true
 }
 
-// finish returns a batch that has entered the index, or never will, to the committer.
-// Batches return in the order of the log, so the next one continues only afterwards.
+// finish answers the callers of an applied or failed batch and returns the batch to the
+// committer. The next batch proceeds only afterwards, so batches return in log order.
 func (c *committer) finish(batch *commitBatch, err error) {
 	c.b.settle(batch, err)
 	c.entries.remove(batch)
@@ -47,9 +46,8 @@ func (c *committer) finish(batch *commitBatch, err error) {
 	close(entered)
 }
 
-// watch answers in place of workers that cannot: when the index fails, the
-// worker that is entering a batch may never return; when it waits for space on
-// the disk, all of them wait.
+// watch answers callers on behalf of blocked workers. If the index fails, the worker that is
+// applying a batch may never return. If the index waits for disk space, all workers wait.
 func (c *committer) watch() {
 	x := c.b.index
 	for {
@@ -89,10 +87,9 @@ func (c *committer) relieve() {
 	}
 }
 
-// refuseBehind refuses all batches, and the queued records, if the batch of that number
-// is still the oldest: batches that still enter the index are not refused. The number
-// is 0 when the callers of all batches have been answered: a record may have been
-// queued since.
+// refuseBehind fails all pending batches and queued records if batch number stuck is still the
+// oldest, which means that the index has made no progress. stuck is 0 if all batches had been
+// answered; records may have been queued since then.
 func (c *committer) refuseBehind(stuck uint64) {
 	if now := c.entries.oldest(); now != stuck || !c.b.index.IsFull() || c.entries.none() {
 		return
@@ -108,13 +105,13 @@ func (c *committer) refuseBehind(stuck uint64) {
 	c.b.refuse(c.b.queue.rest(), why)
 }
 
-// entries are the batches between the log and the index.
+// entries tracks the batches that are in the log but not yet in the index.
 type entries struct {
 	mu      sync.Mutex     // guards the fields below
 	moving  []*commitBatch // oldest first
-	current *commitBatch   // that is being entered
+	current *commitBatch   // the batch that is being applied
 	newest  <-chan struct{}
-	err     error // why no more are entered
+	err     error // once set, no more batches are applied
 }
 
 // add queues a batch behind those before it.
@@ -131,8 +128,8 @@ func (e *entries) add(batch *commitBatch) {
 	e.moving = append(e.moving, batch)
 }
 
-// begin says that a batch is being entered, unless one before it could not be:
-// the cursor must not pass that.
+// begin marks a batch as being applied. It fails if an earlier batch failed, because the cursor
+// must not skip that batch.
 func (e *entries) begin(batch *commitBatch) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -142,8 +139,7 @@ func (e *entries) begin(batch *commitBatch) error {
 	return e.err
 }
 
-// end says that a batch has been entered, or why not. It reports false when
-// fail has taken the batch.
+// end records the result of applying a batch. It returns false if fail has taken the batch.
 func (e *entries) end(batch *commitBatch, err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -157,7 +153,7 @@ func (e *entries) end(batch *commitBatch, err error) bool {
 	return true
 }
 
-// fail ends the entering of batches and takes the one that is being entered.
+// fail stops all further batches and returns the batch that is being applied, if any.
 func (e *entries) fail(err error) *commitBatch {
 	e.mu.Lock()
 	defer e.mu.Unlock()
