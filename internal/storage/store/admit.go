@@ -54,7 +54,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		c.repeat(it, at.batch)
 		return
 	}
-	if err := c.judge(it.store, &o.sum.Vote); err != nil {
+	if err := c.validate(it.store, &o.sum.Vote); err != nil {
 		c.refuse(it, err)
 		return
 	}
@@ -74,7 +74,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 
 // validate returns an error if a new record must be rejected. vote is the current state of the
 // record's object.
-func (c *committer) judge(s *wire.Store, vote *record.Vote) error {
+func (c *committer) validate(s *wire.Store, vote *record.Vote) error {
 	c.b.evidence(s)
 	err := object.Admit(s, vote.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
 	if err == nil { // replay skips this check, because compaction can move a base behind its appends
@@ -91,7 +91,7 @@ func (c *committer) judge(s *wire.Store, vote *record.Vote) error {
 
 // open returns the pending state of the item's object. The caller must call [plan.close]
 // afterwards. If the index cannot be read, open fails the item and returns nil.
-func (c *committer) open(it *item, id *foci.ID) *onWay {
+func (c *committer) open(it *item, id *foci.ID) *pendingObject {
 	if it.seen.batch < c.gone {
 		it.seen.known = false // the cached row may be stale
 	}

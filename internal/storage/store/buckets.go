@@ -22,12 +22,12 @@ type Buckets interface {
 }
 
 // defaultBuckets is a Buckets in which every bucket has the default settings.
-type alike struct{}
+type defaultBuckets struct{}
 
-func (alike) AsOf() foci.Epoch                            { return math.MaxUint64 }
-func (alike) SetOf(string) uint32                         { return 0 }
-func (alike) Sets() []uint32                              { return nil }
-func (alike) Retentions() map[string]compaction.Retention { return nil }
+func (defaultBuckets) AsOf() foci.Epoch                            { return math.MaxUint64 }
+func (defaultBuckets) SetOf(string) uint32                         { return 0 }
+func (defaultBuckets) Sets() []uint32                              { return nil }
+func (defaultBuckets) Retentions() map[string]compaction.Retention { return nil }
 
 func (b *Backend) setOf(bucket string) uint32 { return b.opts.Buckets().SetOf(bucket) }
 

@@ -12,13 +12,13 @@ import (
 
 // sweep is the compaction of one segment.
 type sweep struct {
-	k      *compactor
-	number uint64
-	sealed uint32
-	file   *segment.Reading
-	judge  judge
-	fates  []fate // outcome of each record in log order, one byte each
-	record int    // index of the record that walk is visiting
+	k            *compactor
+	number       uint64
+	sealed       uint32
+	file         *segment.Reading
+	classifier   classifier
+	dispositions []disposition // outcome of each record in log order, one byte each
+	record       int           // index of the record that walk is visiting
 
 	keep    uint64 // bytes of the records that must be copied or carried
 	waits   uint64 // the part of keep that is history blocked by an older record
@@ -43,7 +43,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 	if err != nil {
 		return err
 	}
-	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file, judge: judge{b: k.b, segment: s.Number, now: k.b.opts.Now()}}
+	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file, classifier: classifier{b: k.b, segment: s.Number, now: k.b.opts.Now()}}
 	w.retention = k.b.retention()
 	err = w.copyAll(s)
 	file.Done()

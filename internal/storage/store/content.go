@@ -209,7 +209,7 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 	for i := range places {
 		rep.Entries[i].Entry = places[i].Entry
 	}
-	a := answering{b: b, f: f, rep: &rep, content: c}
+	a := fetchBuilder{b: b, f: f, rep: &rep, content: c}
 	goOn := true
 	for i := 0; i < len(places) && goOn && err == nil; i++ {
 		goOn, err = a.add(i, &places[i])

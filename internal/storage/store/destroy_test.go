@@ -77,14 +77,14 @@ func TestDestroyBesideRottenTombstone(t *testing.T) {
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
-	rotten, sound := storetest.Record(record.OpRemove, "rotten", 1, nil, nil), storetest.Record(record.OpRemove, "sound", 2, nil, nil)
-	stores(t, b, storetest.NewModel(), rotten, sound)
-	p, _, _, err := b.placeOf(&rotten.ID, rotten.Version)
+	findDamaged, sound := storetest.Record(record.OpRemove, "rotten", 1, nil, nil), storetest.Record(record.OpRemove, "sound", 2, nil, nil)
+	stores(t, b, storetest.NewModel(), findDamaged, sound)
+	p, _, _, err := b.placeOf(&findDamaged.ID, findDamaged.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
 	flip(t, disk, fmt.Sprintf("/backend/segments/%016x.seg", p.Loc.Segment), int(p.Loc.Offset)+40)
-	gone, err := b.Destroy([]foci.ID{rotten.ID, sound.ID}, []foci.Version{rotten.Version, sound.Version})
+	gone, err := b.Destroy([]foci.ID{findDamaged.ID, sound.ID}, []foci.Version{findDamaged.Version, sound.Version})
 	if err != nil || !slices.Equal(gone, []bool{false, true}) {
 		t.Errorf("gone: %v, %v", gone, err)
 	}

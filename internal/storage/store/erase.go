@@ -36,7 +36,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 }
 
 // all collects every transaction of an object in p.stale.
-func (p *plan) all(o *onWay, id *foci.ID) (err error) {
+func (p *plan) all(o *pendingObject, id *foci.ID) (err error) {
 	p.stale = p.stale[:0]
 	for at := range p.since(o, id, foci.Version{}, &err) {
 		p.stale = append(p.stale, at)
@@ -45,7 +45,7 @@ func (p *plan) all(o *onWay, id *foci.ID) (err error) {
 }
 
 // erase deletes all rows of an object. The caller must have called [plan.all] first.
-func (p *plan) erase(batch *commitBatch, o *onWay, r *record.Record) error {
+func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) error {
 	rows, before := batch.rows, &o.sum
 	for i := range p.stale {
 		at := &p.stale[i]

@@ -200,7 +200,7 @@ func (d *faultDir) served(b *Backend) string {
 		return "not ready"
 	}
 	bad := false
-	judge := func(what string, right bool, err error) {
+	classifier := func(what string, right bool, err error) {
 		d.t.Helper()
 		switch {
 		case err != nil && foci.KindOf(err) == foci.Corrupt:
@@ -211,19 +211,19 @@ func (d *faultDir) served(b *Backend) string {
 	}
 	for id, log := range d.m.Logs {
 		v, _, err := b.Query(id, wire.MaxInline)
-		judge("query", v == log.Vote(), err)
+		classifier("query", v == log.Vote(), err)
 		for _, r := range log.From(foci.Version{}) {
 			state, err := b.Have(id, r.Version, r.Hash)
-			judge("have", state == wire.HaveStored, err)
+			classifier("have", state == wire.HaveStored, err)
 			rep, body, err := b.Fetch(&wire.Fetch{ID: id, From: r.Version, To: r.Version, MaxBytes: foci.MaxPayload}, nil)
-			judge("fetch", len(rep.Entries) == 1 && bytes.Equal(body, r.Payload), err)
+			classifier("fetch", len(rep.Entries) == 1 && bytes.Equal(body, r.Payload), err)
 		}
 	}
 	if err := storetest.Compare(b, d.m); err != nil {
-		judge("compare", false, err)
+		classifier("compare", false, err)
 	}
 	if tree, _ := b.Sums(0).Tree(); tree != nil && !bad {
-		judge("sums", true, sumsDiffer(b, tree))
+		classifier("sums", true, sumsDiffer(b, tree))
 	}
 	switch {
 	case bad:

@@ -87,7 +87,7 @@ func (b *Backend) scanned(f *wire.Fetch, limit int) (places []index.Placed, more
 }
 
 // fetchBuilder builds a Fetch response.
-type answering struct {
+type fetchBuilder struct {
 	b       *Backend
 	f       *wire.Fetch
 	rep     *wire.FetchReply
@@ -97,7 +97,7 @@ type answering struct {
 
 // add adds the payload of entry i if it fits, and reports whether another entry may follow. The
 // head of the first entry is always read, because it has the object's name.
-func (c *answering) add(i int, p *index.Placed) (goOn bool, err error) {
+func (c *fetchBuilder) add(i int, p *index.Placed) (goOn bool, err error) {
 	off, left := uint32(0), c.f.MaxBytes-uint32(c.content.size)
 	if i == 0 {
 		off = min(c.f.Offset, p.Entry.Length)
@@ -130,7 +130,7 @@ func (c *answering) add(i int, p *index.Placed) (goOn bool, err error) {
 
 // voids adds the metadata that void and ballot entries need, unless it is already present: the
 // version that a void cancels, or the operation that a ballot stands for.
-func (c *answering) voids(places []index.Placed) error {
+func (c *fetchBuilder) voids(places []index.Placed) error {
 	for i := range places {
 		e := &c.rep.Entries[i]
 		if !e.Op.Voids() && !e.Op.IsBallot() || e.Meta != nil {
@@ -145,7 +145,7 @@ func (c *answering) voids(places []index.Placed) error {
 	return nil
 }
 
-func (c *answering) head(p *index.Placed) (*segment.Head, error) {
+func (c *fetchBuilder) head(p *index.Placed) (*segment.Head, error) {
 	r, err := c.b.files.Acquire(p.Loc.Segment)
 	if err != nil {
 		return nil, err

@@ -142,7 +142,7 @@ func (b *Backend) keep(k Hint, by share.Who) {
 		return
 	}
 	rec := hintRecord(segment.Hint, k)
-	rec.Meta = giverTag(by)
+	rec.Meta = senderTag(by)
 	err := b.queue.put(item{rec: rec, done: func(_ bool, err error) {
 		if err != nil {
 			h.uncount(by)
@@ -215,7 +215,7 @@ func (b *Backend) Follow(k Hint) (from foci.Version, end func(brought bool)) {
 	h.mu.Lock()
 	from = h.missed[k]
 	delete(h.missed, k)
-	m.row, m.brings = giverOf(row), from
+	m.row, m.brings = senderOf(row), from
 	given := m.waiting
 	m.followed, m.again, m.waiting = true, len(given) > 0, nil
 	h.mu.Unlock()
@@ -305,7 +305,7 @@ func (b *Backend) Hints(after Hint, limit int) (list []GivenHint, err error) {
 	}
 	defer b.leaveUse()
 	err = b.index.Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, row []byte) bool {
-		list = append(list, GivenHint{Hint{g, id}, giverOf(row)})
+		list = append(list, GivenHint{Hint{g, id}, senderOf(row)})
 		return len(list) < limit
 	})
 	return list, err
@@ -332,7 +332,7 @@ func (b *Backend) Exceeds(id foci.ID, from foci.Version, n int) (bool, error) {
 func countHints(x *index.Index, most int) (*share.Pool, error) {
 	pool := share.New(int64(most))
 	err := x.Hints(0, new(foci.ID), func(_ foci.Group, _ foci.ID, row []byte) bool {
-		restore(pool, giverOf(row))
+		restore(pool, senderOf(row))
 		return true
 	})
 	return pool, err

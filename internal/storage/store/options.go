@@ -72,7 +72,7 @@ func (o *Options) fill() error {
 		o.Now = func() int64 { return time.Now().UnixNano() }
 	}
 	if o.Buckets == nil {
-		o.Buckets = func() Buckets { return alike{} }
+		o.Buckets = func() Buckets { return defaultBuckets{} }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()

@@ -16,8 +16,8 @@ import (
 // committer.turn uses it, or the replayer at startup.
 type plan struct {
 	index   *index.Index
-	objects map[foci.ID]*onWay
-	spare   []*onWay
+	objects map[foci.ID]*pendingObject
+	spare   []*pendingObject
 	live    living
 	stale   []index.Placed // records that the last call of next found to be superseded
 
@@ -28,7 +28,7 @@ type plan struct {
 }
 
 // pendingObject is an object with transactions that the index may not have yet.
-type onWay struct {
+type pendingObject struct {
 	sum     index.Summary
 	entries []placed // pending transactions, oldest first
 
@@ -48,12 +48,12 @@ type placed struct {
 
 // newPlan returns a plan for an index with the given per-segment live counts.
 func newPlan(x *index.Index, live map[uint64]index.Live, setOf func(bucket string) uint32) *plan {
-	return &plan{index: x, setOf: setOf, objects: make(map[foci.ID]*onWay), live: living{by: live}}
+	return &plan{index: x, setOf: setOf, objects: make(map[foci.ID]*pendingObject), live: living{by: live}}
 }
 
 // open returns the object's state including its pending records. If seen is known, it saves the
 // index lookup.
-func (p *plan) open(id *foci.ID, seen *sighting) (*onWay, error) {
+func (p *plan) open(id *foci.ID, seen *sighting) (*pendingObject, error) {
 	if o := p.objects[*id]; o != nil {
 		return o, nil
 	}
@@ -64,12 +64,12 @@ func (p *plan) open(id *foci.ID, seen *sighting) (*onWay, error) {
 			return nil, err
 		}
 	}
-	var o *onWay
+	var o *pendingObject
 	if n := len(p.spare); n > 0 {
 		o, p.spare = p.spare[n-1], p.spare[:n-1]
-		*o = onWay{entries: o.entries[:0]}
+		*o = pendingObject{entries: o.entries[:0]}
 	} else {
-		o = new(onWay)
+		o = new(pendingObject)
 	}
 	o.sum = sum
 	p.objects[*id] = o
@@ -88,13 +88,13 @@ func (p *plan) release(id *foci.ID) {
 }
 
 // close removes the object from the plan if it has no pending records.
-func (p *plan) close(id *foci.ID, o *onWay) {
+func (p *plan) close(id *foci.ID, o *pendingObject) {
 	if len(o.entries) == 0 {
 		p.drop(id, o)
 	}
 }
 
-func (p *plan) drop(id *foci.ID, o *onWay) {
+func (p *plan) drop(id *foci.ID, o *pendingObject) {
 	delete(p.objects, *id)
 	clear(o.entries)
 	if len(p.spare) < 1024 && cap(o.entries) <= 16 {
@@ -111,7 +111,7 @@ func (p *plan) forget() {
 
 // find looks up a version among the pending records and then in the index. at.batch is nil if
 // the version is not pending.
-func (p *plan) find(o *onWay, id *foci.ID, v foci.Version) (at placed, ok bool, err error) {
+func (p *plan) find(o *pendingObject, id *foci.ID, v foci.Version) (at placed, ok bool, err error) {
 	if o.sum.Total == 0 || o.sum.Vote.Newest.Less(v) {
 		return at, false, nil
 	}
@@ -138,7 +138,7 @@ func (p *plan) find(o *onWay, id *foci.ID, v foci.Version) (at placed, ok bool, 
 
 // next returns the object's summary after applying e, without a location for e. It collects the
 // records that e supersedes in p.stale.
-func (p *plan) next(o *onWay, id *foci.ID, e *record.Entry) (index.Summary, error) {
+func (p *plan) next(o *pendingObject, id *foci.ID, e *record.Entry) (index.Summary, error) {
 	var err error
 	before := &o.sum.Vote
 	vote := object.Applied(*before, e, entriesOf(p.since(o, id, e.Version.Next(), &err)))
@@ -151,7 +151,7 @@ func (p *plan) next(o *onWay, id *foci.ID, e *record.Entry) (index.Summary, erro
 
 // superseded notes the records of the object's content that a base of version v
 // supersedes.
-func (p *plan) superseded(o *onWay, id *foci.ID, v foci.Version) (err error) {
+func (p *plan) superseded(o *pendingObject, id *foci.ID, v foci.Version) (err error) {
 	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.Vote.Sum { // the sums differ if there are also voids
 		if o.sum.Entry.Version.Less(v) {
 			p.stale = append(p.stale, o.sum.Placed)
@@ -178,7 +178,7 @@ func entriesOf(all iter.Seq[index.Placed]) iter.Seq[record.Entry] {
 
 // since iterates over the object's transactions at or after from, with their latest locations,
 // in no particular order.
-func (p *plan) since(o *onWay, id *foci.ID, from foci.Version, failed *error) iter.Seq[index.Placed] {
+func (p *plan) since(o *pendingObject, id *foci.ID, from foci.Version, failed *error) iter.Seq[index.Placed] {
 	return func(yield func(index.Placed) bool) {
 		seen := make(map[foci.Version]bool, 1+len(o.entries))
 		want := func(at *placed) bool {
@@ -211,7 +211,7 @@ func (p *plan) since(o *onWay, id *foci.ID, from foci.Version, failed *error) it
 }
 
 // add writes the rows of a new record and sets the object's state to after, the result of next.
-func (p *plan) add(rows *index.Rows, o *onWay, r *record.Record, after index.Summary, at placed, t *index.Totals) error {
+func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, after index.Summary, at placed, t *index.Totals) error {
 	before := &o.sum
 	t.Records++
 	t.Bytes += uint64(r.Length)

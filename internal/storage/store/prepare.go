@@ -16,7 +16,7 @@ import (
 func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, error) {
 	if m.Ballot.IsZero() {
 		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
-		return rep, b.vouch(m, rep)
+		return rep, b.fillReplicaState(m, rep)
 	}
 	if err := b.refusal(); err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, er
 	}
 	rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
 	if it.prepare.outbid.IsZero() {
-		return rep, b.vouch(m, rep)
+		return rep, b.fillReplicaState(m, rep)
 	}
 	rep.Outbid, rep.Promised = true, it.prepare.outbid
 	return rep, nil
@@ -79,7 +79,7 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 
 // fillReplicaState adds the replica state and log to a Prepare response. If a record newer than
 // the ballot has arrived meanwhile, it reports the ballot as outbid instead.
-func (b *Backend) vouch(m *wire.Prepare, rep *wire.PrepareReply) error {
+func (b *Backend) fillReplicaState(m *wire.Prepare, rep *wire.PrepareReply) error {
 	for range maxMoves {
 		v, _, err := b.Query(m.ID, 0)
 		if err != nil {

@@ -82,7 +82,7 @@ func checkShape(s *wire.Store) error {
 
 // refusal returns why no records are accepted, or nil.
 func (b *Backend) refusal() error {
-	if err := b.takesNothing(); err != nil {
+	if err := b.committerError(); err != nil {
 		return err
 	}
 	if why := b.index.Trouble(); why != "" {
@@ -95,7 +95,7 @@ func (b *Backend) refusal() error {
 }
 
 // committerError returns an error if no committer is accepting items.
-func (b *Backend) takesNothing() error {
+func (b *Backend) committerError() error {
 	if b.notReady != nil {
 		return b.notReady
 	}

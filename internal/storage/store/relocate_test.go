@@ -71,7 +71,7 @@ func TestCopiedTwice(t *testing.T) {
 // several contents. So a replay counts more appends above one base than are ever taken.
 func TestReplayOfMovedBases(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
-	r := &replayer{b: b, index: b.index, plan: newPlan(b.index, map[uint64]index.Live{}, alike{}.SetOf)}
+	r := &replayer{b: b, index: b.index, plan: newPlan(b.index, map[uint64]index.Live{}, defaultBuckets{}.SetOf)}
 	next := storetest.Record(record.OpAppend, "key", 2, nil, nil)
 	so := index.Summary{Total: record.MaxCount, Vote: record.Vote{Count: record.MaxCount, Newest: foci.Version{Time: 1}}}
 	if _, err := r.plan.open(&next.ID, &sighting{known: true, sum: so}); err != nil {

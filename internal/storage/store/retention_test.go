@@ -12,7 +12,7 @@ import (
 )
 
 // papers has a bucket that keeps two versions.
-type papers struct{ alike }
+type papers struct{ defaultBuckets }
 
 func (papers) Retentions() map[string]compaction.Retention {
 	return map[string]compaction.Retention{"papers": {Versions: 2}}
@@ -56,7 +56,7 @@ func TestBucketKeepsItsOwnHistory(t *testing.T) {
 }
 
 // before is buckets as they were before one got a retention of its own.
-type before struct{ alike }
+type before struct{ defaultBuckets }
 
 func (before) AsOf() foci.Epoch { return 6 }
 

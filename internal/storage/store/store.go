@@ -285,7 +285,7 @@ func (b *Backend) Epoch() foci.Epoch { return foci.Epoch(b.epoch.Load()) }
 func (b *Backend) control(it item) error {
 	check := b.refusal
 	if it.seal != nil {
-		check = b.takesNothing
+		check = b.committerError
 	}
 	if err := check(); err != nil {
 		return err

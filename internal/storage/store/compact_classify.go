@@ -9,18 +9,18 @@ import (
 )
 
 // disposition is what compaction does with a record.
-type fate uint8
+type disposition uint8
 
 const (
-	unknown fate = iota // not classified yet
-	dead                // no row points at it
-	copied              // it is content, or history that is kept
-	waits               // it is copied only because an older record is left
-	dropped             // it is history beyond retention
+	unknown disposition = iota // not classified yet
+	dead                       // no row points at it
+	copied                     // it is content, or history that is kept
+	waits                      // it is copied only because an older record is left
+	dropped                    // it is history beyond retention
 )
 
 // classifier determines the disposition of a segment's records, in id order.
-type judge struct {
+type classifier struct {
 	b       *Backend
 	segment uint64
 	now     int64
@@ -35,7 +35,7 @@ type judge struct {
 const maxHistory = 1 << 8
 
 // disposition classifies the object record at loc.
-func (j *judge) fate(r *record.Record, loc segment.Loc) (fate, error) {
+func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition, error) {
 	seen, err := j.ids.look(&r.ID)
 	if err != nil {
 		return unknown, err
@@ -67,7 +67,7 @@ func (j *judge) fate(r *record.Record, loc segment.Loc) (fate, error) {
 }
 
 // recall finds a record in the history that was read last.
-func (j *judge) recall(r *record.Record) (p index.Placed, found bool) {
+func (j *classifier) recall(r *record.Record) (p index.Placed, found bool) {
 	if r.ID == j.id {
 		for i := range j.history {
 			if j.history[i].Entry.Version == r.Version {
@@ -80,7 +80,7 @@ func (j *judge) recall(r *record.Record) (p index.Placed, found bool) {
 
 // lookAt loads an object's history and computes which part may be dropped. It reads the index a
 // second time only if the history exceeds maxHistory.
-func (j *judge) lookAt(id *foci.ID, bucket string, base foci.Version) error {
+func (j *classifier) lookAt(id *foci.ID, bucket string, base foci.Version) error {
 	cut := j.b.retentionOf(bucket).Cut(j.now)
 	j.id, j.history = *id, j.history[:0]
 	all := true

@@ -35,7 +35,7 @@ func (b *Backend) Mend(bad *damage.Record, r *record.Record) error {
 	if err := r.Check(); err != nil {
 		return err
 	}
-	from, seen, err := b.rotten(r)
+	from, seen, err := b.findDamaged(r)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (b *Backend) replace(r *record.Record, from segment.Loc, seen sighting) err
 
 // findDamaged returns the location of a transaction's record if the record is damaged. It
 // returns zero if the record is intact or absent.
-func (b *Backend) rotten(r *record.Record) (at segment.Loc, seen sighting, err error) {
+func (b *Backend) findDamaged(r *record.Record) (at segment.Loc, seen sighting, err error) {
 	if err := b.refusal(); err != nil {
 		return at, seen, err
 	}

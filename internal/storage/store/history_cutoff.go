@@ -83,7 +83,7 @@ func (w *sweep) markRemoving() error {
 		return m.MarkRemoving(w.number)
 	}
 	r := w.retention
-	if err := m.MarkRemoving(w.number, segment.Horizon{Until: w.judge.now - int64(r.Age), Keep: r.Versions}); err != nil {
+	if err := m.MarkRemoving(w.number, segment.Horizon{Until: w.classifier.now - int64(r.Age), Keep: r.Versions}); err != nil {
 		return err
 	}
 	all := m.Horizons()

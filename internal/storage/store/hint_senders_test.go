@@ -78,13 +78,13 @@ func TestHintsPerPrincipal(t *testing.T) {
 // none the hints are as a member's.
 func TestGiverTags(t *testing.T) {
 	for _, w := range []share.Who{web, {}, {Member: true}} {
-		row := giverTag(w)
-		if got := giverOf(row); got != w {
+		row := senderTag(w)
+		if got := senderOf(row); got != w {
 			t.Errorf("%+v became %+v", w, got)
 		}
 	}
 	for _, row := range [][]byte{nil, {1}, {77, 'x'}} {
-		if got := giverOf(row); got != (share.Who{Member: true}) {
+		if got := senderOf(row); got != (share.Who{Member: true}) {
 			t.Errorf("%v is of %+v", row, got)
 		}
 	}

@@ -25,11 +25,11 @@ func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
 		return r
 	}
 	old := put("key", 1000, 300)
-	rotten := put("rotten", 1001, 3000)
+	findDamaged := put("rotten", 1001, 3000)
 	put("garbage here", 1002, 4000)
 	put("garbage here", 1003, 100)
 	put("garbage", 1004, 7000)
-	p, _, _, err := b.placeOf(&rotten.ID, rotten.Version)
+	p, _, _, err := b.placeOf(&findDamaged.ID, findDamaged.Version)
 	if err != nil {
 		t.Fatal(err)
 	}

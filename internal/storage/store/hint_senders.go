@@ -15,7 +15,7 @@ const (
 
 // senderTag encodes a hint's sender for the record metadata and the index row. It returns nil
 // for a cluster member.
-func giverTag(w share.Who) []byte {
+func senderTag(w share.Who) []byte {
 	if w.Member {
 		return nil
 	}
@@ -23,7 +23,7 @@ func giverTag(w share.Who) []byte {
 }
 
 // senderOf decodes the sender from a hint's row.
-func giverOf(row []byte) share.Who {
+func senderOf(row []byte) share.Who {
 	if len(row) > 0 && row[0] == byClient {
 		return share.Who{Principal: rights.Principal(row[1:])}
 	}

@@ -18,8 +18,8 @@ import (
 // segment should be skipped.
 func (w *sweep) lookAt(s compaction.Segment) error {
 	err := w.walkByID(func(h *headAt) error {
-		f, err := w.judge.fate(&h.Record, h.loc)
-		w.fates[h.record] = f
+		f, err := w.classifier.disposition(&h.Record, h.loc)
+		w.dispositions[h.record] = f
 		switch f {
 		case waits:
 			w.waits += h.loc.Space()
@@ -31,7 +31,7 @@ func (w *sweep) lookAt(s compaction.Segment) error {
 		}
 		return err
 	}, func(h *segment.Head, loc segment.Loc) error {
-		w.fates = append(w.fates, unknown)
+		w.dispositions = append(w.dispositions, unknown)
 		if h.Kind == segment.Object {
 			return nil
 		}
@@ -52,7 +52,7 @@ func (w *sweep) lookAt(s compaction.Segment) error {
 // drop deletes the rows of the records that were not copied.
 func (w *sweep) drop() error {
 	err := w.walkByID(func(h *headAt) error {
-		p, seen, found, err := w.judge.ids.placeOf(&h.ID, h.Version)
+		p, seen, found, err := w.classifier.ids.placeOf(&h.ID, h.Version)
 		if err != nil || !found || p.Loc != h.loc {
 			return err
 		}
@@ -70,7 +70,7 @@ func (w *sweep) drop() error {
 }
 
 // except returns the dispositions that a walk may skip, or nil if none is true.
-func except(none bool, f ...fate) []fate {
+func except(none bool, f ...disposition) []disposition {
 	if none {
 		return nil
 	}
@@ -78,13 +78,13 @@ func except(none bool, f ...fate) []fate {
 }
 
 // walk calls fn for each record of the segment whose disposition is not in but.
-func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...fate) error {
+func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...disposition) error {
 	w.record = -1
 	return w.file.Walk(segment.HeaderSize, w.sealed, func(h *segment.Head, loc segment.Loc) error {
 		if err := w.k.stopped(); err != nil {
 			return err
 		}
-		if w.record++; w.record < len(w.fates) && slices.Contains(but, w.fates[w.record]) {
+		if w.record++; w.record < len(w.dispositions) && slices.Contains(but, w.dispositions[w.record]) {
 			return nil
 		}
 		return fn(h, loc)
@@ -108,7 +108,7 @@ const (
 // walkByID is like walk but passes object records to fn in batches sorted by id. Neighboring
 // ids share index blocks, and reading a block costs more than all other work on a record. If
 // each is not nil, it first receives every record in log order.
-func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segment.Loc) error, but ...fate) error {
+func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segment.Loc) error, but ...disposition) error {
 	var all []headAt
 	sorted := func() error {
 		slices.SortFunc(all, func(a, b headAt) int { return bytes.Compare(a.ID[:], b.ID[:]) })
@@ -144,7 +144,7 @@ func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segmen
 
 // some calls fn for records, which are in the order of their ids.
 func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
-	if w.judge.ids, err = w.k.b.inOrder(); err != nil {
+	if w.classifier.ids, err = w.k.b.inOrder(); err != nil {
 		return err
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
@@ -152,7 +152,7 @@ func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
 			err = fn(&all[i])
 		}
 	}
-	return errors.Join(err, w.judge.ids.rows.Close())
+	return errors.Join(err, w.classifier.ids.rows.Close())
 }
 
 // inOrder looks up objects in ascending id order in one index snapshot.

@@ -169,7 +169,7 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 	rec := hintRecord(kind, k)
 	rec.Copy = true
 	if row != nil {
-		rec.Meta = giverTag(giverOf(row))
+		rec.Meta = senderTag(senderOf(row))
 	}
 	end := func(_ bool, err error) {
 		if row != nil {

@@ -88,10 +88,10 @@ func (b *Backend) openFull(a *attempt) error {
 }
 
 // noRemoveFS is a file system that ignores Remove.
-type untouched struct{ vfs.FS }
+type noRemoveFS struct{ vfs.FS }
 
 // Remove implements [vfs.FS].
-func (untouched) Remove(string) error { return nil }
+func (noRemoveFS) Remove(string) error { return nil }
 
 // replayInMemory replays the log into an in-memory index. It makes the tail durable in place,
 // because there is no space for a copy. files belongs to the attempt, which can resume at any
@@ -100,7 +100,7 @@ func (untouched) Remove(string) error { return nil }
 func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	var chain *segment.Chain
 	err := files.Freeze(func() (err error) {
-		chain, err = b.load(untouched{b.opts.FS})
+		chain, err = b.load(noRemoveFS{b.opts.FS})
 		return err
 	})
 	if err != nil {
