@@ -14,8 +14,8 @@ import (
 // chunkWindow is how many chunks are read at a time for one file.
 const chunkWindow = 4
 
-// write writes a record of an object, after the chunks that it names and that the file does
-// not have yet. It fails with NotFound if one of them is in no group.
+// write writes an object record, preceded by any chunks that it references and the file does
+// not have yet. It fails with NotFound if no group has one of the chunks.
 func (s *saver) write(ctx context.Context, r *record.Record) error {
 	if r.Manifest {
 		head, err := record.DecodeHead(r.Payload)

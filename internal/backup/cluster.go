@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	answerWithin = 30 * time.Second // one request
-	firstWithin  = 3 * time.Second  // its first attempt to read: another owner may answer sooner
+	answerWithin = 30 * time.Second // timeout of one request
+	firstWithin  = 3 * time.Second  // timeout of the first read attempt; short, because another owner may be faster
 	firstPause   = 20 * time.Millisecond
 	longestPause = 2 * time.Second
-	bulkHedge    = time.Second // before a chunk is asked for at the next group, too
+	bulkHedge    = time.Second // delay before a chunk is also requested from the next group
 )
 
-// cluster is the cluster as a backup uses it.
+// cluster sends the requests of a backup or restore, with retries.
 type cluster struct {
 	peer     *peer.Peer
 	patience time.Duration
@@ -32,8 +32,8 @@ func of(c *client.Client, o *Options) *cluster {
 	return &cluster{peer: c.Process().(*peer.Peer), patience: o.Patience, extends: o.defaultPatience}
 }
 
-// again calls f until it succeeds, fails for a reason that does not pass, or has failed for
-// too long. f is told how often it was called before. what names its object for the error.
+// retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience.
+// f receives the number of earlier attempts. what describes the object for error messages.
 func (c *cluster) again(ctx context.Context, what func() string, f func(attempt int) error) error {
 	began := time.Now()
 	for n, pause := 0, firstPause; ; n, pause = n+1, min(2*pause, longestPause) {
@@ -52,7 +52,7 @@ func (c *cluster) again(ctx context.Context, what func() string, f func(attempt 
 			}
 		}
 		if epoch := peer.StaleEpoch(err); epoch > 0 {
-			_ = c.peer.AwaitLayout(ctx, epoch, c.peer.Now()+longestPause) // the next attempt will tell
+			_ = c.peer.AwaitLayout(ctx, epoch, c.peer.Now()+longestPause) // the next attempt reports any failure
 			continue
 		}
 		select {
@@ -62,7 +62,7 @@ func (c *cluster) again(ctx context.Context, what func() string, f func(attempt 
 	}
 }
 
-// givenUp returns err, or that the caller has given up if that is why.
+// orCanceled returns a Canceled error if err is not nil and ctx is done, and err otherwise.
 func givenUp(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err
@@ -70,7 +70,7 @@ func givenUp(ctx context.Context, err error) error {
 	return foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx))
 }
 
-// passes reports whether a later attempt may succeed.
+// retryable reports whether a later attempt may succeed.
 func passes(err error) bool {
 	switch foci.KindOf(err) {
 	case foci.Internal, foci.Invalid, foci.NotFound, foci.TooLarge, foci.Conflict, foci.ClockAhead, foci.BelowWatermark, foci.Denied, foci.Closed:
@@ -79,7 +79,7 @@ func passes(err error) bool {
 	return !errors.Is(err, foci.Denied)
 }
 
-// run runs an operation to its answer.
+// run runs an operation until it completes or ctx is done.
 func (c *cluster) run(ctx context.Context, m quorum.Machine, op peer.Op) {
 	done := make(chan struct{})
 	op.Done = func() { close(done) }
@@ -93,7 +93,7 @@ func (c *cluster) run(ctx context.Context, m quorum.Machine, op peer.Op) {
 	<-done
 }
 
-// ask sends a question to one backend and waits for so long.
+// ask sends a request to one backend and waits up to r.within for the response.
 func ask[A any, PA interface {
 	*A
 	codec.Message
@@ -109,8 +109,8 @@ func ask[A any, PA interface {
 	return a, body, nil
 }
 
-// fetch reads records of an object or chunk from one of some groups; none: from the nearest
-// one that has them. It fails with NotFound if no group has the first.
+// fetch reads records of an object or chunk from one of groups or, if groups is nil, from the
+// nearest group that has them. It fails with NotFound if no group has the first record.
 func (c *cluster) fetch(ctx context.Context, bucket string, scope wire.Scope, f wire.Fetch, groups []foci.Group) (*wire.FetchReply, []byte, error) {
 	cfg, err := c.peer.Config(bucket, f.ID, foci.One, c.peer.Now()+answerWithin)
 	if err != nil {

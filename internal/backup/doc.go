@@ -1,19 +1,24 @@
-// Package backup writes all that a cluster stores to files of a directory, and loads them
-// into another cluster: [Save], [Verify] and [Restore]. docs/operations/backup.md says what a backup
-// holds; package archive has the files.
+// Package backup saves the content of a cluster to a directory and restores it into another
+// cluster; see [Save], [Verify] and [Restore]. docs/operations/backup.md describes what a
+// backup contains. Package archive implements the file format.
 //
 // # How a range is read
 //
-// Let a bucket be on n groups, and a quorum be q = n/2+1. An acknowledged write is on q
-// groups, so any n−q+1 owners of its range include one that has it. A backup unites what so
-// many have: it lists their objects, takes the logs from one of them, and compares them with
-// the outlines of the others. Where these differ, the object is read record by record, from
-// an owner that has each. The chunks of a large object are read when its head has been, so
-// the backup never has a head whose chunks were written after their range was read.
+// A bucket on n groups has a quorum of q = n/2+1. An acknowledged write is on q groups, so any
+// n−q+1 owners of its token range include one that has it. Save takes the union of that many
+// owners:
+//
+//  1. It lists the objects of each owner.
+//  2. It reads the object logs from one owner.
+//  3. It compares them with the other owners' outlines (logs without payloads).
+//  4. If they differ, it reads the object record by record, each from an owner that has it.
+//
+// The chunks of a large object are read right after its head, not with their own token range. A
+// backup therefore cannot miss chunks that were written after their range was read.
 //
 // # Goroutines
 //
-// Save and Restore start as many as ranges or files are in work at a time, and return when
-// all have ended. Each has its file and its records for itself. There is no lock but that of
-// the list of finished files.
+// Save and Restore work on several ranges or files in parallel, and return when all goroutines
+// have ended. Each file has its own goroutine. Locks guard only the lists of finished and
+// damaged files.
 package backup

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	mostLoading = 24 << 20 // bytes of the records of one file that are being stored
-	loadingCost = 32 << 10 // what a record counts at least, so that there are not too many
+	mostLoading = 24 << 20 // most bytes in flight per file
+	loadingCost = 32 << 10 // minimum charge per record, which bounds the records in flight
 
 	// noDeadline is a time that never comes, and to which durations can still be added.
 	noDeadline = math.MaxInt64 / 4
@@ -39,8 +39,8 @@ func newLoader(ctx context.Context, c *cluster) *loader {
 	return l
 }
 
-// store begins to store a record. A head waits for the chunks before it, so that no reader
-// finds it without them.
+// store starts to store a record. A head waits for all earlier records, so that no reader sees
+// it without its chunks.
 func (l *loader) store(r *record.Record) error {
 	if r.Manifest {
 		l.storing.Wait()
@@ -49,7 +49,7 @@ func (l *loader) store(r *record.Record) error {
 	if l.room.Acquire(l.ctx, cost) != nil {
 		return context.Cause(l.ctx)
 	}
-	// The slowest group may read the payload when a quorum has it.
+	// The slowest group may still be reading the payload after a quorum has acknowledged it.
 	payload := peer.NewPayload(func() { l.room.Release(cost) })
 	l.storing.Go(func() {
 		defer payload.Release()
@@ -71,8 +71,8 @@ func (l *loader) wait() error {
 	return err
 }
 
-// one stores a record in all groups of its bucket and waits for a quorum of them. It is the
-// transaction that it was: to store it twice changes nothing.
+// one sends a record to all groups of its bucket and waits for a quorum. The record keeps its
+// original version, so storing it twice is harmless.
 func (l *loader) one(r *record.Record, payload *peer.Payload) error {
 	cfg, err := l.peer.Config(r.Name.Bucket, r.ID, foci.Quorum, l.peer.Now()+answerWithin)
 	if err != nil {

@@ -9,14 +9,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// log is what one owner has of an object.
+// log holds the records that one owner has of an object.
 type log struct {
 	id      foci.ID
 	records []record.Record
-	whole   bool // no other owner that was asked has more
+	whole   bool // the log is complete, and no other queried owner has more
 }
 
-// logs reads the first of some objects, at least one; ids ascend. Those of chunks are empty.
+// logs reads the logs of a non-empty prefix of ids, which must be ascending. The log of a chunk
+// is empty.
 func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 	o := r.owners(ids[0].Prefix())
 	if n := slices.IndexFunc(ids, func(id foci.ID) bool { return id.Prefix() > o.arc.Last }); n > 0 {
@@ -35,7 +36,7 @@ func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 	return all, err
 }
 
-// logsOf takes an answer apart and checks its records.
+// logsOf splits a response into logs and validates their records.
 func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 	if len(m.Logs) == 0 || len(m.Logs) > len(ids) {
 		return nil, foci.Errorf(foci.Protocol, "%d logs of %d objects", len(m.Logs), len(ids))
@@ -51,7 +52,7 @@ func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 			}
 			rec := record.Record{Entry: e.Entry, ID: ids[i], Name: l.Name, Meta: e.Meta, Payload: body[:e.Length:e.Length]}
 			body = body[e.Length:]
-			if e.Op == record.OpChunk { // of a node that does not know what was asked for
+			if e.Op == record.OpChunk { // sent by a node that does not know PullObjects
 				continue
 			}
 			if err := rec.Check(); err != nil {
@@ -63,7 +64,7 @@ func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 	return all, nil
 }
 
-// compare marks the logs of which another owner has something else.
+// compare marks a log as incomplete if another owner has records that it lacks.
 func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 	for len(all) > 0 {
 		q := wire.Pull{Target: at, Part: wire.PullOutline}
@@ -94,8 +95,8 @@ func outlineOf(l *wire.FetchReply) []wire.FetchedEntry {
 	return l.Entries
 }
 
-// has reports whether a log has all of another one. If only one of the two is empty, the
-// object may have been destroyed between the two answers: that takes a closer look.
+// has reports whether l contains all entries of other. It returns false if exactly one of them
+// is empty, because the object may have been destroyed between the two responses.
 func (l *log) has(other []wire.FetchedEntry) bool {
 	if (len(other) == 0) != (len(l.records) == 0) {
 		return false

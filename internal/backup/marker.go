@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// marker is the object by which a cluster says how far it has been restored. No backup has
-// it. A restore that was interrupted goes on from any machine.
+// marker is the object that stores the progress of a restore in the cluster, so that an
+// interrupted restore can resume from any machine. Backups exclude it.
 var (
 	marker   = rights.Restoring
 	markerID = foci.ObjectID(marker)
@@ -24,7 +24,7 @@ var (
 
 const maxProgress = 1 << 20 // bytes of JSON
 
-// progress is its content.
+// progress is the content of the marker object.
 type progress struct {
 	Backup archive.ID `json:"backup"`
 	Done   []byte     `json:"done"` // a bit for each file of the manifest, in order

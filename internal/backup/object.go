@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// mostLost is how often an object is read again of which a listed record was gone.
+// mostLost is how many times an object is listed again after a listed record has disappeared.
 const mostLost = 8
 
-// outline is a part of the log of one object, united from several owners.
+// outline is a page of an object's log, merged from several owners, without payloads.
 type outline struct {
 	name    foci.Name
 	entries []listed // in version order
@@ -135,10 +135,10 @@ func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now recor
 	return now, nil
 }
 
-// settled reads a part of the log of an object as it was at one moment. The owners are asked
-// one after the other, and a write that one of them has missed may be followed by one that it
-// has. So if their answers differ, all are asked again, until nothing is new below the newest
-// record of the first answers; later records are left out.
+// settled reads a consistent page of an object's log. The owners are queried one after another,
+// so an owner can have a write but lack an earlier one. If the responses differ, settled
+// queries all owners again, until nothing new appears below the newest record of the first
+// round. Later records are left out.
 func (s *saver) settled(ctx context.Context, id foci.ID, from foci.Version) (outline, error) {
 	for before := (outline{}); ; {
 		o := s.owners(id.Prefix())
@@ -165,7 +165,7 @@ func (s *saver) settled(ctx context.Context, id foci.ID, from foci.Version) (out
 	}
 }
 
-// end leaves out what is later than a version. more says whether it goes on after that one.
+// end removes the entries after version last. more is whether the log continues after last.
 func (o *outline) end(last foci.Version, more bool) {
 	n := len(o.entries)
 	if n == 0 || o.more && o.entries[n-1].Version.Less(last) {
@@ -175,13 +175,13 @@ func (o *outline) end(last foci.Version, more bool) {
 	o.more = more
 }
 
-// alike reports whether all of some owners have all of it.
+// alike reports whether every owner has every entry.
 func (o *outline) alike(owners int) bool {
 	return !slices.ContainsFunc(o.entries, func(e listed) bool { return len(e.in) != owners })
 }
 
-// within reports whether an earlier outline has all of it. It may have had more: old versions
-// are dropped.
+// within reports whether before contains every entry of o. before may have more, because old
+// versions get dropped.
 func (o *outline) within(before *outline) bool {
 	rest := before.entries
 	for i := range o.entries {
@@ -223,9 +223,8 @@ func unite(o *owners, logs []*wire.FetchReply) (u outline) {
 	return u
 }
 
-// records writes the records of an outline. next is the version from which the log is to be
-// read on, zero if nothing was written. It fails with NotFound if a record, or a chunk of it,
-// is gone.
+// records writes the records of an outline. next is the version at which to continue, or zero
+// if nothing was written. It fails with NotFound if a record or one of its chunks is gone.
 func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.Version, err error) {
 	for at := 0; at < len(o.entries); {
 		e := &o.entries[at]
@@ -250,8 +249,8 @@ func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.
 	return next, nil
 }
 
-// inRow reads records of an outline from an entry on: those in a row that one group has, as
-// many as fit into an answer.
+// inRow reads consecutive records of an outline, starting at index at, from one group. It
+// returns as many as fit in one response.
 func (s *saver) inRow(ctx context.Context, id foci.ID, o *outline, at, attempt int) ([]record.Record, error) {
 	rest := o.entries[at:]
 	in := rest[0].in

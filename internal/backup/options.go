@@ -10,14 +10,15 @@ import (
 // Options are settings of [Save], [Restore] and [Verify]. Each zero field selects its
 // default.
 type Options struct {
-	// Parallel is how many ranges or files are in work at a time: 4. Each takes up to 40
-	// MiB of memory.
+	// Parallel is the number of ranges or files that are processed concurrently. Each takes up
+	// to 40 MiB of memory. The default is 4.
 	Parallel int
-	// FileBytes is the size at which a file of a backup ends: 1 GiB. One object is never
-	// divided.
+	// FileBytes is the size at which a new backup file is started. An object is never split
+	// across files. The default is 1 GiB.
 	FileBytes int64
-	// Patience is how long a request is repeated that fails for a reason that may pass: 2
-	// minutes. Unless it is set, a restore waits without a limit for a long record that makes progress.
+	// Patience is how long a request is retried after temporary errors. The default is 2
+	// minutes. If Patience is not set, a restore also waits indefinitely for a long record that
+	// makes progress.
 	Patience time.Duration
 	// Progress is kept up to date if it is not nil.
 	Progress *Progress
@@ -31,11 +32,11 @@ type Options struct {
 // Progress is how far a backup or restore is. It may be read at any time.
 type Progress struct {
 	Objects atomic.Int64
-	Bytes   atomic.Int64 // of payload; of [Verify]: of files
-	Total   atomic.Int64 // for Bytes; 0: unknown
+	Bytes   atomic.Int64 // payload bytes; file bytes for [Verify]
+	Total   atomic.Int64 // expected final value of Bytes; 0: unknown
 }
 
-// Report is what a backup holds.
+// Report summarizes a backup.
 type Report struct {
 	Backup  string    `json:"backup"` // its id
 	Cluster string    `json:"cluster"`

@@ -17,19 +17,19 @@ import (
 
 var everything = ring.Arc{First: 0, Last: math.MaxUint64}
 
-// reader reads what the cluster has of some ids. It belongs to one goroutine.
+// reader reads ids and logs from their owners. It is not safe for concurrent use.
 type reader struct {
 	*cluster
-	turn   int                // by which readers prefer different groups
+	turn   int                // rotates the preferred groups, to spread the load of the readers
 	failed map[foci.Group]int // how often a group has failed: others are preferred
-	within time.Duration      // how long an answer is waited for
+	within time.Duration      // timeout of the current attempt
 }
 
 func (c *cluster) reader(turn int) *reader {
 	return &reader{cluster: c, turn: turn, failed: map[foci.Group]int{}, within: firstWithin}
 }
 
-// read is [cluster.again] for questions of this reader.
+// read is like [cluster.retry] but doubles the request timeout with each attempt.
 func (r *reader) read(ctx context.Context, what func() string, f func() error) error {
 	return r.again(ctx, what, func(attempt int) error {
 		r.within = min(firstWithin<<min(attempt, 9), answerWithin)
@@ -37,15 +37,15 @@ func (r *reader) read(ctx context.Context, what func() string, f func() error) e
 	})
 }
 
-// owners is enough owners of some ids to find each acknowledged write.
+// owners is a set of owners of a token range that together have every acknowledged write.
 type owners struct {
 	epoch foci.Epoch
 	arc   ring.Arc // the ids
 	all   []ring.Member
-	sets  [][]uint32 // of groups, that each has objects of: see [layout.Snapshot.SharedSets]
+	sets  [][]uint32 // for each owner, the sets of groups that it stores; see [layout.Snapshot.SharedSets]
 }
 
-// owners returns those of the ids from a prefix on, up to where owners change.
+// owners chooses owners for the range from prefix first up to the next change of ownership.
 func (r *reader) owners(first uint64) owners {
 	l := r.peer.Layout()
 	o := owners{epoch: l.Epoch, arc: l.Ring.Alike(first)}
@@ -56,7 +56,7 @@ func (r *reader) owners(first uint64) owners {
 	return o
 }
 
-// enough chooses groups: of each set of groups that buckets have, n−q+1.
+// enough chooses n−q+1 groups from each set of groups that stores buckets.
 func (r *reader) enough(l *layout.Snapshot, prefix uint64) (chosen []foci.Group) {
 	order := slices.Collect(l.Ring.Groups())
 	place := make(map[foci.Group]int, len(order))
@@ -103,7 +103,7 @@ func (o *owners) target(i int) wire.Target {
 // page is a part of the ids of a range.
 type page struct {
 	ids  []foci.ID // ascending
-	more bool      // ids after the last one of the same owners follow
+	more bool      // the same owners have more ids after upTo
 	last uint64    // else: the last prefix that the page covers
 	upTo foci.ID   // if more: the last id that it covers
 }
@@ -134,7 +134,7 @@ func (r *reader) each(ctx context.Context, arc ring.Arc, live bool, f func([]foc
 	}
 }
 
-// add adds what one owner answers of the ids above after.
+// add merges one owner's response into the page.
 func (p *page) add(m *wire.ObjectsReply, after foci.ID) error {
 	for k := range m.Objects {
 		p.ids = append(p.ids, m.Objects[k].ID)
@@ -151,7 +151,7 @@ func (p *page) add(m *wire.ObjectsReply, after foci.ID) error {
 	return nil
 }
 
-// page asks the owners of the first ids of an arc and unites what they answer.
+// page returns the first ids in a token range after the given id, merged from enough owners.
 func (r *reader) page(ctx context.Context, arc ring.Arc, after foci.ID, live bool) (page, error) {
 	o := r.owners(arc.First)
 	arc.Last = min(arc.Last, o.arc.Last)

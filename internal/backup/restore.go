@@ -16,13 +16,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// Restore loads a backup into a cluster that was newly founded and has no objects. The cluster
-// may have other nodes and groups than the one that was saved. Nothing else may write to it
-// meanwhile. It needs the rights of an administrator who may also read and write all buckets.
+// Restore loads a backup into a new, empty cluster, whose nodes and groups may differ from
+// those of the original. Nothing else may write to the cluster meanwhile. The client needs
+// administrator rights and read and write access to all buckets.
 //
-// Restore verifies the whole backup first, and stores nothing of a damaged one. If it is
-// interrupted, another call goes on. It returns when every object, version and chunk is on a
-// quorum of its groups.
+// Restore verifies the backup first and stores nothing if it is damaged. Calling Restore again
+// resumes an interrupted run. It returns when every object, version and chunk is on a quorum of
+// its groups.
 func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
 	o = o.defaults()
 	m, err := archive.ReadManifest(o.fs, dir)
@@ -94,7 +94,7 @@ type restoring struct {
 	done *progress
 }
 
-// begin finds how far an earlier run has come. Without one the cluster must be empty.
+// begin loads the progress of an earlier run. If there is none, the cluster must be empty.
 func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	if r.done, err = readProgress(ctx, s); err != nil {
 		return err
@@ -115,8 +115,8 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 
 var errFound = errors.New("there is an object")
 
-// empty fails unless the cluster has no object. Removed ones count: what hides them hides
-// older versions, too.
+// empty returns an error if the cluster has any object. Deleted objects count, because their
+// tombstones would hide the restored versions.
 func (r *restoring) empty(ctx context.Context) error {
 	var found foci.ID
 	read := r.reader(0)
@@ -191,7 +191,8 @@ func (r *restoring) load(ctx context.Context, name string) error {
 	return errors.Join(err, l.wait())
 }
 
-// count compares how many objects with content and chunks there are with the manifest.
+// count checks that the cluster has at least as many live objects and chunks as the manifest
+// lists.
 func (r *restoring) count(ctx context.Context) error {
 	var n uint64
 	err := r.reader(0).each(ctx, everything, true, func(ids []foci.ID) error {

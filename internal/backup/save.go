@@ -19,19 +19,19 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// parts is how many parts of the ring are read apart from one another: the least number of
-// files of a backup.
+// parts is the number of token ranges that are read independently, and so the minimum number of
+// files in a backup.
 const parts = 16
 
-// lockName is the file by which a directory has one user at a time.
+// lockName is the lock file that keeps two backups out of the same directory.
 const lockName = "LOCK"
 
-// Save writes all that the cluster stores to the files of a directory, which it makes if
-// there is none. Each write that was acknowledged before Save was called is in the backup. It
-// needs the rights of an administrator who may also read all buckets.
+// Save writes the content of the cluster to dir, which it creates if needed. The backup
+// includes every write that was acknowledged before the call. The client needs administrator
+// rights and read access to all buckets.
 //
-// If an earlier Save to the same directory was interrupted, its whole files are verified and
-// kept, and only the missing ranges are read. A directory with a whole backup is refused.
+// If an earlier Save to dir was interrupted, Save verifies and keeps its finished files and
+// reads only the missing ranges. It refuses a directory that holds a complete backup.
 func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
 	o = o.defaults()
 	if err := vfs.MkdirAll(o.fs, dir); err != nil {
@@ -192,7 +192,7 @@ func (s *saver) end(last uint64) error {
 	return nil
 }
 
-// some writes the first of some objects and returns how many.
+// some writes a non-empty prefix of ids and returns its length.
 func (s *saver) some(ctx context.Context, ids []foci.ID) (int, error) {
 	var all []log
 	err := s.read(ctx, func() string { return "objects from " + hex(ids[0].Prefix()) + " on" }, func() (err error) {
@@ -220,7 +220,7 @@ func (s *saver) some(ctx context.Context, ids []foci.ID) (int, error) {
 	return len(all), nil
 }
 
-// divide ends the file before a prefix if it is long enough, and begins the next one.
+// divide starts a new file at prefix next if the current file is large enough.
 func (s *saver) divide(next uint64) error {
 	if s.file.Size() < s.of.FileBytes || next == s.last.Prefix() {
 		return nil
@@ -254,9 +254,9 @@ func (s *saver) add(r *record.Record) error {
 	return s.file.Add(r)
 }
 
-// stored estimates how many bytes a backup has: those of the group that has most.
+// stored estimates the size of a backup as the size of the largest group.
 func stored(ctx context.Context, c *client.Client) (most int64) {
-	nodes, _ := c.Nodes(ctx) // what is missing is not counted
+	nodes, _ := c.Nodes(ctx) // unreachable nodes are left out of the estimate
 	by := map[foci.Group]int64{}
 	for i := range nodes {
 		if nodes[i].Node == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// Verify reads all of a backup. It succeeds if every byte is as it was written.
+// Verify reads a whole backup and returns an error unless every byte is intact.
 func Verify(ctx context.Context, dir string, o Options) (Report, error) {
 	o = o.defaults()
 	m, err := archive.ReadManifest(o.fs, dir)
@@ -23,7 +23,7 @@ func Verify(ctx context.Context, dir string, o Options) (Report, error) {
 	return report(m), verify(ctx, m, dir, &o, func(int) bool { return true })
 }
 
-// verify reads the wanted files of a backup, and names all that are not as they were.
+// verify checks the wanted files of a backup and reports up to ten damaged ones.
 func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wanted func(file int) bool) error {
 	var eg errgroup.Group
 	eg.SetLimit(o.Parallel)
@@ -47,7 +47,7 @@ func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wa
 			return nil
 		})
 	}
-	_ = eg.Wait() // they return none
+	_ = eg.Wait() // the goroutines return no errors
 	if ctx.Err() != nil {
 		return givenUp(ctx, ctx.Err())
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Clean removes the unfinished files of a directory and returns the names of the others that
-// are of a backup, by range.
+// Clean removes the unfinished files in dir and returns the names of the finished backup files,
+// sorted by range.
 func Clean(fs vfs.FS, dir string) ([]string, error) {
 	all, err := fs.List(dir)
 	if err != nil {
@@ -31,8 +31,7 @@ func Clean(fs vfs.FS, dir string) ([]string, error) {
 	return names, nil
 }
 
-// Gaps returns the ranges of a part of the ring that files, which are sorted by range, do not
-// cover.
+// Gaps returns the parts of within that no file covers. files must be sorted by range.
 func Gaps(files []File, within wire.Arc) (gaps []wire.Arc) {
 	next := within.First
 	for i := range files {

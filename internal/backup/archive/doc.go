@@ -1,12 +1,11 @@
-// Package archive is the files of a backup: one for each range of ids, and a manifest that
-// lists them. docs/internals/storage-format.md has the format. What reads a cluster and fills one is
-// package backup.
+// Package archive implements the files of a backup: one file per id range, and a manifest that
+// lists them. docs/internals/storage-format.md describes the format. Package backup moves the
+// data between these files and a cluster.
 //
-// A file has the objects of its range by id, each with its log in version order. The
-// chunks of a large object stand before the first record that names them, whatever their own
-// ids are. [Writer] refuses a head without its chunks, and so does [Reader]: both count with
-// the same tally.
+// A file holds the objects of its range in id order, each with its records in version order.
+// The chunks of a large object precede the first record that references them, regardless of
+// their own ids. [Writer] and [Reader] share the code that enforces this order, and both reject
+// a head without its chunks.
 //
-// Nothing here starts a goroutine or takes a lock. A Writer or Reader belongs to one
-// goroutine.
+// The package has no goroutines or locks. A Writer or Reader is not safe for concurrent use.
 package archive

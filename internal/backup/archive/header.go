@@ -12,16 +12,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// ID names a backup: all its files have it.
+// ID identifies a backup. Every file of the backup contains it.
 type ID [16]byte
 
 // String is 32 hexadecimal digits.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// MarshalText prints the digits.
+// MarshalText encodes the id as hexadecimal digits.
 func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 
-// UnmarshalText reads them.
+// UnmarshalText decodes the output of MarshalText.
 func (id *ID) UnmarshalText(t []byte) error {
 	b, err := hex.DecodeString(string(t))
 	if err != nil || len(b) != len(id) {
@@ -35,7 +35,7 @@ func (id *ID) UnmarshalText(t []byte) error {
 type Header struct {
 	Backup  ID
 	Cluster string
-	Node    foci.NodeID // one of the cluster: another cluster may have the same name
+	Node    foci.NodeID // any node of the cluster, to tell apart clusters with the same name
 	Epoch   foci.Epoch  // of the layout when the file was begun
 	Time    int64       // when the backup began, nanoseconds since 1970
 	First   uint64      // the first prefix of the range
@@ -72,7 +72,7 @@ func appendFrame(b []byte, kind byte, payload int, head func([]byte) []byte) []b
 	return b
 }
 
-// Append encodes.
+// Append appends the encoded header to b.
 func (h *Header) Append(b []byte) []byte {
 	b = codec.AppendU32(append(b, magic...), format)
 	b = codec.AppendString(append(b, h.Backup[:]...), h.Cluster)
@@ -81,7 +81,8 @@ func (h *Header) Append(b []byte) []byte {
 	return codec.AppendU64(b, h.First)
 }
 
-// Decode decodes. Another format is malformed: [Open] names it.
+// Decode decodes a header. It treats another format as malformed; [Open] reports a later format
+// with a clearer error.
 func (h *Header) Decode(r *codec.Reader) {
 	var m [len(magic)]byte
 	r.Fixed(m[:])
@@ -102,7 +103,7 @@ const (
 // fileName is the name of the file of a range of prefixes.
 func fileName(first, last uint64) string { return fmt.Sprintf("%016x-%016x%s", first, last, suffix) }
 
-// parseName is the range of a file of that name; ok reports whether it is one.
+// parseName returns the range in a file name. ok is false if name is not that of a backup file.
 func parseName(name string) (first, last uint64, ok bool) {
 	n, err := fmt.Sscanf(strings.TrimSuffix(name, suffix), "%016x-%016x", &first, &last)
 	return first, last, err == nil && n == 2 && first <= last && fileName(first, last) == name

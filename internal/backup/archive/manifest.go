@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// ManifestName is the file that makes a backup whole.
+// ManifestName is the name of the manifest. A backup is complete once this file exists.
 const ManifestName = "manifest.json"
 
 const maxManifest = 256 << 20 // 800,000 files
@@ -30,10 +30,10 @@ func (p Point) String() string {
 	return strings.Repeat("0", 16-len(s)) + s
 }
 
-// MarshalText prints the digits.
+// MarshalText encodes the point as 16 hexadecimal digits.
 func (p Point) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText reads them.
+// UnmarshalText decodes the output of MarshalText.
 func (p *Point) UnmarshalText(t []byte) error {
 	n, err := strconv.ParseUint(string(t), 16, 64)
 	if *p = Point(n); err != nil || p.String() != string(t) {
@@ -48,8 +48,8 @@ type Manifest struct {
 	Backup  ID                      `json:"backup"`
 	Cluster string                  `json:"cluster"`
 	Epoch   foci.Epoch              `json:"epoch"`            // of the layout at the end
-	Began   time.Time               `json:"began"`            // each write acknowledged before is in it
-	Ended   time.Time               `json:"ended"`            // none that began later is
+	Began   time.Time               `json:"began"`            // every write acknowledged before this time is included
+	Ended   time.Time               `json:"ended"`            // no write started after this time is included
 	Groups  map[string][]foci.Group `json:"groups,omitempty"` // of buckets that have their own
 	Total   Counts                  `json:"total"`
 	Files   []File                  `json:"files"`            // by range; they cover the ring
@@ -78,7 +78,7 @@ func (m *Manifest) encode() ([]byte, error) {
 	return append(b, '\n'), err
 }
 
-// Write completes m and writes it. The backup is whole then.
+// Write fills in the format and totals and writes the manifest, which completes the backup.
 func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	m.Format, m.Total = format, Counts{}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
@@ -98,7 +98,7 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	return failed(err)
 }
 
-// check reports files that do not cover the ring once.
+// check verifies that the files cover the ring exactly once and match the totals.
 func (m *Manifest) check() error {
 	var total Counts
 	next, over := uint64(0), false

@@ -27,7 +27,7 @@ type Reader struct {
 	body   []byte // of the last frame, if its memory is used again
 }
 
-// NewReader begins with a file, and reads its header.
+// NewReader reads the header of a backup file and returns a Reader for its records.
 func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{sum: sha256.New()}
 	r.buf = bufio.NewReaderSize(io.TeeReader(from, r.sum), 256<<10)
@@ -54,8 +54,8 @@ func NewReader(from io.Reader) (*Reader, error) {
 	return r, nil
 }
 
-// Next returns the next record, and io.EOF after the last one: then the whole file was as it
-// was written. With reuse the memory of the record is that of the last one.
+// Next returns the next record. It returns io.EOF once the whole file has been read and
+// verified. If reuse is true, the record may overwrite the memory of the previous one.
 func (r *Reader) Next(reuse bool) (*record.Record, error) {
 	kind, head, payload, err := r.frame(reuse)
 	if err != nil {
@@ -173,8 +173,8 @@ func Open(fs vfs.FS, dir, name string) (*Reader, io.Closer, error) {
 	return r, f, nil
 }
 
-// Verify reads a whole file. more is called after each record with the bytes read since the
-// last call, and ends the reading by an error.
+// Verify reads and verifies a whole file. It calls more for each record with the bytes read
+// since the previous call, and stops if more returns an error.
 func Verify(fs vfs.FS, dir, name string, more func(bytes int64) error) (Header, File, error) {
 	r, f, err := Open(fs, dir, name)
 	if err != nil {

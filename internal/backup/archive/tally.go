@@ -26,21 +26,20 @@ func (c *Counts) Add(o *Counts) {
 	c.Bytes += o.Bytes
 }
 
-// tally counts the records of a file and refuses those that do not belong where they
-// stand.
+// tally counts the records of a file and rejects records that are out of order.
 type tally struct {
 	counts Counts
 	first  uint64
 
 	object  foci.ID
 	version foci.Version // the last one of the object
-	vote    record.Vote  // on the object so far
+	vote    record.Vote  // replica state of the current object so far
 
-	own   map[foci.UploadID]upload // what the object names, or may
-	fresh map[foci.UploadID]upload // chunks since its last record: they may be of the next object
+	own   map[foci.UploadID]upload // uploads that the current object references or may reference
+	fresh map[foci.UploadID]upload // chunks since the last object record, which may belong to the next object
 }
 
-// maxUploads bounds the memory that a file can take: more than an object has.
+// maxUploads bounds the memory that reading a file can take. No valid object has more uploads.
 const maxUploads = foci.MaxAppends
 
 // upload is the chunks of one upload so far.
@@ -54,7 +53,7 @@ func newTally(first uint64) *tally {
 	return &tally{first: first, own: map[foci.UploadID]upload{}, fresh: map[foci.UploadID]upload{}}
 }
 
-// add counts a record, which has been checked by itself.
+// add counts a record that has already passed Record.Check.
 func (t *tally) add(r *record.Record) error {
 	if r.Op == record.OpChunk {
 		return t.chunk(r)

@@ -25,7 +25,7 @@ type File struct {
 	Counts
 }
 
-// Writer writes the file of one range. It has another name until it is whole.
+// Writer writes the file of one range. The file has a temporary name until Finish.
 type Writer struct {
 	fs    vfs.FS
 	dir   string
@@ -56,7 +56,7 @@ func Create(fs vfs.FS, dir string, h Header) (*Writer, error) {
 	return w, nil
 }
 
-// frame writes one frame. The first error stays.
+// frame writes one frame. The first error is kept in w.err.
 func (w *Writer) frame(kind byte, payload []byte, head func([]byte) []byte) {
 	w.head = appendFrame(w.head, kind, len(payload), head)
 	sum := crc32.Update(crc32.Checksum(w.head, castagnoli), castagnoli, payload)
@@ -69,9 +69,9 @@ func (w *Writer) frame(kind byte, payload []byte, head func([]byte) []byte) {
 	}
 }
 
-// Add adds a record, which its caller has checked. Objects are added by id, the records of
-// each in version order, and the chunks of a large one before the first record that names
-// them, in their order.
+// Add appends a record that the caller has validated. Add objects in id order and their records
+// in version order. Add the chunks of a large object, in order, before the first record that
+// references them.
 func (w *Writer) Add(r *record.Record) error {
 	if err := w.tally.add(r); err != nil {
 		return err
@@ -86,8 +86,8 @@ func (w *Writer) Chunks(id foci.UploadID) int { return w.tally.held(id) }
 // Size is the number of bytes so far.
 func (w *Writer) Size() int64 { return w.size }
 
-// Finish ends the file, whose range ends with a prefix. It returns when the file is durable
-// and has its name.
+// Finish completes the file, whose range ends at prefix last. It returns when the file is
+// durable under its final name.
 func (w *Writer) Finish(last uint64) (File, error) {
 	w.tally.finish()
 	c := &w.tally.counts

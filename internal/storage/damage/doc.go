@@ -1,8 +1,6 @@
-// Package damage lists the bad records of a backend: those in the log whose bytes do
-// not match their checksums. Reads of them answer Corrupt; the list says which they
-// are, so that they can be shown, counted, and replaced by those of another group.
+// Package damage tracks the records in a backend's log that fail their checksums, so that they
+// can be reported and repaired from another group. Reads of such records fail with Corrupt.
 //
-// A [List] holds a bounded number of records; over it they are only counted. It has
-// one lock, List.mu, under which no other one is taken. The package starts no
-// goroutine.
+// A [List] holds up to [MaxListed] records and only counts the rest. No other lock is taken
+// under List.mu, and the package starts no goroutines.
 package damage

@@ -11,8 +11,7 @@ import (
 // MaxListed is the most records that a list holds.
 const MaxListed = 1024
 
-// Record is a bad record. Its head may be what is damaged; then only its place is
-// known.
+// Record identifies a damaged record. If its head is damaged, only its location is known.
 type Record struct {
 	Segment uint64
 	Offset  uint32       // of its head; 0: the whole segment cannot be read
@@ -39,9 +38,8 @@ type List struct {
 	over    uint64
 }
 
-// Add lists a record and reports whether it is new. A record that is listed keeps the
-// time at which it was first found, and learns what was unknown. Over the limit it is
-// counted.
+// Add adds a record and reports whether it is new. A listed record keeps its Seen time, and
+// gains an id and version if it had none. If the list is full, the record is only counted.
 func (l *List) Add(r Record) (added bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,9 +66,8 @@ func (l *List) find(segment uint64, offset uint32) (int, bool) {
 	return slices.BinarySearchFunc(l.records, 0, func(r Record, _ int) int { return r.at(segment, offset) })
 }
 
-// Replace lists the bad records that were found among those of a segment from one
-// offset up to another, in place of the ones listed there before. It returns the new
-// ones.
+// Replace replaces the entries in the range [from, to) of a segment with bad. It returns the
+// records that were not listed before.
 func (l *List) Replace(segment uint64, from, to uint32, bad []Record) (added []Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,7 +90,7 @@ func (l *List) Forget(segment uint64) {
 	l.records = slices.DeleteFunc(l.records, func(r Record) bool { return r.Segment == segment })
 }
 
-// Mended drops the record at a place: its transaction was stored again elsewhere.
+// Mended removes the record at a location after it has been repaired.
 func (l *List) Mended(segment uint64, offset uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -102,8 +99,8 @@ func (l *List) Mended(segment uint64, offset uint32) {
 	}
 }
 
-// ForgetNameless drops damaged bytes of which no transaction is known, once every row of
-// the index was looked at: nothing is read there.
+// ForgetNameless removes the damaged ranges that have no known transaction. Call it after all
+// index rows have been checked, which proves that no row points into them.
 func (l *List) ForgetNameless() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,8 +114,7 @@ func (l *List) Has(segment uint64, offset uint32) bool {
 	return slices.ContainsFunc(l.records, func(r Record) bool { return r.holds(segment, offset) })
 }
 
-// Recount begins to count anew those that are over the limit, before all records are
-// read again.
+// Recount resets the count of unlisted records. Call it before a new scrub pass.
 func (l *List) Recount() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,7 +16,7 @@ func (x *Index) Full() <-chan struct{} {
 	return x.files.Full()
 }
 
-// Abandon gives the index up: nothing of it is written any more.
+// Abandon stops all further writes of the index.
 func (x *Index) Abandon() {
 	x.once.Do(func() { close(x.gone) })
 	if x.files != nil {
@@ -35,9 +35,9 @@ func (x *Index) Trouble() string {
 	return ""
 }
 
-// Settle ends the opening, once the log has been replayed. It waits for a spill that
-// is under way: a disk that has no space for it is noticed now, and not when the next
-// rows come. Then the ids of all objects are collected in the background.
+// Settle finishes opening the index after the log has been replayed. It waits for a running
+// spill, so that a full disk is detected before new rows arrive. It then starts to fill the id
+// filter in the background.
 func (x *Index) Settle() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -53,9 +53,8 @@ func (x *Index) Settle() error {
 	return nil
 }
 
-// Close writes out what is in memory, so that the next start need not replay
-// it. Failure loses nothing. An index that has failed, or waits for space, is
-// given up.
+// Close flushes the in-memory rows, so that the next start need not replay them. A failed flush
+// loses no data. An index that has failed or is waiting for space is abandoned.
 func (x *Index) Close() {
 	ended := make(chan struct{})
 	go func() {

@@ -8,15 +8,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// scheduler lets Pebble run one compaction at a time, and none before it is open. Pebble's own
-// scheduler begins one while Pebble opens, and Pebble then waits for it: for seconds in a large
-// index. The scheduler is also the handle of the compaction that has the turn.
+// scheduler lets Pebble run one compaction at a time, and none until Pebble is open. Pebble's
+// default scheduler starts a compaction during Open, which then blocks for seconds on a large
+// index. The scheduler also serves as the grant handle of the running compaction.
 type scheduler struct {
 	db       pebble.DBForCompaction
 	granting sync.WaitGroup // calls of db
 
 	mu     sync.Mutex // guards the fields below; it is not held while db is called
-	free   bool       // no compaction has the turn; at first the opening has it
+	free   bool       // no compaction is running; false until Pebble is open
 	denied bool       // Pebble has asked for the turn since it was last offered
 	closed bool
 }
@@ -78,8 +78,8 @@ func (*scheduler) Started()                                          {}
 func (*scheduler) MeasureCPU(pebble.CompactionGoroutineKind)         {}
 func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 
-// calm is a file system, used by its address, on which Pebble's compactions rest while they write. A fsync of
-// the log waits for what the disk has been given before: for tens of MiB, without that.
+// throttledFS limits the write rate of Pebble's compactions. An fsync of the log waits for
+// earlier writes to the disk, which could otherwise be tens of MiB. Use it as a pointer.
 type calm struct {
 	vfs.FS
 	rest func()
@@ -109,7 +109,8 @@ func (f *calmFile) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
-// A compaction writes so much, and then rests: 64 MiB/s at most.
+// A compaction sleeps for compactorRest after every writtenAtOnce bytes, which limits it to 64
+// MiB/s.
 const (
 	writtenAtOnce = 512 << 10
 	compactorRest = 8 * time.Millisecond

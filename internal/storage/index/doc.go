@@ -1,32 +1,35 @@
-// Package index maps ids, versions and keys to positions in the log of a backend. Its
-// rows are in Pebble, ordered so that a range of ids, the versions of an object and
-// the keys of a bucket are each one scan. It owns the format of the rows.
+// Package index maps ids, versions and keys to locations in a backend's log, and defines the
+// format of its rows. The rows are stored in Pebble. They are ordered so that an id range, the
+// versions of an object and the keys of a bucket each take one scan. To write, fill the [Rows]
+// from [Index.NewRows] and commit them.
 //
-// The index is derived from the log alone, and stores the position up to which it has
-// applied the log (the cursor, in [Meta]). After a crash the log is applied from the
-// cursor, after the loss of the index from the beginning. So Pebble has no write-ahead
-// log: the backend's log is synced, and a second one would double the bytes written by
-// a put.
+// The index is derived entirely from the log. It stores the log position that it has applied,
+// called the cursor (see [Meta]). After a crash, the backend replays the log from the cursor;
+// if the index is lost, from the beginning. Pebble's write-ahead log is disabled, because it
+// would double the bytes that a put writes.
 //
-// A commit puts its rows into a table in memory, which readers ask before Pebble. A
-// full table is frozen and written, sorted, to one file that Pebble takes over at
-// once, with the cursor and the counts that belong to its rows; meanwhile a new table
-// takes rows. When both are full a commit waits. Nothing is ever written to Pebble
-// otherwise, so the index on the disk is always that of one commit.
+// # Write path
+//
+//  1. A commit adds its rows to an in-memory table. Readers check it before Pebble.
+//  2. A full table is frozen, and a new table takes further commits. If both are full, commits
+//     wait.
+//  3. The frozen table is spilled: it is written to one sorted file, including its cursor and
+//     counts, which Pebble ingests atomically.
+//
+// Nothing else writes to Pebble, so the index on disk always matches exactly one commit.
 //
 // # Goroutines and locks
 //
-// All methods may be called at the same time, but for [Rows], which one goroutine
-// fills, and commits, of which one runs at a time. Opening, each spill and closing
-// run on goroutines of their own: when the disk is full they wait for space, and
-// when Pebble gives up they never end. The caller goes on then.
+// An Index is safe for concurrent use, but only one commit may run at a time, and only one
+// goroutine may fill a Rows. Opening, spilling and closing run on their own goroutines, because
+// they block on a full disk and never return after a fatal Pebble error. Their callers stop
+// waiting in those cases.
 //
-// Locks, never held together:
+// These locks are never held together:
 //
-//	Index.mu    the tables; held for writing by commits, for reading by look-ups and scans
-//	order.mu    the sorted keys of a table
+//	Index.mu  the tables; write-locked by commits, read-locked by lookups and scans
+//	order.mu  the sorted keys of a table
 //
-// Pebble takes scheduler.mu under its own locks.
-//
-// Index.trouble is an atomic, and Index.gone, closed once, ends all waiting.
+// Pebble takes scheduler.mu under its own locks. Closing the channel Index.gone ends all
+// waiting.
 package index

@@ -8,26 +8,24 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// idFilter tells of which ids there is no object. The put of a new object then needs
-// no search of the index. It is a list of Bloom filters in memory, each twice as large
-// as the one before, up to mostIDs: the last one may be nearly empty. Ids are added, and
-// never removed.
+// idFilter identifies ids that have no object, so that the put of a new object needs no index
+// search. It is a list of in-memory Bloom filters. Each is twice as large as the previous one,
+// up to mostIDs, because the last may stay nearly empty. Ids are never removed.
 //
-// Commits add the ids of their rows before these are visible, and [Index.collectIDs]
-// those of the rows that were there at the start. Until that has ended, the filter
-// tells nothing.
+// Commits add their ids before the rows become visible. [Index.collectIDs] adds the ids that
+// existed at startup; until it finishes, the filter rules nothing out.
 //
-// Changes are made with Index.mu held for writing. Readers hold no lock: they see one
-// state, whose bits are only ever set.
+// Writers hold Index.mu for writing. Readers take no lock: they load one filterState, in which
+// bits are only ever set.
 type idFilter struct {
-	most  int64 // bytes; a filter that would need more is given up; 0: it was
+	most  int64 // size limit in bytes, above which the filter is disabled; 0: disabled
 	state atomic.Pointer[filterState]
 }
 
-// idKey is what keys have of an id.
+// idKey is the prefix of an id that index keys contain.
 type idKey [keyLen]byte
 
-// filterState is never changed, but for bits that are set.
+// filterState is immutable, except that bits are set.
 type filterState struct {
 	ready bool // all ids are in
 	parts []*bloomPart
@@ -36,7 +34,7 @@ type filterState struct {
 // bloomPart is a Bloom filter in blocks of one cache line.
 type bloomPart struct {
 	words []uint64
-	ids   int64 // that it is made for
+	ids   int64 // capacity
 	room  int64 // how many ids it can still take; guarded by Index.mu
 }
 
@@ -49,8 +47,8 @@ const (
 	maxFilter  = 64 << 20 // bytes: 50 million ids
 	probeBits  = 9        // the place of a bit in a block
 
-	// A filter that is wrong costs a search, and each of them is asked. So small ones,
-	// which take little memory, are wrong less often.
+	// A false positive costs a search, and every filter in the list is checked. Small filters
+	// are cheap, so they get more bits per id.
 	smallIDs  = 1 << 20
 	smallBits = 16
 )
@@ -98,8 +96,8 @@ func (f *idFilter) add(id *idKey) {
 	last.set(id)
 }
 
-// reserve makes room for so many more ids. It reports false when the filter is given
-// up.
+// reserve adds a filter for the given number of ids. If that exceeds the size limit, it
+// disables the idFilter and returns false.
 func (f *idFilter) reserve(ids int64) bool {
 	bits := int64(bitsPerID)
 	if ids <= smallIDs {
@@ -128,8 +126,8 @@ func (f *idFilter) complete() {
 	}
 }
 
-// block returns the block of an id, and bits that choose among its bits. Ids are
-// hashes, so their own bytes spread them.
+// block returns an id's block and the bits that select its probes. Ids are hashes already, so
+// their bytes are used directly.
 func (p *bloomPart) block(id *idKey) (block []uint64, probes uint64) {
 	le := binary.LittleEndian
 	at, _ := bits.Mul64(le.Uint64(id[8:]), uint64(len(p.words)/blockWords)) // mostly id[12:16]
@@ -160,7 +158,7 @@ func (p *bloomPart) set(id *idKey) {
 // collectBatch is how many ids are added under the lock at once.
 const collectBatch = 256
 
-// beginIDs makes the filter complete if there are no objects yet: a rebuild asks it.
+// beginIDs marks the filter as complete if the index is empty, so that a rebuild can use it.
 func (x *Index) beginIDs() error {
 	empty := true
 	err := x.each([]byte{rowObject}, []byte{rowObject + 1}, func([]byte, []byte) (bool, error) {

@@ -10,12 +10,12 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// MaxForgotten bounds the arcs of [Forgotten]. Beyond it the ids between them count, too.
+// MaxForgotten bounds the token ranges in [Forgotten]. Beyond it, they are merged into one
+// range that includes the gaps.
 const MaxForgotten = 1 << 12
 
-// Forgotten says which records of the log need no row, because the backend has forgotten
-// their objects: those of some ids, up to a position. It is lost with the index: then the
-// log says all again.
+// Forgotten identifies the log records that have no row because the backend has forgotten their
+// objects: those in Arcs, up to position Until. It is stored in the index and lost with it.
 type Forgotten struct {
 	Until segment.Pos
 	Arcs  []ring.Arc // ascending, not adjacent; never changed

@@ -11,9 +11,9 @@ import (
 // maxForkBytes bounds what an index holds in memory while the disk is full.
 const maxForkBytes = 256 << 20
 
-// OpenFork opens a copy of the index that changes in memory only, for a backend
-// whose disk is full; files are those of an [Open] that goes on meanwhile. An index
-// that cannot be used is replaced by an empty one.
+// OpenFork opens a copy of the index whose changes stay in memory, for a backend with a full
+// disk. files belongs to an [Open] that is running concurrently. An unusable index is replaced
+// by an empty one.
 func OpenFork(o *Options, files *vfs.Waiting) (*Index, error) {
 	if _, err := o.FS.Stat(o.note()); err == nil {
 		return RebuildFork(o, files, errors.New("it was found to be damaged"))
@@ -54,7 +54,7 @@ func fork(o *Options, files *vfs.Waiting, dir string) (*Index, error) {
 	return nil, errors.Join(err, copied.Release())
 }
 
-// Bounded fails when a fork holds too much in memory.
+// Bounded returns an error if a fork uses too much memory.
 func (x *Index) Bounded() error {
 	if n := x.fork.Bytes(); n > maxForkBytes {
 		return foci.Errorf(foci.TooLarge, "an index of %d MiB in memory, at most %d are allowed", n>>20, maxForkBytes>>20)

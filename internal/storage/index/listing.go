@@ -9,12 +9,12 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Listing is what the index says of one key of a bucket.
+// Listing is the index entry for one key of a bucket.
 type Listing struct {
 	Key    string
 	Vote   record.Vote // without the watermark
 	Tag    Tag
-	Loc    segment.Loc // of the record that is its content; zero: there are several
+	Loc    segment.Loc // location of the content record; zero if there are several
 	Prefix string      // the common prefix that Key belongs to; "" if there is none
 }
 
@@ -22,7 +22,7 @@ type Listing struct {
 // object with appends above a base has none: its content has no hash of its own. A
 // tombstone has none either.
 type Tag struct {
-	Has  bool        // the other fields count
+	Has  bool        // the other fields are valid
 	Kind Kind        // of the record
 	Size uint64      // bytes of content
 	Time int64       // of the record's version
@@ -53,16 +53,15 @@ type Range struct {
 	Bucket    string
 	Prefix    string // the keys begin with it
 	After     string // the keys are greater; "" = from the beginning
-	Delimiter string // a key that has it behind Prefix belongs to the common prefix that ends with its first one; "" = none
+	Delimiter string // a key with Delimiter after Prefix belongs to the common prefix ending at its first occurrence; "" = none
 }
 
-// Keys calls yield for the keys in r, in order, and does what it returns. The listing
-// is valid until yield returns; its strings stay valid. It sees one moment of the index.
+// Keys calls yield for the keys in r, in order, from one snapshot of the index. The Listing is
+// valid only during the call, but its strings may be retained.
 //
-// Of a common prefix yield gets the first key, as evidence that the prefix exists.
-// The caller decides whether that is enough (Skip, which costs one search however
-// many keys there are), or whether it wants to see the next key, too (Next), for
-// example because this one is removed.
+// For a common prefix, yield receives the first key. It returns Skip to pass over the rest of
+// the prefix with a single search, or Next to see the next key, for example because this key is
+// deleted.
 func (x *Index) Keys(r Range, yield func(*Listing) Step) error {
 	lower, upper := keyBounds(r.Bucket, r.Prefix, r.After)
 	skip := len(nameKey(nil, r.Bucket, ""))
@@ -86,8 +85,8 @@ func (x *Index) Keys(r Range, yield func(*Listing) Step) error {
 	})
 }
 
-// Buckets calls yield for each bucket above one that has a name row, in order, until it
-// returns false. It costs one search for each.
+// Buckets calls yield, in order, for each bucket that sorts after above and has a name row,
+// until yield returns false. Each bucket costs one search.
 func (x *Index) Buckets(above string, yield func(bucket string) bool) error {
 	lower := []byte{rowName}
 	if above != "" {
@@ -100,8 +99,8 @@ func (x *Index) Buckets(above string, yield func(bucket string) bool) error {
 	})
 }
 
-// commonPrefix returns the common prefix of a key; last, the one before, is returned
-// again without a copy.
+// commonPrefix returns the common prefix of a key. If it equals last, the previous result, last
+// is returned.
 func commonPrefix(key, prefix, delimiter, last string) string {
 	if delimiter == "" {
 		return ""

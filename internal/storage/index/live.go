@@ -6,14 +6,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// metaLive begins the rows of what lives in a segment; its number follows, big-endian.
+// metaLive is the key prefix of the live counts. The big-endian segment number follows.
 var metaLive = []byte{rowMeta, 's'}
 
-// Live counts the records of a segment that are content: transactions of objects
-// from their base up, and chunks. Bytes are those that they take in the segment.
+// Live counts the live records of a segment: chunks, and transactions at or above their
+// object's base. Bytes is the space that they take in the segment.
 type Live struct{ Records, Bytes uint64 }
 
-// SetLive replaces what lives in a segment. The zero Live has no row.
+// SetLive sets a segment's live count. The zero Live deletes the row.
 func (r *Rows) SetLive(segment uint64, l Live) error {
 	b := binary.BigEndian.AppendUint64(append(r.memory, metaLive...), segment)
 	if l == (Live{}) {
@@ -24,8 +24,7 @@ func (r *Rows) SetLive(segment uint64, l Live) error {
 	return r.set(key, binary.LittleEndian.AppendUint64(b, l.Bytes))
 }
 
-// Live returns what lives in each segment; segments in which nothing lives are not
-// in it.
+// Live returns the live counts of all segments that have live records.
 func (x *Index) Live() (map[uint64]Live, error) {
 	all := map[uint64]Live{}
 	err := x.each(metaLive, []byte{rowMeta, 's' + 1}, func(key, row []byte) (bool, error) {

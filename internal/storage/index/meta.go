@@ -18,7 +18,7 @@ var (
 	metaTotals     = []byte{rowMeta, 't'}
 )
 
-// Meta is what the index says about the backend.
+// Meta is the backend-wide state that the index stores.
 type Meta struct {
 	Cursor     segment.Pos // up to here the log is in the index
 	Totals     Totals
@@ -60,7 +60,7 @@ func (x *Index) Meta() (m Meta, err error) {
 	return m, err
 }
 
-// SetMeta replaces the rows about the backend: they change with the others.
+// SetMeta sets the backend-wide state, atomically with the other rows.
 func (r *Rows) SetMeta(m *Meta) error {
 	var buf [24]byte
 	le := binary.LittleEndian

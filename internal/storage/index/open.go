@@ -23,12 +23,12 @@ import (
 // [pebble.DB]: each package that uses an index would compile Pebble's generic code again.
 type Index struct {
 	db       any    // a *database, see [pebbleOf]
-	fs       vfs.FS // that of Pebble
+	fs       vfs.FS // Pebble's file system
 	dir      string
-	limit    int64 // of the active table, in bytes: it is spilled then
+	limit    int64 // size in bytes at which the active table is spilled
 	readOnly bool
 	closing  chan struct{} // closed: the index is being closed
-	behind   atomic.Bool   // Pebble's compactions are, and must not rest
+	behind   atomic.Bool   // Pebble's compactions are behind and must not be throttled
 	ids      *idFilter
 
 	mu      sync.RWMutex  // guards the fields below, and the tables
@@ -62,7 +62,7 @@ type Options struct {
 	Dir           string         // of the backend; the index is a directory in it
 	Backend       foci.BackendID // the index of another backend is not used
 	CacheBytes    int64          // block cache
-	MemTableBytes int64          // rows in memory that are spilled at once; up to twice that, and a commit, are held
+	MemTableBytes int64          // table size that triggers a spill; memory use is up to twice this plus one commit
 	ReadOnly      bool           // commits fail
 	Logger        *slog.Logger
 }
@@ -70,7 +70,7 @@ type Options struct {
 // The names in the backend's directory.
 const (
 	dirName    = "index"
-	damageNote = "index.damaged" // its presence: rebuild the index
+	damageNote = "index.damaged" // if this file exists, the index is rebuilt
 )
 
 func (o *Options) path() string { return o.FS.PathJoin(o.Dir, dirName) }
@@ -79,8 +79,8 @@ func (o *Options) note() string { return o.FS.PathJoin(o.Dir, damageNote) }
 // Remove removes the index of a backend, so that the next one starts empty.
 func Remove(fs vfs.FS, dir string) error { return fs.RemoveAll(fs.PathJoin(dir, dirName)) }
 
-// format of Pebble is pinned: an older program must be able to read the index, or
-// to see that it cannot.
+// format pins Pebble's format, so that an older release can either read the index or detect
+// that it cannot.
 const format = pebble.FormatColumnarBlocks
 
 // rowFormat is the format of the rows. An index with rows of another one is rebuilt.
@@ -96,7 +96,7 @@ func Open(o *Options, files *vfs.Waiting) (*Index, error) {
 			return x, nil
 		}
 	}
-	// The disk's own errors are no reason to throw an index away; a missing file is.
+	// An I/O error does not justify a rebuild, but a missing file does.
 	var disk syscall.Errno
 	if errors.As(err, &disk) && disk != syscall.ENOENT {
 		return nil, &foci.Error{
@@ -157,8 +157,8 @@ func newIndex(o *Options) *Index {
 	}
 }
 
-// belongsTo makes a new index the backend's, and refuses another backend's, or one
-// with rows of another format.
+// belongsTo stamps a new index with the backend's id. It rejects an index of another backend or
+// row format.
 func (x *Index) belongsTo(backend foci.BackendID) error {
 	want := append(backend[:], rowFormat)
 	whose, err := x.get([]byte{}, metaBackend)
@@ -184,8 +184,8 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 		FS: &calm{unlocked{fs}, x.rest}, FormatMajorVersion: format, DisableWAL: true, ReadOnly: o.ReadOnly,
 		MaxOpenFiles: 256,
 		MemTableSize: 256 << 10, // nothing is written to it: rows come as whole tables
-		// Ids are random, so a compaction rewrites all of the level below: it should
-		// bring many tables, and the level should not be large.
+		// Ids are random, so each compaction rewrites the whole level below. Merge many tables
+		// at once and keep that level small.
 		L0CompactionThreshold: 12, LBaseMaxBytes: 64 << 20,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
 		Logger:                     x,
@@ -206,8 +206,8 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 	return opts
 }
 
-// soughtKeys is a policy whose filters have only the keys of rows that are looked up
-// one by one. Names are scanned.
+// pointKeyFilter is a filter policy that leaves out name rows, which are only scanned and never
+// looked up individually.
 type soughtKeys struct{ pebble.FilterPolicy }
 
 // Name implements [pebble.FilterPolicy].
@@ -239,8 +239,8 @@ type unlocked struct{ vfs.FS }
 // Lock implements [vfs.FS].
 func (unlocked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
-// openPebble opens Pebble on a goroutine of its own, which never ends when Pebble
-// calls Fatalf, or when it waits for space and is given up.
+// openPebble opens Pebble on a separate goroutine. That goroutine never ends if Pebble calls
+// Fatalf, or if the index is abandoned while it waits for space.
 func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
 	x.fs, x.dir = opts.FS, dir
 	if err := x.removeSpill(); err != nil {
@@ -259,7 +259,7 @@ func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
 		defer opts.Cache.Unref()
 		var r outcome
 		defer func() {
-			if p := recover(); p != nil { // damage that Pebble takes for a bug of its own
+			if p := recover(); p != nil { // Pebble panics on some kinds of damage
 				r = outcome{err: fmt.Errorf("index: %v", p)}
 			}
 			opened <- r

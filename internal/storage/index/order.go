@@ -9,20 +9,19 @@ import (
 	"sync"
 )
 
-// order sorts the keys of one kind of row of a table, when a walk needs that, and only
-// those that have arrived since the walk before. Sorted runs are merged as in a
-// log-structured tree, so that a key is merged O(log n) times however many walks there
-// are, and there are O(log n) runs.
+// order lazily sorts a table's keys of one row kind. Each walk sorts only the keys added since
+// the previous walk. Sorted runs are merged as in an LSM tree, so there are O(log n) runs and
+// each key is merged O(log n) times, regardless of the number of walks.
 type order struct {
 	arrived []uint32 // indexes of keys; as the rest of the table guarded by Index.mu
 
 	mu   sync.Mutex // guards the fields below
-	done int        // of arrived, that are in runs
+	done int        // number of entries of arrived that are in runs
 	runs [][]uint32 // neither a run nor this slice is ever changed, only replaced
 }
 
-// sorted returns runs with at least the keys that had arrived at a moment; arrived
-// and keys are the table's at that moment.
+// sorted returns sorted runs that contain at least the keys in arrived. keys and arrived must
+// come from the same snapshot of the table.
 func (o *order) sorted(keys []tableKey, arrived []uint32) [][]uint32 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -40,9 +39,8 @@ func (o *order) sorted(keys []tableKey, arrived []uint32) [][]uint32 {
 	return o.runs
 }
 
-// sortKeys sorts indexes of keys by their keys. It compares the eight bytes behind what all
-// keys begin with, and looks at a key only where these are equal: that is mostly a miss of
-// the processor's cache.
+// sortKeys sorts key indexes by key. It compares the eight bytes after the common prefix, and
+// reads the full keys only on a tie, because that is usually a CPU cache miss.
 func sortKeys(keys []tableKey, run []uint32) {
 	common := keys[run[0]].key
 	for _, k := range run {
@@ -92,7 +90,7 @@ func mergeRuns(keys []tableKey, a, b []uint32) []uint32 {
 	return append(append(out, a...), b...)
 }
 
-// walk goes through the rows of one kind that a table had at a moment, in order.
+// walk iterates in order over a snapshot of a table's rows of one kind.
 type walk struct {
 	t       *table
 	mu      *sync.RWMutex // of the index
@@ -106,13 +104,14 @@ type walk struct {
 	page    []walked   // the next rows
 }
 
-// walked is a row; what is deleted is walked, too, for it hides older rows.
+// walked is a row that a walk returns. Deletions are included, because they hide older rows.
 type walked struct {
 	key, row []byte
 	deleted  bool
 }
 
-// The rows that are fetched under the lock at once: few at first, for a walk of few.
+// The number of rows that a walk fetches per lock acquisition. The first page is small, because
+// many walks are short.
 const (
 	firstPage = 4
 	longPage  = 64
@@ -148,7 +147,7 @@ func (w *walk) seek(key []byte) {
 	w.fill(firstPage)
 }
 
-// now is the row in hand; nil at the end.
+// now returns the current row, or nil at the end.
 func (w *walk) now() *walked {
 	if len(w.page) == 0 {
 		return nil
@@ -184,7 +183,7 @@ func (w *walk) fill(most int) {
 	}
 }
 
-// least takes the least key that is ahead.
+// least removes and returns the smallest remaining key.
 func (w *walk) least() (k uint32, ok bool) {
 	var key []byte
 	at := -1

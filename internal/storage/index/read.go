@@ -42,10 +42,9 @@ func (x *Index) Object(id *foci.ID) (s Summary, ok bool, err error) {
 	return parseObject(id, row)
 }
 
-// Absent returns the row of an object that most likely has none, as for the put of a
-// new object; without a row it is the zero Summary. Unlike Object it asks Pebble's
-// filters of the lowest level, too: until the ids have been collected a miss costs a
-// third.
+// Absent is like Object but optimized for an object that probably does not exist, for which it
+// returns the zero Summary. It also uses the Bloom filters of Pebble's lowest level, which cuts
+// the cost of a miss to a third while the id filter is incomplete.
 func (x *Index) Absent(id *foci.ID) (s Summary, err error) {
 	if x.ids.lacks(id) {
 		return s, nil
@@ -106,9 +105,8 @@ func placedOf(key, row []byte) (p Placed, err error) {
 	return parsePlaced(v, row)
 }
 
-// Objects calls yield for the objects and chunks with from <= id <= to, in order,
-// until it returns false. It sees one moment of the index. The summary is valid until
-// yield returns.
+// Objects calls yield for the objects and chunks with from <= id <= to, in order, from one
+// snapshot, until yield returns false. The summary is valid only during the call.
 func (x *Index) Objects(from, to foci.ID, yield func(foci.ID, *Summary) bool) error {
 	var s Summary
 	return x.each(objectKey(nil, &from), append(objectKey(nil, &to), 0), func(key, row []byte) (bool, error) {
@@ -117,7 +115,7 @@ func (x *Index) Objects(from, to foci.ID, yield func(foci.ID, *Summary) bool) er
 		if !ok || !fits {
 			return false, badRow("object")
 		}
-		if bytes.Compare(id[:], from[:]) < 0 || bytes.Compare(id[:], to[:]) > 0 { // only the beginnings are equal
+		if bytes.Compare(id[:], from[:]) < 0 || bytes.Compare(id[:], to[:]) > 0 { // only the key prefix is in range
 			return true, nil
 		}
 		var err error
@@ -131,8 +129,8 @@ func (x *Index) Hint(g foci.Group, id *foci.ID) ([]byte, error) {
 	return x.get([]byte{}, hintKey(nil, g, id))
 }
 
-// Hints calls yield for the hints after one, by group and id, until it returns
-// false.
+// Hints calls yield for the hints that sort after (g, after), ordered by group and id, until
+// yield returns false.
 func (x *Index) Hints(g foci.Group, after *foci.ID, yield func(g foci.Group, id foci.ID, row []byte) bool) error {
 	return x.each(append(hintKey(nil, g, after), 0), []byte{rowHint + 1}, func(key, row []byte) (bool, error) {
 		g, id, ok := parseHintKey(key)
@@ -143,9 +141,8 @@ func (x *Index) Hints(g foci.Group, after *foci.ID, yield func(g foci.Group, id 
 	})
 }
 
-// each calls yield for the rows from lower up to, not including, upper, until it
-// returns false or an error. What it is given is valid until it returns. Both keys
-// are of one kind of row, or upper is the first after that kind.
+// each calls yield for the rows in [lower, upper) until yield returns false or an error. key
+// and row are valid only during the call. The range must not span several row kinds.
 func (x *Index) each(lower, upper []byte, yield func(key, row []byte) (more bool, err error)) error {
 	return x.walk(lower, upper, func(key, row []byte) ([]byte, bool, error) {
 		more, err := yield(key, row)
@@ -153,10 +150,10 @@ func (x *Index) each(lower, upper []byte, yield func(key, row []byte) (more bool
 	})
 }
 
-// walk is each with a yield that may return a key at or after which to go on.
+// walk is like each, but yield may return a key to seek to.
 func (x *Index) walk(lower, upper []byte, yield func(key, row []byte) (seek []byte, more bool, err error)) error {
 	if bytes.Compare(lower, upper) >= 0 {
-		return nil // as for the keys of a prefix after one that is behind it
+		return nil // for example, a listing that starts after the end of its prefix
 	}
 	s, err := x.scan(lower, upper)
 	if err != nil {
@@ -180,8 +177,8 @@ func (x *Index) walk(lower, upper []byte, yield func(key, row []byte) (seek []by
 	return err
 }
 
-// Dump returns all rows but the cursor, which may stand before or after records
-// that say nothing: for tests that compare indexes.
+// Dump returns all rows as text, for tests that compare indexes. It omits the cursor, which may
+// be before or after records that change no row.
 func (x *Index) Dump() ([]byte, error) {
 	var out []byte
 	for _, kind := range []byte(rowKinds) {

@@ -13,11 +13,11 @@ import (
 
 // The first byte of an index key says what kind of row it is.
 const (
-	rowHint    = 'h' // group, id: the group may lack something of the object
+	rowHint    = 'h' // group, id: the group may be missing transactions of the object
 	rowMeta    = 'm' // about the backend
-	rowName    = 'n' // bucket, NUL, key: what a listing says of the object; its id follows from the name
-	rowObject  = 'o' // beginning of the id: the rest of it, and the summary
-	rowVersion = 'v' // beginning of the id, version: one transaction, for objects with several
+	rowName    = 'n' // bucket, NUL, key: the object's listing entry
+	rowObject  = 'o' // id prefix: the rest of the id, and the summary
+	rowVersion = 'v' // id prefix, version: one transaction of an object that has several
 )
 
 // rowKinds are the kinds of rows, in the order of their keys.
@@ -32,8 +32,8 @@ func kindOf(key []byte) int {
 
 const idLen = len(foci.ID{})
 
-// keyLen is how many bytes of an id the keys of objects and versions have. Ids are hashes:
-// two objects whose ids begin with the same 160 bits are not found in practice.
+// keyLen is the number of id bytes in object and version keys. Ids are hashes, so a collision
+// in 160 bits does not occur in practice.
 const keyLen = 20
 
 func objectKey(b []byte, id *foci.ID) []byte { return append(append(b, rowObject), id[:keyLen]...) }
@@ -61,8 +61,8 @@ func parseHintKey(b []byte) (g foci.Group, id foci.ID, ok bool) {
 	return foci.Group(binary.BigEndian.Uint32(b[1:])), id, true
 }
 
-// appendRest encodes what the key of an object does not have of its id. A short name takes
-// less, and the id follows from it; n is empty for chunks.
+// appendRest encodes the part of the id that is not in the key. If the name is shorter, it
+// stores the name instead, from which the id can be computed. n is empty for chunks.
 func appendRest(b []byte, id *foci.ID, n foci.Name) []byte {
 	length := len(n.Bucket) + 1 + len(n.Key)
 	if n == (foci.Name{}) || length >= idLen-keyLen {

@@ -15,8 +15,7 @@ type Rows struct {
 	changes []change
 }
 
-// change is a row that is set or deleted: where its key and its value begin in the
-// memory, and where it ends.
+// change is one set or deleted row. key, row and end are offsets into Rows.memory.
 type change struct {
 	key, row, end int
 	deleted       bool
@@ -35,8 +34,7 @@ func (x *Index) NewRows() *Rows {
 	return r
 }
 
-// Close gives back the memory of rows that were committed, or drops others. The rows
-// must not be used afterwards.
+// Close releases r and discards any uncommitted rows. r must not be used afterwards.
 func (r *Rows) Close() error {
 	if cap(r.memory) <= keepRows {
 		r.x, r.memory, r.changes = nil, r.memory[:0], r.changes[:0]
@@ -49,14 +47,14 @@ func (r *Rows) Close() error {
 // are while the disk is full, and fails with [ErrGone] when the index has failed.
 func (r *Rows) Commit() error { return r.x.commit(r) }
 
-// set adds a row: b is the memory, and has its key up to row and then the row.
+// set adds a row. b is r.memory extended by the key, which ends at offset row, and the value.
 func (r *Rows) set(row int, b []byte) error {
 	r.changes = append(r.changes, change{key: len(r.memory), row: row, end: len(b)})
 	r.memory = b
 	return nil
 }
 
-// remove adds the deletion of a row: b is the memory, and ends with its key.
+// remove adds a deletion. b is r.memory extended by the key.
 func (r *Rows) remove(b []byte) error {
 	r.changes = append(r.changes, change{key: len(r.memory), row: len(b), end: len(b), deleted: true})
 	r.memory = b
@@ -100,14 +98,14 @@ func (r *Rows) DeleteVersion(id *foci.ID, v foci.Version) error {
 	return r.remove(versionKey(r.memory, id, v))
 }
 
-// SetName replaces what the listing of a bucket says of an object: it changes with
-// the object's row. Chunks have none.
+// SetName sets an object's listing row. It must change together with the object row. Chunks
+// have no listing row.
 func (r *Rows) SetName(n foci.Name, s *Summary) error {
 	b := nameKey(r.memory, n.Bucket, n.Key)
 	return r.set(len(b), s.appendState(b))
 }
 
-// DeleteName takes an object out of the listing of its bucket: with its last record.
+// DeleteName deletes an object's listing row. Call it when the object's last record is deleted.
 func (r *Rows) DeleteName(n foci.Name) error {
 	return r.remove(nameKey(r.memory, n.Bucket, n.Key))
 }

@@ -9,16 +9,16 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// scan goes through the rows of one kind at one moment: those of the tables over
-// those of Pebble.
+// scan iterates over a snapshot of the rows of one kind. Rows in the in-memory tables override
+// Pebble's.
 type scan struct {
 	walks []*walk // of the newest table first
 	db    cursor
 	more  bool // the iterator of Pebble has a row
 
-	equal uint8  // which of the walks have the key in hand
-	ours  bool   // so has Pebble's iterator
-	key   []byte // the row in hand
+	equal uint8  // bit set of the walks that are at the current key
+	ours  bool   // Pebble's iterator is at the current key
+	key   []byte // key of the current row
 	row   []byte
 }
 
@@ -68,7 +68,7 @@ func (s *scan) next() bool {
 	return s.settle()
 }
 
-// pass leaves the key in hand.
+// pass advances every source that is at the current key.
 func (s *scan) pass() {
 	for i, w := range s.walks {
 		if s.equal&(1<<i) != 0 {
@@ -80,7 +80,7 @@ func (s *scan) pass() {
 	}
 }
 
-// settle takes the least row that is not deleted.
+// settle moves to the smallest row that is not deleted.
 func (s *scan) settle() bool {
 	for {
 		var newest *walked
@@ -121,7 +121,7 @@ func (s *scan) settle() bool {
 	}
 }
 
-// err is why the last row was not found, unless there is none. close returns it, too.
+// err returns the error that ended the scan early, if any. close returns it too.
 func (s *scan) err() error { return Damaged(s.db.Error()) }
 
 func (s *scan) closeWalks() {
@@ -135,10 +135,9 @@ func (s *scan) close() error {
 	return Damaged(s.db.Close())
 }
 
-// Ascending looks up objects in the order of their ids, as the index was at one moment.
-// Neighbours share what was read, so that a look-up takes a third of that of
-// [Index.Object]. What the index replaces meanwhile stays in memory until Close. One
-// goroutine has it for itself.
+// Ascending looks up objects in ascending id order in a snapshot of the index. Neighboring
+// lookups share blocks, so each takes a third of the time of [Index.Object]. The snapshot holds
+// memory until Close. It is not safe for concurrent use.
 type Ascending struct{ objects, versions *scan }
 
 // Ascending begins look-ups in the order of ids.

@@ -19,13 +19,13 @@ const spillName = "spill"
 const (
 	// spillRetry is how often a spill that failed is tried again.
 	spillRetry = 100 * time.Millisecond
-	// spillTries is how often a spill may fail before the index counts as full, so that
-	// callers wait no longer for a disk that fails.
+	// spillTries is the number of failures after which the index counts as full, so that
+	// callers stop waiting for a failing disk.
 	spillTries = 10
-	// maxUnmerged is how many tables Pebble may have that no compaction has merged. Each
-	// look-up searches all of them. Pebble has such a limit for writes, not for ingests.
+	// maxUnmerged is the number of level 0 sublevels at which spills wait, because each lookup
+	// searches all of them. Pebble applies such a limit to writes but not to ingests.
 	maxUnmerged = 100
-	// manyUnmerged is how many it has when compactions do not rest any more.
+	// manyUnmerged is the number of sublevels at which compactions are no longer throttled.
 	manyUnmerged = 24
 )
 
@@ -144,9 +144,8 @@ func (x *Index) unmerged() bool {
 	return n >= maxUnmerged
 }
 
-// ingest hands the rows of a frozen table to Pebble, all at once: rows of a commit
-// without its cursor would be counted again by a replay, and a cursor without its
-// rows would lose them. When it returns they are durable.
+// ingest atomically and durably adds a frozen table to Pebble. Atomicity matters: replay would
+// count rows without their cursor twice, and a cursor without its rows would lose them.
 func (x *Index) ingest(t *table) error {
 	path := x.fs.PathJoin(x.dir, spillName)
 	if err := x.writeSpill(path, t); err != nil {
@@ -220,8 +219,8 @@ func (x *Index) Flush() error {
 	return nil
 }
 
-// peek returns the row of a key that Pebble may not have yet, appended to dst; nil
-// if the row is deleted. found is false if the tables say nothing about the key.
+// peek looks up a key in the in-memory tables and appends its row to dst. row is nil for a
+// deleted key. found is false if the tables have no entry for the key.
 func (x *Index) peek(dst, key []byte) (row []byte, found bool) {
 	hash := hashOf(key)
 	x.mu.RLock()

@@ -11,13 +11,13 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Summary is the row of an object: its vote without the watermark and, when its
-// content is one record, that record's place.
+// Summary is the row of an object: its replica state without the watermark and, if its content
+// is one record, that record's location.
 type Summary struct {
 	Vote   record.Vote
 	Total  uint64 // transactions held, history included; above 1 each has a version row
 	Sole   bool   // the content is one record, or the object's only record is a void
-	Set    uint32 // the set of groups on which its bucket was at the last change; 0: the default ones
+	Set    uint32 // the bucket's set of groups at the last change; 0: the default set
 	Placed        // that record
 }
 
@@ -27,23 +27,23 @@ type Placed struct {
 	Loc   segment.Loc
 }
 
-// The first byte of a state, which object rows and name rows have in common, says
-// what follows.
+// A state is the encoding that object rows and name rows share. Its first byte holds these
+// flags.
 const (
 	stateSole    = 1 << iota // the content is one record, whose entry and place follow
-	stateDerived             // the vote follows from that entry
+	stateDerived             // the replica state is derived from that entry
 	stateNewest              // the newest version is that of the base
 	stateEntry               // the entry's version is that of the base
 	stateKnown   = stateSole | stateDerived | stateNewest | stateEntry
 )
 
-// derived is the vote on an object whose only record is e.
+// derived returns the replica state of an object whose only record is e.
 func derived(e *record.Entry) (record.Vote, error) {
 	return object.Apply(record.Vote{}, e, func(func(record.Entry) bool) {})
 }
 
-// appendState encodes the vote and, if the content is one record, its entry and place. It is
-// a name row, and a part of an object row.
+// appendState encodes the replica state and, if the content is one record, its entry and
+// location. The result is a whole name row, or part of an object row.
 func (s *Summary) appendState(b []byte) []byte {
 	flags := byte(0)
 	if s.Sole {
@@ -125,8 +125,8 @@ func (s *Summary) appendSet(b []byte) []byte {
 	return b
 }
 
-// parseObject decodes the object row that was found for an id. ok is false if it is of
-// another id that begins like this one, as a client may ask for.
+// parseObject decodes the object row found for id. ok is false if the row belongs to another id
+// with the same key prefix, which a client can request on purpose.
 func parseObject(id *foci.ID, row []byte) (s Summary, ok bool, err error) {
 	rest, named, b, ok := takeRest(row)
 	var key [1 + keyLen]byte

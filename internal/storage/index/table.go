@@ -8,10 +8,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// table holds rows in memory: a hash table, because most rows are looked up by their
-// key, and once. A row that replaces another is added, with a link to the one before,
-// so that a walk sees the rows of one moment: those that the table had then. While
-// there are no walks a row of the same length is overwritten.
+// table is an in-memory hash table of rows. Hashing suits the workload, in which most rows are
+// looked up once, by key. An update appends a row that links to the previous one, so that a
+// walk sees a consistent snapshot. While no walk is running, a row of the same length is
+// overwritten in place.
 //
 // One goroutine at a time changes a table, with Index.mu held for writing; lookups
 // hold it for reading.
@@ -20,14 +20,14 @@ type table struct {
 	keys  []tableKey
 	rows  []tableRow
 	chunk []byte   // free memory for keys and rows
-	taken [][]byte // the chunks that they are in, that of chunk included
+	taken [][]byte // chunks in use, including the current one
 	free  [][]byte // chunks for later
 	bytes int64    // about the memory that the table takes
 	kinds [len(rowKinds)]order
 	walks atomic.Int32 // under way
 }
 
-// tableKey is a key. All but newest stays as it is.
+// tableKey is a key in a table. Only newest ever changes.
 type tableKey struct {
 	key    []byte
 	hash   uint32
@@ -50,8 +50,8 @@ const (
 
 func newTable() *table { return &table{slots: make([]uint32, minSlots)} }
 
-// empty returns an empty table with the memory of t, which no commit, look-up or new walk
-// reaches any more. It returns nil while there are walks.
+// empty returns an empty table that reuses the memory of t, or nil if walks still use t. t must
+// be unreachable for commits, lookups and new walks.
 func (t *table) empty() *table {
 	if t.walks.Load() > 0 {
 		return nil
@@ -159,11 +159,11 @@ func (t *table) keep(b []byte) []byte {
 	return kept
 }
 
-// spareTime is how long the memory of a spilled table is kept for the next one. To grow a
-// table takes as long as to fill it.
+// spareTime is how long a spilled table's memory is kept for reuse. Growing a table takes as
+// long as filling it.
 const spareTime = 5 * time.Second
 
-// keep has the next table begin with t.
+// keep saves t as the next active table, for up to spareTime.
 func (x *Index) keep(t *table) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -9,8 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// ErrDamaged marks what is wrong with the index alone, and so mended by
-// rebuilding it.
+// ErrDamaged marks damage that affects only the index, and that a rebuild repairs.
 var ErrDamaged = errors.New("the index is damaged")
 
 func Damaged(err error) error {
@@ -23,8 +22,8 @@ func Damaged(err error) error {
 	}
 }
 
-// damaged leaves a note that makes the next start rebuild the index: damage
-// that a read has met is not always met again while opening.
+// damaged makes the next start rebuild the index. A marker file is needed because Open does not
+// always detect the damage that a read has found.
 func (x *Index) damaged(o *Options, what error) {
 	x.log.Error("index is damaged; it will be rebuilt when the node is restarted", "err", what)
 	x.Distrust(o)
@@ -80,10 +79,9 @@ func (x *Index) Eventf(context.Context, string, ...any) {}
 // IsTracingEnabled implements Pebble's tracer.
 func (x *Index) IsTracingEnabled(context.Context) bool { return false }
 
-// Fatalf implements Pebble's logger, which expects the process to end. The
-// other backends of the process have done nothing wrong, so only the goroutine
-// that called ends: it waits for ever, holding what it holds, and the index is
-// never asked to write again. Opening it anew takes a new process.
+// Fatalf implements Pebble's logger. Pebble expects the process to exit, but that would stop
+// the node's other backends too. Instead, Fatalf fails the index and blocks the calling
+// goroutine forever, with any locks that it holds. Reopening the index requires a new process.
 func (x *Index) Fatalf(format string, args ...any) {
 	x.failed(fmt.Sprintf(format, args...))
 	select {}

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// MaxWatermarks bounds how finely the watermarks of a backend may differ: its ring
-// points, before and after changes, with room to spare.
+// MaxWatermarks bounds the number of watermark ranges. It leaves ample room for a backend's
+// ring points before and after layout changes.
 const MaxWatermarks = 1 << 16
 
 // WatermarkRange is the watermark of the ids whose prefixes are From..To, inclusive.
@@ -42,7 +42,7 @@ func (f Watermarks) Of(prefix uint64) record.Watermark {
 	return f[i].Watermark
 }
 
-// Newest is the newest version in some arcs.
+// Newest returns the highest watermark version in the given token ranges.
 func (f Watermarks) Newest(arcs []ring.Arc) (v foci.Version) {
 	for i := range f {
 		r := &f[i]
@@ -53,7 +53,7 @@ func (f Watermarks) Newest(arcs []ring.Arc) (v foci.Version) {
 	return v
 }
 
-// Below returns the parts of the arcs whose watermark is below a version.
+// Below returns the parts of the token ranges whose watermark is below v.
 func (f Watermarks) Below(arcs []ring.Arc, v foci.Version) (below []ring.Arc) {
 	if v.IsZero() {
 		return nil
@@ -80,9 +80,9 @@ func (f Watermarks) Below(arcs []ring.Arc, v foci.Version) (below []ring.Arc) {
 	return below
 }
 
-// Raise is f after something as new as v was destroyed in from..to. Ranges that have the same
-// version then are one from now on: they count as raised as often as the one that was raised
-// most. Else the ranges of all times would be kept, up to [MaxWatermarks].
+// Raise returns f with the watermark of from..to raised to cover the destruction of version v.
+// All affected ranges get the highest of their raise counts, so that ranges with equal versions
+// merge. Otherwise the ranges would accumulate up to [MaxWatermarks].
 func (f Watermarks) Raise(from, to uint64, v foci.Version) Watermarks {
 	most := uint64(0)
 	for i := range f {

@@ -1,16 +1,15 @@
-// Package scrubber scrubs one backend in the background: it verifies the head and every
-// block of payload of all records in the log, looks each up in the index, and then
-// looks where the rows of the index point. What is next, and when, package core/scrub
-// decides.
+// Package scrubber checks one backend for damage in the background. A pass first verifies every
+// record in the log and looks it up in the index. It then verifies that every index row points
+// to the right record. Package core/scrub schedules the steps.
 //
-// Bad records are listed (package damage) and answer Corrupt when they are read, as
-// before. An index that is wrong is noted, so that the next start rebuilds it: the log
-// is the truth.
+// Damaged records are added to a list (package damage); reads of them fail with Corrupt whether
+// or not they are listed. If the index disagrees with the log, the log wins and the next start
+// rebuilds the index.
 //
-// A step reads a MiB of the log, or looks at a thousand rows, with a buffer of its own;
-// what it has brought into the page cache it drops again. The position is saved every
-// few minutes. If the file is lost, the pass begins again.
+// One step reads about 1 MiB of the log or checks about a thousand rows. A log step evicts the
+// pages that it loaded into the page cache. The position is saved every few minutes; if that
+// file is lost, the pass restarts.
 //
-// A Scrubber has one goroutine, from Start to Stop. Its lock, Scrubber.mu, is held
-// briefly, and none is taken under it.
+// A Scrubber runs one goroutine from Start to Stop. Scrubber.mu is held briefly, and no other
+// lock is taken under it.
 package scrubber

@@ -34,7 +34,7 @@ func (d *saved) append(b []byte) []byte {
 
 func appendChecksum(b []byte) []byte { return codec.AppendU32(b, crc32.Checksum(b, castagnoli)) }
 
-// parse decodes a file. On an error the list is as it was.
+// parse decodes the position file.
 func (d *saved) parse(b []byte) error {
 	n := len(b) - 4
 	if n < len(magic) || string(b[:len(magic)]) != magic {

@@ -11,13 +11,13 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// A step ends with the record that reaches one of these.
+// A step ends after the record that reaches either limit.
 const (
 	stepBytes   = 1 << 20
 	stepRecords = 1024
 )
 
-// lookCost is about how many bytes the disk reads for one look at index or log.
+// lookCost is the approximate number of bytes that one index or log lookup reads from disk.
 const lookCost = 4 << 10
 
 // errEnough ends a walk.
@@ -87,8 +87,8 @@ func (s *Scrubber) acquire(number uint64) (*segment.Reading, error) {
 	return s.cfg.Files.Acquire(number)
 }
 
-// read verifies records up to a position, or until it is enough. Afterwards at is where
-// the next step begins.
+// read verifies records up to offset length or the step limit. It leaves p.at at the start of
+// the next step.
 func (p *part) read(length uint32) {
 	var err error
 	if p.file, err = p.s.acquire(p.number); err == nil {
@@ -120,7 +120,7 @@ func (p *part) read(length uint32) {
 	p.list()
 }
 
-// list lists what was found in place of what was listed there before.
+// list replaces the damage entries for the range that was read with the new findings.
 func (p *part) list() {
 	from := p.from
 	if from == segment.HeaderSize {
@@ -137,7 +137,7 @@ func (p *part) bad(r damage.Record) {
 	p.out.Bad++
 }
 
-// gap takes note of bytes that are no record.
+// gap records a range that holds no valid record.
 func (p *part) gap(from, to uint32) error {
 	p.bad(damage.Record{Offset: from, End: to})
 	return p.passed(to)
@@ -187,8 +187,8 @@ func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
 	return nil
 }
 
-// serves reports whether a record is read for its transaction. A copy of it, or the record
-// of another group, may have taken its place.
+// serves reports whether reads still use this record. A compaction copy or a repair may have
+// replaced it.
 func (s *Scrubber) serves(h *segment.Head, loc segment.Loc) bool {
 	if h.Kind != segment.Object {
 		return true

@@ -7,13 +7,13 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// The measurement reads pieces at random places of the log, not from the page cache,
-// until it has read so many bytes or has taken so long.
+// measure reads uncached blocks of measurePiece bytes at random log positions, until it reaches
+// measureBytes or measureTime.
 const (
 	measurePiece = 1 << 20
 	measureBytes = 32 << 20
 	measureTime  = 250 * time.Millisecond
-	measureLeast = 4 << 20 // less than this says little
+	measureLeast = 4 << 20 // fewer bytes give no reliable rate
 )
 
 // measure returns how many bytes a second the disk reads; 0: the log is too small.

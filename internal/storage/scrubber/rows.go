@@ -21,7 +21,7 @@ type row struct {
 	index.Placed
 }
 
-// checkRows looks where the rows from a cursor on point.
+// checkRows verifies that the rows starting at from point to the right records.
 func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outcome) {
 	rows, to, more, err := s.rows(from)
 	if err != nil {
@@ -79,7 +79,7 @@ func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more 
 // that is known to be bad.
 func (s *Scrubber) pointsRight(id *foci.ID, p *index.Placed) bool {
 	f, err := s.acquire(p.Loc.Segment)
-	if err != nil { // it may be listed as a whole
+	if err != nil { // the whole segment may be listed as damaged
 		return s.cfg.Damage.Has(p.Loc.Segment, p.Loc.Offset)
 	}
 	defer f.Done()
@@ -96,8 +96,8 @@ func (s *Scrubber) pointsRight(id *foci.ID, p *index.Placed) bool {
 	return true
 }
 
-// dangling takes note of a row that points to no record of its transaction, unless the
-// row has changed since it was read: then the record was moved or dropped meanwhile.
+// dangling reports a row that does not point to its record. It ignores a row that has changed
+// since it was read, because the record was then moved or dropped.
 func (s *Scrubber) dangling(r *row) {
 	now, found, err := s.row(&r.id, r.Entry.Version)
 	switch {
@@ -106,7 +106,7 @@ func (s *Scrubber) dangling(r *row) {
 	case err != nil || !found || now.Loc != r.Loc:
 	default:
 		if _, over := s.cfg.Damage.All(); over > 0 {
-			return // it may be one of those that are not listed
+			return // the record may be damaged but missing from the full list
 		}
 		s.damaged(foci.Errorf(foci.Corrupt, "the row for version %v of %s points to %d of segment %d, which is no record of it",
 			r.Entry.Version, r.id.Short(), r.Loc.Offset, r.Loc.Segment))

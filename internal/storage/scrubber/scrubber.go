@@ -18,7 +18,7 @@ import (
 // FileName is the file of a scrub's position in a backend's directory.
 const FileName = "scrub"
 
-// DefaultDelay is how long after the start of a backend its scrub goes on.
+// DefaultDelay is the time between a backend's start and its first scrub step.
 const DefaultDelay = time.Minute
 
 // Config is what a scrub needs of its backend.
@@ -30,10 +30,10 @@ type Config struct {
 	Backend foci.BackendID
 	Log     *slog.Logger
 	Now     func() int64 // the clock, in nanoseconds since 1970
-	Damage  *damage.List // what is found is listed there
+	Damage  *damage.List // receives the damaged records
 
-	// Use begins a use of files and index, which Done ends; it fails when the backend is
-	// closed. Index is the index, during a use.
+	// Use and Done bracket every use of the files and the index. Use fails if the backend is
+	// closed. Index may be called only between them.
 	Use   func() error
 	Done  func()
 	Index func() *index.Index
@@ -41,7 +41,7 @@ type Config struct {
 
 	Segments func() []segment.Entry // of the log, by number; the last one grows
 	Visible  func() segment.Pos     // up to here the log is in the index
-	Work     func() uint64          // counts regular work, and uses of Files
+	Work     func() uint64          // a counter that grows with foreground work and with uses of Files
 	Damaged  func(error)            // notes that the index is damaged
 
 	// Dropped reports whether a transaction of an object, of which the log has a record at
@@ -59,10 +59,10 @@ type Scrubber struct {
 	once  sync.Once
 	ended sync.WaitGroup
 
-	// Of the goroutine alone:
+	// Used only by the scrub goroutine:
 	buf  []byte
 	uses uint64 // of Files, by this scrub
-	work uint64 // when it was last looked
+	work uint64 // foreground work counter at the last check
 
 	mu    sync.Mutex // guards the fields below
 	m     *scrub.Machine
@@ -77,11 +77,11 @@ func New(cfg Config) *Scrubber {
 	return s
 }
 
-// Start starts it.
+// Start starts the scrub goroutine.
 func (s *Scrubber) Start() { s.ended.Go(s.run) }
 
-// Stop ends it, after the step under way, and saves its position. It may be called
-// when it was not started.
+// Stop waits for the current step, stops the goroutine and saves the position. It may be called
+// without Start.
 func (s *Scrubber) Stop() {
 	first := false
 	s.once.Do(func() { first = true; close(s.stop) })
@@ -120,13 +120,13 @@ type Status struct {
 	scrub.State
 	Limit int64         // bytes a second
 	Late  bool          // the limit is too low for the period
-	Next  time.Duration // since 1970: when a pass begins by itself; 0: a pass is under way, or never
+	Next  time.Duration // start of the next scheduled pass, since 1970; 0 if a pass is running or none is scheduled
 	Wrong string        // what is wrong with the index; empty: nothing was found since the start
 
 	Wanted bool // a pass was asked for, and has not ended
 }
 
-// Status describes the scrub as it is.
+// Status returns the current state of the scrub.
 func (s *Scrubber) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -252,8 +252,8 @@ func (s *Scrubber) report() {
 		"records", st.Records, "bytes", st.Total, "bad", st.Bad, "took", (st.Ended - st.Began).Round(time.Second))
 }
 
-// pause waits until a time, 0: for ever, or for a question. It reports false when the
-// scrub is to end.
+// pause waits until the given time (forever if 0) or until a pass is requested. It returns
+// false if the scrubber is stopping.
 func (s *Scrubber) pause(until time.Duration) bool {
 	var due <-chan time.Time
 	if until > 0 {

@@ -7,22 +7,22 @@ import (
 )
 
 const (
-	// So many bytes of zeros are written at a time behind short batches: as many as the segment
-	// has, within these bounds. Each time costs one slow sync.
+	// Bounds on the zeros that Ahead writes at a time. Within the bounds, it writes as many
+	// bytes as the segment already has. Each extension costs one slow sync.
 	leastZeros = 256 << 10
 	mostZeros  = 1 << 20
 
-	// shortBatch is the longest batch for which that is done: for longer ones it costs more
-	// to write everything twice than to change the length of the file.
+	// shortBatch is the largest batch that triggers zero-filling. For larger batches, writing
+	// everything twice costs more than growing the file.
 	shortBatch = 128 << 10
 )
 
 var zeros [mostZeros]byte
 
-// Ahead writes zeros to where the next short batches will be, up to limit. They then
-// overwrite blocks that the file has, and a sync writes these alone, not the file system's
-// journal, too. Call it before [Writer.Write]. It does nothing where a batch is long, and
-// where there is no space: the batch itself finds out.
+// Ahead fills the space for the next short batches with zeros, up to offset limit. Those
+// batches then overwrite allocated blocks, so their syncs do not have to write the file
+// system's journal. Call Ahead before [Writer.Write]. It does nothing for a long batch. It
+// ignores errors such as a full disk, which the write of the batch reports.
 func (w *Writer) Ahead(b *Batch, limit int64) {
 	n := min(limit-int64(b.pos), max(int64(b.pos), leastZeros), mostZeros)
 	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.foreign) > 0 || n <= 0 {
@@ -33,16 +33,16 @@ func (w *Writer) Ahead(b *Batch, limit int64) {
 	}
 }
 
-// cutZeros gives back what no record has overwritten. Without it the segment is as valid:
-// its sealed length says where it ends.
+// cutZeros truncates the unused zeros. This only saves space, because the sealed length defines
+// where the segment ends.
 func (w *Writer) cutZeros() {
 	if w.zeros > w.pos {
 		vfs.Truncate(w.file, int64(w.pos))
 	}
 }
 
-// CutZeros gives back the zeros that a killed process has left behind the tail of the
-// newest segment. Where there is anything else it does nothing. It is a hint.
+// CutZeros truncates the zeros that a killed process left after the tail of the newest segment.
+// It is best effort, and does nothing if any other bytes follow the tail.
 func (c *Chain) CutZeros(t Tail) {
 	end, l := t.Proven, c.at(c.Newest())
 	if n := len(t.Whole); n > 0 {

@@ -4,8 +4,7 @@ package segment
 // it; longer payloads are written from the caller's memory.
 const copyLimit = 16 << 10
 
-// Batch is a run of records being encoded for one write and one fsync. Used
-// again after Reset it allocates only to grow.
+// Batch encodes records for one write and one fsync. After Reset it reuses its memory.
 type Batch struct {
 	header  Header
 	synced  uint32
@@ -41,8 +40,8 @@ func (b *Batch) reset(h Header, pos, synced uint32) {
 	b.header, b.start, b.pos, b.synced = h, pos, pos, synced
 }
 
-// Append encodes a record and says where it will be. A payload of more than
-// 16 KiB must stay as it is until the batch is written.
+// Append encodes a record and returns its future location. A payload of more than 16 KiB is not
+// copied, and must not change until the batch is written.
 func (b *Batch) Append(r *Record) Loc {
 	before := len(b.buf)
 	b.buf = appendHead(b.buf, r, b.header.Salt, b.pos, b.synced)
@@ -70,12 +69,12 @@ func (b *Batch) End() Pos { return Pos{Segment: b.header.Number, Offset: b.pos} 
 // Empty reports whether nothing has been appended.
 func (b *Batch) Empty() bool { return b.pos == b.start }
 
-// bulkPayload is the longest payload that is no bulk. Bulk would take the place of the index and
-// of small objects in the page cache, and to provide its pages costs more than to write them.
-// For a shorter payload one read from the disk costs more than its pages.
+// bulkPayload is the size above which a payload bypasses the page cache. Such payloads would
+// evict the index and small objects, and allocating their pages costs more than writing them.
+// For smaller payloads, one disk read costs more than the pages do.
 const bulkPayload = 256 << 10
 
-// bulk reports whether most bytes of the batch are bulk.
+// bulk reports whether most of the batch consists of payloads above bulkPayload.
 func (b *Batch) bulk() bool {
 	long := 0
 	for _, p := range b.foreign {

@@ -11,14 +11,14 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Chain is the segments of a backend as they lie on the disk, in order.
+// Chain is the ordered list of a backend's segments, as found on disk at startup.
 type Chain struct {
 	fs      vfs.FS
 	dir     string
 	backend foci.BackendID
 	links   []link
-	list    list // the manifest, as it should be
-	written bool // both copies of the manifest on the disk are that list
+	list    list // the correct content of the manifest
+	written bool // both copies of the manifest on disk match list
 	noted   Pos  // the length note; zero: there is none
 	noteErr error
 }
@@ -30,11 +30,10 @@ type link struct {
 	removing bool
 }
 
-// Load lists the segments of a directory and checks that the chain is whole: every
-// segment of the manifest is there, none belongs to another backend or is shorter than
-// its sealed length. Otherwise it fails with Corrupt. A segment that follows the newest
-// of the manifest was created just before a crash, and counts. Load removes unfinished
-// segments.
+// Load lists the segments in dir and removes unfinished ones. It fails with Corrupt if a
+// segment in the manifest is missing, belongs to another backend, or is shorter than its sealed
+// length. A segment that directly follows the manifest's newest one was created just before a
+// crash, and is accepted.
 func Load(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
 	c, err := read(fs, dir, backend)
 	if err != nil {
@@ -49,8 +48,8 @@ func Load(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
 	return c, c.check()
 }
 
-// LoadUnlisted is Load for a log of format 1, which has no manifest: every segment from
-// 1 on must be there. A manifest that an interrupted migration left does not count.
+// LoadUnlisted is like Load for a format 1 log, which has no manifest. Every segment from 1 on
+// must exist. A manifest left by an interrupted migration is ignored.
 func LoadUnlisted(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
 	c, err := read(fs, dir, backend)
 	if err != nil {
@@ -147,7 +146,7 @@ func (c *Chain) checkListed() error {
 	return nil
 }
 
-// at is a segment that is on the disk, nil if it is not.
+// at returns the segment with the given number, or nil if it is not on disk.
 func (c *Chain) at(number uint64) *link {
 	i, ok := slices.BinarySearchFunc(c.links, number, func(l link, n uint64) int { return cmp.Compare(l.header.Number, n) })
 	if !ok {
@@ -156,9 +155,9 @@ func (c *Chain) at(number uint64) *link {
 	return &c.links[i]
 }
 
-// check compares what headers, manifest and length note say about lengths, and
-// completes the manifest. A sealed length stands in the manifest and in the header of
-// the next segment, unless that has been removed.
+// check verifies that the headers, the manifest and the length note agree, and fills in missing
+// sealed lengths. A sealed length is stored both in the manifest and in the next segment's
+// header, unless that segment has been removed.
 func (c *Chain) check() error {
 	if c.noted.Segment > c.Newest() {
 		return corrupt("segment %d is missing: it had been synced up to byte %d", c.noted.Segment, c.noted.Offset)
@@ -191,8 +190,8 @@ func (c *Chain) check() error {
 	return nil
 }
 
-// Manifest returns the manifest for changes, after it has written it where it is not
-// as it should be.
+// Manifest returns the manifest for modification. It first rewrites both copies if either is
+// missing, damaged or outdated.
 func (c *Chain) Manifest() (*Manifest, error) {
 	m := &Manifest{fs: c.fs, dir: c.dir, backend: c.backend, sequence: c.list.sequence}
 	m.entries.Store(&c.list.entries)
@@ -207,18 +206,17 @@ func (c *Chain) Manifest() (*Manifest, error) {
 	return m, nil
 }
 
-// Sound reports whether both copies of the manifest were as they should be.
+// Sound reports whether both copies of the manifest are intact and current.
 func (c *Chain) Sound() bool { return c.written }
 
-// Removing reports whether a segment is being removed: nothing that points into it
-// counts.
+// Removing reports whether a segment is being removed. Locations in such a segment are invalid.
 func (c *Chain) Removing(number uint64) bool {
 	i, ok := find(c.list.entries, number)
 	return ok && c.list.entries[i].State == Removing
 }
 
-// Noted returns the length note, and why there is none that counts: then records
-// missing at the end of the log are not noticed.
+// Noted returns the position in the length note, or an error if there is no valid note. Without
+// the note, records missing from the end of the log go undetected.
 func (c *Chain) Noted() (Pos, error) { return c.noted, c.noteErr }
 
 // HasFormat reports whether a segment of the log has that format.
@@ -232,23 +230,22 @@ func (c *Chain) Len() int { return len(c.list.entries) }
 // Newest is the number of the last segment.
 func (c *Chain) Newest() uint64 { return c.list.newest().Number }
 
-// Tail is the records at the end of the chain that are not known to be synced: at
-// most two batches. They may have been acknowledged, so they are kept. They must be
-// written again, into a new segment, before they are visible: an fsync of bytes on
-// which an earlier fsync failed proves nothing.
+// Tail describes the records at the end of the log that are not known to be synced, at most two
+// batches. They are kept because they may have been acknowledged. They must be rewritten to a
+// new segment before they become visible, because an fsync proves nothing about bytes whose
+// earlier fsync failed.
 type Tail struct {
 	Proven uint32 // sealed length of the newest segment
-	Whole  []Loc  // whole records after it
+	Whole  []Loc  // complete records after Proven
 }
 
-// Replay calls fn for every record from a position on that is known to have been
-// synced, in order; fn may keep nothing of h. It returns the tail.
+// Replay calls fn, in order, for every record at or after from that is known to be synced, and
+// returns the tail. fn must not retain any part of h.
 //
-// Where a record that had been synced is damaged, Replay calls bad with the range that
-// holds no valid record, and goes on behind it. It fails with Corrupt when from, up to
-// which everything had been synced, is beyond the end. When the segment of from has been
-// removed, whatever the caller has up to from is older than the removal, and the error
-// is [ErrRemoved].
+// For damage in synced data, Replay calls bad with the range that has no valid record, and
+// continues after it. It fails with Corrupt if from is beyond the end of the log. It fails with
+// [ErrRemoved] if the segment of from has been removed, which means that the caller's state
+// predates the removal.
 func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, bad func(segment uint64, from, to uint32) error) (Tail, error) {
 	if from.Segment == 0 {
 		from = c.begin()
@@ -274,8 +271,8 @@ func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, bad func(segme
 	return c.replayNewest(newest, max(HeaderSize, from.within(newest)), fn, bad)
 }
 
-// begin is where the first segment that is replayed begins. Those before it are being
-// removed, and may have no file any more.
+// begin returns the start of the first segment to replay. Earlier segments are being removed,
+// and their files may be gone.
 func (c *Chain) begin() Pos {
 	i := slices.IndexFunc(c.links, func(l link) bool { return !l.removing })
 	return Pos{Segment: c.links[i].header.Number, Offset: HeaderSize}
@@ -346,7 +343,8 @@ func (c *Chain) ReadTail(t Tail, fn func(r *Record) error) error {
 	return nil
 }
 
-// isOfFounding reports whether a file is made with a new backend, besides its segment.
+// isOfFounding reports whether name is a manifest or length note, which a new backend creates
+// along with its first segment.
 func isOfFounding(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	return name == endFile || slices.Contains(manifestFiles[:], name)

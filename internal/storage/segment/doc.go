@@ -1,21 +1,28 @@
-// Package segment is the log of a backend: a chain of append-only files of records
-// with checksums.
+// Package segment implements the log of a backend: a chain of append-only files of checksummed
+// records. [Load] opens the log and [Chain.Replay] reads it at startup. [Writer] appends a
+// [Batch], and [Files] serves reads.
 //
-// A record is a head (kind, identity, lengths, checksums) and its payload, with a
-// CRC32C for every 64 KiB, so that any range can be read and verified alone. A payload of
-// one such block is verified by the content hash instead. Every
-// record states up to which position its segment was synced when it was written. This
-// distinguishes a torn tail, which is dropped, from damage to acknowledged records,
-// which is an error. A segment gets its name only when it is durable, and its header
-// seals the length of the one before.
+// A record consists of a head (kind, identity, lengths, checksums) and a payload. The payload
+// has a CRC32C for every 64 KiB block, so any range can be verified on its own. A payload of
+// one block is verified by its content hash instead.
 //
-// Beside the segments stand the manifest, which lists them, and the length note, which
-// says how far the newest one was synced. So what is missing is noticed.
+// # Detecting damage
 //
-// An End syncs its file on a goroutine that ends with the sync; there are no others. A
-// Writer, a Batch and an End belong to one goroutine; Files and what it opens, and a
-// Manifest, may be used by many. The locks are Manifest.changing, held while files are
-// written, and Files.mu; files are opened outside of it. They are never held together.
+// Every record stores the offset up to which its segment was synced when the record was
+// written. Recovery uses this offset to tell a torn tail, which is dropped, from damage to
+// acknowledged records, which is an error.
+//
+// A segment gets its final name only when it is durable. Its header stores the final (sealed)
+// length of the previous segment. Two more kinds of file detect missing data: the [Manifest]
+// lists the segments, and the length note ([End]) stores how far the newest segment was synced.
+//
+// # Goroutines and locks
+//
+// The only goroutine is a short-lived one on which an End syncs its file. Writer, Batch and End
+// are not safe for concurrent use. Manifest, Files and the files that Files opens are.
+//
+// Manifest.changing is held while the manifest is written. Files.mu is not held while a file is
+// opened. The two locks are never held together.
 package segment
 
 import (
@@ -25,8 +32,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Format is the version of the format that is written. Segments of earlier formats are
-// read, those of later ones are refused.
+// Format is the segment format that this package writes. It reads earlier formats and rejects
+// later ones.
 const Format = 3
 
 // Block is how much payload one checksum covers.
@@ -43,27 +50,30 @@ const (
 	Object    Kind = 1 // a transaction of an object, or a chunk
 	Epoch     Kind = 2 // the backend adopted a layout epoch
 	Watermark Kind = 3 // the watermark of a range of ids was raised
-	Mark      Kind = 4 // nothing but a claim that everything before it is synced
-	Hint      Kind = 5 // a group may lack something of an object
+	Mark      Kind = 4 // has no content; proves that all earlier records are synced
+	Hint      Kind = 5 // a group may be missing transactions of an object
 	Unhint    Kind = 6 // the hint was delivered
 	numKinds  Kind = 7
 )
 
-// Record is what is appended. Of the wire record an Object uses everything; a
-// Watermark its Version, and of its ID the two prefixes of the range; an Epoch its
-// Size; a Hint and an Unhint their ID, and the group as Size.
+// Record is one entry of the log. Each kind uses different fields of the embedded record:
+//
+//   - Object uses all fields.
+//   - Watermark uses Version, and stores the two prefixes of its range in ID.
+//   - Epoch stores the epoch in Size.
+//   - Hint and Unhint use ID, and store the group in Size.
 type Record struct {
 	Kind      Kind
-	Epoch     foci.Epoch // under which an Object was admitted; 0: unknown
-	Copy      bool       // compaction has copied it: its place counts in place of an earlier one
+	Epoch     foci.Epoch // layout epoch under which an Object was admitted; 0: unknown
+	Copy      bool       // a compaction copy, whose location replaces that of the original
 	Ballot    bool       // reserved for compare-and-set
-	Absolute  bool       // a Watermark that is set to its Version and, as Size, its Drops, and not raised
+	Absolute  bool       // a Watermark that is set, not raised; Size holds its Drops
 	Extension []byte     // reserved for compare-and-set; at most MaxExtension bytes
-	Sums      []uint32   // checksums of the payload's blocks that the writer knows; 0 or missing: it is computed
+	Sums      []uint32   // precomputed checksums of the payload blocks; zero or missing ones are computed
 	record.Record
 }
 
-// Loc is where a record is.
+// Loc is the location of a record in the log.
 type Loc struct {
 	Segment uint64
 	Offset  uint32 // of the head in its segment
@@ -79,7 +89,7 @@ func (l Loc) Space() uint64 { return uint64(l.Head + pad8(l.Length)) }
 
 func (l Loc) end() uint32 { return l.Offset + l.Head + pad8(l.Length) }
 
-// Pos is a place between records.
+// Pos is a log position between two records.
 type Pos struct {
 	Segment uint64
 	Offset  uint32

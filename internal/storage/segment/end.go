@@ -11,24 +11,25 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// End is the length note: how far the log had been synced, kept outside the log. It is
-// overwritten in place after each fdatasync of the log, before the records are
-// acknowledged, so after the process was killed it is exact. It is synced every tenth of
-// a second while there are records, beside them, and before they are acknowledged. So after
-// a power loss it is at most that much behind, and never ahead of the log. It belongs to one
-// goroutine.
+// End is the length note: a small file that stores how far the log has been synced. It is
+// overwritten in place after each fdatasync of the log and before the records are acknowledged,
+// so it is exact after a process crash.
+//
+// While records are being written, the note is synced every [EndBehind], concurrently with a
+// batch and before that batch is acknowledged. After a power loss the note is therefore at most
+// EndBehind old, and never ahead of the log. An End is not safe for concurrent use.
 type End struct {
 	file    vfs.File
 	backend foci.BackendID
 
-	unsynced bool          // what was written last
+	unsynced bool          // the last write has not been synced
 	syncing  chan error    // the outcome of the sync under way; nil: none
-	began    time.Duration // the last sync
-	err      error         // of a sync that failed: for good
+	began    time.Duration // start of the last sync
+	err      error         // error of a failed sync; permanent
 }
 
-// EndBehind is how old the note may be that a power loss leaves. To sync it with every
-// batch costs a sixth of the puts of a store that takes small ones.
+// EndBehind is how stale the note can be after a power loss. Syncing the note with every batch
+// would cost a sixth of the throughput for small puts.
 const EndBehind = 100 * time.Millisecond
 
 const (
@@ -82,8 +83,8 @@ func readEnd(fsys vfs.FS, dir string, backend foci.BackendID) (Pos, error) {
 	return parseEnd(b, backend)
 }
 
-// OpenEnd opens the length note, and makes it say p, durably. Where there is no sound
-// note it makes one.
+// OpenEnd opens the length note and durably sets it to p. It replaces a missing or damaged
+// note.
 func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, error) {
 	path := fsys.PathJoin(dir, endFile)
 	have, err := readEnd(fsys, dir, backend)
@@ -97,7 +98,7 @@ func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, erro
 	if err != nil {
 		return nil, foci.Errorf(foci.ReadOnly, "open the length note: %w", err)
 	}
-	e := &End{file: f, backend: backend, unsynced: true} // perhaps: it may have been written just before the process was killed
+	e := &End{file: f, backend: backend, unsynced: true} // the previous process may have been killed before it synced the note
 	if have != p {
 		if err = e.Write(p); err == nil {
 			err = e.finish()
@@ -109,9 +110,9 @@ func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, erro
 	return e, nil
 }
 
-// Write notes that the log has been synced up to p. It waits for the sync under way, and
-// begins none: p becomes durable with the next Sync. After a sync has failed it returns
-// that SyncError for good.
+// Write records that the log is synced up to p. It waits for a running sync but does not start
+// one; p becomes durable with a later Sync. Once a sync has failed, Write always returns that
+// SyncError.
 func (e *End) Write(p Pos) error {
 	if err := e.Wait(); err != nil {
 		return err
@@ -123,8 +124,8 @@ func (e *End) Write(p Pos) error {
 	return nil
 }
 
-// Sync begins to make the position written last durable, unless that was done less than
-// [EndBehind] ago. The caller prepares its next records meanwhile.
+// Sync starts a background sync of the note, unless the last one started less than [EndBehind]
+// ago.
 func (e *End) Sync() {
 	if now := latency.Now(); e.began == 0 || now-e.began >= EndBehind {
 		e.sync(now)

@@ -55,7 +55,7 @@ func (s *File) Close() error { return s.f.Close() }
 
 // Lender lends memory for records.
 type Lender interface {
-	// Lend returns n bytes. A further call ends the use of those returned before.
+	// Lend returns n bytes, which are valid until the next call.
 	Lend(n int) []byte
 }
 
@@ -63,7 +63,8 @@ type Lender interface {
 // does not match loc is Corrupt.
 func (s *File) Read(loc Loc) (*Head, error) { return s.ReadLent(loc, nil) }
 
-// ReadLent is Read for a record in lent memory; if from is nil, in memory of its own.
+// ReadLent is like Read but borrows the record's memory from a Lender. If from is nil, it
+// allocates.
 func (s *File) ReadLent(loc Loc, from Lender) (*Head, error) {
 	h, b, err := s.head(loc, loc.Length, from)
 	if err != nil {
@@ -135,7 +136,7 @@ func (s *File) AppendRange(dst []byte, h *Head, off, n uint32) ([]byte, error) {
 // that appending many small payloads does not copy b for each of them.
 func grow(b []byte, n int) []byte { return slices.Grow(b, n)[:len(b)+n] }
 
-// verify checks whole blocks of the payload, beginning with the first-th.
+// verify checks b, which holds whole payload blocks starting at block number first.
 func (s *File) verify(h *Head, b []byte, first uint32) error {
 	if !h.intact(b, first) {
 		return s.damaged(h.Offset, "its payload does not match its checksum")
@@ -146,9 +147,9 @@ func (s *File) verify(h *Head, b []byte, first uint32) error {
 // errDamaged distinguishes wrong bytes from bytes that could not be read.
 var errDamaged = errors.New("damaged")
 
-// atStart is an error of reading a record while the log is recovered. To a reader a
-// record that the disk does not give is as good as damaged, and there are other copies.
-// But a log is not given up for an error of the disk, which may pass.
+// atStart classifies a read error during recovery. Normal reads treat an I/O error as damage,
+// because other replicas exist. Recovery reports it as ReadOnly instead, so that a temporary
+// disk error does not condemn the log.
 func atStart(err error) error {
 	if err == nil || errors.Is(err, errDamaged) {
 		return err

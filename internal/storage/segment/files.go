@@ -30,8 +30,8 @@ type Reading struct {
 
 	// guarded by files.mu:
 	users int
-	used  uint64        // when it was last asked for
-	idle  chan struct{} // closed when there is no user any more; nil: Remove does not wait
+	used  uint64        // value of Files.tick at the last use
+	idle  chan struct{} // closed when the last reader leaves; nil unless Remove is waiting
 }
 
 // NewFiles keeps at most max files open beyond those that are being read.
@@ -112,7 +112,7 @@ func (r *Reading) leave() {
 	}
 }
 
-// takeIdle returns the file without readers that was used least recently.
+// takeIdle removes and returns the least recently used file that has no readers.
 func (c *Files) takeIdle() *Reading {
 	var number uint64
 	var oldest *Reading

@@ -13,7 +13,7 @@ type Head struct {
 	Synced uint32 // the segment was synced up to here when it was written
 	Offset uint32
 	Len    uint32 // bytes of head
-	crcs   []byte // of the payload's blocks; aliases what was parsed; none: the hash is its checksum
+	crcs   []byte // block checksums, aliasing the parsed bytes; empty if the content hash is used
 }
 
 // Loc is where the record is, in the segment of that number.
@@ -23,8 +23,8 @@ func (h *Head) Loc(segment uint64) Loc {
 
 func (h *Head) end() uint32 { return h.Loc(0).end() }
 
-// intact reports whether b, whole blocks of the payload from the first-th on, matches
-// its checksums.
+// intact reports whether b matches its checksums. b holds whole payload blocks starting at
+// block number first.
 func (h *Head) intact(b []byte, first uint32) bool {
 	if len(h.crcs) == 0 {
 		return len(b) == 0 || record.ContentHash(h.Op, h.Manifest, h.Meta, b) == h.Hash
@@ -39,7 +39,8 @@ func (h *Head) intact(b []byte, first uint32) bool {
 	return true
 }
 
-// Sum is the CRC32C of n bytes of the payload from off on, if the head has it: of one whole block.
+// Sum returns the stored CRC32C of n payload bytes at off. known is false unless the range is
+// exactly one block with a stored checksum.
 func (h *Head) Sum(off, n uint32) (sum uint32, known bool) {
 	if len(h.crcs) == 0 || off%Block != 0 || n != min(Block, h.Length-off) {
 		return 0, false
@@ -55,11 +56,10 @@ func (g *Header) magic() []byte {
 	return binary.LittleEndian.AppendUint32(nil, g.Salt)
 }
 
-// parseHead decodes the head at the beginning of b, which stands at offset in the
-// segment of that header. ok is false for anything but a whole valid head; there is no
-// reason, because after damage parseHead is called at every byte that may begin one. Meta
-// and Extension alias b; Name, and an id that follows from it, are filled in only when
-// names is set.
+// parseHead decodes the head at the start of b, which was read at offset. ok is false unless
+// the head is complete and valid. It builds no error, because a search after damage calls it
+// for every candidate position. Meta and Extension alias b. Name, and an id derived from it,
+// are set only if names is true.
 func (g *Header) parseHead(b []byte, offset uint32, names bool) (h Head, ok bool) {
 	if g.Format < 3 {
 		return g.parseOldHead(b, offset, names)
@@ -90,7 +90,7 @@ func (h *Head) plausible() bool {
 	return h.Kind != 0 && h.Kind < numKinds && h.Synced <= h.Offset && (h.Kind != Object || h.Op.Valid())
 }
 
-// parseNumbers decodes what stands before the names; ok is false for what no head has.
+// parseNumbers decodes the fields that precede the names. ok is false if they are invalid.
 func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	flags := b[13]
 	h.Manifest, h.Copy, h.Ballot, h.Absolute = flags&flagManifest != 0, flags&flagCopy != 0, flags&flagBallot != 0, flags&flagAbsolute != 0
@@ -126,7 +126,7 @@ func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	return s, s.valid()
 }
 
-// parts decodes what has no fixed length.
+// parts decodes the variable-length fields.
 func (h *Head) parts(b []byte, s *shape, names bool) {
 	rest := b[s.names():]
 	take := func(n int) []byte {

@@ -18,11 +18,11 @@ const segmentMagic = "FOCI SEG"
 // Header begins a segment.
 type Header struct {
 	Format  uint32
-	Salt    uint32 // random: keeps payload that looks like a record from passing for one
+	Salt    uint32 // random, so that a payload cannot be mistaken for a record
 	Backend foci.BackendID
 	Number  uint64 // from 1
 	Prev    uint64 // always Number-1: the newest segment is never removed. 0 for the first
-	PrevLen uint32 // its sealed length: what is beyond was never acknowledged
+	PrevLen uint32 // sealed length of Prev; later bytes were never acknowledged
 	Synced  uint32 // this segment was synced up to here before it got its name
 }
 

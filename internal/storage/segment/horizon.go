@@ -2,8 +2,9 @@ package segment
 
 import "slices"
 
-// Horizon says what history may have been dropped from the log: of an object all that is
-// below the newest base, with a time of at most Until, that has at least Keep newer ones.
+// Horizon describes the history that compaction may have dropped. For each object, take the
+// newest base whose time is at most Until and that has at least Keep newer bases. Everything
+// below that base may be gone.
 type Horizon struct {
 	Until int64 // nanoseconds since 1970
 	Keep  int   // bases; at most MaxKeep
@@ -15,12 +16,12 @@ const (
 	MaxKeep     = 1 << 20
 )
 
-// follows reports whether h may stand behind g: it keeps more, and has dropped later.
+// follows reports whether h may follow g in a list: both Keep and Until must be larger.
 func (h Horizon) follows(g Horizon) bool { return g.Keep < h.Keep && g.Until < h.Until }
 
-// joined is a list of horizons with one more. A horizon that keeps less, and has dropped
-// as late, includes another. Of too many, the two that keep least become one that
-// includes both.
+// joined returns all with h added. A horizon is omitted if another one covers it, by keeping no
+// more and being at least as late. Beyond MaxHorizons, the two horizons that keep the least are
+// merged into one that covers both.
 func joined(all []Horizon, h Horizon) []Horizon {
 	out := append(slices.Clone(all), h)
 	slices.SortFunc(out, func(a, b Horizon) int { return a.Keep - b.Keep })

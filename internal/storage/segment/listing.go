@@ -12,11 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Manifest is the durable list of a log's segments. It is kept twice, so that damage
-// to one file loses nothing; the sound copy with the higher sequence number counts.
+// Manifest is the durable list of a log's segments. It is stored twice, so that damage to one
+// file loses nothing. The intact copy with the higher sequence number wins.
 //
-// A method that fails has changed nothing that its caller may rely on: the change
-// may be on the disk or not. It may be called again.
+// If a method fails, the change may or may not be on disk. The call can be retried.
 type Manifest struct {
 	fs      vfs.FS
 	dir     string
@@ -32,9 +31,9 @@ type Manifest struct {
 // manifestFiles are the names of the two copies.
 var manifestFiles = [2]string{"manifest.0", "manifest.1"}
 
-// readManifest returns the manifest that counts, and whether both copies are the same.
-// Without a copy it fails with an error that is [fs.ErrNotExist], without a sound one
-// with Corrupt, unless the disk did not give one: that one may be sound.
+// readManifest returns the newest intact manifest, and whether both copies match. If both
+// copies are missing, the error wraps [fs.ErrNotExist]. If neither is intact, the error is
+// Corrupt, or ReadOnly if an I/O error hides a copy that may be intact.
 func readManifest(fsys vfs.FS, dir string, backend foci.BackendID) (best list, same bool, err error) {
 	var errs [len(manifestFiles)]error
 	sound := 0
@@ -87,10 +86,9 @@ func (m *Manifest) Add(number uint64, sealed uint32) error {
 	})
 }
 
-// MarkRemoving says that nothing of a segment counts any more: from the next start on it
-// is not replayed. The newest segment cannot be removed, so that the number before a
-// segment's own is always that of the segment that it seals. dropped says what history
-// goes with it, if any does.
+// MarkRemoving records that a segment is no longer needed, so that later starts do not replay
+// it. dropped describes any history that is dropped with the segment. The newest segment cannot
+// be removed, which ensures that segment n always seals segment n-1.
 func (m *Manifest) MarkRemoving(number uint64, dropped ...Horizon) error {
 	return m.changes(dropped, func(l []Entry) ([]Entry, error) {
 		i, ok := find(l, number)
@@ -127,8 +125,7 @@ func find(l []Entry, number uint64) (int, bool) {
 
 func (m *Manifest) change(edit func([]Entry) ([]Entry, error)) error { return m.changes(nil, edit) }
 
-// changes writes the list that edit makes of a copy of the present one, with more
-// horizons.
+// changes applies edit to a copy of the list, adds the dropped horizons, and writes the result.
 func (m *Manifest) changes(dropped []Horizon, edit func([]Entry) ([]Entry, error)) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
@@ -148,8 +145,8 @@ func (m *Manifest) changes(dropped []Horizon, edit func([]Entry) ([]Entry, error
 	return nil
 }
 
-// write makes a list durable. A sequence number is used once, also when writing fails:
-// two copies with one number are the same.
+// write makes a list durable. Sequence numbers are never reused, even after a failure, so two
+// copies with the same number are identical.
 func (m *Manifest) write(entries []Entry, horizons []Horizon) error {
 	m.sequence++
 	l := list{sequence: m.sequence, entries: entries, horizons: horizons}
@@ -171,7 +168,7 @@ func (m *Manifest) Entries() []Entry { return *m.entries.Load() }
 // Segment is a segment of the manifest and its file.
 type Segment struct {
 	Entry
-	Size int64 // of the file; 0: there is none, which may be when it is being removed
+	Size int64 // file size; 0 if the segment is being removed and its file is gone
 }
 
 // Segments returns all segments, oldest first.

@@ -6,13 +6,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// State is what a segment of the manifest is for.
+// State is the state of a segment in the manifest.
 type State uint8
 
 // The states of segments.
 const (
 	Live     State = 1 // it is a part of the log
-	Removing State = 2 // what counts of it has been copied: it is not replayed, and removed once nothing reads it
+	Removing State = 2 // its needed records are copied; it is not replayed, and is deleted once it has no readers
 )
 
 // Entry is a segment in the manifest.

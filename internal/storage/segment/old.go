@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Heads of formats 1 and 2 have numbers of fixed size, a padding to eight bytes, and a
-// checksum for the only block of a payload, too. They are read, and no longer written.
+// Heads of formats 1 and 2 have fixed-size numbers, are padded to eight bytes, and store a
+// checksum even for a single-block payload. These formats are only read.
 const (
 	oldMagic      = 0x63457246 // "FrEc"
 	oldFixedSize  = 82         // of a head, before what has no fixed length

@@ -39,11 +39,11 @@ const (
 
 // shape is the lengths of the parts of a head.
 type shape struct {
-	fixed                  int // before what is not a number
+	fixed                  int // bytes before the id and the names
 	id                     bool
 	bucket, key, meta, ext int
 	payload                uint32
-	crcs                   uint32 // of the payload
+	crcs                   uint32 // number of payload checksums
 }
 
 // head is the length of the head.
@@ -51,7 +51,7 @@ func (s *shape) head() uint32 {
 	return uint32(s.names()+s.bucket+s.key+s.meta+s.ext) + 4*s.crcs
 }
 
-// names is where the bucket begins; before it stands the id, if it is stored.
+// names returns the offset of the bucket name, which follows the id if the id is stored.
 func (s *shape) names() int {
 	if s.id {
 		return s.fixed + idSize
@@ -92,8 +92,8 @@ func (r *Record) shape() shape {
 // varintLen is the length of a number of variable size.
 func varintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 
-// storesID reports whether the head has the id. That of an object follows from its
-// name, and what is not about an object may have none.
+// storesID reports whether the head includes the id. An object's id is derived from its name,
+// and some control records have no id.
 func (r *Record) storesID() bool {
 	if r.Kind == Object {
 		return r.Op == record.OpChunk
@@ -160,11 +160,11 @@ func (r *Record) blockSum(i int) uint32 {
 	return r.Sums[i]
 }
 
-// headChecksum is the checksum of a head that stands at offset. The salt in front of it
-// is compared as it is.
+// headChecksum returns the checksum of a head and its offset. The salt is not included, because
+// it is compared directly.
 func headChecksum(head []byte, offset uint32) uint32 {
 	crc := ^uint32(0)
-	for range 4 { // as checksum, without memory for the four bytes
+	for range 4 { // checksum the offset without allocating a buffer
 		crc = castagnoli[uint8(crc^offset)] ^ crc>>8
 		offset >>= 8
 	}

@@ -6,10 +6,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Refresh makes the tail durable in place: it writes the same bytes again and syncs
-// them, because after a failed fsync another one writes out only what was written
-// since. Unlike a copy in a new segment this needs no space, except on file systems
-// that never overwrite.
+// Refresh makes the tail durable in place by rewriting and syncing the same bytes. The rewrite
+// is needed because, after a failed fsync, a later fsync flushes only newer writes. Unlike a
+// copy to a new segment, Refresh needs no space, except on copy-on-write file systems.
 func (c *Chain) Refresh(t Tail) (err error) {
 	if len(t.Whole) == 0 {
 		return nil

@@ -15,9 +15,8 @@ var ErrRemoved = errors.New("the segment was removed by compaction")
 // them, or fails with Closed once stop is closed. Afterwards Acquire fails with
 // [ErrRemoved].
 //
-// The caller has marked the segment as being removed, and has made sure that no new
-// reader finds its way there: no row of the index points to it, and each reader of such
-// a row before has acquired the segment, or pinned it, by now.
+// The caller must have marked the segment as being removed. No index row may point into it, and
+// every reader that saw such a row must already have acquired or pinned the segment.
 func (c *Files) Remove(number uint64, stop <-chan struct{}) error {
 	for {
 		idle, file, err := c.retire(number)
@@ -38,9 +37,8 @@ func (c *Files) Remove(number uint64, stop <-chan struct{}) error {
 	}
 }
 
-// retire makes a segment without readers unreadable, and returns its file, if it is
-// open. While it is read, it returns a channel that is closed when it may not be any
-// more.
+// retire blocks new readers of an idle segment and returns its file, if open. If the segment
+// has readers, retire returns a channel that is closed when the caller should try again.
 func (c *Files) retire(number uint64) (idle <-chan struct{}, file *File, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,12 +75,11 @@ func (c *Files) unlink(number uint64) error {
 // Done on the returned Reading, and reads with a Reading from Acquire.
 func (c *Files) Pin(number uint64) (*Reading, error) { return c.enter(number) }
 
-// Walk calls fn for the head of each record from a position up to end, which is the
-// segment's sealed length, or a position between records. fn may keep nothing of h.
+// Walk calls fn for the head of each record between from and end. end must be the sealed length
+// or a record boundary. fn must not retain any part of h.
 //
-// Where there is no valid record, bad is called with the range that holds none, and
-// Walk goes on behind it. Without bad, or when that returns an error, Walk ends with
-// Corrupt, or with that error.
+// For a range without a valid record, Walk calls bad and continues after the range. It stops
+// with the error that bad returns, or with Corrupt if bad is nil.
 func (s *File) Walk(from, end uint32, fn func(h *Head, loc Loc) error, bad func(from, to uint32) error) error {
 	info, err := s.f.Stat()
 	if err != nil {

@@ -18,12 +18,12 @@ func (s *File) VerifyPayload(h *Head, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// Cached reports whether the byte at a position is in the page cache, or this is
-// unknown: a caller that reads much drops what was not there before.
+// Cached reports whether the byte at the given offset is in the page cache. It returns true if
+// that is unknown. Bulk readers use it to evict only the pages that they loaded.
 func (s *File) Cached(at uint32) bool { return vfs.Cached(s.f, int64(at)) }
 
-// ReadAhead has the disk begin to read n bytes of the record's payload from off on. It is
-// a hint: a long payload is read a block at a time, which would wait for the disk each time.
+// ReadAhead asks the kernel to prefetch n payload bytes at off. Without it, reading a long
+// payload block by block would wait for the disk on every block.
 func (s *File) ReadAhead(h *Head, off, n uint32) {
 	_ = s.f.Prefetch(int64(h.Offset+h.Len+off), int64(n))
 }

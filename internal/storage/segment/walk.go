@@ -8,7 +8,7 @@ import (
 // window is how much of a segment is read at a time; it holds any head.
 const window = 256 << 10
 
-// walker goes from record to record of one segment, over the payloads.
+// walker iterates over the record heads of one segment, skipping payloads.
 type walker struct {
 	file *File
 	size uint32 // of the file
@@ -59,8 +59,7 @@ func (w *walker) read(at, n uint32) ([]byte, error) {
 	return b[:min(int(n), len(b))], err
 }
 
-// peek is what has been read of the file from a position on: at least n bytes, less only
-// at its end.
+// peek returns the buffered bytes from offset at: at least n, or fewer at the end of the file.
 func (w *walker) peek(at, n uint32) ([]byte, error) {
 	if at < w.base || at+n > w.base+uint32(len(w.buf)) && w.base+uint32(len(w.buf)) < w.size {
 		if w.buf == nil {
@@ -106,8 +105,8 @@ func (w *walker) all(fn func(h *Head, loc Loc) error, bad func(from, to uint32) 
 	}
 }
 
-// search moves to the first valid head at a position or behind it, also beyond w.end,
-// and reports whether there is one. It may read all of the rest of the file.
+// search moves to the first valid head at or after at, even beyond w.end, and reports whether
+// it found one. It may read the rest of the file.
 func (w *walker) search(at uint32) bool {
 	magic := w.file.header.magic()
 	for at < w.size && w.err == nil {
@@ -139,8 +138,8 @@ func (w *walker) search(at uint32) bool {
 	return false
 }
 
-// laterClaim returns the highest synced position that the records after the first
-// damaged one state. It reads the rest of the file; only a crash leaves a rest.
+// laterClaim returns the highest synced offset stored in any record after the first damaged
+// one. It reads the rest of the file, which is non-empty only after a crash.
 func (w *walker) laterClaim() (uint32, error) {
 	claim, end := uint32(0), w.at
 	for at := end; w.search(at); at = w.at + 1 {

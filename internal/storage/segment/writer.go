@@ -109,13 +109,13 @@ func (w *Writer) Sync() error {
 	return nil
 }
 
-// Number is the segment's.
+// Number returns the segment's number.
 func (w *Writer) Number() uint64 { return w.header.Number }
 
 // Len is the number of bytes written.
 func (w *Writer) Len() int64 { return int64(w.pos) }
 
-// Synced is the sealed length, should nothing more be written.
+// Synced returns the synced length, which becomes the sealed length if writing stops.
 func (w *Writer) Synced() uint32 { return w.synced }
 
 // Close closes the file; it does not sync.

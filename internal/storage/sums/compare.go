@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Answer returns the sums that a comparison asks for, of the ids in some arcs, and the
-// depth of the tree.
+// Answer returns the sums that a comparison requests, restricted to the given token ranges, and
+// the depth of the tree.
 //
 // Kinds of errors: Busy while the sums are not complete, Invalid.
 func (k *Keeper) Answer(w digest.Which, q *digest.Question, arcs []ring.Arc) (sums []record.Sum, depth int, err error) {
@@ -24,7 +24,7 @@ func (k *Keeper) Answer(w digest.Which, q *digest.Question, arcs []ring.Arc) (su
 	if err != nil {
 		return nil, 0, err
 	}
-	for _, p := range parts { // the tree has no sums for pieces of leaves
+	for _, p := range parts { // the tree has no sums for parts of a leaf
 		sum := &sums[p.Sum]
 		if err := k.objects(w, p.Arc, foci.ID{}, func(o *wire.ObjectSum) bool {
 			*sum = sum.Add(o.Sum)
@@ -36,12 +36,13 @@ func (k *Keeper) Answer(w digest.Which, q *digest.Question, arcs []ring.Arc) (su
 	return sums, depth, nil
 }
 
-// fewObjects is how many objects, about, are read from the index for an answer while the sums are not
-// complete: a backend that is filled after a kill compares small parts, and should not wait.
+// fewObjects is the approximate number of objects that Answer reads directly from the index
+// while the sums are incomplete. A backend that is being filled after a crash compares small
+// ranges and should not have to wait.
 const fewObjects = 4096
 
-// uncounted reports whether the sums are not complete, and few objects are in some arcs. It returns
-// the depth that the tree will have.
+// uncounted reports whether the sums are incomplete and the token ranges hold few objects. It
+// also returns the depth that the tree will have.
 func (k *Keeper) uncounted(arcs []ring.Arc) (depth int, few bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -73,7 +74,7 @@ func (k *Keeper) whole(w digest.Which, q *digest.Question, arcs []ring.Arc) (sum
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree == nil {
-		if w == digest.All { // by a backend that is being filled; anti-entropy can wait
+		if w == digest.All { // the requester is a backend that is being filled; anti-entropy can wait
 			k.asked = time.Now()
 		}
 		return nil, nil, 0, &foci.Error{
@@ -84,9 +85,9 @@ func (k *Keeper) whole(w digest.Which, q *digest.Question, arcs []ring.Arc) (sum
 	return sums, parts, k.tree.Depth(), err
 }
 
-// Objects calls yield for the objects above an id in some cells of one level, and in
-// some arcs, by id, until it returns false. Objects that add nothing to those sums are
-// left out. The cells ascend.
+// Objects calls yield, in id order, for the objects after the given id that lie in both the
+// cells and the token ranges, until yield returns false. It skips objects that add nothing to
+// the sums selected by w. cells must be ascending.
 func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, arcs []ring.Arc, after foci.ID, yield func(*wire.ObjectSum) bool) error {
 	for _, c := range cells {
 		for _, a := range digest.Within(arcs, digest.Span(level, c)) {

@@ -1,15 +1,16 @@
-// Package sums keeps the digest sums of one backend (package digest), a tree for each set of
-// groups on which buckets are: it adds every
-// change of the index, saves the sums at an orderly end, and scans the index when
-// there are none that can be used.
+// Package sums maintains a backend's digest sums (package digest), which replicas compare to
+// find differences. There is one tree for each set of groups that stores buckets. Every index
+// change is added to the sums. The sums are saved on a clean shutdown, and rebuilt by a scan of
+// the index if no saved sums are usable.
 //
-// Sums and rows change together: the worker that enters rows holds Keeper.gate until both have
-// changed. A scan goes through the index by ranges of ids. It takes the gate to begin a
-// range, so that what it reads is the state at one moment, and every change of the
-// range after that moment is added. So a scan holds no snapshot for long, and changes go
-// on meanwhile.
+// Rows and sums change atomically, because the worker that commits rows holds Keeper.gate until
+// both are updated. A scan reads the index one id range at a time. It holds the gate only while
+// it takes the snapshot for a range; later changes to that range are added as usual. The scan
+// therefore neither holds a snapshot for long nor stops writes.
 //
-// A Keeper has one goroutine, the scan, from Start to Stop, and [Sets] has one while the sets
-// change. Locks, in this order: Keeper.gate, that of set 0 first, which the goroutine of the index holds while it commits (and for ever, if
-// the index fails meanwhile); then Keeper.mu, which is held briefly.
+// A [Keeper] runs one scan goroutine from Start to Stop. [Sets] runs a goroutine while the sets
+// change.
+//
+// The lock order is the Keeper.gate of set 0, the gates of other sets, then Keeper.mu, which is
+// held briefly. If the index fails during a commit, the gates may never be released.
 package sums

@@ -29,7 +29,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// saved is what the file says besides the leaves.
+// saved is the header of the sums file.
 type saved struct {
 	backend foci.BackendID
 	at      segment.Pos
@@ -43,8 +43,8 @@ func (k *Keeper) path() string {
 	return k.cfg.FS.PathJoin(k.cfg.Dir, name)
 }
 
-// load returns the saved sums if they are of that position of the log, else nil. Zero
-// is no position.
+// load returns the saved sums if they match log position at, and nil otherwise. The zero
+// position never matches.
 func (k *Keeper) load(at segment.Pos) *digest.Tree {
 	if at == (segment.Pos{}) {
 		return nil
@@ -69,8 +69,7 @@ func (k *Keeper) load(at segment.Pos) *digest.Tree {
 	return t
 }
 
-// Save replaces the saved sums. It is called at the end of an orderly stop, when
-// nothing is entered any more.
+// Save writes the sums to disk. Call it during a clean shutdown, after the last Enter.
 func (k *Keeper) Save() error {
 	t, at := k.Tree()
 	if t == nil {
@@ -101,8 +100,7 @@ func encode(to io.Writer, s saved, t *digest.Tree) error {
 	return err
 }
 
-// decode reads a file. It makes a tree as large as the file claims only while the
-// leaves are there: a short file fails.
+// decode reads a sums file. It fails if the file has fewer leaves than its header declares.
 func decode(from io.Reader) (s saved, t *digest.Tree, err error) {
 	sum := crc32.New(castagnoli)
 	var head [headSize]byte

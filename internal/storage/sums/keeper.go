@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// FileName is the file of saved sums in a backend's directory; that of another set than 0 has
-// the set behind it.
+// FileName is the name of the saved sums in a backend's directory. Sets other than 0 append
+// their number.
 const FileName = "digest"
 
 // Config is what a keeper needs of its backend.
@@ -24,19 +24,18 @@ type Config struct {
 	Key     digest.Key
 	Log     *slog.Logger
 
-	// Scan calls yield for the objects with from <= id <= to until it returns false, and says
-	// of each to which set it belongs. It must determine the state that it reads before it
-	// calls yield for the first time.
+	// Scan calls yield for the objects with from <= id <= to, and their sets, until yield
+	// returns false. It must take its snapshot before the first call of yield.
 	Scan func(from, to foci.ID, yield func(id foci.ID, set uint32, v *record.Vote) bool) error
 	// Objects is about how many objects there are, of all sets.
 	Objects func() uint64
 }
 
-// Keeper is the sums of the objects of one set. See [Sets].
+// Keeper maintains the sums of the objects in one set. See [Sets].
 type Keeper struct {
 	cfg  Config
 	set  uint32
-	gate chan struct{} // full: rows are being changed, or a scan takes its state
+	gate chan struct{} // a lock, held while rows change or a scan takes its snapshot
 	grow chan struct{} // the tree is too small
 	stop chan struct{}
 	once sync.Once
@@ -45,9 +44,9 @@ type Keeper struct {
 	mu     sync.Mutex   // guards the fields below
 	tree   *digest.Tree // nil: not complete yet
 	next   *digest.Tree // being filled by a scan; nil: there is none
-	filled int          // its leaves before this one are
+	filled int          // the scan has started on all leaves of next below this index
 	at     segment.Pos  // the log up to here is in the sums
-	asked  time.Time    // when sums were asked for last that are not complete
+	asked  time.Time    // when a backend that is being filled last requested incomplete sums
 }
 
 // Status describes the sums.
@@ -64,9 +63,9 @@ func New(cfg Config, set uint32) *Keeper {
 	return &Keeper{cfg: cfg, set: set, gate: make(chan struct{}, 1), grow: make(chan struct{}, 1), stop: make(chan struct{})}
 }
 
-// Start begins with the index at a position of the log. It uses the saved sums if they
-// are of the position unchanged, since which only the position has changed; without
-// them it scans the index.
+// Start starts the keeper for an index at log position at. unchanged is an earlier position
+// since which no object has changed, or zero. Start uses the saved sums if they match
+// unchanged, and scans the index otherwise.
 func (k *Keeper) Start(at, unchanged segment.Pos) {
 	k.tree, k.at = k.load(unchanged), at
 	k.scan.Go(k.run)
@@ -78,7 +77,8 @@ func (k *Keeper) Stop() {
 	k.scan.Wait()
 }
 
-// Enter commits rows and adds what they change; the log up to at is then in the index.
+// Enter calls commit and adds changes to the sums, atomically with respect to scans. at is the
+// log position that the commit reaches.
 func (k *Keeper) Enter(changes []digest.Change, at segment.Pos, commit func() error) error {
 	k.gate <- struct{}{}
 	err := commit()
@@ -131,8 +131,8 @@ func (k *Keeper) At() segment.Pos {
 	return k.at
 }
 
-// Tree returns a copy of the sums, and the position of the log that they are of; nil
-// while they are not complete.
+// Tree returns a copy of the sums and their log position. The tree is nil while the sums are
+// incomplete.
 func (k *Keeper) Tree() (*digest.Tree, segment.Pos) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

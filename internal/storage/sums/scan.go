@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	chunk     = 64          // leaves that a scan reads at a time, if all objects are in them: about a thousand
-	rest      = 3           // after each it rests so many times as long as it took
+	chunk     = 64          // leaves per scan step in a tree of all objects; about a thousand objects
+	rest      = 3           // ratio of sleep time to work time
 	scanRetry = time.Minute // after a scan that failed
 
-	// atOnce is how long a scan works before it rests: a node that lives for seconds only
-	// must get to its end. It does not rest either while a backend that is being filled waits
-	// for the sums, and asks again and again: that ended so long ago at most.
+	// atOnce is how long a scan runs before it starts to sleep between steps, so that a node
+	// that lives only for seconds can finish. A scan also skips its sleeps if a backend that is
+	// being filled has requested the sums within this time.
 	atOnce   = time.Second
-	askAgain = 100 * time.Millisecond // for sums that are not complete
+	askAgain = 100 * time.Millisecond // retry delay suggested to requesters while the sums are incomplete
 )
 
 var errStopped = errors.New("stopped")
@@ -59,11 +59,11 @@ func (k *Keeper) wanted() bool {
 	return k.tree == nil || k.tree.Crowded()
 }
 
-// depth is that of the next tree. How many objects a set has, unless that is 0, is known once
-// they have been counted.
+// depth returns the depth of the next tree. For sets other than 0, the number of objects is
+// known only after a first scan.
 func (k *Keeper) depth() int {
 	if k.set == 0 {
-		return digest.DepthFor(2 * k.cfg.Objects()) // half full: to grow takes a scan
+		return digest.DepthFor(2 * k.cfg.Objects()) // leave room, because growing takes a scan
 	}
 	return digest.DepthFor(k.Status().Objects)
 }
@@ -73,8 +73,8 @@ func (k *Keeper) step(depth int) int {
 	return max(1, chunk>>max(0, digest.DepthFor(k.cfg.Objects())-depth))
 }
 
-// fill makes a tree of all objects and puts it in the place of the one before, which
-// is kept up to date until then.
+// fill builds a new tree by scanning all objects. The old tree stays up to date until the new
+// one replaces it.
 func (k *Keeper) fill(depth int) error {
 	k.mu.Lock()
 	k.next, k.filled = digest.New(depth), 0
@@ -124,7 +124,7 @@ func (k *Keeper) read(i, step, depth int) error {
 	k.mu.Unlock()
 	from, to := ring.Arc{First: digest.Span(depth, uint32(i)).First, Last: digest.Span(depth, uint32(i+step-1)).Last}.IDs()
 	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.Vote) bool {
-		release() // the state that is read is fixed
+		release() // the scan has taken its snapshot
 		if set != k.set {
 			return true
 		}

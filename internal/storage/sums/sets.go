@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Sets are the sums of one backend: a [Keeper] for each set of groups on which buckets are,
-// because two groups have only those objects in common whose buckets are on both. Set 0 is that
-// of the default groups, and always there.
+// Sets holds the sums of one backend, with a [Keeper] for each set of groups that stores
+// buckets. The sums are separate because two groups share only the buckets that are placed on
+// both. Set 0, the default groups, always exists.
 type Sets struct {
 	cfg    Config
 	usual  *Keeper
@@ -46,8 +46,8 @@ func (s *Sets) Start(at, unchanged segment.Pos, sets []uint32) {
 	s.mu.Unlock()
 }
 
-// Track has others than these sets forgotten, and new ones counted, in the background. It does
-// not block.
+// Track starts keepers for new sets and stops those of all sets not listed, except set 0. It
+// does not block.
 func (s *Sets) Track(sets []uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +106,7 @@ func (s *Sets) Enter(changes []digest.Change, at segment.Pos, commit func() erro
 	})
 }
 
-// Of are the sums of one set. Those of a set that no bucket is on are never complete.
+// Of returns the keeper of a set. For an untracked set, the sums never become complete.
 func (s *Sets) Of(set uint32) *Keeper {
 	if set == 0 {
 		return s.usual
@@ -117,7 +117,7 @@ func (s *Sets) Of(set uint32) *Keeper {
 	return New(s.cfg, set)
 }
 
-// Roots are the sums of all objects; empty while they are not complete.
+// Roots returns the sums over all sets, or empty strings while any set is incomplete.
 func (s *Sets) Roots() (live, all string) {
 	sum, complete := s.usual.root()
 	for _, k := range *s.others.Load() {
@@ -142,8 +142,8 @@ func (k *Keeper) root() (n digest.Node, complete bool) {
 // At is the position up to which the log is in the index, and in the sums.
 func (s *Sets) At() segment.Pos { return s.usual.At() }
 
-// Save replaces the saved sums. It is called at the end of an orderly stop, when
-// nothing is entered any more.
+// Save writes the sums of all sets to disk. Call it during a clean shutdown, after the last
+// Enter.
 func (s *Sets) Save() error {
 	err := s.usual.Save()
 	for _, k := range *s.others.Load() {

@@ -49,8 +49,8 @@ func (c *Crashable) Clone(how Crash) *Crashable {
 	return crashable(out)
 }
 
-// tear chooses anew, by sector, what survives of files that have not become shorter since
-// their last sync; others stay torn by page.
+// tear chooses again, sector by sector, which unsynced data survives. Files that have shrunk
+// since their last sync stay torn by page.
 func tear(out, synced, now *pebblevfs.MemFS, keep int, rng *rand.Rand, dir string) {
 	names, err := out.List(dir)
 	must(err)
@@ -122,8 +122,8 @@ func (c *Crashable) ReuseForWrite(old, name string, cat pebblevfs.DiskWriteCateg
 	return c.guard(c.mem.ReuseForWrite(old, name, cat))
 }
 
-// Link makes a hard link. Pebble's own takes the lock of clones twice, and hangs for ever
-// when a clone is asked for in between.
+// Link creates a hard link. It excludes Clone, because Pebble's Link takes its clone lock twice
+// and deadlocks if a clone starts in between.
 func (c *Crashable) Link(oldname, newname string) error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

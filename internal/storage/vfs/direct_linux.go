@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// leastStage and mostStage bound the memory from which one system call writes.
+	// leastStage and mostStage bound the size of the staging buffer for one system call.
 	leastStage = 1 << 20
 	mostStage  = 4<<20 + 64<<10
 )
 
 // Direct appends to one file past the page cache (O_DIRECT). Its zero value is ready for use.
 //
-// The disk takes whole pages only. So Direct writes the page in which the file ends once more,
-// with the same bytes, as the page cache would, and fills the last page with zeros.
+// Direct I/O writes whole pages only. Direct therefore rewrites the file's last partial page
+// with the same bytes, as the page cache would, and pads the final page with zeros.
 type Direct struct {
 	last    []byte // the bytes of the page in which the last append ended
 	end     int64  // of the last append
@@ -30,9 +30,8 @@ type Direct struct {
 	usable  bool
 }
 
-// Append is [WriteAll] for a file whose position is at. It returns the position up to which
-// it has written zeros behind the parts. It calls WriteAll where direct writes are not safe
-// or are refused.
+// Append is like [WriteAll] for a file whose offset is at. It returns the end of the zero
+// padding. It falls back to WriteAll where direct writes are unsafe or rejected.
 func (d *Direct) Append(f File, at int64, parts [][]byte) (zeros int64, err error) {
 	if !d.checked {
 		d.checked, d.usable = true, coherent(f)
@@ -46,9 +45,9 @@ func (d *Direct) Append(f File, at int64, parts [][]byte) (zeros int64, err erro
 	return 0, WriteAll(f, parts)
 }
 
-// coherent reports whether f is on a file system that keeps the page cache true while
-// direct writes and cached reads of one file overlap. POSIX does not promise that, so only
-// the file systems count that were tested, with blocks of one page.
+// coherent reports whether f's file system keeps the page cache coherent when direct writes
+// overlap with cached reads. POSIX does not guarantee this, so only tested file systems with
+// page-sized blocks qualify.
 func coherent(f File) bool {
 	defer beginOn(f, diskhealth.Read).end()
 	var fs unix.Statfs_t
@@ -81,11 +80,11 @@ func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err erro
 	return wholePages(end), os.NewSyscallError("lseek", err)
 }
 
-// stage is the memory from which direct writes go to the disk.
+// stage is the aligned buffer for direct writes.
 type stage struct {
 	file File
 	fd   int
-	at   int64  // of b in the file: the beginning of a page
+	at   int64  // page-aligned file offset of b
 	b    []byte // begins at a page of memory; its capacity is whole pages
 }
 
@@ -99,8 +98,7 @@ func (s *stage) bypassing(write func() error) error {
 	return errors.Join(err, os.NewSyscallError("fcntl", restored))
 }
 
-// write writes the bytes of the stage and the parts behind them. It leaves the end of the
-// parts in the stage.
+// write writes the staged bytes followed by parts. The last bytes remain in the stage.
 func (s *stage) write(parts [][]byte) error {
 	for _, p := range parts {
 		for len(p) > 0 {

@@ -1,10 +1,14 @@
-// Package vfs is the file system of the storage engine: that of the operating system,
-// or one in memory that can crash, tear writes and fail, for tests. It is Pebble's
-// interface, so that the index and the segments are tested by the same crashes.
-// [Waiting] waits while a disk is full; [Fork] changes a directory in memory only;
-// [Direct] appends past the page cache; [Observe] reports every call, to detect a hung disk.
+// Package vfs is the file system interface of the storage engine. [OS] is the real file system,
+// and [Crashable] is an in-memory one that simulates crashes and torn writes for tests. The
+// interface is Pebble's, so one simulated crash covers both the index and the segments. The
+// package also provides:
 //
-// The package starts no goroutines; callers of a Waiting wait on their own. Locks:
-// space.gate is held for reading during a change of a Waiting, and space.mu may be
-// taken inside it; Fork.mu and Crashable.mu are never held together with another.
+//   - [Waiting], which blocks writes while the disk is full.
+//   - [Fork], a view of a directory whose changes stay in memory.
+//   - [Direct], which appends without using the page cache.
+//   - [Observe], which reports every call so that a hung disk can be detected.
+//
+// The package starts no goroutines. A Waiting read-locks space.gate during each change, and may
+// take space.mu while it holds the gate. Fork.mu and Crashable.mu are never held together with
+// another lock.
 package vfs

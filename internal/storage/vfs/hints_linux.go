@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/core/diskhealth"
 )
 
-// Cached reports whether the byte of a file at a position is in the page cache, or
-// this is unknown. It does not read: even a read that must not wait has the disk fetch the
-// page, and gets it if the disk is fast.
+// Cached reports whether the byte at off is in the page cache. It returns true if that is
+// unknown. It uses mincore because even a non-blocking read starts to fetch the page, and
+// succeeds on a fast disk.
 func Cached(f File, off int64) bool {
 	fd := f.Fd()
 	if fd == pebblevfs.InvalidFd {
@@ -29,8 +29,7 @@ func Cached(f File, off int64) bool {
 	return errno != 0 || resident&1 != 0
 }
 
-// DropCache drops a range of a file from the page cache, but for what is not yet
-// written to the disk. It is a hint.
+// DropCache evicts the clean pages of a file range from the page cache. It is best effort.
 func DropCache(f File, off, n int64) {
 	if fd := f.Fd(); fd != pebblevfs.InvalidFd {
 		defer beginOn(f, diskhealth.Read).end()
@@ -38,7 +37,7 @@ func DropCache(f File, off, n int64) {
 	}
 }
 
-// Truncate gives back what a file has behind its first n bytes. It is a hint.
+// Truncate shortens a file to n bytes. It is best effort.
 func Truncate(f File, n int64) {
 	if fd := f.Fd(); fd != pebblevfs.InvalidFd {
 		defer beginOn(f, diskhealth.Write).end()

@@ -2,12 +2,11 @@
 
 package vfs
 
-// Cached reports whether the byte of a file at a position is in the page cache, or
-// this is unknown.
+// Cached always returns true, because the state of the page cache is unknown on this platform.
 func Cached(File, int64) bool { return true }
 
-// DropCache drops a range of a file from the page cache. It is a hint.
+// DropCache does nothing on this platform.
 func DropCache(File, int64, int64) {}
 
-// Truncate gives back what a file has behind its first n bytes. It is a hint.
+// Truncate does nothing on this platform.
 func Truncate(File, int64) {}

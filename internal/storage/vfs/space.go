@@ -17,13 +17,11 @@ func IsFull(err error) bool {
 	return errors.Is(err, errno.DiskFull) || errors.Is(err, errno.QuotaExceeded)
 }
 
-// Waiting is a file system whose changes wait while the disk is full: a change
-// that fails for want of space is tried again until it succeeds, so its caller
-// never sees that error. Reads do not wait. It is for callers, such as Pebble,
-// that end the process when the disk is full.
+// Waiting is a file system that retries changes while the disk is full, so its caller never
+// sees an out-of-space error. Reads do not wait. It exists for callers such as Pebble, which
+// exit the process on a full disk.
 //
-// An fsync that fails for want of space is not repeated, as no failed fsync is:
-// see OnLost.
+// A failed fsync is never retried, even if the disk was full; see [Waiting.OnLost].
 type Waiting struct {
 	FS
 	space *space
@@ -55,13 +53,13 @@ func newWaiting(fs FS, s *space) *Waiting {
 	return &Waiting{FS: fs, space: s, cut: make(chan struct{})}
 }
 
-// Child returns the same file system with its own Cut and Plain.
+// Child returns a Waiting that shares w's disk state but has its own Cut and Plain.
 func (w *Waiting) Child() *Waiting { return newWaiting(w.FS, w.space) }
 
-// OnLost sets the function that is called when an fsync of a file fails for want of
-// space, or an fsync of a directory for any reason. The caller of that fsync waits
-// for ever: Pebble would repeat the first without end, and panic at the second.
-// Without OnLost the fsync returns its error.
+// OnLost sets a function to call when a file's fsync fails for lack of space, or a directory's
+// fsync fails for any reason. The goroutine that called fsync then blocks forever, because
+// Pebble would retry the first failure endlessly and panic on the second. Without OnLost, the
+// fsync returns its error.
 func (w *Waiting) OnLost(lost func(error)) { w.lost.Store(&lost) }
 
 // Full returns a channel that is closed while a change waits.
@@ -88,8 +86,8 @@ func (w *Waiting) Stuck() (over func()) {
 	return func() { w.space.wait(-1) }
 }
 
-// Cut makes every further change of w wait for ever. When it returns, none is
-// under way. Its parent and its children go on: see CutAll.
+// Cut makes every later change through w block forever, and waits for running changes to
+// finish. The parent and children of w are not affected; see CutAll.
 func (w *Waiting) Cut() {
 	w.once.Do(func() { close(w.cut) })
 	w.space.settle()
@@ -135,7 +133,7 @@ func (s *space) wait(more int) {
 // errCut is the outcome of a change after Cut.
 var errCut = errors.New("the file system has been cut off")
 
-// change runs op until it does not fail for want of space.
+// change runs op and retries it while the disk is full.
 func (w *Waiting) change(op func() error) error {
 	waits := false
 	for {

@@ -47,9 +47,9 @@ func CreatePrivate(fs FS, name string) (File, error) {
 	return f, nil
 }
 
-// WriteAll writes the parts, none of which is empty, one after the other, and uses them up.
-// To a file on a disk it writes with one system call, past what wraps f: the page cache then
-// takes long runs of memory, which the disk writes faster than single pages.
+// WriteAll writes the parts in order, and may modify the slice. No part may be empty. On Linux
+// it calls writev on the descriptor, bypassing any wrappers of f. The page cache then allocates
+// long contiguous runs, which the disk writes faster than single pages.
 func WriteAll(f File, parts [][]byte) error {
 	for len(parts) > 0 {
 		n, err := writeSome(f, parts)
@@ -88,7 +88,7 @@ func WriteFile(fs FS, name string, data []byte) error {
 	})
 }
 
-// Replace is [WriteFile] with content that write writes.
+// Replace is like [WriteFile] but calls write to produce the content.
 func Replace(fs FS, name string, write func(io.Writer) error) error {
 	tmp := name + ".tmp"
 	f, err := Create(fs, tmp)
