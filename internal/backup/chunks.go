@@ -37,7 +37,7 @@ func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) err
 		eg, within := errgroup.WithContext(ctx)
 		for i := range got {
 			eg.Go(func() error {
-				return s.again(within, func() string { return fmt.Sprintf("chunk %d of %v", at+i, n) }, func(int) (err error) {
+				return s.retry(within, func() string { return fmt.Sprintf("chunk %d of %v", at+i, n) }, func(int) (err error) {
 					got[i], err = s.chunk(within, n, m, at+i)
 					return err
 				})

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	answerWithin = 30 * time.Second // timeout of one request
-	firstWithin  = 3 * time.Second  // timeout of the first read attempt; short, because another owner may be faster
-	firstPause   = 20 * time.Millisecond
-	longestPause = 2 * time.Second
-	bulkHedge    = time.Second // delay before a chunk is also requested from the next group
+	requestTimeout = 30 * time.Second // timeout of one request
+	firstTimeout   = 3 * time.Second  // timeout of the first read attempt; short, because another owner may be faster
+	firstPause     = 20 * time.Millisecond
+	longestPause   = 2 * time.Second
+	bulkHedge      = time.Second // delay before a chunk is also requested from the next group
 )
 
 // cluster sends the requests of a backup or restore, with retries.
@@ -34,7 +34,7 @@ func of(c *client.Client, o *Options) *cluster {
 
 // retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience.
 // f receives the number of earlier attempts. what describes the object for error messages.
-func (c *cluster) again(ctx context.Context, what func() string, f func(attempt int) error) error {
+func (c *cluster) retry(ctx context.Context, what func() string, f func(attempt int) error) error {
 	began := time.Now()
 	for n, pause := 0, firstPause; ; n, pause = n+1, min(2*pause, longestPause) {
 		err := f(n)
@@ -42,8 +42,8 @@ func (c *cluster) again(ctx context.Context, what func() string, f func(attempt 
 		case err == nil:
 			return nil
 		case ctx.Err() != nil:
-			return givenUp(ctx, err)
-		case !passes(err):
+			return orCanceled(ctx, err)
+		case !retryable(err):
 			return &foci.Error{Kind: foci.KindOf(err), Where: what(), Msg: "it failed", Err: err}
 		case time.Since(began) > c.patience:
 			return &foci.Error{
@@ -63,7 +63,7 @@ func (c *cluster) again(ctx context.Context, what func() string, f func(attempt 
 }
 
 // orCanceled returns a Canceled error if err is not nil and ctx is done, and err otherwise.
-func givenUp(ctx context.Context, err error) error {
+func orCanceled(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func givenUp(ctx context.Context, err error) error {
 }
 
 // retryable reports whether a later attempt may succeed.
-func passes(err error) bool {
+func retryable(err error) bool {
 	switch foci.KindOf(err) {
 	case foci.Internal, foci.Invalid, foci.NotFound, foci.TooLarge, foci.Conflict, foci.ClockAhead, foci.BelowWatermark, foci.Denied, foci.Closed:
 		return false
@@ -112,7 +112,7 @@ func ask[A any, PA interface {
 // fetch reads records of an object or chunk from one of groups or, if groups is nil, from the
 // nearest group that has them. It fails with NotFound if no group has the first record.
 func (c *cluster) fetch(ctx context.Context, bucket string, scope wire.Scope, f wire.Fetch, groups []foci.Group) (*wire.FetchReply, []byte, error) {
-	cfg, err := c.peer.Config(bucket, f.ID, foci.One, c.peer.Now()+answerWithin)
+	cfg, err := c.peer.Config(bucket, f.ID, foci.One, c.peer.Now()+requestTimeout)
 	if err != nil {
 		return nil, nil, err
 	}

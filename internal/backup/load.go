@@ -53,7 +53,7 @@ func (l *loader) store(r *record.Record) error {
 	payload := peer.NewPayload(func() { l.room.Release(cost) })
 	l.storing.Go(func() {
 		defer payload.Release()
-		if err := l.again(l.ctx, func() string { return r.Name.String() }, func(int) error { return l.one(r, payload) }); err != nil {
+		if err := l.retry(l.ctx, func() string { return r.Name.String() }, func(int) error { return l.one(r, payload) }); err != nil {
 			if foci.KindOf(err) == foci.BelowWatermark {
 				err = &foci.Error{Kind: foci.BelowWatermark, Where: r.Name.String(), Msg: "the cluster has reclaimed space since the restore began", Err: err, Fix: "found a new cluster and restore again"}
 			}
@@ -74,7 +74,7 @@ func (l *loader) wait() error {
 // one sends a record to all groups of its bucket and waits for a quorum. The record keeps its
 // original version, so storing it twice is harmless.
 func (l *loader) one(r *record.Record, payload *peer.Payload) error {
-	cfg, err := l.peer.Config(r.Name.Bucket, r.ID, foci.Quorum, l.peer.Now()+answerWithin)
+	cfg, err := l.peer.Config(r.Name.Bucket, r.ID, foci.Quorum, l.peer.Now()+requestTimeout)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (c *cluster) extendOnProgress(cfg *quorum.Config, length uint32) peer.Progr
 	if !c.extends || length <= operation.LongPayload {
 		return peer.ProgressTimeout{}
 	}
-	t := peer.ProgressTimeout{Length: answerWithin, Ends: cfg.Deadline, Need: cfg.Level.Need(len(cfg.Plan.Groups))}
+	t := peer.ProgressTimeout{Length: requestTimeout, Ends: cfg.Deadline, Need: cfg.Level.Need(len(cfg.Plan.Groups))}
 	cfg.Deadline = noDeadline
 	return t
 }

@@ -229,7 +229,7 @@ func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.
 	for at := 0; at < len(o.entries); {
 		e := &o.entries[at]
 		var got []record.Record
-		err := s.again(ctx, func() string { return o.name.String() }, func(attempt int) (err error) {
+		err := s.retry(ctx, func() string { return o.name.String() }, func(attempt int) (err error) {
 			got, err = s.inRow(ctx, id, o, at, attempt)
 			return err
 		})

@@ -34,7 +34,7 @@ func TestOnlyTheDefaultPatienceIsExtended(t *testing.T) {
 		cfg := quorum.Config{Plan: quorum.Plan{Groups: []foci.Group{1, 2, 3}}, Level: foci.Quorum, Deadline: time.Minute}
 		want, deadline := peer.ProgressTimeout{}, time.Minute
 		if tc.extended {
-			want, deadline = peer.ProgressTimeout{Length: answerWithin, Ends: time.Minute, Need: 2}, noDeadline
+			want, deadline = peer.ProgressTimeout{Length: requestTimeout, Ends: time.Minute, Need: 2}, noDeadline
 		}
 		if got := of(cl, &o).extendOnProgress(&cfg, tc.length); got != want || cfg.Deadline != deadline {
 			t.Errorf("%s: timeout %+v and deadline %v, want %+v and %v", what, got, cfg.Deadline, want, deadline)

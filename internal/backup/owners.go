@@ -26,13 +26,13 @@ type reader struct {
 }
 
 func (c *cluster) reader(turn int) *reader {
-	return &reader{cluster: c, turn: turn, failed: map[foci.Group]int{}, within: firstWithin}
+	return &reader{cluster: c, turn: turn, failed: map[foci.Group]int{}, within: firstTimeout}
 }
 
 // read is like [cluster.retry] but doubles the request timeout with each attempt.
 func (r *reader) read(ctx context.Context, what func() string, f func() error) error {
-	return r.again(ctx, what, func(attempt int) error {
-		r.within = min(firstWithin<<min(attempt, 9), answerWithin)
+	return r.retry(ctx, what, func(attempt int) error {
+		r.within = min(firstTimeout<<min(attempt, 9), requestTimeout)
 		return f()
 	})
 }

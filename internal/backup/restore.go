@@ -49,7 +49,7 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 		}
 	}
 	if err := r.all(ctx); err != nil {
-		return Report{}, givenUp(ctx, err)
+		return Report{}, orCanceled(ctx, err)
 	}
 	if err := r.finish(ctx); err != nil {
 		return Report{}, err

@@ -49,7 +49,7 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	kept := len(b.files)
 	o.Progress.Total.Store(stored(ctx, c))
 	if err := b.all(ctx); err != nil {
-		return Report{}, givenUp(ctx, err)
+		return Report{}, orCanceled(ctx, err)
 	}
 	l := b.peer.Layout()
 	m := archive.Manifest{Backup: b.id, Cluster: l.Cluster, Epoch: l.Epoch, Began: b.began.UTC(), Ended: time.Now().UTC(), Files: b.files}
@@ -94,7 +94,7 @@ func (b *saving) resume(ctx context.Context) error {
 		h, f, err := archive.Verify(b.fs, b.dir, name, func(int64) error { return context.Cause(ctx) })
 		switch {
 		case ctx.Err() != nil:
-			return givenUp(ctx, ctx.Err())
+			return orCanceled(ctx, ctx.Err())
 		case foci.KindOf(err) == foci.Corrupt && err != nil: // its range is read again
 			if err := b.fs.Remove(b.fs.PathJoin(b.dir, name)); err != nil {
 				return err

@@ -49,7 +49,7 @@ func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wa
 	}
 	_ = eg.Wait() // the goroutines return no errors
 	if ctx.Err() != nil {
-		return givenUp(ctx, ctx.Err())
+		return orCanceled(ctx, ctx.Err())
 	}
 	return errors.Join(bad...)
 }

@@ -80,28 +80,28 @@ func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 
 // throttledFS limits the write rate of Pebble's compactions. An fsync of the log waits for
 // earlier writes to the disk, which could otherwise be tens of MiB. Use it as a pointer.
-type calm struct {
+type throttledFS struct {
 	vfs.FS
 	rest func()
 }
 
 // Create implements [vfs.FS].
-func (c calm) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+func (c throttledFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := c.FS.Create(name, category)
 	if err == nil && category == "pebble-compaction" {
-		f = &calmFile{File: f, rest: c.rest}
+		f = &throttledFile{File: f, rest: c.rest}
 	}
 	return f, err
 }
 
-type calmFile struct {
+type throttledFile struct {
 	vfs.File
 	rest    func()
 	written int // since the last rest
 }
 
 // Write implements [vfs.File].
-func (f *calmFile) Write(p []byte) (int, error) {
+func (f *throttledFile) Write(p []byte) (int, error) {
 	if f.written += len(p); f.written >= writtenAtOnce {
 		f.written = 0
 		f.rest()

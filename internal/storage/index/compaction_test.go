@@ -70,7 +70,7 @@ func TestDeniedCompactionGetsItsTurn(t *testing.T) {
 // TestCompactionsRest while they write, and nothing else does.
 func TestCompactionsRest(t *testing.T) {
 	rests := 0
-	fs := &calm{vfs.NewMem(), func() { rests++ }}
+	fs := &throttledFS{vfs.NewMem(), func() { rests++ }}
 	for category, want := range map[vfs.DiskWriteCategory]int{"pebble-compaction": 4, vfs.WriteCategoryUnspecified: 0} {
 		f, err := fs.Create("table", category)
 		if err != nil {

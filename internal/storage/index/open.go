@@ -181,7 +181,7 @@ func (x *Index) belongsTo(backend foci.BackendID) error {
 
 func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 	opts := &pebble.Options{
-		FS: &calm{unlocked{fs}, x.rest}, FormatMajorVersion: format, DisableWAL: true, ReadOnly: o.ReadOnly,
+		FS: &throttledFS{unlocked{fs}, x.rest}, FormatMajorVersion: format, DisableWAL: true, ReadOnly: o.ReadOnly,
 		MaxOpenFiles: 256,
 		MemTableSize: 256 << 10, // nothing is written to it: rows come as whole tables
 		// Ids are random, so each compaction rewrites the whole level below. Merge many tables
@@ -200,7 +200,7 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 		},
 	}
 	for i := range opts.Levels {
-		opts.Levels[i].FilterPolicy = soughtKeys{bloom.FilterPolicy(10)}
+		opts.Levels[i].FilterPolicy = pointKeyFilter{bloom.FilterPolicy(10)}
 		opts.Levels[i].IndexBlockSize = 256 << 10 // one level: one search less
 	}
 	return opts
@@ -208,25 +208,25 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 
 // pointKeyFilter is a filter policy that leaves out name rows, which are only scanned and never
 // looked up individually.
-type soughtKeys struct{ pebble.FilterPolicy }
+type pointKeyFilter struct{ pebble.FilterPolicy }
 
 // Name implements [pebble.FilterPolicy].
-func (soughtKeys) Name() string { return "foci.sought" }
+func (pointKeyFilter) Name() string { return "foci.sought" }
 
 // MayContain implements [pebble.FilterPolicy].
-func (p soughtKeys) MayContain(kind pebble.FilterType, filter, key []byte) bool {
+func (p pointKeyFilter) MayContain(kind pebble.FilterType, filter, key []byte) bool {
 	return key[0] == rowName || p.FilterPolicy.MayContain(kind, filter, key)
 }
 
 // NewWriter implements [pebble.FilterPolicy].
-func (p soughtKeys) NewWriter(kind pebble.FilterType) pebble.FilterWriter {
-	return soughtKeysWriter{p.FilterPolicy.NewWriter(kind)}
+func (p pointKeyFilter) NewWriter(kind pebble.FilterType) pebble.FilterWriter {
+	return pointKeyFilterWriter{p.FilterPolicy.NewWriter(kind)}
 }
 
-type soughtKeysWriter struct{ pebble.FilterWriter }
+type pointKeyFilterWriter struct{ pebble.FilterWriter }
 
 // AddKey implements [pebble.FilterWriter].
-func (w soughtKeysWriter) AddKey(key []byte) {
+func (w pointKeyFilterWriter) AddKey(key []byte) {
 	if key[0] != rowName {
 		w.FilterWriter.AddKey(key)
 	}
