@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Any fetches an immutable record (promise P0) from one group. It asks the next group
-// when one fails, lacks the record or is late. The record is missing only when every
-// group lacks it.
+// Any fetches an immutable record from a single group. No quorum is needed, because all copies
+// of such a record are equal. Any moves on to the next group when a group fails, lacks the
+// record or is slow. It reports the record as missing only if every group lacks it.
 type Any struct {
 	op
 	fetch  wire.Fetch
@@ -18,15 +18,15 @@ type Any struct {
 	open   int
 	lack   int
 	hedge  time.Duration
-	spared int // how often the hedge was put off since a group was asked last
+	spared int // times the hedge was postponed since the last request
 	answer Answer
 }
 
-// mostSpared is for how many hedging delays the next group is not asked while an answer
-// is arriving. It bounds the delay by a group that sends a byte now and then.
+// mostSpared limits how many hedging delays are skipped while a response is arriving. It bounds
+// the delay caused by a group that only trickles bytes.
 const mostSpared = 8
 
-// NewAny makes the machine. The plan's groups are asked in their order.
+// NewAny returns a machine that tries the plan's groups in order.
 func NewAny(cfg Config, f wire.Fetch) *Any { return &Any{op: op{cfg: cfg}, fetch: f} }
 
 // Start begins.
@@ -72,9 +72,9 @@ func (y *Any) Answer(now time.Duration, leg Leg, a Answer) Out {
 	return y.give()
 }
 
-// Arriving reports that a part of an answer has arrived since the last event. Its group
-// is not late: a second copy from the next group would slow down both. The shell calls
-// it before Wake.
+// Arriving reports that part of a response has arrived since the last event. Hedging is then
+// postponed, because a second copy from the next group would slow both down. The shell calls
+// Arriving before Wake.
 func (y *Any) Arriving(now time.Duration) {
 	if now >= y.hedge && y.spared < mostSpared && !mutant.On(mutant.ArrivingIsLate) {
 		y.spared++

@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Await waits until a replica has a newer transaction of an object than a version. It asks so
-// many groups that every quorum has one of them, and another one for each that fails. So no
-// acknowledged change is missed while enough groups answer.
+// Await waits until a replica has a transaction of an object that is newer than a given
+// version. It queries enough groups to intersect every quorum, and replaces each group that
+// fails. It therefore misses no acknowledged change while enough groups respond.
 type Await struct {
 	op
 	id    foci.ID
@@ -88,7 +88,7 @@ func (w *Await) Replan(now time.Duration, p Plan) Out {
 	return w.give()
 }
 
-// Result is the newer version, once Done; zero: there was none in time.
+// Result returns the newer version once the machine is done, or zero if none appeared in time.
 func (w *Await) Result() (foci.Version, error) { return w.news, w.err }
 
 func (w *Await) give() Out {

@@ -8,16 +8,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// bring is the write-back (read repair) of a read whose caller may not write: a voter
-// is asked to send another one what that one lacks, and then both vote again. So such
-// a read is as linearizable as any other.
+// bring is read repair performed by a replica, for a caller that cannot write back itself. The
+// caller asks one replica to send the missing records to another, and then repeats the version
+// query. Such a read is as linearizable as any other.
 type bring struct {
 	missed foci.Group
 	outbid bool
 }
 
-// startBring replaces the write-back by the caller, which a voter has refused: the caller may
-// not write, or it takes a compare-and-set to confirm what was found, which a replica does.
+// startBring delegates read repair to a replica after the caller's own write-back was refused.
+// Either the caller lacks the right to write, or the content must be confirmed by a
+// compare-and-set, which the replica runs.
 func (r *Read) startBring(now time.Duration, holder, missed foci.Group, why foci.Kind) {
 	r.begin()
 	r.reconcile, r.bring = nil, &bring{missed, why == foci.Outbid}
@@ -30,7 +31,7 @@ func (r *Read) answerBring(now time.Duration, g foci.Group, a *Answer) {
 	m, ok := a.Msg.(*wire.HintReply)
 	switch {
 	case isDenied(a.Err):
-		r.finish(a.Err) // it may not even read
+		r.finish(a.Err) // the caller lacks the right to read, too
 	case a.Err != nil:
 		r.fail(g, a, a.Err)
 		r.restart(now, []foci.Group{r.bring.missed, g})
@@ -39,7 +40,7 @@ func (r *Read) answerBring(now time.Duration, g foci.Group, a *Answer) {
 		r.restart(now, []foci.Group{g})
 	case mutant.On(mutant.BroughtUnasked):
 		r.resolve()
-	case r.bring.outbid: // the others may agree by now, and this one may still refuse all that is as old
+	case r.bring.outbid: // the others may agree by now, while this group may still refuse records this old
 		r.restart(now, []foci.Group{r.bring.missed})
 	default:
 		r.restart(now, nil)

@@ -9,31 +9,32 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// awaited is the state of a read that has its quorum of votes and waits for the content, which
-// the group asked first sends with its vote.
+// awaited is the state of a read that has its quorum and is waiting for the content, which the
+// first group sends along with its version response.
 type awaited struct {
 	waits  bool
 	until  time.Duration // when the content is fetched from a holder instead
-	spared int           // how often that was put off
+	spared int           // times the timeout was extended
 }
 
 const (
-	// defLeastAwaited is the default of [Config.LeastAwaited]: less is soon fetched.
+	// defLeastAwaited is the default of [Config.LeastAwaited]. Smaller content is quick to
+	// fetch.
 	defLeastAwaited = 16 << 10
 
-	// Content of which nothing arrives is waited for as long as this many hedging delays, within
-	// bounds: to fetch it from a busy group twice makes that slower.
+	// If no content arrives, a read waits for patientHedges hedging delays, within the two
+	// bounds below. It waits this long because fetching twice slows a busy group further.
 	patientHedges        = 10
 	leastContentPatience = 100 * time.Millisecond
 	mostContentPatience  = 500 * time.Millisecond
 
-	// mostSparedContent is how often the wait begins anew because more has arrived. It bounds the
-	// delay by a group that sends a byte now and then.
+	// mostSparedContent limits how often arriving bytes restart the wait. It bounds the delay
+	// caused by a group that only trickles bytes.
 	mostSparedContent = 32
 )
 
-// expects reports whether the votes say that the group asked first, which has not answered,
-// sends the content along.
+// expects reports whether the responses so far imply that the first group, which has not
+// responded yet, will send the content inline.
 func (r *Read) expects() bool {
 	q, v := &r.query, &r.query.votes[0].reply.Vote
 	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.order[0]) && !mutant.On(mutant.ArrivingIsLate)
@@ -57,8 +58,8 @@ func (r *Read) contentPatience() time.Duration {
 	return min(max(patientHedges*r.cfg.Hedge, leastContentPatience), mostContentPatience)
 }
 
-// answerContent ends the wait with the answer of the group that was asked first. Its vote does
-// not count any more: a quorum has agreed without it.
+// answerContent ends the wait when the first group responds. That group's replica state does
+// not affect the result, because a quorum has already agreed.
 func (r *Read) answerContent(g foci.Group, a *Answer) {
 	if g != r.query.order[0] {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Gather fetches whole records of an object, each from a group that holds it.
+// Gather fetches complete records of an object, each from a group that holds it.
 type Gather struct {
 	Stages
 	cfg     Config
@@ -37,8 +37,8 @@ func (g *Gather) Replan(now time.Duration, p Plan) Out {
 	return g.Stages.Replan(now, p)
 }
 
-// Result is the records, once Done; with an error, those before the one that failed. It
-// fails with NotFound if no group has that one any more.
+// Result returns the records once the machine is done. On an error it returns the records
+// before the one that failed. The error is NotFound if no group has that record any more.
 func (g *Gather) Result() ([]record.Record, error) { return g.recs, g.err }
 
 // fetch fetches the next parts, as many as one answer has.
@@ -70,9 +70,9 @@ func (g *Gather) fetch(now time.Duration) Out {
 	})
 }
 
-// take takes the parts that an answer begins with. A group that lacks the next one, as it
-// may of history, answers with those after it: then each is fetched by itself, which such
-// a group leaves to the others.
+// take consumes the wanted records at the start of a response. A group may lack an old record
+// and respond with later ones instead. Gather then switches to fetching one record at a time,
+// so that a group without the record is passed over.
 func (g *Gather) take(m *wire.FetchReply, body []byte) error {
 	had := len(g.recs)
 	for i := range m.Entries {

@@ -5,18 +5,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// hints asks replicas that have a record to keep a hint for each group that missed it
-// (hinted handoff). A hint is not a vote, and the caller does not wait for it.
+// hints asks replicas that hold a record to store a hint for each group that missed it (hinted
+// handoff). A hint does not count toward the quorum, and the caller does not wait for it.
 type hints struct {
 	asked map[Leg]*hinting
-	lost  int // groups that no replica keeps a hint for
+	lost  int // number of groups for which no replica stored a hint
 }
 
 // hinting is the search for a replica that keeps the hint for one group.
 type hinting struct {
 	missed foci.Group
 	rec    foci.Version // the record
-	left   []foci.Group // that have it and were not asked yet
+	left   []foci.Group // holders of the record that have not been tried
 }
 
 // ask asks the first of the holders of the record of version v.

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// asked is one leg of an operation: the group that it asked, and in which phase.
+// asked records one replica request of an operation: its group and its phase.
 type asked struct {
 	group foci.Group
 	phase int
@@ -19,22 +19,22 @@ type asked struct {
 	node  foci.NodeID // that ended it
 }
 
-// op is what all operations share: their legs, their deadline and their end.
+// op is the state common to all operations: their requests, deadline and result.
 type op struct {
 	cfg      Config
 	legs     []asked
 	fewLegs  [usualLegs]asked // memory of legs, while they are few
 	fewAsks  [usualGroups]Ask // memory of out.Asks
-	phase    int              // legs of earlier phases are not heard any more
+	phase    int              // responses from earlier phases are ignored
 	awaiting foci.Epoch
 	done     bool
 	err      error
-	failed   []foci.Replica // what single legs ended with, in this phase
+	failed   []foci.Replica // the failed requests of this phase
 	out      Out
 }
 
-// Operations have memory of their own for as many groups, and for the legs of a write to
-// them: two votes and three records. More take further allocations.
+// An operation has inline storage for this many groups, and for the requests of a write to
+// them: two version queries and three stores. Larger operations allocate.
 const (
 	usualGroups = 3
 	usualLegs   = 5
@@ -54,8 +54,8 @@ func (o *op) ask(g foci.Group, m codec.Message) Leg {
 	return leg
 }
 
-// observe ends a leg and reports its group, and whether the present phase waits for it.
-// A second answer, or one to an unknown leg, is ignored.
+// observe marks a request as finished. It returns the request's group, and whether the request
+// belongs to the current phase. Duplicate and unknown responses are ignored.
 func (o *op) observe(leg Leg, a *Answer) (foci.Group, bool) {
 	if int(leg) >= len(o.legs) || o.legs[leg].ended {
 		return 0, false
@@ -82,8 +82,9 @@ func (o *op) begin() {
 	o.failed = nil
 }
 
-// stale handles a replica with another layout. It reports whether the operation now
-// rests until it has a newer layout; a replica with an older one just cannot vote.
+// stale handles a StaleLayout error. If the replica's layout is newer, stale suspends the
+// operation until Replan and returns true. A replica with an older layout simply does not count
+// toward the quorum.
 func (o *op) stale(a *Answer) bool {
 	if o.done || foci.KindOf(a.Err) != foci.StaleLayout || a.Epoch <= o.cfg.Plan.Epoch {
 		return false
@@ -145,8 +146,8 @@ func (o *op) fail(g foci.Group, a *Answer, err error) {
 	o.failed = append(o.failed, foci.Replica{Group: g, Node: a.Node, Err: err})
 }
 
-// why makes the error of the operation, with the outcome at each replica. If a replica
-// refused with Denied, that is the error: the others would refuse too.
+// why builds the operation's error, with the outcome at each replica. If the quorum failed and
+// a replica returned Denied, why returns that error, because the others would deny too.
 func (o *op) why(k foci.Kind, msg, fix string) error {
 	if at := slices.IndexFunc(o.failed, func(r foci.Replica) bool { return isDenied(r.Err) }); at >= 0 && k == foci.NoQuorum {
 		return o.failed[at].Err

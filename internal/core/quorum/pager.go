@@ -6,14 +6,14 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Pager surveys a log of several pages as one: all pages are of the groups of the first
-// one, and at last the first page is read again. If the object was destroyed in one of
-// these groups meanwhile its log begins with another transaction now, or with none.
-// Otherwise a page with what is void and none with the void might have been read.
+// Pager reads a log of several pages consistently. It reads every page from the groups that
+// served the first page, and finally reads the first page again. If the object was destroyed in
+// one of those groups meanwhile, that group's log starts differently or is empty. Without this
+// check, a reader could see a voided version but miss its void record.
 type Pager struct {
 	from    foci.Version
 	firsts  []first // of the first page; nil: not yet read
-	reading bool    // the first page again
+	reading bool    // the first page is being read again
 }
 
 // Next makes the machine of the next page. cfg is as for a survey of one page.

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Prepare is the first phase of a compare-and-set: it collects a quorum of promises of one
-// ballot. The nearest groups are asked first, one more whenever one is late or fails.
+// Prepare is the first phase of a compare-and-set: it collects a quorum of promises for one
+// ballot. It contacts the nearest groups first, and one more whenever a group is slow or fails.
 type Prepare struct {
 	op
 	msg      wire.Prepare
@@ -22,10 +22,10 @@ type Prepare struct {
 	hedge    time.Duration // when one more group is asked
 	promises []Promise
 	outbid   foci.Version
-	patience time.Duration // until when the others are waited for once one has refused
+	patience time.Duration // after a refusal, when to stop waiting for the other groups
 }
 
-// refusedPatience is the least time for which others are waited for when a group has refused.
+// refusedPatience is the minimum time to wait for the other groups after a refusal.
 const refusedPatience = 10 * time.Millisecond
 
 // Promise is the promise of one group.
@@ -129,8 +129,8 @@ func (p *Prepare) Replan(now time.Duration, plan Plan) Out {
 	return p.give()
 }
 
-// Result is the promises of a quorum, once Done. If there is none because of something newer
-// that replicas have promised or hold, that is outbid.
+// Result returns the promises of a quorum once the machine is done. If there is no quorum
+// because replicas have promised or stored a newer version, that version is returned as outbid.
 func (p *Prepare) Result() (all []Promise, outbid foci.Version, err error) {
 	if len(p.promises) < p.cfg.needs() {
 		return nil, p.outbid, p.err
@@ -138,7 +138,8 @@ func (p *Prepare) Result() (all []Promise, outbid foci.Version, err error) {
 	return p.promises, foci.Version{}, p.err
 }
 
-// Refused is the newest ballot for which a group refused to promise, though others did; zero: none.
+// Refused returns the newest ballot that made a group refuse, even if a quorum promised. It
+// returns zero if no group refused.
 func (p *Prepare) Refused() foci.Version { return p.outbid }
 
 func (p *Prepare) give() Out {
@@ -153,18 +154,22 @@ func (p *Prepare) give() Out {
 	return p.take()
 }
 
-// NewFollow makes the machine that stores a ballot for which no [Prepare] was sent, as [Write.Promises] of
-// the caller's last one stand for its answer. Something newer may have come since: then it waits a moment
-// for all groups, since a ballot that none of them took has certainly not taken effect.
+// NewFollow returns a machine that stores a ballot without a [Prepare] phase. The
+// [Write.Promises] of the caller's previous ballot stand in for that phase. If a newer version
+// has arrived since, the machine waits briefly for all groups, because a ballot that every
+// group refused has certainly not taken effect.
 func NewFollow(cfg Config, rec record.Record) *Write {
 	w := NewRepeat(cfg, rec)
 	w.follows = true
 	return w
 }
 
-// Promises is what a quorum would answer to a Prepare of the next version after that of a ballot that was
-// stored; nil: it was not. Nothing is between the two versions, and a replica that has a ballot takes nothing
-// older. So it has promised the next one by that, and below it has nothing but this record.
+// Promises returns what a quorum would respond to a Prepare for the version immediately after
+// this ballot, or nil if the ballot was not stored.
+//
+// No version lies between the two, and a replica that holds a ballot accepts nothing older. By
+// storing this record the replica has therefore promised the next version, and this record is
+// its entire content below that version.
 func (w *Write) Promises() []Promise {
 	e := w.rec.Entry
 	if !w.done || w.err != nil {
@@ -180,7 +185,8 @@ func (w *Write) Promises() []Promise {
 	return all
 }
 
-// Untaken reports, once Done with an error, that all groups have said that they did not take the record.
+// Untaken reports whether the write failed and every group confirmed that it did not store the
+// record.
 func (w *Write) Untaken() bool {
 	return w.err != nil && w.sent == 1 && w.store.refused == len(w.cfg.Plan.Groups)
 }

@@ -1,15 +1,27 @@
-// Package quorum is the machine of one operation of a caller: it asks the groups of an
-// object's bucket, counts their votes and decides when the caller is answered. It
-// follows Attiya, Bar-Noy and Dolev ("Sharing memory robustly in message-passing
-// systems", 1995) in the form for many writers: a write asks a quorum for the newest
-// version (version query) and then stores above it; a read asks a quorum and, when
-// votes differ, writes missing records back to that quorum (read repair) before it
-// answers.
+// Package quorum implements the client side of replicated reads and writes. Each [Machine] runs
+// one operation: it sends requests to the groups of the object's bucket, counts the responses,
+// and decides when the caller gets its result.
 //
-// A machine takes events ([Write.Answer], …) and returns effects in an [Out]. It is
-// pure: no clock, socket, goroutine or lock. The transaction machine decides which
-// backend of a group is asked, by which path and how often: here a leg is one request
-// to one group and ends with one answer.
+// The protocol is the multi-writer form of Attiya, Bar-Noy and Dolev ("Sharing memory robustly
+// in message-passing systems", 1995). A write asks a quorum for the newest version (the version
+// query), and then stores the record under a higher version. A read queries a quorum. If the
+// replica states ([record.Vote]) differ, it writes the missing records back to that quorum
+// (read repair) before it returns.
+//
+// The caller (the shell) does the following, in order:
+//
+//  1. Create a machine, for example with [NewWrite] or [NewRead], and call Start.
+//  2. Send each [Ask] in the returned [Out]. The slice is valid only until the next call.
+//  3. Call Answer exactly once for each request, with its response or error. Validate the
+//     response to a fetch with [Verify] first.
+//  4. Call Wake at the time in Out.Wake. If Out.Layout is set, get that layout and call Replan.
+//     Handle the Out of every call as in step 2.
+//  5. When Out.Done is set, read the machine's Result.
+//  6. Keep delivering responses, and keep the payload unchanged, until Idle reports true.
+//
+// In this package a replica request ([Leg]) goes to one group and ends with one response.
+// Package txn chooses the backend and the path, and resends. This package does no I/O and has
+// no goroutines, locks or clock.
 package quorum
 
 import (
@@ -22,25 +34,24 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Leg names one request of an operation.
+// Leg identifies one replica request of an operation.
 type Leg uint32
 
-// Ask is one request to send. Its answer has the same leg.
+// Ask is a request to send. The caller passes the same Leg to Answer.
 type Ask struct {
 	Leg   Leg
 	Group foci.Group
 	Msg   codec.Message // *wire.Query, *wire.Store or *wire.Fetch; a Store's payload is in its record
 }
 
-// Answer is how a leg ended: with a message and the body that came with it, or
-// with an error.
+// Answer is the result of a replica request: a message with its body, or an error.
 type Answer struct {
 	Msg   codec.Message // *wire.QueryReply, *wire.StoreReply or *wire.FetchReply
 	Body  []byte
 	Err   error
-	Node  foci.NodeID // that answered, or was asked last; zero: none
+	Node  foci.NodeID // the node that responded or was tried last; zero if none
 	Epoch foci.Epoch  // the replica's, with an error of kind StaleLayout
-	Stray bool        // an earlier sending of the question was never answered, and may still arrive
+	Stray bool        // an earlier attempt got no response and may still reach the replica
 }
 
 // Machine is an operation: a [Write], [Read], [Any], [Stamp], [Presence] or [Single].
@@ -61,7 +72,7 @@ type Plan struct {
 	Groups []foci.Group // of the bucket, nearest first
 }
 
-// Ask has an operation ask some groups before the others.
+// Ask moves the given groups to the front of the plan.
 func (p *Plan) Ask(first []foci.Group) {
 	slices.SortStableFunc(p.Groups, func(a, b foci.Group) int {
 		switch one, other := slices.Contains(first, a), slices.Contains(first, b); {
@@ -77,22 +88,22 @@ func (p *Plan) Ask(first []foci.Group) {
 // Config configures an operation.
 type Config struct {
 	Plan     Plan
-	Level    foci.Level    // of votes and acknowledgements that are waited for
+	Level    foci.Level    // how many responses and acknowledgements are required
 	Hedge    time.Duration // how long a group is waited for before one more is asked; 0 asks all at once
 	Deadline time.Duration // on the clock of the events; the operation ends then at the latest
-	Restarts int           // of a read whose write-back fails; 0 = 64, far above what faults cause
+	Restarts int           // limit on a read's restarts after a failed write-back; 0 = 64
 	Clock    func() int64  // the caller's wall clock, nanoseconds since 1970
 	Nonce    func() uint64 // fresh randomness for versions, never 0
 	Owners   int           // groups of the bucket, if the plan has fewer; 0: it has all
 
-	// LeastAwaited is the least content, in bytes, for which a read waits when it has its votes
-	// and the group that sends the content is late. 0 = 16 KiB.
+	// LeastAwaited is the smallest content, in bytes, that a read keeps waiting for when it
+	// has its quorum but the group sending the content is slow. 0 = 16 KiB.
 	LeastAwaited uint64
 
 	Name func(foci.NodeID) string // of a node in the layout, for errors; may be nil
 }
 
-// Out is what to do after an event.
+// Out holds the actions that the caller must take after an event.
 type Out struct {
 	Asks []Ask
 	// Layout, when not 0, asks for a layout of at least this epoch; the
@@ -104,7 +115,7 @@ type Out struct {
 	Wake time.Duration
 }
 
-// Holders is how many owners have a record if every quorum of owners has one of them.
+// Holders returns how many owners must hold a record for every quorum to include one of them.
 func (c *Config) Holders() int {
 	n := max(c.Owners, len(c.Plan.Groups))
 	if mutant.On(mutant.HeldByFewer) {
@@ -113,8 +124,9 @@ func (c *Config) Holders() int {
 	return n - n/2
 }
 
-// heldBy is how many owners must have a record before a replica takes it whatever it has
-// promised. With fencing tokens a quorum must: then no newer put without them has one.
+// heldBy returns how many owners must hold a record before a replica accepts it regardless of
+// its promises. A record with fencing tokens needs a full quorum, so that no newer put without
+// tokens can also have one.
 func (c *Config) heldBy(op record.Op) int {
 	if op.IsFenced() {
 		return max(c.Owners, len(c.Plan.Groups))/2 + 1

@@ -11,11 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Read resolves the current state of an object (promise P1): a quorum votes, and when
-// the votes differ, each voter is sent the records that it lacks of the current content
-// (read repair) before the caller is answered. So no later read can see less than this
-// one. The content itself, unless it is small, is fetched afterwards from one of the
-// Holders.
+// Read resolves the current state of an object. It queries a quorum. If the replica states
+// differ, it sends each of those replicas the records of the current content that it lacks
+// (read repair) before it returns. A later read therefore never sees less than this one. Unless
+// the content is small, the caller fetches it afterwards from one of Found.Holders.
 type Read struct {
 	op
 	query      versionQuery
@@ -23,18 +22,18 @@ type Read struct {
 	from       foci.Version // where the logs are compared from, if whole
 	reconcile  *reconcile
 	bring      *bring        // instead of reconcile, when this caller may not write
-	patience   time.Duration // when a write-back without progress goes on without the silent voters
+	patience   time.Duration // when a stalled write-back restarts without the silent replicas
 	content    awaited
 	restarts   int
-	watermarks map[foci.Group]record.Watermark // as told by votes before the present query
+	watermarks map[foci.Group]record.Watermark // watermarks reported before the current version query
 	found      Found
 	effort     Effort
 	room       room
 	holders    [usualGroups]foci.Group // memory of found.Holders
 }
 
-// The timeout of a write-back is longer than that of a vote, because bodies are sent and
-// fsynced. Each restart of a read doubles it, so that slow voters succeed in the end.
+// A write-back has a longer timeout than a version query, because it transfers and syncs
+// bodies. Each restart of a read doubles the timeout, so that slow replicas eventually succeed.
 const (
 	patienceHedges = 16 // times the hedge
 	leastPatience  = 500 * time.Millisecond
@@ -43,9 +42,9 @@ const (
 
 // Found is the result of a read.
 type Found struct {
-	Vote    record.Vote  // of the union of the voters' logs
+	Vote    record.Vote  // state of the union of the quorum's logs
 	Holders []foci.Group // groups that certainly hold all of it, nearest first
-	Past    bool         // of an earlier version: the vote does not count voids
+	Past    bool         // the result is for an earlier version, and Vote excludes voids
 	Inline  bool         // Entry, Meta and Payload are the whole content
 	Stat    bool         // Entry and Meta are those of the base
 	Entry   record.Entry
@@ -74,7 +73,7 @@ func NewRead(cfg Config, id foci.ID, inline uint32) *Read {
 // NewStat is NewRead for the metadata, which comes with the answer when that costs no
 // further round trip.
 func NewStat(cfg Config, id foci.ID) *Read {
-	// A replica that knows no purposes takes it for a reader's question.
+	// An older replica that ignores the purpose field treats this as a read.
 	return newRead(cfg, versionQuery{id: id, inline: 1, intent: wire.ForStat})
 }
 
@@ -84,10 +83,10 @@ func newRead(cfg Config, q versionQuery) *Read {
 	return r
 }
 
-// NewRepair makes the machine of a read that delivers what was missed: besides the
-// current content it copies what takes a version away ([record.Op.Voids]) from the
-// history. Votes say nothing of history, so the logs are compared: from a version on, if
-// nothing older was missed. So only the error of its Result counts.
+// NewRepair returns a read that delivers missed records. Besides the current content, it copies
+// the void records ([record.Op.Voids]) from the history. Replica states do not cover history,
+// so the logs themselves are compared, starting at from. Only the error of its Result is
+// meaningful.
 func NewRepair(cfg Config, id foci.ID, from foci.Version) *Read {
 	r := NewRead(cfg, id, 0)
 	r.whole, r.from = !mutant.On(mutant.VoidsUndelivered), from
@@ -131,7 +130,7 @@ func (r *Read) Wake(now time.Duration) Out {
 	return r.give()
 }
 
-// querying reports whether votes are collected; else something is written back.
+// querying reports whether the read is in its version query rather than a write-back.
 func (r *Read) querying() bool { return r.bring == nil && r.reconcile == nil }
 
 // Replan takes a newer layout and starts the read again.
@@ -144,15 +143,15 @@ func (r *Read) Replan(now time.Duration, p Plan) Out {
 	return r.give()
 }
 
-// Result is the state of the object, once Done. An object that does not exist is no
-// error: its Vote says so.
+// Result returns the object's state once the machine is done. A missing object is not an error:
+// check Found.Vote.
 func (r *Read) Result() (Found, error) { return r.found, r.err }
 
 // Effort returns the work of the read so far.
 func (r *Read) Effort() Effort { return r.effort }
 
-// Seen is the newest version that the voters knew of, destroyed ones included. A
-// transaction above it is newer than all that was complete before the read began.
+// Seen returns the newest version known to the quorum, including destroyed versions. A
+// transaction above it is newer than every write that completed before the read began.
 func (r *Read) Seen() foci.Version {
 	v := r.query.seen()
 	if v.Less(r.found.Vote.Newest) {
@@ -195,8 +194,8 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	}
 }
 
-// doubted reports whether the votes do not count, as too many of them are for what was
-// inherited: see [wire.Promises].
+// doubted reports whether the responses cannot be trusted, because too many of them describe
+// records inherited in a range transfer: see [wire.Promises].
 func (r *Read) doubted() bool {
 	var base foci.Version
 	for i := range r.query.votes {
@@ -213,9 +212,9 @@ func (r *Read) doubted() bool {
 	return sure < len(r.query.votes) && !mutant.On(mutant.InheritedCounts) && (sure < r.cfg.Holders() || !r.agreed())
 }
 
-// outbid is how a repair ends whose records a replica refuses for a promise. The content must
-// then be confirmed by a compare-and-set: see package paxos. A read has a replica do that, as
-// one does whose caller may not write.
+// outbid returns the error for a repair whose records a replica refused because of a promise.
+// The content must then be confirmed by a compare-and-set: see package paxos. A read delegates
+// that to a replica, like a read whose caller may not write.
 func outbid() error {
 	return foci.Errorf(foci.Outbid, "a compare-and-set has begun, and the groups do not agree on what was before it")
 }
@@ -236,7 +235,8 @@ func (r *Read) agreed() bool {
 	return true
 }
 
-// resolve answers from equal votes or, if they are taken for equal, from the newest.
+// resolve finishes the read with the replica state that has the newest base. Normally all the
+// states are equal.
 func (r *Read) resolve() {
 	best := 0
 	r.found.Holders = r.holders[:0]
@@ -278,7 +278,7 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, leg Leg, a *Answ
 	case err != nil:
 		r.restart(now, []foci.Group{g})
 	case done && r.whole && r.reconcile.lagging && r.from.Less(r.reconcile.base):
-		r.restart(now, nil) // now that all have the base, for the voids below it
+		r.restart(now, nil) // every replica has the base now; repeat to copy the voids below it
 	case done:
 		r.found.Vote = r.reconcile.union
 		r.found.Holders = inOrder(r.reconcile.groups(), r.cfg.Plan.Groups)
@@ -298,9 +298,9 @@ func (r *Read) impatient() bool {
 	return r.bring != nil || len(r.reconcile.voters) < len(r.cfg.Plan.Groups)
 }
 
-// restart asks again, the groups that failed or are silent last. What was written
-// back stays; a voter whose watermark rose or that went away in between is only
-// asked again.
+// restart repeats the version query, with the groups in last tried last. Records that were
+// already written back stay. A replica whose watermark rose, or that went away meanwhile, is
+// simply queried again.
 func (r *Read) restart(now time.Duration, last []foci.Group) {
 	if r.restarts++; r.restarts > cmp.Or(r.cfg.Restarts, maxRestarts) {
 		r.finish(r.noQuorum(0))

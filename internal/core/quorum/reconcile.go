@@ -13,24 +13,24 @@ import (
 // the same time.
 const maxCopies = 4
 
-// reconcile brings the voters of a read to the union of what they hold of the
-// current content. Their logs are read side by side in version order, a page
-// at a time, so that memory is bounded however many appends there are; what a
-// voter lacks is fetched from one that has it and stored there.
+// reconcile performs read repair: it brings each replica of a read's quorum (a voter) up to the
+// union of the quorum's current content. It merges the logs in version order, a page at a time,
+// so that memory is bounded however many appends there are. Each missing record is fetched from
+// a replica that has it, and stored on those that do not.
 //
-// Comparing newest versions alone would not do: of two appends that overlap,
-// the older one may be missing below the newer.
+// Comparing only the newest versions is not enough. Of two concurrent appends, a replica may
+// have the newer and lack the older.
 type reconcile struct {
 	id      foci.ID
-	base    foci.Version // the newest one that was voted for; below it only voids are copied
-	to      foci.Version // nothing newer than the votes is looked at
+	base    foci.Version // the newest reported base; below it only voids are copied
+	to      foci.Version // the newest reported version; newer records are ignored
 	voters  []voter
 	union   record.Vote
 	pending map[Leg]errand
 	copies  int
 	effort  *Effort // of the whole read
 	lagging bool    // a voter did not have the base
-	least   uint32  // so many transactions a voter counts from the base up
+	least   uint32  // the highest transaction count reported for the base
 }
 
 // voter is one group's log as it is read.
@@ -38,7 +38,7 @@ type voter struct {
 	group     foci.Group
 	watermark record.Watermark
 	current   bool // it voted for the newest base
-	settled   bool // the watermark was known before anybody was asked for these votes
+	settled   bool // its watermark was known before this version query was sent
 	inherited bool // see [wire.Promises]
 	page      []wire.FetchedEntry
 	more      bool         // the log goes on behind page
@@ -55,8 +55,8 @@ type transfer struct {
 	open  int   // stores under way
 }
 
-// errand is the purpose of a leg: to fetch a page of a voter's log, to fetch the content
-// of a transfer, or to store it.
+// errand is the purpose of a request: fetching a page of a log, fetching a record to copy, or
+// storing that record.
 type errand struct {
 	page     bool
 	voter    int
@@ -123,7 +123,7 @@ func (r *reconcile) groups() []foci.Group {
 func (r *reconcile) advance(o *op) (done bool, err error) {
 	for r.filled(o) && r.copies < maxCopies {
 		e, holders := r.smallest()
-		if holders == nil && r.union.Count < r.least { // then it must not be taken for an object without content
+		if holders == nil && r.union.Count < r.least { // the object must not be mistaken for an empty one
 			return false, foci.Errorf(foci.BelowWatermark, "what was voted for at %v was replaced and dropped as it was read: the votes must be read again", r.base)
 		}
 		if holders == nil {
@@ -188,17 +188,17 @@ func (r *reconcile) count(e *record.Entry) {
 	r.union.Newest = e.Version
 }
 
-// copyTo fetches a record for the voters that lack it. A tombstone is no
-// exception even at or below a voter's watermark: the watermark is of a range, so it
-// does not say that the voter ever had this one.
+// copyTo fetches a record for the replicas that lack it. This includes a tombstone at or below
+// a replica's watermark: the watermark covers a whole range, and does not prove that the
+// replica ever had this tombstone.
 //
-// But the voter may have destroyed the record, after a tombstone that reached the holder
-// only after the holder had voted. A record is destroyed only when its tombstone is at
-// every replica; so votes after the watermark is known include the tombstone, and copyTo
-// fails until then.
+// However, the replica may have destroyed the record because of a tombstone that reached the
+// holder only after the holder responded. A record is destroyed only once its tombstone is on
+// every replica. Responses requested after the watermark was known therefore include the
+// tombstone, and copyTo fails until it has such responses.
 //
-// History goes only to a voter that has the base: of what is below a tombstone that was
-// not copied after all, a restore would be content again.
+// History is copied only to a replica that has the base. Otherwise, if copying a tombstone
+// failed, a restore record below it would become content again.
 func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	t := &transfer{entry: *e, held: r.holders(holders) >= o.cfg.heldBy(e.Op)}
 	for i := range r.voters {
@@ -225,8 +225,8 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	return nil
 }
 
-// holders is how many of the voters that have a record are known as its holders to every
-// quorum.
+// holders counts the given replicas, leaving out those that inherited the record and that an
+// earlier quorum may therefore not have counted.
 func (r *reconcile) holders(of []int) (n int) {
 	for _, i := range of {
 		if !r.voters[i].inherited {
@@ -236,8 +236,8 @@ func (r *reconcile) holders(of []int) (n int) {
 	return n
 }
 
-// answer ends a leg and reports whether everything is done. After an error the groups
-// must vote again.
+// answer handles a response and reports whether the repair is complete. After an error the
+// caller must repeat the version query.
 func (r *reconcile) answer(o *op, g foci.Group, leg Leg, a *Answer) (bool, error) {
 	e, ok := r.pending[leg]
 	delete(r.pending, leg)
@@ -320,8 +320,8 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 	return nil
 }
 
-// refusal is the kind of error with which a replica has refused a write-back, and which group
-// has the record; Internal: the leg was for something else, or no error.
+// refusal returns the group that holds a record being written back, and the error kind of the
+// response. The kind is Internal if the request was not a write-back or did not fail.
 func (r *reconcile) refusal(leg Leg, a *Answer) (holder foci.Group, why foci.Kind) {
 	e, ok := r.pending[leg]
 	if !ok || !e.storing {

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// Stages is an operation that runs one machine after the other, its stages. The type that
-// contains it begins the first one in its Start.
+// Stages runs several machines in sequence as one operation. The embedding type begins the
+// first stage in its Start method.
 type Stages struct {
 	stage Machine
 	next  func(now time.Duration) Out // when the stage is done; nil: the caller is answered
@@ -18,13 +18,15 @@ type Stages struct {
 	over  bool // the caller is answered
 }
 
-// Begin starts a stage. When it is done, next is called; nil: then the operation is, too.
+// Begin starts a stage, and calls next when the stage is done. If next is nil, the operation
+// ends with the stage.
 func (s *Stages) Begin(now time.Duration, m Machine, next func(time.Duration) Out) Out {
 	s.first, s.stage, s.next = Leg(len(s.ended)), m, next
 	return s.pass(now, m.Start(now))
 }
 
-// pass takes the effects of the stage, and of those after it that they begin.
+// pass renumbers a stage's requests. If the stage is done, pass also starts the next stage and
+// combines their output.
 func (s *Stages) pass(now time.Duration, out Out) Out {
 	for i := range out.Asks {
 		out.Asks[i].Leg += s.first
@@ -44,7 +46,8 @@ func (s *Stages) pass(now time.Duration, out Out) Out {
 	return more
 }
 
-// End answers the caller. The stage may still ask something, like for hints.
+// End finishes the operation for the caller. The last stage may still send requests, such as
+// hints.
 func (s *Stages) End() Out {
 	s.over, s.wake = true, 0
 	return Out{Done: true}

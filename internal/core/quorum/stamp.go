@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Stamp makes a version for records without an order, the chunks of an upload (promise
-// P0). It asks a quorum for its clocks, by a version query: a replica refuses times ahead
-// of its clock, so the caller's clock is not enough.
+// Stamp picks a version for the chunks of an upload, which are immutable and need no order. It
+// reads a quorum's clocks with a version query. The caller's own clock is not enough, because a
+// replica refuses timestamps that are ahead of the replica's clock.
 type Stamp struct {
 	op
 	query   versionQuery

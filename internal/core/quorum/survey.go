@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Survey reads a page of an object's whole log, history included: the union of what a
-// quorum of groups holds. So it has every transaction that was acknowledged, voids
-// included; a single group may lack any. Each page may be of another quorum.
+// Survey reads one page of an object's complete log, including history, as the union of a
+// quorum's logs. A single group may lack any transaction, but the union has every acknowledged
+// one, including voids. Different pages may come from different quorums.
 type Survey struct {
 	op
 	id    foci.ID
@@ -33,7 +33,7 @@ type Surveyed struct {
 	Entries []SurveyedEntry // the oldest first
 	More    bool
 	Next    foci.Version // where the next page begins, if More
-	Since   foci.Version // transactions below may be missing, reclaimed in one group or the other
+	Since   foci.Version // older transactions may be missing, because some group reclaimed them
 	firsts  []first
 }
 
@@ -43,8 +43,8 @@ type first struct {
 	version foci.Version
 }
 
-// SurveyedEntry is a transaction and the groups that hold it. If its operation takes a
-// version away, Meta begins with which.
+// SurveyedEntry is a transaction and the groups that hold it. If the transaction voids a
+// version, Meta starts with that version.
 type SurveyedEntry struct {
 	wire.FetchedEntry
 	Holders []foci.Group
@@ -150,7 +150,8 @@ func (s *Survey) add(g foci.Group, a *Answer) error {
 	return nil
 }
 
-// merge makes the union of the pages, up to the first one's end.
+// merge builds the union of the pages. It stops at the end of the first page that has a
+// continuation.
 func (s *Survey) merge() {
 	for {
 		var first *wire.FetchedEntry

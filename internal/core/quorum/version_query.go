@@ -11,15 +11,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// vote is one group's answer to a query.
+// vote is one group's response to a version query.
 type vote struct {
 	group foci.Group
 	reply wire.QueryReply // a copy, so that the memory of the request is free
 	body  []byte
 }
 
-// whole reports whether the answer carries the object's only record, with the content
-// that the vote counts.
+// whole reports whether the response carries the object's only record, with content that
+// matches the resolved state.
 func (v *vote) whole(object *record.Vote) bool {
 	e := &v.reply.Entry
 	return v.reply.Inline && object.Count == 1 && e.Version == object.Base && e.Sum() == object.Sum &&
@@ -33,8 +33,8 @@ func (v *vote) describes(object *record.Vote) bool {
 	return v.reply.Stat && !e.Version.IsZero() && e.Version == object.Base && (object.Count > 1 || e.Sum() == object.Sum)
 }
 
-// versionQuery is a phase that collects a quorum of votes: the nearest groups are
-// asked first, one more whenever one is late or fails.
+// versionQuery is the phase that collects replica states from a quorum. It queries the nearest
+// groups first, and one more whenever a group is slow or fails.
 type versionQuery struct {
 	id     foci.ID
 	inline uint32 // content wanted from the first group asked
@@ -44,16 +44,16 @@ type versionQuery struct {
 	open   int
 	votes  []vote
 	hedge  time.Duration // when one more group is asked
-	unused []wire.Query  // memory for questions; each is used once, as an earlier one may still be sent
+	unused []wire.Query  // preallocated requests; never reused, as an earlier one may still be in flight
 }
 
-// room is memory for the first questions and votes, in one piece with the operation.
+// room is inline storage for an operation's first requests and responses.
 type room struct {
 	queries [2]wire.Query
 	votes   [2]vote
 }
 
-// in makes the phase use a room.
+// in makes the phase use r as its storage.
 func (q *versionQuery) in(r *room) { q.unused, q.votes = r.queries[:], r.votes[:0] }
 
 // start asks the first groups, in a new phase.
@@ -84,15 +84,15 @@ func (q *versionQuery) askNext(o *op) {
 	case q.asked == 0:
 		m.Inline = q.inline
 	case q.inline > 0 && !mutant.On(mutant.WriterStats):
-		m.Inline = 1 // a reader's question, for which the right to write will not do on replicas that know no purposes
+		m.Inline = 1 // makes replicas that ignore the purpose field require the right to read
 	}
 	o.ask(q.order[q.asked], m)
 	q.asked++
 	q.open++
 }
 
-// answer counts one leg of the phase. It reports whether enough have voted;
-// when that has become impossible it fails.
+// answer counts one response and reports whether the quorum is complete. It fails once a quorum
+// has become impossible.
 func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer) (enough bool, err error) {
 	q.open--
 	reply, ok := a.Msg.(*wire.QueryReply)
@@ -170,7 +170,7 @@ func (q *versionQuery) count() uint32 {
 	return n
 }
 
-// refuses reports whether a voter has a base that takes no plain change above it.
+// refuses reports whether a replica has a base that forbids an unconditional op above it.
 func (q *versionQuery) refuses(op record.Op) bool {
 	return slices.ContainsFunc(q.votes, func(v vote) bool {
 		base := v.reply.Vote.BaseOp

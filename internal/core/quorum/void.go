@@ -10,15 +10,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/version"
 )
 
-// Void takes one version of an object away. It resolves the current content as a read
-// does, with write-back; surveys the whole log; fetches what becomes current, if the
-// version is the current one; and stores one record. These are the machines of that,
-// one after the other.
+// Void removes one version of an object. It runs these stages:
 //
-// A record that takes the place of the current content gets the first version above
-// what the read has seen, and not one by the clock: a put that ends meanwhile is newer.
-// A second Void of the same version finds the record of the first one, or stores another
-// one that says the same.
+//  1. Resolve the current content with a [Read], including read repair.
+//  2. Read the complete log with [Survey].
+//  3. If the version is current, fetch the content that replaces it with [Gather].
+//  4. Store one record with a [Write].
+//
+// A record that replaces the current content gets the first version above what the read saw,
+// rather than a version from the clock, so that a concurrent put wins. A second Void of the
+// same version either finds the first one's record or stores an equivalent record.
 type Void struct {
 	Stages
 	cfg    Config
@@ -39,8 +40,8 @@ type Void struct {
 // maxVoidTries is how often the current content may change while it is surveyed.
 const maxVoidTries = 16
 
-// NewVoid makes the machine that takes the version target of an object away. The level
-// is that of the record; what is read is read from a quorum.
+// NewVoid returns a machine that removes version target of an object. cfg.Level applies to the
+// write. Reads always use a quorum.
 func NewVoid(cfg Config, n foci.Name, target foci.Version) *Void {
 	return &Void{cfg: cfg, id: foci.ObjectID(n), name: n, target: target}
 }
@@ -80,11 +81,10 @@ func (v *Void) Result() (foci.Version, error) {
 	return v.write.Result()
 }
 
-// How is how the version is taken away, as soon as that is decided.
+// How returns the plan for removing the version, once it is decided.
 func (v *Void) How() object.Voiding { return v.how }
 
-// Stored is the record that takes it away, without its version, once that is sent; nil
-// before.
+// Stored returns the record that removes the version, or nil if it has not been sent yet.
 func (v *Void) Stored() *record.Record {
 	if v.write == nil {
 		return nil
@@ -180,8 +180,7 @@ func Reclaimed(v foci.Version) error {
 	}
 }
 
-// lost is Reclaimed for a version that the caller did not name: the one that would become
-// current.
+// lost is like Reclaimed, for the version that would become current.
 func lost(v foci.Version) error {
 	return &foci.Error{
 		Kind: foci.Gone, Msg: "version " + v.String() + ", which would become current, is older than the history that is kept: its space is reclaimed",

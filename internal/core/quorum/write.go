@@ -13,22 +13,23 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Write is a put, an append or a remove: promise P1 (P1a for appends). It asks a quorum
-// for the newest version, stores the record above it in every group, and answers the
-// caller when enough groups have acknowledged. The version is chosen once and never
-// changed, so that the transaction cannot be applied twice.
+// Write performs a put, an append or a remove. It asks a quorum for the newest version, stores
+// the record under a higher version in every group, and finishes when enough groups have
+// acknowledged it. The record is thus ordered after every write that completed earlier. The
+// version is chosen once and never changes, so the transaction cannot be applied twice.
 type Write struct {
 	op
-	rec     record.Record
-	query   versionQuery
-	store   store
-	hints   hints
-	chosen  bool          // the version is
+	rec   record.Record
+	query versionQuery
+	store store
+	hints hints
+	// chosen reports whether the version has been picked.
+	chosen  bool
 	repair  bool          // see [wire.Store]
 	follows bool          // see [NewFollow]
-	seen    int64         // the newest time of phase one
-	sent    int           // store phases: more than one after a change of layout
-	outbid  time.Duration // until when the others are waited for after a refusal for a promise; 0: there was none
+	seen    int64         // the newest timestamp from the version query
+	sent    int           // number of store phases; a layout change adds one
+	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the others; else 0
 	room    room
 
 	// Memory of the first store phase.
@@ -40,22 +41,22 @@ type Write struct {
 type store struct {
 	acks     int
 	acked    []foci.Group
-	missed   []foci.Group // those that did not acknowledge, while it is open whether anybody does
-	refused  int          // groups that said that they did not keep it
-	unknown  int          // groups that did not say
+	missed   []foci.Group // groups that did not acknowledge and have no hint yet
+	refused  int          // groups that certainly did not store the record
+	unknown  int          // groups whose outcome is unknown
 	answered int
 }
 
-// NewWrite makes the machine of one transaction. rec has everything but its
-// version; its payload must stay as it is until Idle.
+// NewWrite returns the machine for one transaction. rec must be complete except for its
+// version, and its payload must not change until Idle reports true.
 func NewWrite(cfg Config, rec record.Record) *Write {
 	w := &Write{op: op{cfg: cfg}, rec: rec, query: versionQuery{id: rec.ID, intent: wire.ForWrite}}
 	w.query.in(&w.room)
 	return w
 }
 
-// NewChunk makes the machine that stores a record that no other client can name
-// (promise P0). It has its version already and needs no first phase.
+// NewChunk returns a machine that stores an immutable record whose ID no other client can
+// write. The record already has its version, so there is no version query.
 func NewChunk(cfg Config, rec record.Record) *Write {
 	w := NewWrite(cfg, rec)
 	w.chosen = true
@@ -67,8 +68,8 @@ func NewChunk(cfg Config, rec record.Record) *Write {
 // may still have been applied.
 func NewRepeat(cfg Config, rec record.Record) *Write { return NewChunk(cfg, rec) }
 
-// NewRestore makes the machine that stores a record of another cluster as a repair does:
-// with the version that it had, and whatever the age of the upload that it names.
+// NewRestore returns a machine that stores a record from another cluster as a repair. The
+// record keeps its version, and the age of the upload that it refers to is not checked.
 func NewRestore(cfg Config, rec record.Record) *Write {
 	w := NewChunk(cfg, rec)
 	w.repair = true
@@ -138,9 +139,9 @@ func (w *Write) Replan(now time.Duration, p Plan) Out {
 // Result is the version of the transaction, once Done.
 func (w *Write) Result() (foci.Version, error) { return w.rec.Version, w.err }
 
-// Outbid reports, once Done with an error, whether a replica refused the record because it
-// had promised to take nothing as old. The record may have taken effect; package paxos finds
-// out, and stores it again if it has not.
+// Outbid reports whether the write failed and a replica refused the record because it had
+// promised a newer ballot. The record may still have taken effect. Package paxos finds out, and
+// stores the record again if necessary.
 func (w *Write) Outbid() bool { return w.outbid != 0 && w.err != nil }
 
 // Version is the version as soon as it is fixed; zero before.
@@ -184,7 +185,7 @@ func (w *Write) choose() {
 	}
 	invariant.Check(!w.chosen && seen.Less(v), "a version is fixed once, and above %v that was seen: %v", seen, v)
 	w.rec.Version, w.seen, w.chosen = v, seen.Time, true
-	clear(w.query.votes) // the put may wait for long, and needs none of them
+	clear(w.query.votes) // release the responses, because the put may wait a long time
 	w.beginStore()
 }
 
@@ -236,26 +237,24 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		s.acked = append(s.acked, g)
 	}
 	w.judge()
-	if (w.done || mutant.On(mutant.HintVotes)) && len(s.acked) > 0 && !w.Outbid() { // else it may not even count
+	if (w.done || mutant.On(mutant.HintVotes)) && len(s.acked) > 0 && !w.Outbid() { // an outbid record may never take effect
 		w.hint()
 	}
 }
 
-// outbidPatience is the least time for which the other groups are waited for when one has
-// refused the record for a promise. They may be down; and what became of the record can be
-// found out.
+// outbidPatience is the minimum time to wait for the other groups after an Outbid refusal. The
+// wait is bounded because they may be down, and a compare-and-set can determine the outcome.
 const outbidPatience = 50 * time.Millisecond
 
 func (w *Write) patience() time.Duration {
-	if w.follows { // for certainty alone
+	if w.follows { // waiting only serves to make the outcome certain
 		return max(2*w.cfg.Hedge, refusedPatience)
 	}
 	return max(patienceHedges*w.cfg.Hedge, outbidPatience)
 }
 
-// outbids reports whether a refusal means that something newer was promised. What is not
-// above the watermark is below a newer record that was destroyed: to a ballot that is the
-// same.
+// outbids reports whether a refusal means that a newer version has precedence. For a ballot
+// this includes BelowWatermark, which means that a newer record existed and was destroyed.
 func (w *Write) outbids(k foci.Kind) bool {
 	return k == foci.Outbid || k == foci.BelowWatermark && w.rec.Op.IsBallot()
 }
@@ -276,7 +275,7 @@ func (w *Write) judge() {
 	}
 }
 
-// hint has a replica that stored the record keep a hint for each group that did not.
+// hint asks a replica that stored the record to keep a hint for each group that did not.
 func (w *Write) hint() {
 	for _, g := range w.store.missed {
 		w.hints.ask(&w.op, w.rec.ID, w.rec.Version, g, w.store.acked)
