@@ -60,7 +60,7 @@ func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect 
 	return out
 }
 
-// superseded is the age from which Revive does not wait for a dial under way.
+// superseded is the age at which a dial in progress may be abandoned for a new one.
 const superseded = 200 * time.Millisecond
 
 // Revive observes that the peer is alive: the next dial is at once. A dial under way
@@ -76,9 +76,9 @@ func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	return m.dial(out, now)
 }
 
-// candidate reports whether a slot should be dialled. While the link is not up
-// the ping slots probe the peer on each table; others are dialled only before the
-// first failure, when requests wait for them.
+// candidate reports whether a slot should be dialled. While the link is not up, the ping slots
+// probe the peer on each table. Other slots are then dialled only if requests wait for them and
+// no dial has failed yet.
 func (m *Machine) candidate(where Slot, s *slot) bool {
 	if !s.vacant() || !m.wants(where, s) || mutant.On(mutant.NoRedial) && m.state == Down {
 		return false
@@ -173,9 +173,9 @@ func (m *Machine) allTried() bool {
 	return true
 }
 
-// failed counts a failure and sets the time of the next dial in that table. Channels that
-// fail together count once: else a restart of the peer, which closes all of them, would
-// cause the backoff of many failures.
+// failed counts a failure and schedules the next dial in that table. Channels that fail
+// together count once. Otherwise a peer restart, which closes them all, would cause a long
+// backoff.
 func (m *Machine) failed(now time.Duration, table foci.Table, err error) {
 	m.lastErr = err
 	b := m.addrs.Backoff(table)

@@ -1,12 +1,19 @@
-// Package link keeps the channels of one link open, and assigns requests to channels
-// when no channel is open or a channel is lost.
+// Package link keeps the channels to one peer open, and places requests that have no channel or
+// have lost theirs.
 //
-// The [Machine] takes events (a dial ended, a channel was lost, a ping is unanswered,
-// a request needs a channel) and the time, and returns effects: dial, close, send,
-// fail, tell. It is pure: no I/O, no clock, no goroutine, no lock, no random numbers
-// of its own. The shell holds the open channels and their streams, and sends most
-// requests without the machine: a request comes here only when no channel of its
-// class is open, or when its channel was lost before the answer arrived.
+// The [Machine] does no I/O, and has no goroutines, locks, clock or random source of its own.
+// The caller (the shell) owns the open channels and sends most requests without the machine. It
+// serializes all calls, and does the following, in order:
+//
+//  1. Call [New] and [Machine.SetAddrs]. Call [Machine.Member] to keep the link up while idle.
+//  2. Carry out the effects of every call, in order. Report the result of each [Dial] with
+//     [Machine.Opened] or [Machine.Undialled].
+//  3. Call [Machine.Submit] for a request whose class has no open channel.
+//  4. When a channel closes, call [Machine.Lost], and then [Machine.Move] for each of its
+//     unanswered requests.
+//  5. Call [Machine.Beat] at a fixed interval, and [Machine.Tick] at the time that
+//     [Machine.NextWake] returns.
+//  6. Call [Machine.Remove] to close the link.
 //
 // Channels are independent. The loss of one moves its unanswered requests to a
 // sibling, or to the channel that is dialled in its place. Nothing is resumed:

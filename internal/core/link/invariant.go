@@ -2,8 +2,8 @@ package link
 
 import "github.com/foci-store/foci/internal/core/invariant"
 
-// check checks the invariants after each event. The state of a removed link is the
-// last one before.
+// check verifies the invariants after each event. It skips a removed link, whose state is
+// frozen.
 func (m *Machine) check() {
 	if !invariant.On || m.removed {
 		return

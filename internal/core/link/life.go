@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/path"
 )
 
-// Pulse is the state of one channel at a beat.
+// Pulse holds one channel's counters at a heartbeat.
 type Pulse struct {
 	Conn  Conn
 	Heard int64 // bytes received since it was opened
@@ -19,10 +19,10 @@ type Pulse struct {
 	Pings path.Pings
 }
 
-// Beat observes all channels, at equal intervals. If a pinged peer sends no byte on
-// any channel, all channels are closed and the peer is suspect. A single silent
-// channel is closed alone. If a ping channel is silent, the channels of its table
-// that received nothing for as long are closed too.
+// Beat checks the liveness of all channels. The caller calls it at a fixed interval. If a
+// pinged peer sends nothing on any channel, all channels are closed and the peer becomes
+// suspect. A single silent channel is closed on its own. If that is a ping channel, the other
+// channels in its table that have been silent for as long are closed too.
 func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect {
 	if m.removed {
 		return out
@@ -76,8 +76,8 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 	return m.Tick(out, now)
 }
 
-// measure observes what each table carried since the last beat on the channels of classes
-// that use several together, while these were busy.
+// measure samples each table's throughput since the last beat. It counts only busy channels of
+// classes that use several tables together.
 func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 	in := now - m.beatAt
 	m.beatAt = now
@@ -103,9 +103,9 @@ func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 	}
 }
 
-// silent reports whether a channel or peer is silent: no byte for still beats, of
-// which the last quiet ones with a ping unanswered. The first ping may be sent as
-// late as a third of the limit after the last byte.
+// silent reports whether a channel or peer counts as dead. still is the number of beats without
+// a received byte, and quiet is how many of those had a ping outstanding. The limit for quiet
+// is a third lower, because the first ping may be sent that long after the last byte.
 func (m *Machine) silent(still, quiet int) bool {
 	return still >= m.t.Quiet && quiet >= m.t.Quiet-m.t.Quiet/3
 }
@@ -144,9 +144,9 @@ func (m *Machine) closeSilent(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// suspect makes the peer suspect; each of its tables is dialled then. Waiting requests
-// that were moved from a lost channel fail, so that they can take another path at
-// once; the others wait for the outcome.
+// suspect marks the peer as suspect, so that each of its tables is dialled. Waiting requests
+// that came from a lost channel fail, so that they can take another path at once. Other
+// requests wait for the result of the dials.
 func (m *Machine) suspect(out []Effect, now time.Duration) []Effect {
 	m.until = now + m.t.Suspect
 	for i := range m.slots[foci.Ping] {
@@ -164,8 +164,8 @@ func (m *Machine) down(out []Effect, now time.Duration) []Effect {
 	return m.become(out, Down, m.lastErr)
 }
 
-// release makes slots unwanted unless requests wait for them: they are dialled again
-// on use. Linked channels stay wanted, as they are dialled together.
+// release stops redialling the slots for which no request waits. They are dialled again on
+// demand. In linked mode all slots stay wanted, because they are dialled together.
 func (m *Machine) release() {
 	if m.cfg.Linked {
 		return

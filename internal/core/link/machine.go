@@ -11,7 +11,7 @@ import (
 // Config describes a link. The origin of times is that of the events' clock.
 type Config struct {
 	Node     foci.NodeID          // the peer, for errors
-	Channels [foci.NumClasses]int // number per class, at least 1; of pings per table
+	Channels [foci.NumClasses]int // channels per class, at least 1; for pings, per table
 	Tables   path.Classes         // the tables that each class prefers
 	Linked   bool                 // when one channel is lost, all are closed
 	Eager    bool                 // keep all channels of a member open
@@ -27,9 +27,11 @@ type Timing struct {
 	BackoffMax time.Duration // default 10 s
 	Steady     time.Duration // a channel that is lost earlier counts as a failed dial; default 1 s
 	Suspect    time.Duration // how long a peer is suspect before it is down; default 1 s
-	Patience   time.Duration // how long a request waits for a channel of its class while others are open: more than a silent table takes to be left; default 4 s
-	Return     time.Duration // how long a table that failed is healthy before channels return to it; default path.DefaultReturn
-	Quiet      int           // beats without a byte, with a ping unanswered, after which a peer is silent; default 12
+	// Patience is how long a request waits for a channel of its class while other channels are
+	// open. It must exceed the time needed to leave a silent table. The default is 4 s.
+	Patience time.Duration
+	Return   time.Duration // how long a table that failed is healthy before channels return to it; default path.DefaultReturn
+	Quiet    int           // beats without a byte, with a ping unanswered, after which a peer is silent; default 12
 }
 
 // State is the state of the peer as far as the link can tell.
@@ -68,13 +70,13 @@ func (s *State) UnmarshalText(t []byte) error {
 	return foci.Errorf(foci.Invalid, "state %.20q of a link is unknown", t)
 }
 
-// Slot is the place of one channel.
+// Slot identifies the position of one channel in a link.
 type Slot struct {
 	Class foci.Class
 	Index int
 }
 
-// Conn names a channel; 0 is none. A number is used once.
+// Conn identifies a channel. Zero means none, and numbers are never reused.
 type Conn uint64
 
 // Request is a request that needs a channel.
@@ -91,14 +93,14 @@ type Do uint8
 
 // The effects.
 const (
-	Dial  Do = iota // Addr, for Slot; reported by Opened or Undialled with that Attempt
-	Close           // Conn, because of Err; the shell passes its unanswered requests to Move
-	Send            // Request
-	Fail            // Request, with Err
-	Tell            // the new State of the peer, because of Err
+	Dial  Do = iota // dial Addr for Slot, then call Opened or Undialled with Attempt
+	Close           // close Conn because of Err, and pass its unanswered requests to Move
+	Send            // send Request
+	Fail            // fail Request with Err
+	Tell            // report the peer's new State; Err is the cause
 )
 
-// Effect is one thing to do. The effects of one event are done in their order.
+// Effect is an action for the shell. The effects of one event must be carried out in order.
 type Effect struct {
 	Do      Do
 	Slot    Slot

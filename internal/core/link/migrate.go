@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// retired is a channel that one by a better table has replaced. It takes no new requests,
-// and is closed when those on it have ended.
+// retired is a channel that was replaced by a channel in a better table. It accepts no new
+// requests, and is closed when its requests have finished.
 type retired struct {
 	where Slot
 	slot
@@ -28,8 +28,8 @@ const (
 // errRetired is why a retired channel closes.
 var errRetired = foci.Errorf(foci.Closed, "its class has moved to another route table")
 
-// migrate dials better tables for the channels of classes that have one: a table that
-// they prefer is healthy again, or theirs has failed. It gives up dials that hang.
+// migrate dials a replacement for each channel that should change tables, because a preferred
+// table has recovered or its own table has failed. It also abandons hanging dials.
 func (m *Machine) migrate(out []Effect, now time.Duration) []Effect {
 	if m.addrs.Tables() < 2 {
 		return out

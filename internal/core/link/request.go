@@ -23,9 +23,9 @@ func (m *Machine) Submit(out []Effect, now time.Duration, r Request) (_ []Effect
 	return m.wait(out, now, r)
 }
 
-// Move moves a request whose channel, to incarnation of of the peer, was lost before
-// the answer arrived. It is called after Lost and returns as Submit does. The caller
-// increments r.Moves when it sends the request.
+// Move places a request whose channel was lost before the response arrived. The argument of is
+// the peer's incarnation on that channel. Call Move after Lost. Its results are those of
+// Submit. The caller increments r.Moves when it sends the request.
 func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incarnation, why error) (_ []Effect, waits bool, err error) {
 	lost := &foci.Error{
 		Kind: foci.Unreachable, Where: "node " + m.cfg.Node.Short(), Msg: "the channel was lost", Err: why,
@@ -33,7 +33,7 @@ func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incar
 	switch {
 	case m.removed:
 		return out, false, lost
-	case of != m.incarnation && !mutant.On(mutant.KeepStale): // that incarnation's work on it is lost
+	case of != m.incarnation && !mutant.On(mutant.KeepStale): // the peer restarted and lost its work on the request
 		return out, false, lost
 	case r.Fixed && !mutant.On(mutant.MoveFixed), m.cfg.Linked, m.open == 0, mutant.On(mutant.FailAtOnce):
 		return out, false, lost
@@ -103,9 +103,9 @@ func (m *Machine) flush(out []Effect, class foci.Class) []Effect {
 	return m.flushSome(out, class, len(m.waiting[class]))
 }
 
-// flushShare is flush for a channel that was just opened. While others are dialled in
-// tables that the class uses together with this one, it leaves them their share, until
-// the next beat at most.
+// flushShare is like flush, for a channel that has just opened. If the class is still dialling
+// other tables that it uses together, flushShare leaves their share of the requests queued,
+// until the next beat at the latest.
 func (m *Machine) flushShare(out []Effect, class foci.Class) []Effect {
 	missing, spread := 0, m.addrs.Spread(class)
 	if spread < 2 {
@@ -133,8 +133,8 @@ func (m *Machine) flushSome(out []Effect, class foci.Class, n int) []Effect {
 	return out
 }
 
-// impatient reports whether waiting requests expire after Patience. Without open
-// channels the state of the link decides.
+// impatient reports whether waiting requests expire after Patience. If no channel is open, the
+// link's state decides when they fail instead.
 func (m *Machine) impatient() bool { return m.open > 0 || m.addrs.Len() == 0 }
 
 // expire fails the requests that have waited too long for a channel of their class

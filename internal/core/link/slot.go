@@ -41,8 +41,8 @@ func (s *slot) free() {
 	s.conn, s.draining, s.doomed = 0, false, false
 }
 
-// at returns a slot; nil if there is none: the peer has fewer tables now, or made the
-// number up.
+// at returns a slot, or nil if it does not exist. The peer may have fewer tables now, or may
+// have sent an invalid index.
 func (m *Machine) at(where Slot) *slot {
 	if where.Class >= foci.NumClasses || where.Index < 0 || where.Index >= len(m.slots[where.Class]) {
 		return nil
@@ -59,7 +59,8 @@ func (m *Machine) each(f func(where Slot, s *slot)) {
 	}
 }
 
-// find returns the slot of an open channel, or nil. That of a retired one is its own.
+// find returns the slot of an open channel, or nil. A retired channel has its own copy of the
+// slot.
 func (m *Machine) find(conn Conn) (Slot, *slot) {
 	for c := range m.slots {
 		for i := range m.slots[c] {

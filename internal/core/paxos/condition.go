@@ -7,15 +7,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Condition is what an object must be for a change to be made. The zero value is none.
+// Condition is the state that an object must be in for a change to apply. The zero value always
+// holds.
 type Condition struct {
 	Absent bool          // it has no content
 	Is     *record.State // it has this content
-	// Version of the put that is all of the content, as a reader was told it. With appends no
-	// version identifies the content: of two that overlapped the older one may have come later.
+	// Version is the version, as a read returned it, of the put that makes up the entire
+	// content. Content with appends cannot be identified by a version, because the older of
+	// two concurrent appends may arrive later.
 	Version foci.Version
-	// Fence is met unless the object has seen a greater token of that lock. It goes together
-	// with any other condition.
+	// Fence holds unless the object has seen a greater token for the same lock. It can be
+	// combined with any other condition.
 	Fence record.Fence
 }
 
@@ -36,8 +38,8 @@ func (c *Condition) holds(u *union) bool {
 
 func (c *Condition) isNone() bool { return *c == Condition{} }
 
-// isVersion reports whether the content is the put of a version. That may have been confirmed
-// under new ballots since, which the lineage lists behind it.
+// isVersion reports whether the content is exactly the put with version v. That put may since
+// have been confirmed under newer ballots, which the lineage lists after it.
 func (u *union) isVersion(v foci.Version) bool {
 	if !u.vote.Exists() || u.vote.Count != 1 {
 		return false
@@ -46,8 +48,8 @@ func (u *union) isVersion(v foci.Version) bool {
 	return v == u.vote.Base || !of.Newest.IsZero() && (v == of.Newest && !of.Several || of.Newest.Less(v) && slices.Contains(u.lineage.Done, v))
 }
 
-// StateOf identifies the content that a vote counts. base is the vote's base, with metadata;
-// nil: it has none.
+// StateOf returns the identity of the content that replica state v describes. base and meta are
+// the entry and metadata of its base. base is nil if there is none.
 func StateOf(v *record.Vote, base *record.Entry, meta []byte) (record.State, error) {
 	s := record.State{Newest: v.Newest, Sum: v.Sum, Several: true}
 	if base == nil {

@@ -1,16 +1,29 @@
-// Package paxos is compare-and-set: changes of an object under a condition, decided between
-// the replicas that hold it. It is CASPaxos (Rystsov, "CASPaxos: Replicated State Machines
-// without logs", 2018) with versions as ballots, so that it goes together with puts, appends
-// and removes that know nothing of it.
+// Package paxos implements compare-and-set (compare-and-swap, CAS): conditional changes of an
+// object, decided among its replicas. The algorithm is CASPaxos (Rystsov, "CASPaxos: Replicated
+// State Machines without logs", 2018). Versions serve as ballots, so that it works alongside
+// plain puts, appends and removes.
 //
-// A [Proposer] has a quorum of replicas promise to take nothing older than its ballot
-// (package promise). The union of what they hold is all that can ever count below it. On that
-// it judges the condition, and stores a record whose version is the ballot: the change, or,
-// where replicas differ, the content as it is, to confirm it. When another ballot was faster,
-// the [record.Lineage] of what is stored then tells whether the change took effect.
+// A [Proposer] takes these steps:
 //
-// A put or append without a condition needs none of this unless a replica refuses it for a
-// promise. Then a Proposer takes it on, as it does a read whose write-back was refused.
+//   - It gets a quorum to promise to accept nothing older than its ballot (package promise).
+//     The union of the quorum's logs is then everything that can ever take effect below the
+//     ballot.
+//   - It evaluates the condition on that union.
+//   - It stores a record whose version is the ballot. The record holds the change or, if
+//     nothing changes and the replicas differ, the current content, to confirm it.
+//   - If another ballot won, it reads the [record.Lineage] of the stored record to learn
+//     whether its own change took effect.
 //
-// Here "ballot" is what it is in Paxos. The package is pure: no clock, goroutine or lock.
+// An unconditional put or append needs a Proposer only if a replica refuses it because of a
+// promise. The same holds for a read whose write-back was refused.
+//
+// The caller does the following, in order:
+//
+//  1. Call [New] with the [Change]. Set Change.Last if the result of the caller's previous
+//     change to the object is known, which can save the prepare phase.
+//  2. Drive the Proposer like any [quorum.Machine], until Out.Done is set.
+//  3. Call [Proposer.Result]. If the condition failed, [Proposer.Found] describes the content.
+//  4. Keep [Proposer.Last] for the next change, and use it only once.
+//
+// The package has no goroutines, locks or clock.
 package paxos

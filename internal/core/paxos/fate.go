@@ -6,20 +6,22 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// fate is what became of a record that was sent, and refused by some replica for a promise.
+// fate is the outcome of a record that was sent and that some replica refused as outbid.
 type fate uint8
 
 const (
 	lost    fate = iota // it did not take effect, and never will if the next ballot is stored
 	took                // it took effect
-	unknown             // too much has happened since
+	unknown             // the lineage does not reach back far enough
 )
 
-// fateOf tells what became of the record of version v. without: the change has no condition.
+// fateOf returns the outcome of the record with version v. without means that the change is
+// unconditional.
 //
-// A put without a condition that was overwritten by another one took effect just before that,
-// if the other one is newer: then it was not over when this one began. What counts is the
-// version that the other one had at first, not the ballots under which it was confirmed.
+// If a newer unconditional put overwrote an unconditional put, the older put counts as having
+// taken effect just before it. This is linearizable, because the newer put cannot have finished
+// before the older one began. The comparison uses the newer put's original version, not the
+// ballots under which it was later confirmed.
 func (u *union) fateOf(v foci.Version, without, byBallot bool) fate {
 	l := &u.lineage
 	if u.has(v) || slices.Contains(l.Done, v) {

@@ -6,13 +6,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// fence takes the fencing tokens that a replica knows, if they are of a newer record than those before.
-// They are in the newest base that has any: what was fenced before has left them there, since
-// plain puts are refused above such a base. A replica that has got a plain one there all the same, by a move
-// or a repair, tells of the older record, too.
+// fence adopts the fencing tokens in a promise if they come from a newer record than the tokens
+// seen so far. The current tokens are in the newest base that has any, because plain puts are
+// refused above such a base. If a replica received a plain base above it anyway, through a
+// range transfer or repair, its promise also includes the older record.
 //
-// Whether that took effect or not, its token was granted, so that the holder of a smaller one has
-// lost the lock.
+// It does not matter whether that record took effect. Its token was granted, so the holder of a
+// smaller token has lost the lock.
 func (u *union) fence(p *quorum.Promise) error {
 	told := !p.Vote.BaseOp.IsFenced()
 	for i := range p.Entries {

@@ -9,30 +9,35 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// maxAge is for how long changes of a caller may follow one another without new promises. Their versions
-// have the time of the first one, which must stay near the clock.
+// maxAge limits how long a caller's changes may follow one another without a prepare phase.
+// Their versions all carry the first change's timestamp, which must stay close to the clock.
 const maxAge = 5 * time.Second
 
-// Last is what a change has left for the next one of the same caller.
+// Last is the state that a change hands to the same caller's next change.
 type Last struct {
 	// Promises are what a quorum is known to have below Ballot. Nil: nothing is known.
 	Promises []quorum.Promise
 	Began    time.Duration // when the change was sent, or a later one that was refused
-	Lost     bool          // it was refused: others change the object, too
-	// Ballot is free for the next change: the next version after that of the last one, or what the quorum has
-	// promised to one that was refused.
+	Lost     bool          // the change was refused, so other clients are changing the object too
+	// Ballot is available to the next change. It is either the version immediately after the
+	// last change, or the ballot that a quorum promised to a change whose condition failed.
 	Ballot foci.Version
 }
 
-// Last is what the change has left, once Done. The next version is the caller's: nothing is between them, and
-// others draw theirs at random. So if the object is strict and nothing else changes it until then, the
-// caller's next change needs no promises.
+// Last returns the state for the caller's next change, once the machine is done. The version
+// immediately after this change belongs to the caller, because no version lies between the two
+// and other clients draw theirs at random. If the object is strict and nobody else changes it,
+// the next change therefore needs no prepare phase.
 func (p *Proposer) Last() Last { return p.last }
 
-// begin judges the change by what the caller's last one has left. It can be stored at once, if the condition
-// is met: replicas that have something newer by now refuse it, and the proposer begins again with a ballot. It
-// can be refused at once, if it was asked for before the last one began: when that took effect, the condition was
-// not met. Of many callers that want to change the same version one asks the replicas.
+// begin evaluates the change against the state that the caller's previous change left. There
+// are two shortcuts:
+//
+//   - If the condition holds, the change may be stored at once. Replicas that have something
+//     newer refuse it, and the proposer then starts over with a new ballot.
+//   - If the condition fails and the change was requested before the previous change began, it
+//     is refused at once: the condition was false when that change took effect. Of many callers
+//     that try to change the same version, only one contacts the replicas.
 func (p *Proposer) begin(now time.Duration) quorum.Out {
 	l, c := p.change.Last, &p.change
 	if l.Lost && l.Ballot.IsZero() && now-l.Began < maxAge {
@@ -54,13 +59,14 @@ func (p *Proposer) begin(now time.Duration) quorum.Out {
 		p.union, p.last = u, l
 		p.err = p.refusal()
 		return p.End()
-	case !holds: // without a ballot, after which the last change could not be followed
+	case !holds: // a new ballot would prevent following the previous change
 		return p.look(now)
 	}
 	return p.propose(now)
 }
 
-// unchanged is what the caller's last change has left, if the object is still the same as it is refused.
+// unchanged returns the Last of a refused change. It keeps the previous change's promises if
+// the object is still in the same state.
 func (p *Proposer) unchanged() Last {
 	l := p.change.Last.Promises
 	if len(l) == 0 || !p.ballot.IsZero() || !p.union.vote.Same(&l[0].Vote) {
@@ -69,9 +75,10 @@ func (p *Proposer) unchanged() Last {
 	return Last{Promises: l, Began: p.began, Ballot: p.change.Last.Ballot, Lost: true}
 }
 
-// lost is what a change leaves that was refused after a quorum had promised its ballot. Nothing
-// was stored under it, so the caller's next change can be, as soon as it is asked for. Promises with
-// appends are not kept: such objects are never strict, and the promises may be long.
+// lost returns the Last of a change that was refused after a quorum promised its ballot.
+// Nothing was stored under the ballot, so the caller's next change can use it at once. Promises
+// with appends are dropped, because such objects are never strict and the promises can be
+// large.
 func (p *Proposer) lost() Last {
 	if len(p.sent) > 0 || len(p.union.entries) > 1 {
 		return Last{Began: p.began, Lost: true}

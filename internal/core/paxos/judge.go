@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// judge decides what becomes of the change, on all that can count below the ballot.
+// judge decides the change, given everything that can take effect below the ballot.
 func (p *Proposer) judge(now time.Duration) quorum.Out {
 	c := &p.change
-	p.version, p.err = foci.Version{}, nil // an earlier answer could not be confirmed
+	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
 	for _, v := range p.sent {
 		switch p.union.fateOf(v, c.If.isNone(), mutant.On(mutant.BlindByBallot)) {
 		case took:
@@ -38,7 +38,7 @@ func (p *Proposer) judge(now time.Duration) quorum.Out {
 	return p.apply(now, nil, nil)
 }
 
-// refusal says what the object is instead.
+// refusal returns the PreconditionFailed error that describes the object's actual state.
 func (p *Proposer) refusal() error {
 	if f := &p.change.If.Fence; !p.union.admits(f) {
 		return p.union.refusal(f)
@@ -60,9 +60,9 @@ func (p *Proposer) holds() bool {
 	return p.change.If.holds(p.union)
 }
 
-// confirm answers what was judged, if it stays so: if all that have promised agree on the
-// content, and no record of this change is under way that would come on top of it. Otherwise
-// the content is stored as it is under the ballot, before the caller is answered.
+// confirm makes the decided result final. It returns the result at once if the whole quorum
+// agrees on the content and no record of this change can still take effect. Otherwise it first
+// stores the unchanged content under the ballot.
 func (p *Proposer) confirm(now time.Duration) quorum.Out {
 	if mutant.On(mutant.NoUnconfirmed) || p.union.agreed && (p.isOver() || mutant.On(mutant.OwnUnderWay)) {
 		if p.err != nil {
@@ -73,7 +73,8 @@ func (p *Proposer) confirm(now time.Duration) quorum.Out {
 	return p.fold(now, record.Entry{}, p.keep)
 }
 
-// isOver reports whether none of the change's records can take effect that has not.
+// isOver reports whether every record that this change sent has either taken effect or can
+// never do so.
 func (p *Proposer) isOver() bool {
 	if len(p.sent) == 0 {
 		return true
@@ -82,7 +83,7 @@ func (p *Proposer) isOver() bool {
 	return p.union.has(last) || last.Less(p.union.vote.Base)
 }
 
-// stored goes on when a record was sent to all groups.
+// stored continues after the store phase.
 func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quorum.Out {
 	_, err := w.Result()
 	if changes {
@@ -95,11 +96,11 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 	case err == nil && changes:
 		p.version = p.ballot
 		return p.End()
-	case err == nil: // the answer is as it was judged
+	case err == nil: // the decided result is confirmed
 		return p.End()
 	case w.Outbid():
 		return p.again(now, p.ballot)
-	case !changes && len(p.sent) == 0: // it was to confirm what others did
+	case !changes && len(p.sent) == 0: // the record only confirmed other clients' changes
 		err = &foci.Error{Kind: foci.NoQuorum, Msg: "what the object is could not be confirmed", Err: err}
 	}
 	p.version = foci.Version{}

@@ -11,19 +11,20 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Change is what a caller wants.
+// Change describes a conditional change or read.
 type Change struct {
-	// Record is a put, append or remove without its version; without an operation it changes
-	// nothing, and the content is read. ID and Name are always set.
+	// Record is a put, append or remove without a version. If Op is zero, the proposer only
+	// reads. ID and Name must always be set.
 	Record record.Record
 	If     Condition
-	// Tried is the version of the same change if it was sent without a ballot and refused for
-	// a promise; else zero.
+	// Tried is the version under which this change was already sent as a plain write and
+	// refused as outbid, or zero.
 	Tried foci.Version
-	// Last is what the caller's last change of the object has left, which goes to one change alone. Zero:
-	// that is not known.
+	// Last is the result of [Proposer.Last] from the caller's previous change to the object,
+	// or zero. Each Last may be used for only one change.
 	Last Last
-	// Asked is when the caller was asked for the change, if it had to wait for its last one; else zero.
+	// Asked is when the change was requested, if it had to wait for the caller's previous
+	// change. Otherwise it is zero.
 	Asked time.Duration
 }
 
@@ -36,15 +37,15 @@ type Proposer struct {
 	began     time.Duration
 	ballot    foci.Version
 	seen      foci.Version     // what the next ballot must be above
-	clock     int64            // of the replicas, if the caller's was refused; else 0
+	clock     int64            // the replicas' time, if they refused the caller's; else 0
 	limit     uint32           // of entries in a promise
-	outbid    int              // how often, one after the other
+	outbid    int              // number of times the proposer was outbid
 	rests     int              // how often it let others go first
 	promises  []quorum.Promise // of the ballot, once it is judged
 	sent      []foci.Version
 	last      Last
 	following bool                            // the next record needs no promises
-	known     map[foci.Group]record.Watermark // that were told with earlier promises
+	known     map[foci.Group]record.Watermark // watermarks reported with earlier promises
 
 	union   *union
 	version foci.Version // the answer
@@ -53,11 +54,12 @@ type Proposer struct {
 
 const (
 	firstLimit = 16 // entries in a promise: enough where few appends are not folded yet
-	mostSent   = 64 // attempts to store a change, each outbid
+	mostSent   = 64 // limit on attempts to store a change
 )
 
-// Level returns the level that a [Proposer] uses in place of l: a quorum, or all groups if l
-// says so. One is not enough: two callers with the same condition could both have it.
+// Level returns the consistency level that a [Proposer] uses for l: All if l is All, and
+// otherwise Quorum. Level One is too weak, because two callers with the same condition could
+// both succeed.
 func Level(l foci.Level) foci.Level {
 	if l == foci.All {
 		return l
@@ -73,7 +75,7 @@ func New(cfg quorum.Config, c Change) *Proposer {
 	if c.If.Is != nil {
 		expected = c.If.Is.Newest
 	}
-	if expected.Time <= cfg.Clock()+int64(foci.MaxClockAhead) { // else there may be no such version, and no ballot above it
+	if expected.Time <= cfg.Clock()+int64(foci.MaxClockAhead) { // a version further ahead may not exist, and no ballot could exceed it
 		p.seen = expected
 	}
 	if !c.Tried.IsZero() {
@@ -106,7 +108,7 @@ func (p *Proposer) Found() (s record.State, exists bool) {
 	return *p.union.state(), p.union.vote.Exists()
 }
 
-// Untouched reports whether no replica was sent the change: none has it, not even in its history.
+// Untouched reports whether no replica has the change, even in its history.
 func (p *Proposer) Untouched() bool { return len(p.sent) == 0 }
 
 // propose begins with a new ballot.
@@ -145,8 +147,9 @@ func (p *Proposer) prepare(now time.Duration) quorum.Out {
 	})
 }
 
-// mayInclude reports whether a reader begins once more, above what a group has promised that refused. The
-// others may agree without it, and then it would never get what they have.
+// mayInclude reports whether a read should retry once with a ballot above the promise of a
+// group that refused. Otherwise the other groups could agree without that group, which would
+// never receive their content.
 func (p *Proposer) mayInclude(refused foci.Version) bool {
 	return p.change.Record.Op == 0 && p.outbid == 0 && !refused.IsZero() && refused.Time < p.cfg.Clock()+int64(foci.MaxClockAhead)/2
 }
@@ -167,8 +170,8 @@ func (p *Proposer) askClocks(now time.Duration) quorum.Out {
 	})
 }
 
-// again begins again above what was faster, after a pause: of several that go on at once
-// each would outbid the others.
+// again retries with a ballot higher than above. After repeated conflicts it backs off first,
+// because proposers that retry at once keep outbidding each other.
 func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
 	if p.seen.Less(above) {
 		p.seen = above
@@ -181,19 +184,21 @@ func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
 	return p.rest(now, min(unit<<min(p.outbid, 8), max(4*unit, mostRest)))
 }
 
-// mostRest is the longest rest after which a change looks again, where replicas are near.
+// mostRest is the longest backoff when replicas are near.
 const mostRest = 200 * time.Millisecond
 
-// rest waits at random, for at most so long, and looks again.
+// rest waits for a random time below most, and then calls look.
 func (p *Proposer) rest(now, most time.Duration) quorum.Out {
 	rest := time.Duration(p.cfg.Nonce() % uint64(most))
 	return p.Begin(now, &pause{until: min(now+rest, p.cfg.Deadline)}, p.look)
 }
 
-// look asks for votes without a ballot, which would outbid others: the condition may not be
-// met any more. Of many that want the same, all but one end here. Who competes for a strict
-// object gets a ballot nevertheless: see [Last]. A change whose record was refused learns here what
-// became of it: after [record.MaxDone] changes by others no record tells it.
+// look reads the replica states without a ballot, so that it outbids nobody, and checks whether
+// the condition still holds. Of many proposers with the same condition, all but one end here. A
+// proposer that competes for a strict object takes a ballot anyway: see [Last].
+//
+// A change whose record was refused also learns its outcome here. It must do so soon, because
+// the lineage forgets the outcome after [record.MaxDone] other changes.
 func (p *Proposer) look(now time.Duration) quorum.Out {
 	if p.change.If.isNone() || len(p.sent) > 0 && p.outbid == 1 || now >= p.cfg.Deadline {
 		return p.propose(now)
@@ -225,11 +230,11 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 	})
 }
 
-// courtesy is how long a promise is not outbid by those who look first.
+// courtesy is how long look leaves another proposer's fresh promise alone.
 const courtesy = 40 * time.Millisecond
 
-// isUnderWay reports whether someone else has had a promise a moment ago and has stored nothing
-// yet. To outbid it would cost both another attempt.
+// isUnderWay reports whether another proposer has just obtained a promise and has not stored
+// its record yet. Outbidding it would cost both proposers another attempt.
 func (p *Proposer) isUnderWay(votes []quorum.Promise) bool {
 	newest := p.union.vote.Newest
 	for i := range votes {

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// fold fetches the content, which becomes one record, perhaps with an append. then is called
-// with its records, and the metadata of its base.
+// fold fetches the current content so that it can be stored as one record, together with the
+// append with, if any. It calls then with the content's records and its base's metadata.
 func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Duration, []record.Record, []byte) quorum.Out) quorum.Out {
 	var parts []record.Entry
 	for _, e := range p.union.entries {
@@ -49,7 +49,7 @@ func (p *Proposer) keep(now time.Duration, recs []record.Record, meta []byte) qu
 	return p.store(now, !p.union.vote.Exists(), &l, recs, meta, false)
 }
 
-// apply stores what the object is after the change. recs are what stays of the content.
+// apply stores the changed object. recs is the existing content that the change keeps.
 func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) quorum.Out {
 	l, c := p.union.next(mutant.On(mutant.AppendsUnnamed)), &p.change.Record
 	switch c.Op {
@@ -68,8 +68,8 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 	return p.store(now, c.Op == record.OpRemove, &l, recs, meta, true)
 }
 
-// store sends a record under the ballot to all groups: a tombstone if nothing is left. It makes the
-// change, or keeps what is.
+// store sends a record with the ballot as its version to all groups. changes reports whether
+// the record makes the change or only confirms the current content.
 func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, recs []record.Record, meta []byte, changes bool) quorum.Out {
 	c := &p.change.Record
 	rec := record.Record{Entry: record.Entry{Op: l.Op(tombstone, c.Name), Version: p.ballot}, ID: c.ID, Name: c.Name, Meta: l.Append(nil)}

@@ -9,24 +9,24 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// union is what a quorum that has promised a ballot holds of an object, from its newest base
-// up. Nothing else that is older than the ballot can count any more.
+// union is the merged log, from the newest base up, of a quorum that has promised a ballot. No
+// other record older than the ballot can take effect any more.
 type union struct {
 	vote    record.Vote
 	entries []record.Entry // the oldest first; all, unless cut
-	cut     bool           // there were more than a reply may have
+	cut     bool           // a response was truncated
 	holders map[foci.Version][]foci.Group
 	meta    []byte // of the base: its lineage
 	lineage record.Lineage
-	agreed  bool         // all have the same, and know that it counts
-	gone    foci.Version // something as new may have been destroyed
+	agreed  bool         // all replicas have the same state, and enough did not just inherit it
+	gone    foci.Version // the highest watermark: records up to it may have been destroyed
 	fenced  foci.Version // the newest base that has fencing tokens
 	fences  record.Fences
 	nearest record.Fences // of one replica, for a mutant
 }
 
-// join makes the union of promises. It does not look whether a replica lacks something that
-// it has destroyed: see [union.settled].
+// join builds the union of promises. It does not check whether a replica lacks a record because
+// it destroyed the record: see [union.settled].
 func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 	u = &union{agreed: true, holders: map[foci.Version][]foci.Group{}}
 	base, sure := foci.Version{}, 0
@@ -103,9 +103,10 @@ func (u *union) base() *record.Entry {
 	return &u.entries[0]
 }
 
-// settled reports whether nothing that a replica lacks may have been destroyed there, by a
-// tombstone that reached the others only after they had promised. known are the watermarks
-// that were told before these promises were asked for.
+// settled reports whether the union is safe from a race with garbage collection. A replica may
+// lack a record because it destroyed it, after a tombstone that reached the other replicas only
+// after they promised. known holds the watermarks that were reported before these promises were
+// requested.
 func (u *union) settled(promises []quorum.Promise, known map[foci.Group]record.Watermark) bool {
 	for i := range promises {
 		p := &promises[i]

@@ -1,15 +1,28 @@
-// Package promise is a replica's side of compare-and-set: the ballots that a backend has
-// promised, and which records it refuses for them.
+// Package promise is the acceptor side of compare-and-set. It tracks the ballots that a backend
+// has promised, and decides which records the backend must refuse.
 //
-// A promise of ballot b for an object says that no record older than b will be taken: what
-// the replica holds when it answers is then all that can ever count below b. Promises are
-// kept in memory, in a bounded [Table], so that they cost no fsync. Durable is only one
-// time, the mark: no promise is later. After a restart everything up to the mark counts as
-// promised, for every object. The mark is raised in steps of seconds, and so seldom.
+// A promise of ballot b for an object means that the replica accepts no record older than b.
+// The records that the replica holds when it responds are therefore all that it can ever
+// contribute below b.
 //
-// A ballot far ahead of the replica's clock, as an object needs that is itself ahead, must
-// not raise the mark: for a long time the backend would then refuse what has the right time.
-// Its promise is durable by itself.
+// Promises are kept in a bounded in-memory [Table], so that they need no fsync. Normally only
+// one timestamp is durable: the mark, an upper bound on all promises. After a restart, every
+// version up to the mark counts as promised for every object. The mark rises in steps of
+// seconds, so it is rarely written.
 //
-// The table owns its memory; it has no lock, clock or goroutine.
+// An object whose versions are far ahead of the replica's clock needs an equally high ballot.
+// Such a ballot must not raise the mark, or the backend would refuse correctly timed writes for
+// a long time. Its promise is made durable individually.
+//
+// The caller does the following, in order:
+//
+//  1. Call [New] with the [Durable] state when the backend starts.
+//  2. Call [Table.Prepare] for each prepare request. Call [Fenced] and [Table.Store] for each
+//     new record, and [Table.Disowns] before acknowledging a record that it already has.
+//  3. Make each returned [Note] durable before it responds, and no later than the record.
+//     [Durable.Apply] adds the note to the durable state.
+//  4. In a range transfer, pass each old owner's [Table.Bequest] to [Table.Inherit], track the
+//     transferred records with an [Heir], and call [Table.TakeOver] before serving the range.
+//
+// The package has no goroutines, locks or clock. The caller serializes all calls.
 package promise

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// doubtOf is the doubt about an object; zero: there is none.
+// doubtOf returns the version up to which an object's records are in doubt, or zero.
 func doubtOf(all []wire.Doubt, id foci.ID) foci.Version {
 	p := id.Prefix()
 	i, _ := slices.BinarySearchFunc(all, p, func(d wire.Doubt, p uint64) int { return cmp.Compare(d.Last, p) })
@@ -21,9 +21,9 @@ func doubtOf(all []wire.Doubt, id foci.ID) foci.Version {
 	return all[i].Until
 }
 
-// join brings doubts into order, in place. Those that overlap become one, with the later
-// version. So do neighbours where there are more than most: that has some content confirmed for
-// nothing, and bounds memory.
+// join sorts doubts in place and merges overlapping ones, keeping the later version. If more
+// than most remain, it also merges the closest neighbours. That bounds memory, at the cost of
+// confirming some content unnecessarily.
 func join(all []wire.Doubt, most int) []wire.Doubt {
 	slices.SortFunc(all, func(a, b wire.Doubt) int { return cmp.Compare(a.First, b.First) })
 	all = joinWithin(all, 0)
@@ -52,20 +52,20 @@ func joinWithin(all []wire.Doubt, gap uint64) []wire.Doubt {
 	return joined
 }
 
-// Heir collects, while a backend takes over a part of the ring, the objects of which it has
-// something that an old owner lacks. If that owner has promised a newer ballot, a compare-and-set
-// may have gone on as if the record could never count. Now that the backend has it, too, one
-// replica more has it than that compare-and-set was told of.
+// Heir tracks, during a range transfer, the objects for which the new owner has a record that
+// an old owner lacks. If that old owner promised a newer ballot, a compare-and-set may have
+// assumed that the record can never take effect. The new owner's copy is one more than that
+// compare-and-set knew about, so the record is in doubt.
 //
-// What an old owner takes after it has given everything does not concern the backend.
+// Records that an old owner accepts after its transfer is complete do not matter here.
 type Heir struct {
-	// Promised is what old owners had promised when they had given all that they had of some arcs.
-	// An heir that goes on after a restart needs it.
+	// Promised holds what each old owner had promised when it finished transferring some token
+	// ranges. The caller must restore it after a restart.
 	Promised []wire.Doubt
 	found    []wire.Doubt
 }
 
-// Given notes that all is here that an old owner has in some arcs, which has promised something.
+// Given records that an old owner has transferred everything in arcs, and what it had promised.
 func (h *Heir) Given(arcs []wire.Arc, promised foci.Version) {
 	if promised.IsZero() {
 		return
@@ -76,14 +76,15 @@ func (h *Heir) Given(arcs []wire.Arc, promised foci.Version) {
 	h.Promised = join(h.Promised, wire.MaxDoubts)
 }
 
-// Brought notes that a record has come which was not here: who gave all before lacked it.
+// Brought records the arrival of a new record. Every old owner that finished its transfer
+// earlier lacked this record.
 func (h *Heir) Brought(id foci.ID, e *record.Entry) {
 	if until := doubtOf(h.Promised, id); !until.Less(e.Version) && e.Op != record.OpChunk {
 		h.doubt(id, until)
 	}
 }
 
-// Lacks notes that an old owner lacks something of the content that is here.
+// Lacks records that an old owner lacks part of the content that this backend has.
 func (h *Heir) Lacks(id foci.ID, here *record.Vote, promised foci.Version) {
 	if !promised.Less(here.Base) && here.BaseOp != record.OpChunk {
 		h.doubt(id, promised)
@@ -101,8 +102,8 @@ func doubtAbout(id foci.ID, until foci.Version) wire.Doubt {
 	return wire.Doubt{Arc: wire.Arc{First: id.Prefix(), Last: id.Prefix()}, Until: until}
 }
 
-// reached removes promises that were ahead of the clock and are not newer than what is promised for
-// all objects. The doubts about what was taken over stay.
+// reached deletes the individual promises in ahead that low, the promise for all objects, has
+// caught up with. It returns doubts extended by the inherited versions of those objects.
 func reached(ahead map[foci.ID]Ahead, low foci.Version, doubts []wire.Doubt) []wire.Doubt {
 	doubts = slices.Clone(doubts)
 	maps.DeleteFunc(ahead, func(id foci.ID, a Ahead) bool {

@@ -6,15 +6,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Fenced judges a record that is not in the replica's log by the fencing tokens that the
-// object has seen, which are in its base. vote is the replica's. It fails with Outbid if a
-// plain change would take the place of such a base, and with it the tokens; a compare-and-set
-// then makes the change, and takes the tokens along.
+// Fenced checks a new record against the fencing tokens in the object's base. vote is the
+// replica's state. Fenced fails with Outbid if a plain write would replace such a base and so
+// drop its tokens. The writer then uses compare-and-set, which carries the tokens over.
 //
-// Nor is a record with tokens taken below a plain base, unless it is a repair that is
-// [wire.Store.Held]. So no replica has both a fenced change and a newer plain one unless it has taken them
-// over from others, and of the two only one can be held by a quorum. What is [wire.Store.Inherited] is
-// always taken, as it may be either; compaction then keeps the tokens below the plain base.
+// A record with tokens is likewise refused below a plain base, unless it is a repair marked
+// [wire.Store.Held]. So a replica has both a fenced change and a newer plain one only if it got
+// them from other replicas, and a quorum can hold only one of the two. A record marked
+// [wire.Store.Inherited] is always accepted, because it may be either one. Compaction then
+// keeps the tokens below the plain base.
 func Fenced(m *wire.Store, vote *record.Vote) error {
 	r := &m.Record
 	switch {

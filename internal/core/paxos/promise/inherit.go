@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Bequest is what a backend must promise that takes over some arcs from this one. all: also what
-// concerns single objects.
+// Bequest returns the handoff state for a backend that takes over arcs: the promises that it
+// must keep. If all is set, the result includes promises and doubts for individual objects.
 func (t *Table) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 	q.Promised = t.low
 	for _, e := range t.byID {
@@ -37,7 +37,7 @@ func (t *Table) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 	return q
 }
 
-// Inherit promises what an old owner has promised, for all objects.
+// Inherit adopts an old owner's promises. Its highest ordinary promise applies to all objects.
 func (t *Table) Inherit(q *wire.Bequest, now int64) (n Note, err error) {
 	more, doubts := map[foci.ID]Ahead{}, slices.Concat(t.Doubts, q.Doubts)
 	for _, a := range q.Ahead {
@@ -67,11 +67,11 @@ func (t *Table) Inherit(q *wire.Bequest, now int64) (n Note, err error) {
 	return n, nil
 }
 
-// TakeOver ends the taking over of a part of the ring, before the backend votes for it: all old
-// owners that are needed have given what they had, and promised.
+// TakeOver completes a range transfer. The caller calls it after all required old owners have
+// transferred their records and promises, and before the backend joins quorums for the range.
 func (t *Table) TakeOver(h *Heir) (n Note) {
 	if t.low.IsZero() {
-		return n // so no proposer has believed that any record would never count
+		return n // nothing was promised, so no proposer has ruled out any record
 	}
 	next := Estate{Taken: t.low, Doubts: join(slices.Concat(t.Doubts, h.found), wire.MaxDoubts)}
 	if next.Taken == t.Taken && slices.Equal(next.Doubts, t.Doubts) {
@@ -81,14 +81,15 @@ func (t *Table) TakeOver(h *Heir) (n Note) {
 	return Note{Estate: &next}
 }
 
-// Inherited is told with a vote: see [wire.Promises].
+// Inherited returns the version up to which an object's records are in doubt. The replica
+// reports it in version responses: see [wire.Promises].
 func (t *Table) Inherited(id foci.ID) foci.Version {
 	return later(doubtOf(t.Doubts, id), t.ahead[id].Taken)
 }
 
-// Disowns reports whether the replica does not acknowledge a version of an object, though it has
-// it: it may have taken it over, and have promised on behalf of an old owner to take nothing as
-// old. The writer then finds out by a compare-and-set.
+// Disowns reports whether the replica must not acknowledge a version that it holds. The replica
+// may have inherited the record together with an old owner's promise to accept nothing that
+// old. The writer then determines the outcome by compare-and-set.
 func (t *Table) Disowns(id foci.ID, op record.Op, v foci.Version) bool {
 	return op != record.OpChunk && !later(t.Taken, t.ahead[id].Taken).Less(v) && v.Less(t.Of(id))
 }

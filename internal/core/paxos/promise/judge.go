@@ -8,12 +8,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Prepare promises a ballot. newest is the newest version of the object in the replica's
-// log, or destroyed there. outbid is not zero if the replica has promised or holds
-// something newer: then nothing is promised. An error says the same.
+// Prepare promises a ballot. newest is the newest version of the object that the replica holds
+// or has destroyed. If the replica has promised or holds a newer version, Prepare returns it as
+// outbid. Nothing is promised if outbid is not zero or there is an error.
 //
-// The vote that goes with the promise must count all that was written before, and be read
-// when that, and the note, are durable.
+// The replica state sent with the promise must include all earlier writes. The caller must read
+// that state after those writes and the note are durable.
 func (t *Table) Prepare(m *wire.Prepare, by share.Who, newest foci.Version, now int64) (note Note, outbid foci.Version, err error) {
 	held := later(t.Of(m.ID), newest)
 	if m.Ballot.Less(held) || m.Ballot == newest {
@@ -30,16 +30,15 @@ func (t *Table) Prepare(m *wire.Prepare, by share.Who, newest foci.Version, now 
 	return note, foci.Version{}, nil
 }
 
-// Store judges a record that is not in the replica's log. It fails with Outbid if
-// something newer was promised.
+// Store checks a record that is not in the replica's log yet. It fails with Outbid if a newer
+// ballot was promised.
 //
-// A repair that is [wire.Store.Held] may be older: so many owners hold the record that
-// every quorum that has promised a newer ballot has counted it. Otherwise replicas that
-// were restarted could never be told what they missed, since they promise everything up to
-// the mark.
+// A repair marked [wire.Store.Held] is exempt: so many owners hold the record that every quorum
+// for a newer ballot has counted it. Without this exemption a restarted replica could never
+// receive what it missed, because it has promised everything up to the mark.
 //
-// A record of compare-and-set is a promise of its ballot, too: a replica that was not asked
-// for one must not take anything older either.
+// Storing a compare-and-set record also promises its ballot, so that a replica that missed the
+// prepare phase refuses older records too.
 func (t *Table) Store(m *wire.Store, now int64) (note Note, err error) {
 	r := &m.Record
 	if r.Op == record.OpChunk { // it has no order, and nothing is ever promised for it
@@ -54,7 +53,7 @@ func (t *Table) Store(m *wire.Store, now int64) (note Note, err error) {
 	if !r.Op.IsBallot() {
 		return note, nil
 	}
-	return t.remember(r.ID, r.Version, share.Who{Member: true}, now) // the record costs its sender more
+	return t.remember(r.ID, r.Version, share.Who{Member: true}, now) // no per-principal limit: sending a record costs more
 }
 
 // Outbid is the refusal of a record that is older than what was promised.

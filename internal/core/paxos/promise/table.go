@@ -28,7 +28,7 @@ const (
 
 // Durable is the part of a table that survives a restart.
 type Durable struct {
-	Mark  int64             // no promise is later, but for those in Ahead
+	Mark  int64             // upper bound on all promises except those in Ahead
 	Ahead map[foci.ID]Ahead // promises far ahead of the clock
 	Estate
 }
@@ -39,16 +39,16 @@ type Ahead struct {
 	Taken  foci.Version // as in [Estate], of this object
 }
 
-// Estate is what is known of records that were taken over from old owners.
+// Estate describes the records that the backend inherited in range transfers.
 type Estate struct {
-	// Taken: records up to this version may have been taken over. The backend does not acknowledge
-	// them: an old owner may have promised to take none of them.
+	// Taken is the version up to which records may have been inherited. The backend does not
+	// acknowledge such records, because an old owner may have promised to refuse them.
 	Taken  foci.Version
 	Doubts []wire.Doubt
 }
 
-// Note is what must be durable before a promise is told to anybody, and not after the
-// record that it belongs to. The zero Note is nothing.
+// Note is a change to the durable state. It must be durable before the promise is sent, and no
+// later than the record that it belongs to. The zero Note changes nothing.
 type Note struct {
 	Mark   int64             // the new mark; 0: as before
 	Ahead  map[foci.ID]Ahead // those that are new
@@ -114,7 +114,7 @@ func New(cfg Config, d Durable) *Table {
 // lastOf is the last version of a time.
 func lastOf(t int64) foci.Version { return foci.Version{Time: t, Nonce: ^uint64(0)} }
 
-// Of is what is promised for an object: nothing older is taken.
+// Of returns the ballot promised for an object. Older records are refused.
 func (t *Table) Of(id foci.ID) foci.Version {
 	v := t.low
 	if e := t.byID[id]; e != nil {
@@ -126,8 +126,8 @@ func (t *Table) Of(id foci.ID) foci.Version {
 	return v
 }
 
-// raise raises the mark to a time, if it is below, and by a step more: but not beyond what other
-// replicas accept.
+// raise raises the mark to at least to. It adds one step of headroom, but not beyond the
+// timestamps that other replicas accept.
 func (t *Table) raise(to, now int64) (n Note) {
 	if t.mark < to {
 		t.mark = max(to, min(to+int64(t.cfg.Step), now+int64(foci.MaxClockAhead)))
@@ -161,14 +161,15 @@ func (t *Table) remember(id foci.ID, b foci.Version, by share.Who, now int64) (n
 	return t.raise(b.Time, now), nil
 }
 
-// isAhead reports whether the promise of a time must not raise the mark. If the mark itself
-// is ahead, since the clock once was, it may grow by a step more: all objects need that then.
+// isAhead reports whether a promise at this timestamp must not raise the mark. If the mark
+// itself is ahead because the clock once was, all objects need such ballots, so the mark may
+// still grow by one step.
 func (t *Table) isAhead(at, now int64) bool {
 	return at > t.mark && at > now+int64(foci.MaxClockAhead) && at > t.low.Time+int64(t.cfg.Step)
 }
 
-// forget forgets the oldest promise, and promises as much for every object instead. A young one is
-// kept: it would have plain puts refused that are on their way.
+// forget evicts the oldest promise, and applies its ballot to all objects instead. It fails
+// with Busy if that promise is recent, because evicting it would reject plain puts in flight.
 func (t *Table) forget(now int64) error {
 	e := t.young.Back()
 	p := e.Value.(*promised)
