@@ -7,16 +7,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Asker is the principal that sent a request or, of a relayed one, its client, and
-// what it may do.
+// Asker is the requester and its rights. For a relayed request it is the original client.
 type Asker struct {
 	Principal rights.Principal
 	Rights    rights.Rights
 	Protocol  uint16 // of the channel; in protocol 1 a request has only the id of its object
 }
 
-// Check returns nil when the asker has the right that a request needs, else an
-// error of kind Denied whose text does not depend on what is stored.
+// Check returns nil if the requester has the right that a request needs. Otherwise it returns a
+// Denied error whose text does not depend on the stored data.
 //
 // Check allows a request that [Blind] reports without knowing its bucket: the
 // caller must treat an object of a reserved bucket as absent.
@@ -42,12 +41,12 @@ func Check(a *Asker, m codec.Message) error {
 	return a.unnamed("the request does not name its object, as its rights require")
 }
 
-// Blind reports whether a request has only the id of its object, as in protocol
-// 1, and its asker may not see all objects.
+// Blind reports whether a request identifies its object only by ID, as in protocol 1, while the
+// requester may not see all objects.
 func Blind(a *Asker, s *wire.Scope) bool { return !s.Named() && !a.Rights.Everything() }
 
-// MayRead reports whether the asker may read the object of a request that [Check]
-// has allowed, perhaps for a lesser right.
+// MayRead reports whether the requester may read the object of a request that [Check] allowed,
+// possibly on a lesser right.
 func MayRead(a *Asker, s *wire.Scope, id foci.ID) bool {
 	if a.Rights.Everything() {
 		return true
@@ -58,7 +57,7 @@ func MayRead(a *Asker, s *wire.Scope, id foci.ID) bool {
 	return !a.Rights.Scoped() // a blind request
 }
 
-// deny is nil when the asker has one of the rights needed.
+// deny returns nil if the requester has one of the needed rights, and a Denied error otherwise.
 func (a *Asker) deny(n *wire.Need, bucket string) error {
 	if a.Rights.Allows(n.Op, bucket) || n.Or != 0 && a.Rights.Allows(n.Or, bucket) {
 		return nil

@@ -1,7 +1,11 @@
-// Package access decides whether a peer has the right that its request needs, by the
-// table of methods in package wire. A replica calls [Check] for each decoded request
-// before it reads its store, so a refusal reveals nothing about stored objects.
+// Package access decides whether a peer has the right that its request needs, using the method
+// table in package wire. A replica does the following for each request, in order:
 //
-// If the table grants no right for a message, only administrators and members may
-// send it. The package is pure: no state, no goroutine, no lock.
+//  1. Call [Check] before reading the store, so that a refusal reveals nothing about stored
+//     objects.
+//  2. If [Blind] reports true, treat objects in reserved buckets as absent.
+//  3. Call [MayRead] before returning content for a request that needed a lesser right.
+//
+// Methods are restricted to administrators and members unless the table names a right. The
+// package has no state, goroutines or locks.
 package access

@@ -1,20 +1,21 @@
 package compaction
 
-// Backlog is the garbage that waits for compaction. It decides whether compaction must
-// take its full rate although regular records wait: while there is much garbage, and
-// more of it than at the best time. So garbage that is being made is removed as fast as
-// it is made, and what was there before is removed beside the regular work. Of that one
-// segment goes at the full rate: else the backlog would grow from restart to restart.
+// Backlog decides when compaction must run at its full rate instead of yielding to regular
+// writes: while garbage is over a threshold and above its lowest level since crossing it. New
+// garbage is thus removed as fast as it appears, and old garbage in the background. One
+// segment's worth of old garbage also goes at the full rate, because otherwise the backlog
+// would grow with every restart.
 type Backlog struct {
-	least uint64 // the least that has waited since there was much, in bytes
+	least uint64 // lowest garbage level in bytes since crossing the threshold
 	much  bool
 }
 
-// muchGarbage is how much garbage may wait for each byte that lives, in percent: beside
-// that of segments that are not worth it yet.
+// muchGarbage is the threshold for pending garbage, as a percentage of live bytes. It excludes
+// garbage in segments that are not worth compacting yet.
 const muchGarbage = 5
 
-// Presses takes the garbage that waits, in bytes, what lives, and the size of a segment.
+// Presses reports whether compaction must run at its full rate. The arguments are the pending
+// garbage, the live data and the segment size, in bytes.
 func (b *Backlog) Presses(pending, live, segment uint64) bool {
 	bound := max(live*muchGarbage/100, segment/2)
 	if pending <= bound {

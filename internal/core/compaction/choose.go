@@ -14,7 +14,7 @@ type Segment struct {
 
 func (s *Segment) garbage() uint64 { return s.Bytes - min(s.Live, s.Bytes) }
 
-// Space is what the disk has for a compaction, and how much it is needed.
+// Space describes the disk space available for compaction.
 type Space struct {
 	Free  uint64 // bytes that copies may take
 	Tight bool   // the disk is nearly full: a little garbage is reason enough
@@ -23,22 +23,24 @@ type Space struct {
 // Chooser chooses the segment to compact next: the one with the least content among
 // those with enough garbage.
 type Chooser struct {
-	Least   int           // percent of a segment that must be garbage
-	Recheck time.Duration // a segment of which little could be dropped is looked at again after this, then after twice as long, up to a day
+	Least int // percent of a segment that must be garbage
+	// Recheck is the delay before a segment with little to drop is examined again. The delay
+	// doubles each time, up to a day.
+	Recheck time.Duration
 
 	left   map[uint64]string
 	barren map[uint64]barren
 }
 
-// barren is a segment whose garbage is mostly history that must be kept for now, or has
-// more of that than the disk has room for.
+// barren describes a segment that was examined and skipped. Either most of its garbage is
+// history that must still be kept, or the disk has no room for the records to keep.
 type barren struct {
 	until   time.Duration
 	wait    time.Duration // for until
 	garbage uint64
 	drops   uint64 // bytes that could be dropped
-	waits   bool   // it would be worth it, were older segments gone
-	needs   uint64 // it is worth it once so many bytes are free; 0: it is not for other reasons
+	waits   bool   // compaction would pay off once older segments are gone
+	needs   uint64 // free bytes required to compact it; 0 if space is not the obstacle
 }
 
 // tightLeast is the least percentage of garbage on a disk that is nearly full. Less
@@ -51,8 +53,8 @@ const lookLeast = 5
 
 const maxRecheck = 24 * time.Hour
 
-// Choose returns the segment to compact; ok is false when none is worth it. pending is
-// the garbage of all that are.
+// Choose returns the segment to compact, or false if none is worth compacting. pending is the
+// total garbage in all eligible segments.
 func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Segment, pending uint64, ok bool) {
 	for _, s := range all {
 		if !c.eligible(now, &s, space) {
@@ -73,8 +75,8 @@ func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
 	if !looked || now >= b.until || b.needs > 0 && b.needs <= space.Free {
 		return true
 	}
-	// What could be dropped at the last look counts, and the garbage since then: if it is
-	// enough to be worth another look.
+	// Examine the segment again early if enough new garbage has appeared, and that garbage
+	// plus what was droppable last time makes compaction worthwhile.
 	since := s.garbage() - min(b.garbage, s.garbage())
 	return since > 0 && since*100 >= lookLeast*s.Bytes && c.enough(b.drops+since, s.Bytes, space.Tight)
 }
@@ -87,9 +89,9 @@ func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
 	return garbage*100 >= uint64(least)*bytes
 }
 
-// Looked reports whether the segment is worth it although keep bytes of it must be
-// copied, history included, and whether the disk has room for that. If not, it is not
-// chosen again soon. Of these bytes, waits could be dropped if an older segment were gone.
+// Looked reports whether a segment is worth compacting and the disk has room, given that keep
+// bytes, including history, must be copied. If not, the segment is skipped for a while. waits
+// is the part of keep that could be dropped if an older segment were gone.
 func (c *Chooser) Looked(now time.Duration, s Segment, keep, waits uint64, space Space) bool {
 	worth := c.enough(s.Bytes-min(keep, s.Bytes), s.Bytes, space.Tight)
 	if worth && keep <= space.Free {
@@ -109,7 +111,7 @@ func (c *Chooser) Looked(now time.Duration, s Segment, keep, waits uint64, space
 	return false
 }
 
-// Leave takes a segment out of the choice, because it cannot be read.
+// Leave excludes an unreadable segment from compaction.
 func (c *Chooser) Leave(number uint64, why string) {
 	if c.left == nil {
 		c.left = map[uint64]string{}
@@ -117,15 +119,15 @@ func (c *Chooser) Leave(number uint64, why string) {
 	c.left[number] = why
 }
 
-// Left returns the segments that were left, with the reason.
+// Left returns the excluded segments, with the reason for each.
 func (c *Chooser) Left() map[uint64]string { return c.left }
 
-// Again forgets what was left and what had little to drop: an operator has asked for
-// a compaction.
+// Again makes all excluded and skipped segments eligible again. It is called when an operator
+// requests a compaction.
 func (c *Chooser) Again() { c.left, c.barren = nil, nil }
 
-// Removed forgets a segment that is gone, and has those looked at again that waited for
-// that.
+// Removed forgets a deleted segment. Newer segments that were waiting for an older one to go
+// become eligible again.
 func (c *Chooser) Removed(number uint64) {
 	delete(c.left, number)
 	delete(c.barren, number)

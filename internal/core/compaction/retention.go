@@ -36,8 +36,8 @@ func (r Retention) Cut(now int64) Cut {
 	return CutAt(now-int64(r.Age), r.Versions)
 }
 
-// CutAt is the cut of history that had been replaced until a time, if so many versions
-// were kept.
+// CutAt returns a Cut that drops history replaced at or before until, while keeping the given
+// number of earlier versions.
 func CutAt(until int64, versions int) Cut {
 	return Cut{until: until, keep: min(versions, MaxVersions) + 1}
 }
@@ -69,11 +69,12 @@ func (c *Cut) Settled() bool { return len(c.bases) == c.keep && c.bases[0].Time 
 // added: a base, or zero.
 func (c *Cut) Version() foci.Version { return c.at }
 
-// Reach begins to judge the records of one segment, after all have been added.
+// Reach returns a Reach for one segment. Call it after all transactions have been added.
 func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At} }
 
-// Fenced finds the record that has the fencing tokens of an object in its history. Mostly there is none: the
-// current base has them. A backend that took over from old owners may have a plain base above it.
+// Fenced finds the record that holds an object's fencing tokens, which compaction must keep.
+// Usually that is the current base. After a range transfer it can be in the history, below a
+// plain base.
 type Fenced struct {
 	At foci.Version // zero: there is none
 }
@@ -83,14 +84,14 @@ func (f *Fenced) Add(e *record.Entry) {
 	switch {
 	case e.Op.IsFenced():
 		f.At = e.Version
-	case e.Op.IsBallot(): // it would have taken the tokens along, had the record counted
+	case e.Op.IsBallot(): // this ballot would carry the tokens if the fenced record had taken effect
 		f.At = foci.Version{}
 	}
 }
 
-// Reach judges the records of one object that lie in one segment. Its transactions
-// below the cut are given in version order, to find the oldest that is left when the
-// segment is gone.
+// Reach decides which of an object's records in one segment may be dropped. The caller adds the
+// object's transactions below the cut in version order, so that Reach can find the oldest one
+// that outlives the segment.
 type Reach struct {
 	cut    foci.Version
 	fenced foci.Version
@@ -105,8 +106,9 @@ func (r *Reach) Add(e *record.Entry, here bool) {
 	}
 }
 
-// droppable leaves out the fencing tokens, and what needs the word of all groups: what takes an earlier
-// version away, which another group may still have.
+// droppable reports whether a record is below the cut and not protected. The record with the
+// fencing tokens is protected. So are void records, because another group may still hold the
+// voided version.
 func (r *Reach) droppable(e *record.Entry) bool {
 	return e.Version.Less(r.cut) && e.Version != r.fenced && (!e.Op.Voids() || mutant.On(mutant.VoidForgotten))
 }
@@ -114,8 +116,9 @@ func (r *Reach) droppable(e *record.Entry) bool {
 // Waits reports whether a transaction stays only because of an older one.
 func (r *Reach) Waits(e *record.Entry) bool { return r.droppable(e) && !r.Drops(e) }
 
-// Drops reports whether a transaction in the segment may be dropped with it. A base stays as long as there is an older
-// record, which would otherwise be taken for the content below the base's appends.
+// Drops reports whether a transaction may be dropped with the segment. A base is kept while an
+// older record remains, because that record would otherwise be mistaken for the content under
+// the base's appends.
 func (r *Reach) Drops(e *record.Entry) bool {
 	if !r.droppable(e) {
 		return false

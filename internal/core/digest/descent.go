@@ -10,29 +10,30 @@ import (
 )
 
 const (
-	step = 4 // levels between a question and its answer: 16 cells in a cell
+	step = 4 // levels descended per request: 16 cells per cell
 
 	// MaxAsked is the most cells that one question names.
 	MaxAsked = wire.MaxCells
 )
 
-// Question asks for the sums of all cells of level To in some cells of level From. A cell
-// of level n is the ids with one prefix of n bits; the leaves are the cells of the last.
+// Question requests the sums of all level-To cells within some level-From cells. A cell of
+// level n is the set of IDs that share an n-bit prefix. The leaves are the cells of the last
+// level.
 type Question struct {
 	From, To int      // levels
 	Cells    []uint32 // of From
 }
 
-// Part is a piece of a leaf, of which the tree has no sum: the objects there belong to
-// the sum of that index.
+// Part is a fragment of a leaf, for which the tree has no sum. The caller must add its objects
+// to the sum at index Sum.
 type Part struct {
 	Sum int
 	ring.Arc
 }
 
-// Answer returns the sums that a question asks for, in order, of the ids in some arcs.
-// They lack the parts, whose objects the caller adds. A question that no [Descent] asks
-// fails with Invalid.
+// Answer returns the requested sums, in order, restricted to the IDs in arcs. The sums exclude
+// the returned parts, whose objects the caller must add. Answer fails with Invalid for a
+// request that no [Descent] would make.
 func (t *Tree) Answer(w Which, q *Question, arcs []ring.Arc) (sums []record.Sum, parts []Part, err error) {
 	if err := q.check(t.depth); err != nil {
 		return nil, nil, err
@@ -63,8 +64,8 @@ func (q *Question) check(depth int) error {
 	return nil
 }
 
-// Count answers a question as a tree of some depth would, from the objects themselves: each calls add
-// for all in the arcs that are compared, in any order.
+// Count computes the sums that a tree of the given depth would return, from the objects
+// themselves. each must call add for every object in the compared ranges, in any order.
 func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.Sum)) error) ([]record.Sum, error) {
 	if err := q.check(depth); err != nil {
 		return nil, err
@@ -84,7 +85,7 @@ func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.S
 	return sums, err
 }
 
-// sum adds up the leaves that lie in an arc as a whole, and calls part for the others.
+// sum adds up the leaves that lie entirely in a range, and calls part for partial leaves.
 func (t *Tree) sum(w Which, a ring.Arc, part func(ring.Arc)) (sum record.Sum) {
 	from, to := t.Holder(a.First), t.Holder(a.Last)
 	if leaf := Span(t.depth, uint32(from)); leaf.First < a.First || leaf.Last > a.Last {
@@ -172,7 +173,7 @@ func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) err
 	return nil
 }
 
-// Different returns the leaves that differ: their numbers, and the length of their
-// prefixes. more reports that there are others, which a comparison finds once these
-// are equal.
+// Different returns the indexes of the leaves that differ, and their prefix length. more
+// reports that the list was truncated. A later comparison finds the rest once these are
+// repaired.
 func (d *Descent) Different() (leaves []uint32, depth int, more bool) { return d.cells, d.depth, d.cut }

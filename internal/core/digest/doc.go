@@ -1,17 +1,24 @@
-// Package digest compares two replicas by sums instead of by their objects
-// (anti-entropy). A [Tree] has a leaf for each prefix of ids, with the sum of a keyed
-// hash of every object below it: id, base, operation of the base, count and sum of its
-// vote. The sums are commutative, so a change is new minus old, in whatever order
-// replicas apply records; two replicas with equal content have equal sums. The sum of
-// an inner node is that of its leaves. So two trees are compared from the root down,
-// by a [Descent], at a cost that follows the number of differences.
+// Package digest compares two replicas by checksums instead of object by object (anti-entropy).
 //
-// Each node has two sums. In Live an object that is nothing but a tombstone counts as
-// nothing: one replica may have destroyed it earlier than another, and that is no
-// difference to repair. In All it counts: who takes a range over needs its tombstones.
+// A [Tree] has one leaf for each ID prefix. A leaf is the sum of a keyed hash of each of its
+// objects, covering the ID and the replica state's base, base operation, count and sum. An
+// inner node is the sum of its leaves. Addition is commutative, so an update adds the new hash
+// minus the old, and replicas with equal content have equal sums whatever order they applied
+// records in. Trees are compared from the root down, at a cost proportional to the number of
+// differences.
 //
-// The hash is not cryptographic. The key only keeps clients from preparing objects
-// whose differences cancel out; a replica that lies can do so anyway.
+// Each node has two sums. Live ignores an object that is only a tombstone, because one replica
+// may destroy it earlier than another, and that needs no repair. All includes such objects,
+// because a range transfer must copy tombstones.
 //
-// It is a pure value without locks: its owner guards it.
+// The hash is not cryptographic. The key only stops clients from crafting objects whose
+// differences cancel out. It does not protect against a dishonest replica.
+//
+// The package has no goroutines or locks. The caller serializes access to a Tree, and does the
+// following, in order:
+//
+//  1. For each stored transaction, pass the result of [Key.Change] to [Tree.Apply].
+//  2. To compare replicas, call [NewDescent]. Put each [Descent.Next] request to both trees
+//     with [Tree.Answer], and pass the sums to [Descent.Observe], until Next returns nil.
+//  3. Compare the objects in the leaves that [Descent.Different] returns, using [Pair].
 package digest

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Pairing compares the objects of two replicas in the same ids. Both sides ascend by id.
+// Pairing compares two replicas' objects in the same ID range. Both lists must ascend by ID.
 type Pairing struct {
 	theirs []wire.ObjectSum // the rest
 	lacks  bool             // what only this replica has does not count
@@ -15,7 +15,7 @@ type Pairing struct {
 	found  []foci.ID
 }
 
-// Pair begins with the objects of the other replica. It finds at most so many.
+// Pair starts a comparison with the other replica's objects. It finds at most most differences.
 func Pair(theirs []wire.ObjectSum, most int) *Pairing { return &Pairing{theirs: theirs, most: most} }
 
 // PairLacking finds only objects of which the other replica may have something that this

@@ -21,11 +21,11 @@ func KeyOf(cluster string) Key {
 	return Key(binary.LittleEndian.Uint64(h[:]))
 }
 
-// Node is what one node of a tree, or one object, adds up to.
+// Node holds the sums of one tree node or one object.
 type Node struct {
 	Objects uint64     // with at least one transaction, tombstones included
 	Live    record.Sum // for anti-entropy: a lone tombstone counts as nothing
-	All     record.Sum // for handing over: it counts
+	All     record.Sum // for range transfer: includes lone tombstones
 }
 
 // Which says which of the two sums of a [Node] a comparison is about.
@@ -33,7 +33,7 @@ type Which uint8
 
 const (
 	Live Which = iota // for anti-entropy, which need not bring lone tombstones
-	All               // for handing over: without its tombstone a removed object would come back
+	All               // for range transfer: without its tombstone a removed object would come back
 )
 
 // Of returns one of the sums.
@@ -54,8 +54,8 @@ func (n Node) Sub(o Node) Node {
 	return Node{n.Objects - o.Objects, n.Live.Sub(o.Live), n.All.Sub(o.All)}
 }
 
-// Object is what an object of which a replica gives that vote adds up to; zero if it
-// has no transactions. The watermark does not count: it is that of a whole range.
+// Object returns the contribution of an object with replica state v, or zero if it has no
+// transactions. The watermark is not hashed, because it belongs to a whole range.
 func (k Key) Object(id *foci.ID, v *record.Vote) Node {
 	if v.Count == 0 && v.Sum == (record.Hash{}) {
 		return Node{}

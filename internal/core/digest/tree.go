@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// The depth of a tree: it has 2^depth leaves of 40 bytes. With 2 million objects that
-// are 2^17, and 5 MiB; with 20 million and more 2^19, and 20 MiB.
+// Bounds on a tree's depth. A tree has 2^depth leaves of 40 bytes: 2^17 leaves (5 MiB) for 2
+// million objects, and 2^19 leaves (20 MiB) for 20 million or more.
 const (
 	MinDepth = 10
 	MaxDepth = 19
@@ -62,8 +62,8 @@ func (t *Tree) Apply(c *Change) {
 	t.root = t.root.Add(c.Node)
 }
 
-// Crowded reports whether there are so many objects that a deeper tree is wanted. A
-// leaf says nothing of the parts of its sum, so that takes a new scan.
+// Crowded reports whether the tree has so many objects that it should be deeper. Deepening
+// requires a new scan, because a leaf's sum cannot be split.
 func (t *Tree) Crowded() bool {
 	return t.depth < MaxDepth && t.root.Objects > 2*perLeaf<<t.depth
 }

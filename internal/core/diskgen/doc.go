@@ -1,8 +1,17 @@
-// Package diskgen notices directories that are not any more what their backends had: that
-// were emptied, or put back from an older copy. Such a backend must not vote, as it would
-// deny objects whose writes were acknowledged.
+// Package diskgen detects a data directory that was emptied or rolled back to an older copy.
+// Its backend must stay out of quorum, because it would report acknowledged objects as missing.
 //
-// Each directory has a birth, drawn when it is made, and a log that only grows. Nodes tell
-// each other both. A [Memory] is what a node remembers of the others; a [Judge] decides
-// which backends of the node itself vote, by what the others remember.
+// Each directory has a disk generation ([foci.Birth]), chosen at random when it is created, and
+// a log position that only grows. Nodes report both to each other. A [Memory] holds what a node
+// remembers about other nodes' backends. A [Judge] uses the other nodes' memories to decide
+// which local backends may join quorums.
+//
+// The package has no goroutines, locks or clock. The caller does the following, in order:
+//
+//  1. At startup, call [NewJudge] with the local backends, and report them to the other nodes.
+//  2. Pass each report from another node to [Memory.Observe]. Save the memory if it changed,
+//     and respond with any contradiction.
+//  3. Pass each response to [Judge.Hear].
+//  4. Let a backend join quorums only while [Judge.Verdict] returns [Votes].
+//  5. Call [Judge.Reborn] when a lost backend's directory gets a new generation.
 package diskgen

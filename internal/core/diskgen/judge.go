@@ -6,14 +6,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Verdict says whether a backend votes.
+// Verdict says whether a backend may take part in quorums.
 type Verdict uint8
 
 // The verdicts.
 const (
 	Votes    Verdict = iota
-	Waits            // too few nodes have told what they know
-	Replaced         // lost: the directory is another one than the backend had
+	Waits            // too few nodes have responded
+	Replaced         // lost: the backend had a different directory before
 	Older            // lost: the directory is an older copy of itself
 )
 
@@ -22,22 +22,22 @@ func (v Verdict) Lost() bool { return v >= Replaced }
 
 // Place is what the layout says of a backend.
 type Place struct {
-	Birth  foci.Birth    // that has taken the place of a lost one; zero: the first directory still has it
-	Moving bool          // it still takes over all that it owns, and is judged by that
-	Others []foci.NodeID // the other nodes that store
+	Birth  foci.Birth    // generation that replaced a lost directory; zero if none was lost
+	Moving bool          // the backend is still receiving all its ranges; that transfer gates it
+	Others []foci.NodeID // the other data nodes
 }
 
-// Judge decides which backends of one node vote.
+// Judge decides which of a node's backends may take part in quorums.
 type Judge struct {
 	backends map[foci.BackendID]*backend
 	founding bool                 // all backends were new when the node was started
-	heard    map[foci.NodeID]bool // the nodes that have answered: whether they are being founded
+	heard    map[foci.NodeID]bool // nodes that have responded; true if they are founding too
 }
 
 type backend struct {
 	life    wire.Life
 	voted   bool
-	known   foci.Birth // that contradicts
+	known   foci.Birth // the conflicting generation that another node remembers
 	verdict Verdict    // Votes: nothing contradicts
 }
 
@@ -51,7 +51,7 @@ func NewJudge(all []wire.Life) *Judge {
 	return j
 }
 
-// Add adds a backend. What others have answered before was not about it.
+// Add adds a backend. It discards earlier responses, which did not cover that backend.
 func (j *Judge) Add(l wire.Life) {
 	j.backends[l.Backend] = &backend{life: l}
 	clear(j.heard)
@@ -60,7 +60,7 @@ func (j *Judge) Add(l wire.Life) {
 // Founding reports whether the node had only new backends when it was started.
 func (j *Judge) Founding() bool { return j.founding }
 
-// Hear takes what another node has answered.
+// Hear records another node's response.
 func (j *Judge) Hear(from foci.NodeID, r *wire.LivesReply) {
 	j.heard[from] = r.Founding
 	for i := range r.Known {
@@ -83,15 +83,15 @@ func (j *Judge) Replace(id foci.BackendID) {
 	}
 }
 
-// Reborn says that the directory of a lost backend has a new birth.
+// Reborn records that a lost backend's directory has a new generation.
 func (j *Judge) Reborn(id foci.BackendID, birth foci.Birth) {
 	if b := j.backends[id]; b != nil {
 		b.life.Birth, b.life.New, b.voted = birth, true, false
 	}
 }
 
-// Verdict judges a backend. Once it votes it does so until another node contradicts, or
-// the layout.
+// Verdict returns a backend's state. A backend that has joined quorums stays in them until
+// another node or the layout contradicts it.
 func (j *Judge) Verdict(id foci.BackendID, p *Place) Verdict {
 	b := j.backends[id]
 	if b == nil || mutant.On(mutant.EmptyVotes) {
@@ -113,9 +113,9 @@ func (j *Judge) Verdict(id foci.BackendID, p *Place) Verdict {
 	return Votes
 }
 
-// enough reports whether a new directory may vote that nobody contradicts: all other
-// nodes have answered, or so many are being founded that there can be no quorum that
-// remembers more.
+// enough reports whether a new directory that nobody contradicts may join quorums. Either all
+// other nodes have responded, or a majority of nodes are new, so that no quorum can remember an
+// earlier directory.
 func (j *Judge) enough(others []foci.NodeID) bool {
 	heard, founding := 0, 0
 	if j.founding {

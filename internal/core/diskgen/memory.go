@@ -5,22 +5,24 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Known is the latest life of a backend that counts.
+// Known is the latest valid disk generation and log position of a backend.
 type Known struct {
 	Birth foci.Birth       `json:"birth,omitzero"`
 	End   wire.LogPos      `json:"end"`
-	Start foci.Incarnation `json:"start"`         // of the node that told it, at that time
-	New   bool             `json:"new,omitempty"` // as far as is known it has not voted
+	Start foci.Incarnation `json:"start"`         // of the reporting node, at the time of the report
+	New   bool             `json:"new,omitempty"` // the backend is not known to have joined a quorum
 }
 
 // Memory is what a node remembers of the backends of other nodes.
 type Memory map[foci.BackendID]Known
 
-// Observe takes what a node tells of one of its backends. If a life is known that
-// contradicts, Observe returns it and keeps it: what is told is a lost directory. The
-// birth placed is that which has taken the place of a lost one in the layout, or zero;
-// it makes the lives before it void. A new directory makes none void, and is forgotten for
-// one that has voted. Observe also reports whether the memory has changed.
+// Observe records a node's report about one of its backends, and reports whether the memory
+// changed. If the report contradicts the remembered state, the directory was lost: Observe
+// keeps the remembered state and returns it.
+//
+// placed is the generation that replaced a lost directory in the layout, or zero. That
+// generation supersedes all earlier ones. A new directory supersedes nothing, and is itself
+// superseded by a directory that has joined a quorum.
 func (m Memory) Observe(start foci.Incarnation, l *wire.Life, placed foci.Birth) (contradicts *wire.Life, changed bool) {
 	k, known := m[l.Backend]
 	next := Known{Birth: l.Birth, End: l.End, Start: start, New: l.New}

@@ -3,8 +3,8 @@
 // with a [Violation] when a check fails. In all others [On] is the constant false and
 // [Check] is empty.
 //
-// An invariant holds between events, or follows from a rule of the protocol. What a
-// peer can cause is no invariant: it is answered with an error.
+// An invariant holds between events, or follows from a rule of the protocol. A condition that a
+// peer can violate is not an invariant, and must produce an error instead.
 package invariant
 
 import "fmt"

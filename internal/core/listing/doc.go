@@ -1,17 +1,23 @@
 // Package listing lists the keys of a bucket from the pages of a quorum of groups.
 //
-// A [Walk] is one listing. It says what to do next: ask all backends of a quorum of
-// groups for their next keys, read objects on whose state the groups do not agree, or
-// pass items on to the caller. Every write that was complete before a page was asked
-// for is in the items of that page, because the groups of a write and those of a page
-// have one in common.
+// A [Walk] is one listing. The caller does the following, in order:
 //
-// With a delimiter a backend returns one key of each common prefix: the first that is
-// not removed there, its witness. It proves little. A newer removal may be on another
-// backend, and below a prefix whose witness is removed there may be more keys, which
-// the backend skipped. So a Walk shows a prefix only if a quorum has confirmed one of
-// its witnesses, by equal votes or by a read, and when all of them turn out to be
-// removed it searches the keys of the prefix itself, from the first witness on.
+//  1. Call [New], and then [Walk.Next] until the [Step] is Done.
+//  2. For an Ask step, send the request to all backends of a quorum of groups. Validate each
+//     response with [Check], and pass them all to [Walk.Pages].
+//  3. For a Read step, read each key from a quorum and call [Walk.Found]. These are the keys on
+//     which the groups disagree.
+//  4. For an Items step, return the items to the user.
 //
-// It owns no state beyond a Walk, starts no goroutine and takes no lock.
+// A page reflects every write that completed before the page was requested, because the write's
+// quorum and the page's quorum share a group.
+//
+// With a delimiter, a backend returns one key for each common prefix: the first key that it
+// does not know to be removed, called the witness. A witness alone proves little. Another
+// backend may have a newer removal of it, and the backend may have skipped live keys after it.
+// A Walk therefore returns a prefix only after a quorum has confirmed a witness, by equal
+// replica states or by a read. If all witnesses turn out to be removed, the Walk lists the keys
+// under the prefix, starting at the first witness.
+//
+// The package has no goroutines or locks.
 package listing

@@ -18,7 +18,7 @@ type Page struct {
 // entry is one key of the merged pages.
 type entry struct {
 	*wire.Listed        // of the backend with the newest state
-	settled      bool   // the votes of all groups agree, or a read has decided
+	settled      bool   // all groups agree, or a quorum read has decided
 	prefix       string // its common prefix; "" = the key is an item itself
 	skips        bool   // a backend has skipped the rest of the prefix after this key
 }
@@ -29,9 +29,9 @@ type mention struct {
 	group foci.Group
 }
 
-// merge merges the pages of all backends of a number of groups, all asked for keys
-// after the same one. The entries end at the first key after which a backend may have
-// more, so that none is skipped: until, if more.
+// merge combines the pages that all backends of the given number of groups returned for the
+// same request. If any backend has more keys, more is set and the entries stop at until, the
+// earliest end of such a page, so that no key is skipped.
 func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry, until string, more bool) {
 	var runs [][]mention
 	total := 0
@@ -72,7 +72,7 @@ func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry,
 	return entries, until, more
 }
 
-// end is the last key that the page speaks of.
+// end returns the last key that the page covers.
 func (p *Page) end(prefix, delimiter string) string {
 	if p.Until != "" {
 		return p.Until
@@ -84,8 +84,8 @@ func (p *Page) end(prefix, delimiter string) string {
 	return last.Key
 }
 
-// fold makes one entry of what all backends say of a key. A group without it votes
-// that the object does not exist.
+// fold combines all backends' entries for one key. A group that omits the key counts as
+// reporting that the object does not exist.
 func fold(same []mention, groups int) entry {
 	e := entry{Listed: same[0].Listed, skips: same[0].Skips}
 	agreed, voters := true, 1
@@ -96,7 +96,8 @@ func fold(same []mention, groups int) entry {
 		if !slices.ContainsFunc(same[:i], func(o mention) bool { return o.group == m.group }) {
 			voters++
 		}
-		// Of equal states a replica of an earlier build tells no tag, and one replica alone the metadata.
+		// Among equal states, prefer the one with metadata, which only one replica sends, and
+		// then one with a tag, which older builds omit.
 		if e.Vote.Newest.Less(m.Vote.Newest) || e.Vote.Newest == m.Vote.Newest && (m.Described || !e.Described && e.Tag.Content == wire.Untagged) {
 			e.Listed = m.Listed
 		}

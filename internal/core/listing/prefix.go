@@ -21,8 +21,9 @@ func CommonPrefix(key, prefix, delimiter string) (string, bool) {
 	return key[:len(prefix)+i+len(delimiter)], true
 }
 
-// Behind is above every key with the prefix, but the prefix itself if that is the
-// longest key, and below all larger keys: no UTF-8 has the byte 0xff.
+// Behind returns a string that sorts after every key with the prefix and before all greater
+// keys. It relies on UTF-8 never containing the byte 0xff. A prefix of the maximum key length
+// is returned unchanged.
 func Behind(prefix string) string {
 	if len(prefix) >= foci.MaxKeyLen {
 		return prefix
@@ -30,8 +31,8 @@ func Behind(prefix string) string {
 	return prefix + "\xff"
 }
 
-// Check validates a backend's answer to a question of a Walk. Keys that do not ascend
-// from the requested one would make the listing loop.
+// Check validates a backend's response to a list request. Keys that do not ascend from the
+// requested position would make the listing loop.
 func Check(m *wire.ListReply, asked *wire.List) error {
 	if m.Epoch != asked.Epoch {
 		return foci.Errorf(foci.Protocol, "keys of epoch %d, asked for by epoch %d", m.Epoch, asked.Epoch)

@@ -13,7 +13,7 @@ type Options struct {
 	Bucket    string
 	Prefix    string // the keys begin with it
 	Delimiter string // makes one item of the keys of a common prefix; "" = none
-	After     string // the keys are greater; a common prefix stands for all of its keys
+	After     string // list only greater keys; a common prefix stands for all its keys
 	Removed   bool   // removed keys are items too
 	Describe  bool   // items have metadata, as far as a replica tells it
 	Limit     int    // the most items; 0 = all
@@ -26,7 +26,7 @@ type Item struct {
 	Vote   record.Vote
 	Tag    wire.Tag // Untagged, or of the content that Vote counts
 
-	Described bool // Meta counts
+	Described bool // Meta is valid
 	Meta      []byte
 }
 
@@ -42,7 +42,7 @@ type Step struct {
 const (
 	// MaxReads is the most keys of one Read.
 	MaxReads = 64
-	// fewKeys is the least limit of a page: removed keys count, too.
+	// fewKeys is the minimum page size, because removed keys take up part of a page.
 	fewKeys = 24
 )
 
@@ -61,8 +61,10 @@ type level struct {
 	prefix, delimiter string
 	at                string  // the next page is of keys above it
 	last              bool    // there is no next page
-	queue             []entry // of the page, which are not judged yet
-	first             string  // the first witness of the present common prefix that turned out to be removed and whose backend skipped others; "" = none
+	queue             []entry // entries of the page that are still to be processed
+	// first is the current common prefix's first witness that was removed and after which its
+	// backend skipped keys. It is empty if there is none.
+	first string
 }
 
 // New begins a listing.
@@ -150,8 +152,8 @@ func (w *Walk) decided(e *entry) bool {
 	return e.settled || mutant.On(mutant.WitnessUnread) && (e.prefix != "" || w.inner != nil)
 }
 
-// undecided are the keys to read: of those that may become items next, the ones on
-// which the groups do not agree; of a common prefix only the first.
+// undecided returns the upcoming keys on which the groups disagree, and which must be read. For
+// a common prefix it considers only the first key.
 func (w *Walk) undecided(l *level) (keys []string) {
 	most := MaxReads
 	if left := w.o.Limit - w.count; w.o.Limit > 0 {
@@ -204,8 +206,8 @@ func (w *Walk) show(it Item) {
 	w.count++
 }
 
-// search goes on after a witness that is removed. When it was the last one of its
-// prefix, a backend that skipped keys after its witness may still have others.
+// search continues after a witness that turned out to be removed. If that was the prefix's last
+// witness and a backend skipped keys, search starts listing the keys under the prefix.
 func (w *Walk) search(l *level, e *entry) {
 	if e.skips && l.first == "" {
 		l.first = e.Key

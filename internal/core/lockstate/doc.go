@@ -1,8 +1,17 @@
-// Package lockstate is what decides about locks. A [Lock] is the content of one object, which its
-// clients change by compare-and-set: who holds it, who waits, and the fencing token, which only
-// grows. A [Lease] tells a holder when to stop believing that it holds anything, and a
-// [Lookout] tells the others when they may take that for granted. Neither compares clocks of two
-// machines.
+// Package lockstate holds the logic of distributed locks. A [Lock] is the content of one
+// object, which clients change by compare-and-set. It lists the holders and waiters, and has a
+// fencing token that only grows. A [Lease] tells a holder when it must assume that it has lost
+// its locks. A [Lookout] tells other clients when they may take over. Neither compares the
+// clocks of two machines.
 //
-// The package is pure: no clock, goroutine or lock of its own.
+// The package has no goroutines, locks or clock. A client does the following, in order:
+//
+//  1. Store a session and call [Begin]. Renew the session at [Lease.Due] and call
+//     [Lease.Renewed]. Stop using its locks at [Lease.End].
+//  2. Read the lock's object with [Decode], or call [New] if there is none. Call
+//     [Lock.Request], and store [Lock.Encode] by compare-and-set. Repeat this step after a
+//     conflict.
+//  3. Until [Lock.Holder] returns its entry, read the sessions in [Lock.Ahead] and pass them to
+//     [Lookout.Saw]. Remove ended sessions with [Lock.Expire], again by compare-and-set.
+//  4. Call [Lock.Release], and store the result in the same way.
 package lockstate

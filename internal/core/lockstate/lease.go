@@ -26,14 +26,14 @@ type Lease struct {
 	good time.Duration // when the last renewal that succeeded was sent
 }
 
-// Begin is the lease of a session that was stored by a request sent at a time.
+// Begin returns the lease of a new session. sent is when the request that stored it was sent.
 func Begin(ttl, sent time.Duration) Lease { return Lease{TTL: ttl, good: sent} }
 
 // Renewed notes that a renewal sent at a time has succeeded.
 func (l *Lease) Renewed(sent time.Duration) { l.good = max(l.good, sent) }
 
-// End is when the owner must stop: at 0.8 TTL after it sent its last good renewal. Others take
-// over after a whole TTL at the earliest, and they count from when they saw that renewal.
+// End returns when the owner must stop using its locks: 0.8 TTL after it sent its last
+// successful renewal. Other clients wait a full TTL from when they first saw that renewal.
 func (l *Lease) End() time.Duration { return l.good + l.TTL*4/5 }
 
 // Due is when the next renewal is to be sent.
@@ -49,8 +49,9 @@ type seen struct {
 	since   time.Duration // when this renewal was seen first
 }
 
-// Saw notes the newest renewal of a session, which was read between two times. It reports whether the
-// session has ended: it was not renewed for its TTL. A zero version says that the session is gone.
+// Saw records a session's newest renewal, which was read between before and after. It reports
+// whether the session has ended, which means that it was not renewed for ttl. A zero renewal
+// means that the session was deleted.
 func (o *Lookout) Saw(session string, renewal foci.Version, ttl, before, after time.Duration) (ended bool) {
 	s, known := o.sessions[session]
 	switch {
@@ -66,7 +67,7 @@ func (o *Lookout) Saw(session string, renewal foci.Version, ttl, before, after t
 	return false
 }
 
-// Keep forgets all sessions but some.
+// Keep forgets all sessions except those of the given entries.
 func (o *Lookout) Keep(those []Entry) {
 	kept := map[string]seen{}
 	for i := range those {

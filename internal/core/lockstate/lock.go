@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// MaxWaiters is how many may wait for a lock.
+	// MaxWaiters is the maximum number of waiters for a lock.
 	MaxWaiters = 1000
-	// MaxHolders is how many may hold one at the same time.
+	// MaxHolders is the maximum number of simultaneous holders.
 	MaxHolders = 1000
 	// MaxValue is the most bytes that a holder publishes.
 	MaxValue = 1 << 10
@@ -61,8 +61,9 @@ func (l *Lock) Encode() []byte {
 	return b
 }
 
-// Request has an entry wait for the lock, and serves it if it is its turn. To request again does
-// nothing. It fails with Busy if too many wait, and with Invalid if others use the lock with another size.
+// Request queues an entry, and grants it the lock if it is next. Repeating a request does
+// nothing. Request fails with Busy if the queue is full, and with Invalid if the lock is in use
+// with a different size.
 func (l *Lock) Request(e Entry, size int) error {
 	switch {
 	case l.Holder(e.ID) != nil || l.Waits(e.ID):
@@ -97,7 +98,7 @@ func (l *Lock) drop(gone func(*Entry) bool) bool {
 	return len(l.Holders)+len(l.Waiters) < before
 }
 
-// serve gives the lock to those whose turn it is. Each gets a token of its own.
+// serve grants the lock to the waiters that are next. Each gets a new token.
 func (l *Lock) serve() {
 	for len(l.Waiters) > 0 && l.admits(&l.Waiters[0]) {
 		l.Token++
@@ -130,8 +131,9 @@ func (l *Lock) Waits(id string) bool {
 // watched is how many entries a waiter watches.
 const watched = 4
 
-// Ahead are the entries whose sessions a waiter watches: the nearest ones before it. If all of them
-// are gone it is nearer to the lock a moment later. So a thousand waiters do not all watch the holder.
+// Ahead returns the entries whose sessions a waiter watches: the few directly before it. When
+// they expire, the waiter moves up and watches the next ones. This keeps a thousand waiters
+// from all watching the holder.
 func (l *Lock) Ahead(id string) []Entry {
 	i := slices.IndexFunc(l.Waiters, func(e Entry) bool { return e.ID == id })
 	if i < 0 {

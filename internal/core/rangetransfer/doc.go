@@ -1,22 +1,31 @@
-// Package rangetransfer decides from which old owners a backend pulls the part of its
-// group's ring that it takes over, and when it has enough of them (docs/adr/0036). The
-// shell pulls, and proposes the changes of the layout.
+// Package rangetransfer plans how a backend takes over token ranges in its group's ring: which
+// old owners to pull from, and when it has pulled from enough of them (docs/adr/0036). A
+// transfer has two phases:
 //
-//   - Copying: the old owners still own the part. The backend first copies each piece from
-//     one of them. Further passes bring what is new, from as many owners as merging will
-//     need, until a pass brings little. So merging will be short, and the switch is not
-//     proposed while an owner that it needs cannot be reached.
-//   - Merging: the layout has switched. The backend owns the part and does not vote. It
-//     pulls what enough of the old owners have.
+// X
 //
-// How many are enough: let a bucket be on n groups, and a quorum be q = n/2+1. A write that
-// was acknowledged under the old owners is on q of them, so any n−q+1 include one that has
-// it. They must be sealed when they are pulled from: they accept no more writes of an older
-// layout. The backend then has all such writes, and may vote.
+//   - Copying: the old owners still own the ranges. The backend first copies each fragment from
+//     one old owner. Further passes fetch new writes from as many owners as merging will need,
+//     until a pass fetches little. This keeps merging short, and the switch is not proposed
+//     while a required owner is unreachable.
+//   - Merging: the layout has switched. The backend owns the ranges but is out of quorum, and
+//     pulls from enough old owners.
 //
-// Nodes may not live for as long as a pass takes. So the pieces are cut into parts, and a
-// [Note] says which of them the backend has from which owners: after a restart another machine
-// goes on there (docs/adr/0054). When a new layout changes anything in its Config, the shell
-// makes a new machine without the note: an old owner may drop what it has given when its move is
-// done.
+// For a bucket on n groups with quorum q = n/2+1, enough means n−q+1 old owners. An
+// acknowledged write is on q old owners, so any n−q+1 include one that has it. These owners
+// must be sealed before the pull, which means that they accept no more writes under an older
+// layout. The backend then has every acknowledged write and may join quorums.
+//
+// A node may restart before a pass ends. Fragments are therefore cut into parts, and a [Note]
+// records which parts came from which owners (docs/adr/0054).
+//
+// The package has no goroutines, locks or clock. The caller (the shell) does the following, in
+// order:
+//
+//  1. Call [New]. After a restart, call [Machine.Resume] with the saved note.
+//  2. Call [Machine.Next] and carry out the [Step]. After a [Pull], call [Machine.Pulled].
+//  3. To save progress, make the pulled records durable and then store [Machine.Note].
+//  4. On [Switch] or [Finish], propose the layout change.
+//  5. If a new layout changes anything in the [Config], start again without the note, because
+//     an old owner may drop the transferred data once its own move is done.
 package rangetransfer

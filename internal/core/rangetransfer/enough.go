@@ -9,12 +9,12 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// lostAfter is how often an owner must fail, for a minute and a half, until it counts as lost.
-// It does so only when that loss is accepted.
+// lostAfter is the number of consecutive failures, about 90 seconds' worth, after which an
+// owner counts as lost. It applies only if Config.Accepted is set.
 const lostAfter = 8
 
-// needed is how many old owners in the groups of a bucket must be pulled from: one in the
-// first pass of copying; else n−q+1, which every quorum of q meets.
+// needed returns how many old owners in a bucket's groups must be pulled from: one in the first
+// copying pass, and otherwise n−q+1, which intersects every quorum.
 func (m *Machine) needed(set []foci.Group) int {
 	n := len(set)
 	switch {
@@ -26,10 +26,10 @@ func (m *Machine) needed(set []foci.Group) int {
 	return Needed(n)
 }
 
-// lacks is how many more old owners a piece needs for the buckets of a set of groups.
+// lacks returns how many more old owners a fragment needs for buckets on a set of groups.
 func (m *Machine) lacks(p *piece, set []foci.Group) int {
 	if m.cfg.Switched && len(set) == 1 && !slices.ContainsFunc(p.sources, func(s int) bool { return m.sources[s].Group == set[0] }) {
-		return 0 // the only copy is lost, and an operator has accepted that: else there were no such move
+		return 0 // the only copy is lost; this move exists only if an operator accepted that
 	}
 	owners, left, through := 0, 0, 0
 	for k, s := range p.sources {
@@ -46,7 +46,7 @@ func (m *Machine) lacks(p *piece, set []foci.Group) int {
 	}
 	n := m.needed(set)
 	if m.cfg.Accepted {
-		n = min(n, max(left, 1), owners) // one at least, if there is any: all may be unreachable for a while
+		n = min(n, max(left, 1), owners) // require at least one if any exists: all may be down only briefly
 	}
 	return n - through
 }
@@ -70,8 +70,8 @@ func (m *Machine) wait(now time.Duration) Step {
 	return Step{Do: Wait, After: after, Why: m.missing()}
 }
 
-// missing says what the first piece that lacks a source waits for. It prefers one that
-// waits in vain.
+// missing describes what the first incomplete fragment is waiting for. It prefers a fragment
+// that can never be completed.
 func (m *Machine) missing() (why string) {
 	for i := range m.pieces {
 		p := &m.pieces[i]

@@ -7,17 +7,17 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// Needed is how many old owners must be merged, or asked, for a bucket on so many groups:
-// n−q+1, which every quorum of q meets.
+// Needed returns how many old owners must be merged or queried for a bucket on the given number
+// of groups: n−q+1, which intersects every quorum of q.
 func Needed(groups int) int { return groups - foci.Quorum.Need(groups) + 1 }
 
-// IsGhost reports whether an object that a backend has after it has merged was removed, and
-// its tombstone destroyed. The backend has content from before: its own of an earlier time,
-// or a copy from an owner that was lost before it gave the tombstone, too.
+// IsGhost reports whether an object that a backend holds after merging was in fact removed and
+// its tombstone destroyed. Such stale content is either left from an earlier ownership, or was
+// copied from an owner that was lost before it sent the tombstone.
 //
-// content is the version of the oldest transaction of that content. others are the oldest
-// transactions that enough old owners have of the object, zero for none. below is the
-// watermark: what was destroyed is not newer.
+// content is the oldest version of that content. others holds the oldest version of the object
+// on each of enough old owners, or zero where an owner has none. below is the watermark: no
+// newer record has been destroyed.
 func IsGhost(content foci.Version, others []foci.Version, below foci.Version) bool {
 	return !below.Less(content) && !mutant.On(mutant.GhostsStay) && !slices.ContainsFunc(others, func(oldest foci.Version) bool {
 		return !oldest.IsZero() && !below.Less(oldest)

@@ -11,9 +11,9 @@ import (
 
 // The limits of a move.
 const (
-	little     = 1000 // objects: a pass that brings no more is the last one
-	share      = 100  // so is one that brings no more than this part of all that was brought
-	mostPasses = 10   // also if none of them was like the one before
+	little     = 1000 // a pass that copies at most this many objects is the last
+	share      = 100  // so is a pass that copies at most 1/share of the total so far
+	mostPasses = 10   // limit on copying passes
 	fresh      = time.Minute
 
 	minBackoff = time.Second
@@ -23,23 +23,25 @@ const (
 // Config is one move.
 type Config struct {
 	Group foci.Group // of the backend that takes over
-	// Pieces are what is taken over, cut where owners differ. Owners are those before the
-	// move, at most one a group; in Group it is absent when its content is lost.
+	// Pieces are the fragments to take over, split wherever their owners differ. Each lists
+	// its owners before the move, at most one per group. The owner in Group is absent if its
+	// content is lost.
 	Pieces   []ring.Piece
 	Sets     [][]foci.Group // the groups of each kind of bucket that contain Group
 	Switched bool           // the backend owns the pieces already: it merges; else it copies
-	Accepted bool           // what only lost owners have is given up: those that are left are enough
-	// Parts is into how many parts the pieces are cut, about: a pull that is interrupted loses
-	// what it had of one. 0: pieces stay whole, and a pull takes all that an owner has.
+	Accepted bool           // the loss of data held only by lost owners is accepted
+	// Parts is the approximate number of parts to cut the fragments into. An interrupted pull
+	// loses its progress on the parts that it covers. If Parts is 0, fragments are not cut and
+	// one pull takes everything that an owner has.
 	Parts int
 	// ShortSeal is a mutant: the backend merges one old owner fewer than it must.
 	ShortSeal bool
 }
 
-// Do is what the shell is to do.
+// Do is the kind of a [Step].
 type Do uint8
 
-// What the shell is to do.
+// The kinds of steps.
 const (
 	Wait   Do = iota // for Step.After, then ask again
 	Pull             // bring Step.Arcs from Step.From, then call Pulled
@@ -47,7 +49,7 @@ const (
 	Finish           // make what was brought durable, then propose that the move is done
 )
 
-// Step is what is next.
+// Step is the shell's next action.
 type Step struct {
 	Do    Do
 	From  ring.Member   // of Pull
@@ -64,10 +66,10 @@ type Machine struct {
 	pulling Step          // under way; Do is Wait if there is none
 	covers  []int         // the pieces of pulling
 	since   time.Duration // when it began
-	grasp   int           // how many pieces a pull takes at most
+	grasp   int           // maximum number of parts in one pull
 	moved   int           // objects brought
-	inPass  int           // of them in the present pass
-	before  int           // of them in the one before
+	inPass  int           // objects copied in the current pass
+	before  int           // objects copied in the previous pass
 	passes  int           // that have ended
 	passed  time.Duration // when the last one did
 	ready   bool          // the last pass brought little
@@ -136,9 +138,9 @@ func (m *Machine) Next(now time.Duration) Step {
 	return Step{Do: Switch}
 }
 
-// Pulled ends the Pull that Next returned. It brought moved objects. If err is nil, all
-// that the old owner had when the pull began is here now; else another owner is tried,
-// and this one again later.
+// Pulled reports the result of the Pull that Next returned. moved is the number of objects
+// copied. A nil err means that the backend has everything the old owner had when the pull
+// began. After an error the machine tries another owner, and retries this one later.
 func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	if m.pulling.Do != Pull {
 		return
@@ -171,10 +173,12 @@ func (m *Machine) begin() {
 	}
 }
 
-// endPass ends a pass of copying, and begins another one unless it was a later one and
-// brought little, or as much as the one before: then objects are written as fast as they are
-// copied, and more passes do not help. If the first one brought little, and soon, the next one
-// goes on from it: the backend had copied before, and its node may not live for long.
+// endPass ends a copying pass. Copying is complete if a pass after the first copied little. It
+// is also complete if a pass copied about as much as the previous one, because objects are then
+// written as fast as they are copied.
+//
+// If the first pass was small and quick, the second pass keeps its progress: the backend had
+// copied the data before, and its node may restart again soon.
 func (m *Machine) endPass(now time.Duration) {
 	quiet, soon := m.inPass <= max(little, m.moved/share), now-m.passed <= fresh
 	m.passes++
@@ -188,9 +192,10 @@ func (m *Machine) endPass(now time.Duration) {
 	}
 }
 
-// choose returns the source to pull from, or -1 if none can be asked now. open reports
-// whether any piece needs another source. The old owner in the backend's own group comes
-// first, for it has the objects of all buckets; then the one that has most pieces.
+// choose returns the source to pull from, or -1 if none is available now. open reports whether
+// any fragment needs another source. The old owner in the backend's own group is preferred,
+// because it has the objects of all buckets. Next comes the owner with the most needed
+// fragments.
 func (m *Machine) choose(now time.Duration) (best int, open bool) {
 	gives := make([]int, len(m.sources))
 	for i := range m.pieces {

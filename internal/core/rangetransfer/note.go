@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Note is the progress of a machine, for the machine that goes on after a restart. What it says
-// must be durable before it is written, and it counts only for a machine of an equal Config:
-// other owners may have something else.
+// Note is a checkpoint from which a machine resumes after a restart. The records that it covers
+// must be durable before it is written. It is valid only for an identical Config, because other
+// owners may hold different data.
 type Note struct {
 	Passes  int    `json:"passes"`
 	Moved   int    `json:"moved"`
@@ -18,8 +18,8 @@ type Note struct {
 	Through []byte `json:"through"` // a bit for each owner of each part
 }
 
-// Note returns the progress. Cautious leaves out, for all old owners, the parts that are being pulled:
-// if the process ends meanwhile, they are compared with all of them again.
+// Note returns a checkpoint. If cautious is set, the parts being pulled are marked as not
+// pulled from any owner, so that after a crash they are compared with all owners again.
 func (m *Machine) Note(cautious bool) Note {
 	n := Note{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.before, Ready: m.ready, Grasp: m.grasp, Through: make([]byte, m.noteBytes())}
 	m.eachBit(func(i, piece int, through *bool) {
@@ -30,10 +30,11 @@ func (m *Machine) Note(cautious bool) Note {
 	return n
 }
 
-// Resume goes on from a note that was written so long ago. It is called before the first Next.
-// What was copied long ago is compared again: more of it will have changed. Pulls take fewer parts
-// than before. When the caller notes that, too, they do so after each restart, until one ends in the
-// life of the node.
+// Resume restores a checkpoint of the given age. Call it before the first Next. If the
+// checkpoint is old, copying starts a new pass, because more will have changed.
+//
+// Resume halves the size of a pull. If the caller saves a new checkpoint right away, pulls keep
+// shrinking with each restart until one completes within the node's uptime.
 func (m *Machine) Resume(n *Note, age time.Duration) {
 	if len(n.Through) != m.noteBytes() {
 		return

@@ -6,15 +6,15 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// A pull takes as many parts that it ends soon: when a node is killed, what it had pulled of an
-// unfinished one is compared again. But each pull costs some round trips.
+// Pulls are sized to finish quickly, because an interrupted pull must be compared again. They
+// should not be tiny either, because each costs several round trips.
 const (
 	quickPull = 250 * time.Millisecond // a pull that took less: the next one takes twice as many parts
 	slowPull  = time.Second            // more: half as many
 )
 
-// cut cuts pieces into some more parts: about so many in all, of equal size, if there are
-// fewer pieces.
+// cut splits fragments into parts of equal size, so that there are roughly parts in total. It
+// never joins fragments.
 func cut(pieces []ring.Piece, parts int) (all []ring.Piece) {
 	if parts <= 1 {
 		return pieces

@@ -1,11 +1,17 @@
-// Package scrub decides what a scrub does next, and how fast. A scrub reads all of a
-// backend's log to find bad records before they are needed, and then compares the rows
-// of its index with it. The machine is told the time and the outcome of each step; the
-// shell, package store/scrub, reads.
+// Package scrub schedules and paces a scrub. A scrub reads a backend's entire log to find
+// corrupt records before they are needed, and then checks the index rows against the log.
 //
-// A pass covers the log as it was when the pass began. It goes as slowly as it may, to
-// be ready within the period of passes, and never faster than its limit: a share of
-// the rate at which the disk was measured to read, and the same share of the time. So
-// where period and limit cannot both hold, the limit holds, and the machine says that
-// it is late. While there is regular work, steps wait, but not for ever.
+// A pass covers the log as it was when the pass began. It runs as slowly as it can while still
+// finishing within the period, and never faster than its limit. By default the limit is a fixed
+// share of the disk's measured read rate and of its time. If period and limit conflict, the
+// limit wins and [Machine.Late] reports true. Steps yield to regular work for a bounded time.
+//
+// The package has no I/O, goroutines, locks or clock. The caller (the shell) does the
+// following, in order:
+//
+//  1. Call [New] with the saved [State], and [Machine.Measured] once the disk's rate is known.
+//  2. Call [Machine.Next] and carry out the [Step].
+//  3. Report the result with [Machine.Begun], [Machine.Read] or [Machine.Checked].
+//  4. If [Machine.Unsaved] reports true, save [Machine.State] and call [Machine.Saved].
+//     Continue with step 2.
 package scrub

@@ -10,34 +10,34 @@ import (
 const (
 	DefaultEvery = 14 * 24 * time.Hour // from the beginning of a pass to that of the next one
 	Share        = 0.05                // of the measured rate, and of the time, while the limit is not configured
-	AssumedRate  = 100 << 20           // bytes a second that a disk reads which could not be measured
+	AssumedRate  = 100 << 20           // bytes per second assumed for a disk that could not be measured
 
-	ready     = 0.9       // a pass is to be done after this part of the period
+	ready     = 0.9       // fraction of the period in which a pass should finish
 	leastPace = 256 << 10 // bytes a second, if the limit allows: a small log is read at once
 
-	look     = 20 * time.Millisecond // how often a step looks whether there is still regular work
-	patience = time.Second           // how long a step waits for its end at most
+	look     = 20 * time.Millisecond // how often a waiting step checks for regular work
+	patience = time.Second           // longest time that a step yields to regular work
 	saveEach = 5 * time.Minute       // how often the position is saved
 )
 
-// Config is how a scrub goes.
+// Config sets the period and rate limit of a scrub.
 type Config struct {
 	Every time.Duration // from pass to pass; 0: DefaultEvery; negative: only when asked for
 	Rate  int64         // limit in bytes a second; 0: Share of what was measured
 }
 
-// Do is what the shell is to do.
+// Do is the kind of a [Step].
 type Do uint8
 
-// What the shell is to do.
+// The kinds of steps.
 const (
-	Wait      Do = iota // until the time of the step, or a question
-	Begin               // tell the extent of the log
+	Wait      Do = iota // wait until Step.Until, or until a pass is requested
+	Begin               // call Begun with the extent of the log
 	ReadLog             // read and verify some records at State.At
 	CheckRows           // compare some rows at State.Rows
 )
 
-// Step is what is next.
+// Step is the shell's next action.
 type Step struct {
 	Do    Do
 	Until time.Duration // of Wait; 0: for ever
@@ -49,15 +49,15 @@ type Machine struct {
 	state    State
 	measured int64         // bytes a second; 0: not yet
 	rest     time.Duration // no step before this time
-	rested   time.Duration // how long the last step made the next one rest
-	waited   time.Duration // for the end of regular work, since then
+	rested   time.Duration // length of the pause after the last step
+	waited   time.Duration // time spent yielding to regular work since that step
 	wanted   bool          // a pass was asked for
 	saved    time.Duration // when the state was last saved
 	changed  bool          // since then
 	urgent   bool          // it must be saved now
 }
 
-// New continues a scrub from its saved state, not before a time.
+// New resumes a scrub from its saved state. The first step runs no earlier than first.
 func New(cfg Config, s State, first time.Duration) *Machine {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
@@ -74,7 +74,7 @@ func (m *Machine) Measured(rate int64) { m.measured = rate }
 // SetRate changes Rate of the configuration.
 func (m *Machine) SetRate(rate int64) { m.cfg.Rate = rate }
 
-// Ask asks for a pass now. One that was asked for and is under way serves.
+// Ask requests an immediate pass. It does nothing if a requested pass is already running.
 func (m *Machine) Ask() {
 	if m.state.Phase == Idle || !m.state.Asked {
 		m.wanted, m.rest = true, 0
@@ -148,10 +148,9 @@ func (m *Machine) Next(now time.Duration, busy bool) Step {
 	return Step{Do: ReadLog}
 }
 
-// mostWait is how long a step may wait for the end of regular work: as long again as it
-// has rested. So work that never ends makes a pass take twice as long, and no longer:
-// with a fixed wait, an index that grew faster than its rows were compared would never
-// have been compared to its end.
+// mostWait returns how long a step may yield to regular work: at most as long as its preceding
+// pause. Continuous work therefore at most doubles the length of a pass. With a fixed wait, the
+// scrub could never finish an index that grows faster than its rows are checked.
 func (m *Machine) mostWait(now time.Duration) time.Duration {
 	if !m.state.Asked && m.needed(now) > float64(m.Limit())/2 {
 		return 0
@@ -162,7 +161,7 @@ func (m *Machine) mostWait(now time.Duration) time.Duration {
 	return min(m.rested, patience)
 }
 
-// Begun begins a pass over a log of some bytes that ends there.
+// Begun starts a pass over a log of total bytes that ends at end.
 func (m *Machine) Begun(now time.Duration, end Place, total int64) {
 	m.state = State{
 		Pass: m.state.Pass + 1, Phase: Log, Asked: m.wanted, Began: now, Ended: m.state.Ended,
@@ -174,8 +173,8 @@ func (m *Machine) Begun(now time.Duration, end Place, total int64) {
 // Outcome is what a step has done.
 type Outcome struct {
 	Took    time.Duration
-	Bytes   int64  // read of the log: what the position has passed
-	Cost    int64  // bytes that were read elsewhere for it, about
+	Bytes   int64  // log bytes by which the position advanced
+	Cost    int64  // approximate bytes read elsewhere
 	Records uint64 // verified
 	Bad     uint64 // of them
 	Last    bool   // the phase is done
@@ -227,7 +226,7 @@ func (m *Machine) Unsaved(now time.Duration) bool {
 // Changed reports whether the state has changed since it was saved.
 func (m *Machine) Changed() bool { return m.changed }
 
-// Saved says that the state was saved, or could not be: then it is tried again later.
+// Saved records an attempt to save the state. If ok is false, saving is retried later.
 func (m *Machine) Saved(now time.Duration, ok bool) {
 	m.saved, m.urgent, m.changed = now, false, !ok
 }

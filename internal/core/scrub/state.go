@@ -35,13 +35,13 @@ type Cursor struct {
 	Version foci.Version
 }
 
-// State is what is kept of a scrub from start to start.
+// State is the part of a scrub that survives a restart.
 type State struct {
 	Pass    uint64 // number of the pass under way or, between two, of the last one; 0: there was none
 	Phase   Phase
-	Asked   bool          // it was asked for, and goes as fast as it may
+	Asked   bool          // the pass was requested, and runs at the rate limit
 	Began   time.Duration // since 1970; when the pass began
-	Ended   time.Duration // when the pass before ended or, between two passes, the last one; 0: none has
+	Ended   time.Duration // when the last complete pass ended; 0 if none has
 	At      Place         // next to be read
 	End     Place         // of the log when the pass began
 	Total   int64         // bytes of the log up to there
@@ -63,7 +63,7 @@ func (s *State) Append(b []byte) []byte {
 	return codec.AppendU64(codec.AppendU64(b, s.Records), s.Bad)
 }
 
-// Decode decodes; what no pass can be in is malformed.
+// Decode reads a state from r, and fails r if the state is impossible.
 func (s *State) Decode(r *codec.Reader) {
 	s.Pass, s.Phase, s.Asked = r.U64(), Phase(r.U8()), r.Bool()
 	s.Began, s.Ended = time.Duration(r.I64()), time.Duration(r.I64())

@@ -11,9 +11,9 @@ import (
 // maxDebtors is how many principals a [Budget] remembers.
 const maxDebtors = 4096
 
-// Budget bounds the rate of work that each principal causes; members have no bound. It is a token
-// bucket that may be overdrawn, so that work of any size is done in the end, and may be charged
-// afterwards. It is a pure value without locks: its owner guards it.
+// Budget limits the rate of work that each principal causes. Members are not limited. It is a
+// token bucket that may be overdrawn, so that work of any size eventually runs and can be
+// charged afterwards. The owner must serialize calls.
 type Budget struct {
 	Rate  int // units of work that a principal earns in a second; at least 1
 	Burst int // units that it may owe
@@ -43,8 +43,9 @@ func (b *Budget) Overdrawn(w Who, now time.Duration) bool {
 	return !w.Member && b.paid[w.Principal]-now > b.earning(b.Burst) && !mutant.On(mutant.NeverOverdrawn)
 }
 
-// makeRoom makes room for one more principal. At the limit it forgets those that owe nothing,
-// else the one that owes least: many new names do not free an old one of its debt.
+// makeRoom makes room for one more principal. At the limit it forgets the principals without
+// debt, or else the one with the least. A flood of new names therefore cannot erase a large
+// debt.
 func (b *Budget) makeRoom(now time.Duration) {
 	if b.paid == nil {
 		b.paid = map[rights.Principal]time.Duration{}

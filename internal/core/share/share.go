@@ -1,10 +1,16 @@
-// Package share divides one limit of a process among its peers, so that no peer
-// can use up what all need: no principal holds more than an eighth of the limit,
-// and a quarter is kept for members of the cluster.
+// Package share divides a process's resource limits among its peers, so that no peer can starve
+// the others. A principal may hold at most an eighth of a limit, and a quarter is reserved for
+// cluster members.
 //
-// A [Pool] is one limit, of bytes or of things. It is a pure value without locks:
-// its owner guards it. A [Budget] bounds a rate of work instead. An [Intake] queues
-// long request bodies instead of refusing them.
+// A [Pool] is one limit, on bytes or on a count. Its caller does the following, in order:
+//
+//  1. Call [Pool.Join] to get the peer's [Part].
+//  2. Call [Pool.Take] before using the resource. If it fails, [Pool.Why] gives the reason.
+//  3. Call [Pool.Give] when the resource is free again.
+//  4. Call [Pool.Leave] once for each Join. This may come before Give.
+//
+// A [Budget] limits a rate of work instead. An [Intake] queues large request bodies instead of
+// refusing them. The package has no goroutines or locks, so the owner must serialize calls.
 package share
 
 import (
@@ -21,8 +27,8 @@ const (
 	forMembers   = 4 // limit/4 is kept for members
 )
 
-// Who is a peer as far as limits go. Peers that have proved nothing cannot be
-// told apart: they have one part together, which may be all but the members'.
+// Who identifies a peer for accounting. Unauthenticated peers cannot be told apart, so they
+// share one part, which may use everything except the members' reserve.
 type Who struct {
 	Principal rights.Principal
 	Member    bool // a data node or a node client; it may use everything
@@ -39,16 +45,16 @@ type Part struct {
 	who  Who
 	used int64
 	pins int   // Join without Leave
-	most int64 // that this peer may hold
-	open int64 // that all together may hold for this peer to take more
+	most int64 // limit for this peer
+	open int64 // limit on the pool's total use, up to which this peer may take more
 }
 
 // New makes a pool.
 func New(limit int64) *Pool { return &Pool{limit: limit, parts: map[Who]*Part{}} }
 
-// Join finds the part of a peer, or makes it. The part stays in the pool until
-// as many calls of Leave, and for as long as something is held through it. So
-// there are no more parts than joins and held units.
+// Join returns a peer's part, creating it if needed. The part stays in the pool until every
+// Join has its Leave and it holds nothing. The number of parts is thus bounded by the joins and
+// held units.
 func (p *Pool) Join(w Who) *Part {
 	h := p.parts[w]
 	if h == nil {
@@ -77,8 +83,8 @@ func (p *Pool) drop(h *Part) {
 	}
 }
 
-// Take takes n units, or nothing when they are too many, between Join and Leave.
-// What is taken while nothing else is held always fits, however much it is.
+// Take takes n units and reports whether they fit. It must be called between Join and Leave. If
+// the pool is empty, any amount fits.
 func (p *Pool) Take(h *Part, n int64) bool { return p.Grow(h, 0, n) }
 
 // Grow raises what one taker holds from held to n units, or not at all.
@@ -91,7 +97,7 @@ func (p *Pool) Grow(h *Part, held, n int64) bool {
 	return true
 }
 
-// Force takes n units whatever the limits: for what has to be held anyway.
+// Force takes n units regardless of the limits, for resources that cannot be refused.
 func (p *Pool) Force(h *Part, n int64) {
 	p.used += n
 	h.used += n
@@ -107,7 +113,7 @@ func (p *Pool) Give(h *Part, n int64) {
 // Over reports whether a part, or all, is at its limit or over it.
 func (p *Pool) Over(h *Part) bool { return p.used >= h.open || h.used >= h.most }
 
-// Why says, of n units that Take has refused, which limit it was.
+// Why describes the limit that made Take refuse n units.
 func (p *Pool) Why(h *Part, n int64) string {
 	if h.used > 0 && h.used+n > h.most {
 		return fmt.Sprintf("%s holds its share, %d of %d", h.who.Principal, h.used, p.limit)
@@ -126,7 +132,7 @@ func (p *Pool) Parts() int { return len(p.parts) }
 
 // Held is what one peer holds.
 type Held struct {
-	Principal rights.Principal `json:"principal,omitempty"` // empty: all peers that have proved nothing
+	Principal rights.Principal `json:"principal,omitempty"` // empty for unauthenticated peers
 	Member    bool             `json:"member,omitempty"`
 	Used      int64            `json:"used"`
 }
@@ -142,7 +148,7 @@ func (h *Held) Name() string {
 	return "-"
 }
 
-// Top is who holds the most, at most n of them.
+// Top returns the n peers that hold the most.
 func (p *Pool) Top(n int) []Held {
 	var all []Held
 	for w, h := range p.parts {
