@@ -23,7 +23,7 @@ func (c *call) authorize(right rights.Op) error {
 	case c.bucket == "":
 		return nil // only buckets that the client may read are listed
 	case c.op.Name == "DeleteObjects" && c.client.Name != "" && foci.ValidateBucket(c.bucket) == nil && !rights.IsReserved(c.bucket):
-		return nil // each key is judged
+		return nil // Each key is authorized separately.
 	}
 	version := c.query.Get("versionId")
 	if err := c.may(right, c.op.Name, version, c.bucket, c.key); err != nil {
@@ -35,8 +35,9 @@ func (c *call) authorize(right rights.Op) error {
 	return nil
 }
 
-// may fails unless the rights of the access key, the bucket's policy or its ACL allow a call, and
-// the policy does not deny it. version is the version ID that the call accesses, or "".
+// may authorizes an operation. It fails if the bucket's policy denies the operation, or if none of
+// the access key's rights, the policy and the ACL allows it. version is the version ID that the
+// operation accesses, or "".
 func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	switch {
 	case foci.ValidateBucket(bucket) != nil && call == "CreateBucket":
@@ -129,7 +130,8 @@ func (c *call) bucketACL(bucket string) (iam.ACL, error) {
 	return acl, nil
 }
 
-// nameless are calls that need a signature, whatever a policy says.
+// nameless maps the operations that require a signature, regardless of any policy, to the error for
+// an anonymous request.
 var nameless = func() map[string]error {
 	all := map[string]error{
 		"CreateMultipartUpload":      s3err.AccessDenied.With("Anonymous users cannot initiate multipart uploads. Please authenticate."),
@@ -178,7 +180,8 @@ func (c *call) value(key, version string) (string, bool) {
 	return one(c.query[strings.TrimPrefix(key, "s3:")]) // prefix, delimiter, max-keys
 }
 
-// ownership says whether a bucket may have an ACL: not where s3xml.Enforced.
+// ownership returns a bucket's object ownership setting. The default, s3xml.Enforced, disables
+// ACLs.
 func (c *call) ownership(bucket string) (string, error) {
 	v, err := c.setting(c.r.Context(), ownershipDocument, bucket)
 	if v == nil {

@@ -21,8 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
-// preflight answers the question of a browser whether a page may make a request. It is not
-// signed.
+// preflight handles a CORS preflight request. Such requests are not signed.
 func (c *call) preflight() error {
 	origin, method := c.r.Header.Get("Origin"), c.r.Header.Get("Access-Control-Request-Method")
 	if origin == "" || method == "" {
@@ -55,8 +54,8 @@ func (c *call) preflight() error {
 	return nil
 }
 
-// forbidden says why no rule allows a request. Only that a bucket is not there, or has no
-// rules, is told to a page that is not signed.
+// forbidden returns the error for a preflight that no CORS rule allows. Because the request is
+// unsigned, the error reveals only whether the bucket exists and whether it has CORS rules.
 func (c *call) forbidden(method string) error {
 	if foci.ValidateBucket(c.bucket) == nil && !rights.IsReserved(c.bucket) && c.cfg.Ready() {
 		if err := c.wantBucket(c.bucket); err != nil {
@@ -74,7 +73,7 @@ func (c *call) forbidden(method string) error {
 	return f.About("Method", method).About("ResourceType", kind)
 }
 
-// shareWith lets the page that made a request read the answer, if a rule says so.
+// shareWith adds the CORS response headers if a rule allows the request's origin.
 func (c *call) shareWith(origin string) {
 	if rule := c.rule(origin, c.r.Method, nil); rule != nil {
 		c.allow(rule, origin)
@@ -94,20 +93,20 @@ func (c *call) allow(rule *s3xml.CORSRule, origin string) {
 	h.Set("Access-Control-Allow-Methods", strings.Join(rule.AllowedMethod, ", "))
 	exposed := rule.ExposeHeader
 	if !slices.Contains(exposed, "ETag") {
-		exposed = append(slices.Clip(exposed), "ETag") // SDKs in pages need it to upload in parts
+		exposed = append(slices.Clip(exposed), "ETag") // Browser SDKs need the ETag for multipart uploads.
 	}
 	h.Set("Access-Control-Expose-Headers", strings.Join(exposed, ", "))
 	h.Add("Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
 }
 
-// rule is the first of the bucket that allows a request; nil: none.
+// rule returns the bucket's first CORS rule that allows a request, or nil.
 func (c *call) rule(origin, method string, headers []string) *s3xml.CORSRule {
 	if foci.ValidateBucket(c.bucket) != nil || rights.IsReserved(c.bucket) || !c.cfg.Ready() {
 		return nil
 	}
 	v, err := c.setting(c.r.Context(), corsDocument, c.bucket)
 	if err != nil {
-		return nil // the browser asks again
+		return nil // The browser will retry.
 	}
 	all, _ := v.([]s3xml.CORSRule)
 	for i := range all {
@@ -118,13 +117,13 @@ func (c *call) rule(origin, method string, headers []string) *s3xml.CORSRule {
 	return nil
 }
 
-// maxForm bounds the fields of a form but for its file, in bytes and in number.
+// maxForm and maxFields limit the total size and the number of a form's fields, excluding the file.
 const (
 	maxForm   = 20 << 10
 	maxFields = 100
 )
 
-// postObject answers a form that a browser sends (POST policy): it is signed in its fields.
+// postObject handles a browser form upload (POST policy). The signature is in the form's fields.
 func (c *call) postObject() error {
 	form, err := c.r.MultipartReader()
 	if err != nil {
@@ -159,11 +158,11 @@ func (c *call) postObject() error {
 	if err := c.authorize(rights.Write); err != nil {
 		return err
 	}
-	for name, value := range fields { // what a put has in its headers
+	for name, value := range fields { // The fields correspond to the headers of a PUT.
 		c.r.Header.Set(name, value)
 	}
 	if fields["content-type"] == "" {
-		c.r.Header.Del("Content-Type") // that of the form
+		c.r.Header.Del("Content-Type") // This is the form's type, not the file's.
 	}
 	a, err := c.newObject()
 	if err != nil {
@@ -218,7 +217,7 @@ func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 	return nil, nil, s3err.InvalidRequest.With("Your POST request fields preceding the upload file were too large.")
 }
 
-// storeFile stores the file of a form, whose size the client has not said.
+// storeFile stores the file of a form. The file's size is not known in advance.
 func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes, fields map[string]string) error {
 	most := int64(maxContent)
 	if p.Max >= 0 {
@@ -254,7 +253,7 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 	return c.answerPost(a.ETag(&client.Info{Version: res.Version}), fields)
 }
 
-// answerPost sends the browser where the form wants it.
+// answerPost sends the redirect or status that the form asks for.
 func (c *call) answerPost(etag string, fields map[string]string) error {
 	h := c.w.Header()
 	h.Set("ETag", objmeta.Quoted(etag))

@@ -20,7 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// bucketPrefix begins the keys of the records of buckets, which are empty objects.
+// bucketPrefix is the key prefix of bucket records, which are empty objects.
 const bucketPrefix = reserved.Marker
 
 func bucketRecord(name string) foci.Name { return reserved.Name(bucketPrefix, name) }
@@ -31,7 +31,8 @@ const bucketFor = reserved.CacheTime
 
 const maxBuckets = 10_000
 
-// seenFor is how long a server remembers an object of a bucket, by which it sees that the bucket exists.
+// seenFor is how long a server remembers one key of a bucket, to check cheaply that the bucket has
+// objects.
 const seenFor = time.Hour
 
 // wantBucket fails with NoSuchBucket unless a bucket exists: it was created by an S3 client
@@ -79,8 +80,8 @@ func (c *call) pinBucket(ctx context.Context) error {
 	return err
 }
 
-// hasObjects reports whether a bucket has objects. Before the first one there may be very many removed keys, which a
-// listing reads all: so it looks first for an object that was there lately.
+// hasObjects reports whether a bucket has objects. A listing may have to skip very many removed
+// keys before it finds an object, so hasObjects first checks a key that it has seen recently.
 func (c *call) hasObjects(ctx context.Context, name string) (bool, error) {
 	if key, known := c.seen.Get(name, c.cfg.Now()); known {
 		if _, err := c.s.Stat(ctx, foci.Name{Bucket: name, Key: key}); err == nil {
@@ -118,7 +119,7 @@ func (c *call) createBucket() error {
 	if err := c.prepareName(c.r.Context()); err != nil {
 		return err
 	}
-	// Of several clients one creates the bucket, and it alone says how it is.
+	// If several clients create the bucket concurrently, only the winner stores its settings.
 	made, err := c.s.Put(c.r.Context(), bucketRecord(c.bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return s3err.BucketOwned
@@ -168,8 +169,8 @@ func (c *call) furnish(tags url.Values, owns string, acl iam.ACL) (err error) {
 	return err
 }
 
-// removeRecord removes the record of a bucket, if it is still of a version: else another client has removed
-// the bucket, and it may have been created anew.
+// removeRecord removes the bucket's record if it still has version v. Another version means that a
+// different client has removed the bucket and may have recreated it.
 func (c *call) removeRecord(ctx context.Context, v foci.Version) error {
 	_, err := c.s.RemoveIf(ctx, bucketRecord(c.bucket), client.Condition{IfVersion: v})
 	if foci.KindOf(err) == foci.PreconditionFailed {
@@ -178,8 +179,8 @@ func (c *call) removeRecord(ctx context.Context, v foci.Version) error {
 	return err
 }
 
-// bucketAccess reads ACL and ownership of a new bucket. One that has an ACL has no owner who
-// is enforced, unless the client wants so.
+// bucketAccess reads the ACL and ownership of a new bucket from the headers. If the request has an
+// ACL but no ownership, the ownership is BucketOwnerPreferred, which enables ACLs.
 func bucketAccess(h http.Header) (acl iam.ACL, owns string, err error) {
 	owns = h.Get("X-Amz-Object-Ownership")
 	switch owns {
@@ -215,10 +216,10 @@ func (c *call) headBucket() error {
 	return nil
 }
 
-// region is where all buckets are. Clients may sign for any other.
+// region is the region of all buckets. Clients may sign their requests for any region.
 const region = "us-east-1"
 
-// getBucketLocation answers GetBucketLocation, in which no region is us-east-1.
+// getBucketLocation answers GetBucketLocation. An empty location means us-east-1.
 func (c *call) getBucketLocation() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
@@ -278,7 +279,7 @@ func (c *call) listBuckets() error {
 	if err != nil {
 		return err
 	}
-	made := map[string]time.Time{} // when; zero: unknown
+	made := map[string]time.Time{} // creation time by bucket; zero if unknown
 	for item, err := range c.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: bucketPrefix + prefix, After: bucketPrefix + after}) {
 		if err != nil {
 			return err
@@ -309,7 +310,7 @@ func (c *call) bucketPage(made map[string]time.Time, prefix string, limit int) *
 		}
 		at := made[name]
 		if at.IsZero() {
-			at = time.Unix(0, 0) // made by its first object, at a time that no node has kept
+			at = time.Unix(0, 0) // The creation time of an implicitly created bucket is not recorded.
 		}
 		out.Buckets = append(out.Buckets, s3xml.Bucket{Name: name, CreationDate: s3xml.Time(at), BucketRegion: region})
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
-// call is one request.
+// call is the state of one S3 request.
 type call struct {
 	*Server
 	w     *limit.Writer
@@ -32,7 +32,7 @@ type call struct {
 	id    string
 	query url.Values
 
-	bucket, key string // empty: none
+	bucket, key string // empty if the request names none
 	op          *s3op.Operation
 	claim       *sigv4.Claim
 	client      *account.Client
@@ -53,8 +53,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
 	if r.ContentLength == 0 && r.Header.Get("Expect") != "" {
-		// Package http does so for bodies alone. Without it botocore takes the answer to its
-		// next request for a broken one, and waits for its end.
+		// Package http sends 100 Continue only if there is a body. Without it, botocore misparses
+		// the response to its next request and waits for that response to end.
 		w.WriteHeader(http.StatusContinue)
 	}
 	// Package http must keep seeing its own Body in r. Otherwise it does not know that the client
@@ -74,7 +74,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.w.Finish()
 }
 
-// operation is its name as S3 has it.
+// operation returns the S3 name of the operation, or "unknown".
 func (c *call) operation() string {
 	if c.op == nil {
 		return "unknown"
@@ -82,7 +82,7 @@ func (c *call) operation() string {
 	return c.op.Name
 }
 
-// serve finds out the client and the operation, and runs it.
+// serve routes, authenticates and authorizes the request, and then runs its handler.
 func (c *call) serve() error {
 	query, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil || !strings.HasPrefix(c.r.URL.Path, "/") {
@@ -165,7 +165,7 @@ func (c *call) locate() s3op.Level {
 	return s3op.Service
 }
 
-// authenticate verifies who has signed the request.
+// authenticate verifies the request's signature and sets c.client.
 func (c *call) authenticate() (err error) {
 	if c.claim, err = sigv4.Parse(c.r, c.query, c.cfg.Now()); err != nil {
 		return err
@@ -200,7 +200,7 @@ func (c *call) find(access string) (err error) {
 	return err
 }
 
-// anonymous is for unsigned requests: policies and ACLs may allow them.
+// anonymous sets up an unsigned request, which a policy or ACL may allow.
 func (c *call) anonymous() (err error) {
 	c.client = new(account.Client)
 	for parameter := range c.query {
@@ -215,7 +215,7 @@ func (c *call) anonymous() (err error) {
 // name is the object of the request.
 func (c *call) name() foci.Name { return foci.Name{Bucket: c.bucket, Key: c.key} }
 
-// base begins the URLs of this server, as the client knows it.
+// base returns the scheme and host by which the client reached this server.
 func (c *call) base() string {
 	if c.r.TLS != nil {
 		return "https://" + c.r.Host
@@ -223,7 +223,7 @@ func (c *call) base() string {
 	return "http://" + c.r.Host
 }
 
-// fail answers with an error, unless the answer has begun.
+// fail logs err and sends it as an S3 error response.
 func (c *call) fail(err error) {
 	f := s3err.Of(err)
 	c.cfg.Log.Debug("s3", "id", c.id, "method", c.r.Method, "path", c.r.URL.Path, "err", err)

@@ -19,12 +19,12 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// minPart is the least size of a part but the last.
+// minPart is the minimum size of every part except the last.
 const minPart = 5 << 20
 
-// completeUpload answers CompleteMultipartUpload: one record that names the parts' chunks.
-// To complete an upload again, or twice at a time, succeeds while the object is the
-// upload's.
+// completeUpload answers CompleteMultipartUpload by writing one record that references the chunks
+// of the parts. A repeated or concurrent completion succeeds as long as the current object is the
+// one that this upload created.
 func (c *call) completeUpload() error {
 	when, err := objmeta.ExpectedBy(c.r.Header)
 	if err != nil {
@@ -55,9 +55,9 @@ func (c *call) completeUpload() error {
 	return c.completeOnce(u, func() (*objmeta.Attributes, error) { return c.complete(u, named, when, kind, sum) })
 }
 
-// completeOnce answers with the object that an open upload makes. Another request may complete the
-// upload at the same time and remove the records of its parts, so that this one does not find them
-// (InvalidPart), or finds no upload: then it answers as the other one does.
+// completeOnce completes an upload and sends the response. A concurrent request may complete the
+// same upload and remove its records, so that complete fails with InvalidPart or NoSuchUpload.
+// completeOnce then sends the same response as that request.
 func (c *call) completeOnce(u *upload.Upload, complete func() (*objmeta.Attributes, error)) error {
 	a, ok := c.completed()
 	if !ok {
@@ -73,7 +73,7 @@ func (c *call) completeOnce(u *upload.Upload, complete func() (*objmeta.Attribut
 	return c.answerCompleted(a)
 }
 
-// complete makes the parts that a client names the object.
+// complete validates the parts that the client listed and makes them the object's content.
 func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expected, kind checksum.Algorithm, sum string) (*objmeta.Attributes, error) {
 	if err := c.checkPrivate(u.ACL); err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (c *call) completed() (*objmeta.Attributes, bool) {
 	return a, a.Upload != "" && a.Upload == c.query.Get("uploadId")
 }
 
-// end removes the records of an upload that was completed; what is left does no harm.
+// end removes the records of a completed upload. Records that remain after a failure are harmless.
 func (c *call) end(u *upload.Upload) {
 	if err := c.uploads().End(c.r.Context(), u.Name, u.ID); err != nil {
 		c.cfg.Log.Debug("the record of a completed upload is left", "upload", u.ID, "err", err)
@@ -120,7 +120,7 @@ func (c *call) answerCompleted(a *objmeta.Attributes) error {
 	return c.answer(http.StatusOK, out)
 }
 
-// choose finds the parts that a client names, which must be in order.
+// choose looks up and validates the parts that the client listed. They must be in ascending order.
 func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, error) {
 	stored := make(map[int]*upload.Part, len(named))
 	for i := range named {
@@ -158,8 +158,9 @@ func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, err
 	return chosen, nil
 }
 
-// sameSum compares the checksum that a client names for a part with that of the part. An
-// upload without an algorithm ignores it; what was sent with the part was verified then.
+// sameSum compares the checksum that the client listed for a part with the stored one. If the
+// upload has no checksum algorithm, the listed checksum is ignored; any checksum sent with the part
+// was verified on upload.
 func sameSum(u *upload.Upload, named *s3xml.Part, stored *upload.Part) error {
 	if u.Algorithm == "" {
 		return nil
@@ -185,7 +186,7 @@ func sameSum(u *upload.Upload, named *s3xml.Part, stored *upload.Part) error {
 	return nil
 }
 
-// joined are the attributes of the object that the parts make.
+// joined returns the attributes of the object that consists of the given parts.
 func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error) {
 	a := new(objmeta.Attributes)
 	if err := json.Unmarshal(u.Object, a); err != nil {
@@ -207,7 +208,7 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 	switch {
 	case u.Algorithm == "" && !slices.ContainsFunc(sums, func(p checksum.Part) bool { return p.Sum == "" }):
 		a.Algorithm, a.Sum = checksum.Default, checksum.Default.Whole(sums)
-	case u.Algorithm == "": // parts that an earlier version stored have none
+	case u.Algorithm == "": // Parts that an older release stored have no checksum.
 	case u.Whole:
 		a.Algorithm, a.Sum = u.Algorithm, u.Algorithm.Whole(sums)
 	default:
@@ -216,7 +217,8 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 	return a, nil
 }
 
-// checkHeaders reads the checksum of the object in the headers, of which there may be one.
+// checkHeaders validates the checksum headers of a completion and returns the object's checksum, if
+// any. At most one is allowed.
 func checkHeaders(h http.Header) (kind checksum.Algorithm, sum string, err error) {
 	if t := strings.ToUpper(h.Get("X-Amz-Checksum-Type")); t != "" && t != objmeta.FullObject && t != objmeta.Composite {
 		return "", "", s3err.InvalidRequest.With("Value for x-amz-checksum-type header is invalid.")
@@ -242,8 +244,8 @@ func checkHeaders(h http.Header) (kind checksum.Algorithm, sum string, err error
 	return kind, sum, nil
 }
 
-// checkWhole compares size and checksum of the object with what the client expects. What it says
-// of an upload without an algorithm is ignored.
+// checkWhole compares the object's size and checksum with the values in the request. The checksum
+// is ignored if the upload has no checksum algorithm.
 func (c *call) checkWhole(u *upload.Upload, a *objmeta.Attributes, parts []*upload.Part, kind checksum.Algorithm, sum string) error {
 	h := c.r.Header
 	if t := h.Get("X-Amz-Checksum-Type"); t != "" && u.Algorithm != "" && !strings.EqualFold(t, objmeta.SumType(a.Sum)) {
@@ -262,8 +264,8 @@ func (c *call) checkWhole(u *upload.Upload, a *objmeta.Attributes, parts []*uplo
 	return nil
 }
 
-// join makes the parts the content of the object, unless the upload has ended: another request may
-// have completed it, and what came since must not be replaced.
+// join makes the parts the content of the object. It fails if the upload has ended, because another
+// request may have completed it, and later writes must not be overwritten.
 func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attributes, when *objmeta.Expected) error {
 	one, err := c.s.Upload(u.Name)
 	if err != nil {

@@ -14,26 +14,26 @@ import (
 	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
-// maxContent is the most that one request may store.
+// maxContent is the largest body that one request may store.
 const maxContent = 5 << 30
 
-// content is what a client stores with a request. It is verified when it was read to its
-// end: nothing may be made visible before.
+// content is a request body with its expected checksums. It can be verified only after it has been
+// read completely, so nothing may be committed before finish succeeds.
 type content struct {
 	*checksum.Digest
 	size int64
 
 	body      sigv4.Body
-	md5       string // expected, in base64; empty: any
+	md5       string // md5 is the expected MD5 in base64, or empty.
 	algorithm checksum.Algorithm
-	sum       string // expected, in base64; empty: in the trailer, or any
-	trailer   string // that has the sum; empty: none
-	named     bool   // the client has chosen the algorithm
+	sum       string // sum is the expected checksum in base64, or empty if no header has one.
+	trailer   string // trailer names the trailer that has the checksum, or is empty.
+	named     bool   // named reports whether the client chose the algorithm.
 	err       error  // the first error of reading or of finish
 }
 
-// content describes the body of the request, of which nothing has been read yet. It is to
-// have a checksum of this algorithm; "" is any, or none.
+// content wraps the unread request body. kind is the checksum algorithm that the body must use, or
+// "" to accept any algorithm or none.
 func (c *call) content(kind checksum.Algorithm) (*content, error) {
 	in, err := c.plain()
 	if err != nil {
@@ -56,7 +56,7 @@ func (c *call) content(kind checksum.Algorithm) (*content, error) {
 	return in, nil
 }
 
-// plain describes a body to which the checksums in the headers do not belong.
+// plain wraps a request body that the x-amz-checksum-* headers do not describe.
 func (c *call) plain() (*content, error) {
 	h := c.r.Header
 	in := &content{size: c.r.ContentLength, md5: h.Get("Content-Md5")}
@@ -138,7 +138,7 @@ func (in *content) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// finish verifies what was read. It is called once all of the content was.
+// finish verifies the body. Call it after all content has been read.
 func (in *content) finish() error {
 	if in.err == nil {
 		in.err = in.verify()
@@ -156,18 +156,18 @@ func (in *content) rest() error {
 
 func (in *content) verify() error {
 	var one [1]byte
-	n, err := io.ReadFull(in.body, one[:]) // signatures and trailers are behind the content
+	n, err := io.ReadFull(in.body, one[:]) // Signatures and trailers follow the content.
 	switch {
 	case n > 0 || in.Size != in.size:
 		return s3err.WrongLength
 	case !errors.Is(err, io.EOF):
 		return err
 	case in.md5 != "" && !in.MD5Is(in.md5):
-		want, _ := base64.StdEncoding.DecodeString(in.md5) // it was checked
+		want, _ := base64.StdEncoding.DecodeString(in.md5) // plain has validated it.
 		return s3err.BadDigest.About("CalculatedDigest", base64.StdEncoding.EncodeToString(in.MD5())).About("ExpectedDigest", hex.EncodeToString(want))
 	}
 	if in.trailer == "" && len(in.body.Trailer) > 0 {
-		return s3err.MalformedTrailer // it would not be compared
+		return s3err.MalformedTrailer // An unannounced trailer would go unverified.
 	}
 	want := in.sum
 	if in.trailer != "" {

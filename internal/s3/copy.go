@@ -20,7 +20,7 @@ import (
 
 const copySource = "X-Amz-Copy-Source"
 
-// source is an object that is copied. It must be closed.
+// source is the source object of a copy. It must be closed.
 type source struct {
 	*client.Object
 	info client.Info
@@ -85,7 +85,7 @@ func (c *call) openSource() (*source, error) {
 		return nil, err
 	}
 	s := &source{Object: o, info: o.Info(), a: a, version: id}
-	s.info.Name = n // a version is under another one
+	s.info.Name = n // A noncurrent version is stored under another name.
 	if id != "" {
 		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", id)
 	}
@@ -96,14 +96,14 @@ func (c *call) openSource() (*source, error) {
 	return s, nil
 }
 
-// parseSource reads BUCKET/KEY[?versionId=ID], as in a URL, with or without a slash before it.
+// parseSource parses the URL-encoded BUCKET/KEY[?versionId=ID], with an optional leading slash.
 func parseSource(text string) (n foci.Name, id string, err error) {
 	wrong := func(what string) error {
 		return s3err.Argument("x-amz-copy-source", text, "Invalid copy source %s", what)
 	}
 	path, id, _ := strings.Cut(text, "?versionId=")
 	if path, err = url.PathUnescape(path); err == nil {
-		if before, after, ok := strings.Cut(path, "?versionId="); ok && id == "" { // some clients escape all of it
+		if before, after, ok := strings.Cut(path, "?versionId="); ok && id == "" { // Some clients escape the query too.
 			path, id = before, after
 		}
 		id, err = url.QueryUnescape(id)
@@ -168,8 +168,7 @@ func (c *call) copyObject() error {
 	return c.answerCopied(res.Version, a)
 }
 
-// redescribe answers a copy of an object onto itself: the content stays, and with it what
-// depends on it alone.
+// redescribe handles a copy of an object onto itself. The content and its checksums are kept.
 func (c *call) redescribe(from *source, a *objmeta.Attributes, when *objmeta.Expected) error {
 	a.Content = from.a.Content
 	res, err := c.commit(when.Condition(), a, func(o client.PutOptions) (client.Result, error) { return c.describe(from.Object, a, o) })
@@ -188,7 +187,7 @@ func (c *call) answerCopied(v foci.Version, a *objmeta.Attributes) error {
 	return c.answer(http.StatusOK, out)
 }
 
-// inherit takes over what the request does not replace.
+// inherit copies the source's metadata and tags to a, unless the request replaces them.
 func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	h := c.r.Header
 	for _, what := range [...]string{"metadata", "tagging"} {
@@ -206,7 +205,7 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 		*a = *from.a
 		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = objmeta.Content{}, "", 0, 0, nil
 	}
-	a.Redirect = redirect // is never copied
+	a.Redirect = redirect // The redirect is never copied.
 	a.Tags = from.a.Tags
 	if tags {
 		a.Tags = given

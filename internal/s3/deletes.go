@@ -16,7 +16,7 @@ import (
 // deletesAtOnce is how many keys of a DeleteObjects are removed at a time.
 const deletesAtOnce = 64
 
-// deleteObjects answers DeleteObjects. What becomes of each key is in the answer.
+// deleteObjects answers DeleteObjects. The response has the result for each key.
 func (c *call) deleteObjects() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (c *call) removeOne(v *s3xml.Victim, status string, done *s3xml.DeletedKey)
 	return c.remove(v.Key, v.VersionID, status, when, done)
 }
 
-// deleteObject answers DeleteObject. To remove what is not there succeeds, too.
+// deleteObject answers DeleteObject. Deleting a missing key succeeds.
 func (c *call) deleteObject() error {
 	id, err := c.asked()
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *call) deleteObject() error {
 	return nil
 }
 
-// remove removes an object or, if id is not empty, one version of it for good.
+// remove deletes an object or, if id is not empty, permanently deletes that version.
 func (c *call) remove(key, id, status string, when *objmeta.Expected, done *s3xml.DeletedKey) error {
 	n := foci.Name{Bucket: c.bucket, Key: key}
 	done.Key, done.VersionID = key, id

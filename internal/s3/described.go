@@ -24,7 +24,7 @@ func (c *call) getObjectACL() error {
 	return c.answer(http.StatusOK, s3xml.NewACL(owner, nil))
 }
 
-// attributes are those that GetObjectAttributes knows.
+// attributes lists the attribute names that GetObjectAttributes accepts.
 var attributes = []string{"ETag", "StorageClass", "ObjectSize", "Checksum", "ObjectParts"}
 
 // getObjectAttributes answers GetObjectAttributes with those that are asked for.
@@ -47,7 +47,7 @@ func (c *call) getObjectAttributes() error {
 	}
 	info, a, err := c.stat(c.name(), id)
 	if s3err.Of(err).Code == s3err.MethodNotAllowed.Code {
-		return s3err.NoSuchKey // of a delete marker
+		return s3err.NoSuchKey // The version is a delete marker.
 	}
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (c *call) putObjectTagging() error {
 // deleteObjectTagging answers DeleteObjectTagging.
 func (c *call) deleteObjectTagging() error { return c.tag("", http.StatusNoContent) }
 
-// tag gives the object other tags, and leaves the rest as it is.
+// tag replaces an object's tags and keeps its content and other attributes.
 func (c *call) tag(tags string, status int) error {
 	id, err := c.asked()
 	if err != nil {
@@ -142,7 +142,7 @@ func (c *call) tag(tags string, status int) error {
 		a.KeepAge(&info)
 		when := client.PutOptions{}
 		if info.Appends == 0 {
-			when.IfVersion = info.Version // else tags would bring replaced content back
+			when.IfVersion = info.Version // Otherwise tagging could overwrite a concurrent put.
 		}
 		_, err = c.describe(o, a, when)
 		_ = o.Close() // never fails
@@ -158,7 +158,7 @@ func (c *call) tag(tags string, status int) error {
 	return s3err.SlowDown
 }
 
-// describe gives an open object other attributes: a new version of the same content.
+// describe writes the content of an open object again with new attributes.
 func (c *call) describe(o *client.Object, a *objmeta.Attributes, options client.PutOptions) (client.Result, error) {
 	meta, err := a.EncodeCopy()
 	if err != nil {

@@ -1,13 +1,21 @@
-// Package s3 serves the cluster to S3 clients: buckets, objects and uploads in parts, over
-// HTTP. docs/guides/s3.md lists what it answers.
+// Package s3 is the S3 gateway. It serves buckets, objects and multipart uploads over HTTP.
+// docs/guides/s3.md lists the supported operations.
 //
-// A request is a call: it is named by package operation, its signature is verified by
-// package signature, the rights of its access key are checked, and its handler runs a few
-// operations of package client. Objects are those of the cluster, so what S3 clients store
-// other clients read, and the other way round. What S3 alone knows of buckets and uploads
-// is kept in the reserved bucket foci.s3, so each server of a cluster answers alike.
+// Each request goes through these steps:
 //
-// Content is streamed: a request holds at most 16 MiB (a copy 32 MiB), and package limit
-// admits a request before its body is read. The package owns the listener and the goroutine that accepts; net/http adds one
-// for each connection. It has no locks of its own.
+//  1. Package s3op identifies the operation.
+//  2. Package sigv4 verifies the signature.
+//  3. The access key's rights, the bucket policy and the ACL authorize the request (package iam).
+//  4. The operation's handler runs a few operations of package client.
+//
+// S3 objects are ordinary Foci objects, so S3 clients and native clients see each other's data.
+// State that only S3 needs, such as bucket settings and open uploads, is stored in the reserved
+// bucket foci.s3, so any gateway can serve any request.
+//
+// Content is streamed. A request holds at most 16 MiB in memory (a copy 32 MiB), and package limit
+// admits a request before its body is read.
+//
+// A Server runs one goroutine that accepts connections, two for periodic tasks, and up to four that
+// remove the records of finished uploads. Package net/http adds one per connection. This package
+// has no locks of its own.
 package s3

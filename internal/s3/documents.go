@@ -17,13 +17,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// document is a setting of a bucket that is kept as the text that a client has sent.
+// document is a type of bucket setting. A setting is stored as the text that the client sent.
 type document struct {
-	kind    string // begins the keys of its records
+	kind    string // kind is the key prefix of the setting's records.
 	read    func(bucket string, text []byte) (any, error)
-	missing *s3err.Fault // when a bucket has none
-	status  int          // once it is stored
-	media   string       // of the text; empty: XML
+	missing *s3err.Fault // missing is the error if a bucket lacks the setting.
+	status  int          // status is the HTTP status of a successful put.
+	media   string       // media is the content type; empty means XML.
 
 	// readStored, unless nil, replaces read for stored text, which an earlier release may have
 	// accepted with fewer checks.
@@ -55,7 +55,7 @@ var (
 		trim:       iam.TrimPolicy,
 	}
 	ownershipDocument = &document{kind: reserved.Ownership, missing: s3err.NoSuchOwnership, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
-		if len(text) == 0 { // it was removed, which is not the default
+		if len(text) == 0 { // An empty record means that the setting was deleted, which differs from the default.
 			return "", nil
 		}
 		return s3xml.ReadOwnership(bytes.NewReader(text))
@@ -72,7 +72,7 @@ func checkBucketTags(tags url.Values) error {
 	return objmeta.CheckTags(tags, objmeta.MaxBucketTags, "Bucket tag count cannot be greater than 50")
 }
 
-// maxDocument bounds a setting.
+// maxDocument is the size limit of a setting, in bytes.
 const maxDocument = 64 << 10
 
 func (d *document) record(bucket string) foci.Name {
@@ -188,8 +188,8 @@ func (s *Server) read(ctx context.Context, d *document, bucket string) ([]byte, 
 	return io.ReadAll(r)
 }
 
-// setting is what a document of a bucket says; nil: there is none. It may be a second old,
-// unless this server has changed it.
+// setting returns a bucket's parsed setting, or nil if it has none. The result is cached, so it may
+// miss changes that other servers made within the last second.
 func (s *Server) setting(ctx context.Context, d *document, bucket string) (any, error) {
 	return s.settings.Find(ctx, d.kind+bucket, s.cfg.Now(), func(ctx context.Context) (any, error) {
 		text, err := s.read(ctx, d, bucket)

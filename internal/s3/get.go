@@ -44,15 +44,15 @@ func (c *call) getObject() error {
 	return nil
 }
 
-// showWhole writes the checksum, if the client wants it.
+// showWhole adds the object's checksum to the response if the client asked for it.
 func (c *call) showWhole(a *objmeta.Attributes) {
 	if c.r.Header.Get("X-Amz-Checksum-Mode") == "ENABLED" {
 		a.ShowSum(c.w.Header())
 	}
 }
 
-// send sends size bytes. When they cannot all be read the connection is closed before its
-// Content-Length, so that the client notices: the status is sent already.
+// send writes the status and size bytes of content. If reading fails, the status has already been
+// sent, so the connection closes short of Content-Length and the client notices the failure.
 func (c *call) send(status int, size int64, from io.Reader) {
 	c.w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	c.w.WriteHeader(status)
@@ -61,7 +61,7 @@ func (c *call) send(status int, size int64, from io.Reader) {
 	}
 }
 
-// wanted is the range of the request, nil for the whole object, and the version.
+// wanted returns the requested range (nil for the whole object) and version ID.
 func (c *call) wanted() (*objmeta.Range, string, error) {
 	id, err := c.asked()
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *call) stat(n foci.Name, id string) (info client.Info, a *objmeta.Attrib
 	return info, a, c.missing(err)
 }
 
-// getRange answers with a part of an object, or with an earlier version.
+// getRange answers a GetObject for a range or for a specific version.
 func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) error {
 	o, a, err := c.open(c.name(), id)
 	if err != nil {
@@ -175,8 +175,8 @@ func (c *call) headObject() error {
 	return nil
 }
 
-// missing says of an object that is not there whether its bucket is, and whether a delete marker
-// hides it.
+// missing converts NotFound to NoSuchBucket or NoSuchKey, and sets the response headers if a delete
+// marker hides the object. It returns other errors unchanged.
 func (c *call) missing(err error) error {
 	var known *s3err.Fault
 	if err == nil || errors.As(err, &known) || foci.KindOf(err) != foci.NotFound {

@@ -8,13 +8,14 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// handler answers a call of the API.
+// handler implements one S3 operation.
 type handler struct {
-	right rights.Op // on the bucket of the request
+	right rights.Op // right is the right that the operation needs on the request's bucket.
 	run   func(*call) error
 }
 
-// none answers calls about a setting that no bucket has.
+// none returns a handler for a setting that Foci does not support. The handler fails with answer,
+// or returns 204 if answer is nil.
 func none(answer *s3err.Fault) func(*call) error {
 	return func(c *call) error {
 		if err := c.wantBucket(c.bucket); err != nil {
@@ -28,7 +29,7 @@ func none(answer *s3err.Fault) func(*call) error {
 	}
 }
 
-// noLock answers what is asked of the lock of an object: no bucket has object lock.
+// noLock answers requests for an object's lock state. Foci does not support object lock.
 func (c *call) noLock() error {
 	if _, _, err := c.stat(c.name(), ""); err != nil {
 		return err
@@ -36,7 +37,7 @@ func (c *call) noLock() error {
 	return s3err.InvalidRequest.With("Bucket is missing Object Lock Configuration")
 }
 
-// lock answers calls that would lock an object.
+// lock validates and then refuses requests to lock an object.
 func (c *call) lock() error {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return err
@@ -51,7 +52,7 @@ func (c *call) lock() error {
 	return c.noLock()
 }
 
-// handlers are the calls that are answered, by name. All others get 501.
+// handlers maps the supported operations to their handlers. Other operations return 501.
 var handlers = map[string]handler{
 	"ListBuckets":         {rights.Read, (*call).listBuckets},
 	"CreateBucket":        {rights.Write, (*call).createBucket},

@@ -28,7 +28,7 @@ func (c *call) listObjects() error {
 	if err != nil {
 		return err
 	}
-	out.NextMarker, out.KeyCount = encode(next), nil // which version 2 has
+	out.NextMarker, out.KeyCount = encode(next), nil // Only ListObjectsV2 has KeyCount.
 	return c.answer(http.StatusOK, out)
 }
 
@@ -62,8 +62,8 @@ func resumeAfter(token, start, delimiter string) string {
 	return max(token, start)
 }
 
-// list fills in a page of keys, and returns after which one the next page begins; "" for
-// the last one.
+// list fills in a page of keys. It returns the key after which the next page starts, or "" on the
+// last page.
 func (c *call) list(out *s3xml.Listing, after string, owners bool, encode func(string) string) (next string, err error) {
 	if err := c.wantBucket(c.bucket); err != nil {
 		return "", err
@@ -102,8 +102,8 @@ func (c *call) list(out *s3xml.Listing, after string, owners bool, encode func(s
 	return page.Next, nil
 }
 
-// encoding is how keys are written: as they are or, because XML cannot have each character,
-// as in a URL.
+// encoding returns the function that encodes keys in a listing. Clients may ask for URL encoding,
+// because XML cannot represent every character.
 func (c *call) encoding() (func(string) string, error) {
 	switch c.query.Get("encoding-type") {
 	case "":
@@ -118,7 +118,7 @@ var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/")
 
 func encodeKey(s string) string { return keyEscapes.Replace(url.QueryEscape(s)) }
 
-// limit reads how many results are wanted at most.
+// limit parses a parameter that limits the number of results. most is both its default and its cap.
 func (c *call) limit(parameter string, most int) (int, error) {
 	text := c.query.Get(parameter)
 	if text == "" {
@@ -134,7 +134,7 @@ func (c *call) limit(parameter string, most int) (int, error) {
 	return min(int(n), most), nil
 }
 
-// token is the key after which a listing goes on.
+// token returns the key in the continuation token, after which the listing resumes.
 func (c *call) token() (after string, err error) {
 	text := c.query.Get("continuation-token")
 	encoded, ok := strings.CutPrefix(text, encodedToken)
@@ -148,10 +148,11 @@ func (c *call) token() (after string, err error) {
 	return string(b), nil
 }
 
-// encodedToken begins tokens with a key that XML cannot have.
+// encodedToken is the prefix of base64-encoded tokens, used for keys that are not safe in XML.
 const encodedToken = "~"
 
-// newToken is the key, as far as XML can have it.
+// newToken returns the continuation token for a key: the key itself if it is safe in XML, and
+// otherwise its encoding.
 func newToken(after string) string {
 	if strings.HasPrefix(after, encodedToken) || strings.ContainsFunc(after, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return encodedToken + base64.RawURLEncoding.EncodeToString([]byte(after))

@@ -66,7 +66,7 @@ func (c *call) listUploads() error {
 	q := c.query
 	prefix, delimiter, key, id := q.Get("prefix"), q.Get("delimiter"), q.Get("key-marker"), q.Get("upload-id-marker")
 	if key == "" {
-		id = "" // it counts beside a key only
+		id = "" // upload-id-marker is ignored without key-marker.
 	}
 	out := &s3xml.Uploads{
 		Bucket: c.bucket, KeyMarker: encode(key), UploadIDMarker: id, Prefix: encode(prefix), Delimiter: encode(delimiter),
@@ -114,8 +114,8 @@ func markerGroup(marker, prefix, delimiter string) string {
 	return ""
 }
 
-// commonPrefix is the part of a key up to the first delimiter behind prefix; "" if there
-// is none.
+// commonPrefix returns key up to and including the first delimiter after prefix, or "" if there is
+// no such delimiter.
 func commonPrefix(key, prefix, delimiter string) string {
 	if delimiter == "" {
 		return ""

@@ -12,28 +12,28 @@ import (
 	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
-// last is above each character that a key may have.
+// last is the greatest character that a key can contain.
 const last = "\U0010ffff"
 
-// history merges the current versions of a bucket's objects with the earlier ones, by key.
+// history merges the current and noncurrent versions of a bucket's objects in key order.
 type history struct {
 	*call
 	prefix string
-	limit  int // of current versions that are read at a time
+	limit  int // limit is the page size.
 
-	items []client.Item // current versions that are still to come
-	more  string        // after which key there are more; empty: none
+	items []client.Item // items buffers the current versions that have not been listed.
+	more  string        // more is the key after which further current versions follow, or empty.
 
 	next func() (*versionstore.Entry, error, bool)
 	stop func()
-	old  *versionstore.Entry // the next earlier version; nil: none
+	old  *versionstore.Entry // old is the next noncurrent version, or nil.
 
 	markerKey, markerID string // markerKey and markerID name the last version of the previous page.
 	current             line   // current is the last current version on this page.
 	nullKey             string // nullKey is the last key whose null version has been listed.
 }
 
-// seek goes behind a key or, with an id, behind that version of it.
+// seek positions the listing after a key or, if id is not empty, after that version of the key.
 func (h *history) seek(key, id string) (err error) {
 	h.items, h.more = nil, ""
 	if err := h.fill(key); err != nil {
@@ -66,11 +66,11 @@ func (h *history) advance() error {
 	return err
 }
 
-// line is a version in the order of a listing.
+// line is one version in a listing.
 type line struct {
 	key     string
 	current bool
-	item    *client.Item // of the object, or of the record of an earlier version
+	item    *client.Item // item is the object, or the record of a noncurrent version.
 	a       *objmeta.Attributes
 	old     *versionstore.Entry
 }
@@ -208,7 +208,7 @@ func (l *line) id() string {
 	return l.old.ID()
 }
 
-// showVersions writes the versions of a page. marker and id are where it begins.
+// showVersions adds the versions of a page to out. marker and id are the markers of the request.
 func showVersions(out *s3xml.Versions, lines []*line, marker, id string, encode func(string) string) {
 	if !out.IsTruncated {
 		out.NextKeyMarker, out.NextVersionIDMarker = "", ""

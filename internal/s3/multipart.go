@@ -43,7 +43,7 @@ func (c *call) createUpload() error {
 	return c.answer(http.StatusOK, &s3xml.Begun{Bucket: c.bucket, Key: c.key, UploadID: u.ID})
 }
 
-// readAlgorithm reads which checksum the parts and the object are to have.
+// readAlgorithm sets the upload's checksum algorithm and type from the headers.
 func readAlgorithm(h http.Header, u *upload.Upload) error {
 	name, kind := h.Get("X-Amz-Checksum-Algorithm"), strings.ToUpper(h.Get("X-Amz-Checksum-Type"))
 	if kind != "" && kind != objmeta.Composite && kind != objmeta.FullObject {
@@ -73,7 +73,7 @@ func uploadSumType(u *upload.Upload) string {
 	return objmeta.Composite
 }
 
-// partNumber is that of the request.
+// partNumber returns the validated partNumber parameter.
 func (c *call) partNumber() (int, error) {
 	n, err := strconv.Atoi(c.query.Get("partNumber"))
 	if err != nil || n < 1 || n > foci.MaxParts {
@@ -140,7 +140,8 @@ func (c *call) uploadPart() error {
 	return nil
 }
 
-// storePart stores the content of a part. What is not whole, or not verified, is freed.
+// storePart stores the content of a part. If storing or verification fails, it frees the stored
+// chunks.
 func (c *call) storePart(u *upload.Upload, number int, r io.Reader, size int64, verify func() error) (*upload.Part, error) {
 	ctx := c.r.Context()
 	one, err := c.s.Upload(u.Name)
@@ -158,8 +159,8 @@ func (c *call) storePart(u *upload.Upload, number int, r io.Reader, size int64, 
 	return &upload.Part{Part: p}, nil
 }
 
-// free gives up what an upload of package client has stored. Its chunks are freed at once
-// or, where that fails, by their age.
+// free aborts a client.Upload. If its chunks cannot be freed at once, garbage collection frees them
+// later.
 func (c *call) free(ctx context.Context, u *client.Upload) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), freeTimeout)
 	defer cancel()
@@ -168,8 +169,8 @@ func (c *call) free(ctx context.Context, u *client.Upload) {
 
 const freeTimeout = 10 * time.Second
 
-// abortUpload answers AbortMultipartUpload. The parts are not freed at once, but by their
-// age: another server may be completing the upload just now.
+// abortUpload answers AbortMultipartUpload. It leaves the chunks of the parts to garbage
+// collection, because another server may be completing the upload concurrently.
 func (c *call) abortUpload() error {
 	u, err := c.upload()
 	if err != nil {
@@ -186,8 +187,8 @@ func (c *call) abortUpload() error {
 	return nil
 }
 
-// forget removes the records of an upload's parts in the background: no client waits for
-// that, and what is left is removed by expire.
+// forget removes the records of an upload's parts in the background. This is best effort: expire
+// removes any records that remain.
 func (s *Server) forget(id string) {
 	select {
 	case s.forgetting <- struct{}{}:

@@ -64,7 +64,7 @@ func (c *call) putObject() error {
 	return nil
 }
 
-// showVersion says which version was written, unless it is null.
+// showVersion sets the version ID header, unless the version is null.
 func showVersion(h http.Header, a *objmeta.Attributes) {
 	if a.Version != "" {
 		h.Set("X-Amz-Version-Id", a.Version)
@@ -99,9 +99,9 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 	return objmeta.FromHeaders(c.r.Header)
 }
 
-// store makes what r gives the content of the object, if the condition holds for the one that it
-// replaces. Size is -1 if it is not known. complete completes the attributes once the content was
-// read; if it fails nothing is stored.
+// store writes the content of r to the object if the current object meets the condition when. size
+// is -1 if unknown. After the content is read, store calls complete to fill in the attributes. If
+// complete fails, nothing is stored.
 func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
 	ctx := c.r.Context()
 	if size < 0 { // unknown
@@ -127,7 +127,7 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 			res, err = c.commit(when, a, func(o client.PutOptions) (client.Result, error) { return u.Complete(ctx, []client.Part{part}, o) })
 		}
 		if err != nil {
-			c.free(ctx, u) // refused if the object may be there
+			c.free(ctx, u) // Abort refuses if the object may have been written.
 		}
 		return res, err
 	}
@@ -135,7 +135,7 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 	if err != nil {
 		return client.Result{}, err
 	}
-	if status == "" && when == nil { // it is written once, so nothing needs to keep the content
+	if status == "" && when == nil { // The put is never repeated, so the content need not be buffered.
 		return c.s.Put(ctx, c.name(), r, size, client.PutOptions{Meta: func() ([]byte, error) {
 			if err := complete(); err != nil {
 				return nil, err
@@ -156,8 +156,8 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 	})
 }
 
-// commit runs put, which makes content that is stored already that of the object, as often as
-// versions and conditions need it.
+// commit calls put to write the object, subject to the bucket's versioning and to when. After a
+// conflict it calls put again, so put must be repeatable.
 func (c *call) commit(when versionstore.Condition, a *objmeta.Attributes, put func(client.PutOptions) (client.Result, error)) (client.Result, error) {
 	status, err := c.versioning(c.bucket)
 	if err != nil {
@@ -178,14 +178,16 @@ func (c *call) commit(when versionstore.Condition, a *objmeta.Attributes, put fu
 	})
 }
 
-// refused are headers that would change what a write means, with what they ask for.
+// refused lists the header prefixes of unsupported features that would change the meaning of a
+// write.
 var refused = []struct{ prefix, what string }{
 	{"X-Amz-Server-Side-Encryption", "server-side encryption"},
 	{"X-Amz-Bucket-Object-Lock-Enabled", "object lock"},
 	{"X-Amz-Write-Offset-Bytes", "appending by PutObject"},
 }
 
-// refuse fails for headers that ask for what is not done, rather than to ignore them.
+// refuse fails with NotImplemented if a header asks for an unsupported feature, so that the header
+// is not silently ignored.
 func refuse(h http.Header) error {
 	for name, values := range h {
 		for _, r := range refused {

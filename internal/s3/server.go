@@ -25,32 +25,32 @@ import (
 
 // Limits of the listener.
 const (
-	maxConns      = 4096     // at a time; others wait to be accepted
+	maxConns      = 4096     // concurrent connections; more wait to be accepted
 	maxHeader     = 64 << 10 // bytes of a request's line and headers
 	headerTimeout = 10 * time.Second
 	idleTimeout   = 2 * time.Minute
-	closeTimeout  = 3 * time.Second // for requests under way when the server is closed
-	maxSettings   = 20_000          // of buckets that are remembered for a second
+	closeTimeout  = 3 * time.Second // grace period for running requests in Close
+	maxSettings   = 20_000          // size of the cache of bucket settings
 	maxForgetting = 4               // uploads whose records are removed at a time
 )
 
 // Config says where a server listens, and for which cluster.
 type Config struct {
 	Listen string // IP:port, or :port for all addresses
-	Domain string // the host BUCKET.Domain names a bucket, besides the path; empty: the path alone does
+	Domain string // Domain, if set, enables virtual-hosted addressing as BUCKET.Domain.
 	TLS    *tls.Config
 
 	Session *client.Session
-	Ready   func() bool // whether the session's client has a layout
+	Ready   func() bool // Ready reports whether the session's client has a layout.
 	Clients *account.Book
-	Denied  func(rights.Principal) error // fails for clients that are denied
+	Denied  func(rights.Principal) error // Denied returns an error for a client on the deny list.
 	Log     *slog.Logger
 	Now     func() time.Time // nil: the system's clock
 
 	// Begin, unless nil, returns the request with a context for the call.
 	Begin func(*http.Request) *http.Request
-	// Answered, unless nil, is told each call: its context, the operation or "unknown", the status,
-	// and when it began.
+	// Answered, unless nil, is called after each request with its context, its operation (or
+	// "unknown"), the HTTP status and the start time.
 	Answered func(ctx context.Context, operation string, status int, began time.Time)
 
 	headerTimeout time.Duration // 0: headerTimeout
@@ -63,21 +63,21 @@ type Server struct {
 	cfg      Config
 	s        *client.Session
 	budget   *limit.Budget
-	buckets  *ttlcache.Map[struct{}] // that exist
-	seen     *ttlcache.Map[string]   // an object of each bucket, that was there
-	settings *ttlcache.Map[any]      // of buckets, as documents read them
+	buckets  *ttlcache.Map[struct{}] // buckets caches the buckets that are known to exist.
+	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
+	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
 
 	running    context.Context // ends with Close
 	stop       context.CancelFunc
 	tasks      sync.WaitGroup
-	forgetting chan struct{} // a token for each upload whose records are being removed
+	forgetting chan struct{} // forgetting is a semaphore for the background removals of forget.
 
 	http  *http.Server
 	addr  net.Addr
 	ended chan struct{}
 }
 
-// New returns a server that does not listen: a handler.
+// New returns a server that does not listen, for use as an http.Handler.
 func New(cfg Config) *Server {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -90,8 +90,8 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Serve listens and answers until Close. It fails with Busy when another process listens
-// there.
+// Serve starts a server that listens on cfg.Listen until Close. It fails with Busy if it cannot
+// listen on that address.
 func Serve(cfg Config) (*Server, error) {
 	s := New(cfg)
 	l, err := net.Listen("tcp", cfg.Listen)
@@ -123,7 +123,7 @@ func Serve(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Addr is where it listens.
+// Addr returns the address that the server listens on.
 func (s *Server) Addr() net.Addr { return s.addr }
 
 // Close stops the server, and gives requests under way a few seconds.
@@ -140,8 +140,8 @@ func (s *Server) Close() error {
 	return err
 }
 
-// every runs a task at intervals until Close, while the session's client has a layout. failed is what
-// the log says of an error.
+// every runs task at the given interval until Close, and skips runs while the client has no layout.
+// It logs errors with the message failed.
 func (s *Server) every(interval time.Duration, failed string, task func() error) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -160,24 +160,25 @@ func (s *Server) every(interval time.Duration, failed string, task func() error)
 	}
 }
 
-// keepKeyEvery is how soon the key of users is sealed with a new cluster key.
+// keepKeyEvery is how often the server checks whether the gateway key must be resealed.
 const keepKeyEvery = time.Minute
 
-// keepKey has the key that opens the secrets of users follow the cluster key.
+// keepKey reseals the gateway key, which opens users' secrets, after the cluster key is rotated.
 func (s *Server) keepKey() error {
 	_, err := s.cfg.Clients.Keep(s.running, s.cfg.Now())
 	return err
 }
 
-// Records of uploads are removed when their parts have long been freed: 7 days after an
-// upload began no object may name its parts for the first time.
+// The records of an upload expire after its parts have become unusable. By default, a part can no
+// longer be added to an object 7 days after it was started.
 const (
 	expireEvery    = time.Hour
 	expireAfter    = 8 * 24 * time.Hour
-	lifecycleEvery = 23 * time.Hour // by one of all servers
+	lifecycleEvery = 23 * time.Hour // interval between runs; only one server does each run
 )
 
-// expire removes the records of abandoned uploads, and what the lifecycle rules of buckets say.
+// expire removes the records of abandoned uploads and applies lifecycle rules, if this server wins
+// the claim for the run.
 func (s *Server) expire() error {
 	mine, err := lifecycle.Claim(s.running, s.s, s.cfg.Now(), lifecycleEvery)
 	if mine {

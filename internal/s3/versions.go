@@ -15,7 +15,8 @@ func (s *Server) versions() versionstore.Store {
 	return versionstore.Store{Session: s.s, Now: s.cfg.Now, Hold: s.budget.Version}
 }
 
-// versioning is what a bucket does with versions: s3xml.Enabled, s3xml.Suspended, or "".
+// versioning returns a bucket's versioning status: s3xml.Enabled, s3xml.Suspended, or "" if it was
+// never enabled.
 func (c *call) versioning(bucket string) (string, error) {
 	v, err := c.setting(c.r.Context(), versioningDocument, bucket)
 	status, _ := v.(string)
@@ -37,16 +38,17 @@ func (c *call) getBucketVersioning() error {
 	return versioningDocument.get(c)
 }
 
-// validVersion reports whether text may be a version: those of other S3 servers are none of ours.
+// validVersion reports whether id looks like a Foci version ID. IDs from other S3 servers do not.
 func validVersion(id string) bool {
 	return id == objmeta.Null || len(id) == foci.VersionLen && strings.Trim(strings.ToLower(id), "0123456789abcdefghijklmnopqrstuvwxyz") == ""
 }
 
-// readTries is how often a version is searched that becomes current, or is replaced, meanwhile.
+// readTries limits the retries when concurrent writes move or replace the version being read.
 const readTries = 8
 
-// at has get read an object or, if id is not empty, the record that has this version of it. get
-// returns the attributes of what it has read, and may be called several times.
+// at calls get with the name under which a version is stored: the object itself, or the record of a
+// noncurrent version. An empty id means the current version. get returns the attributes of what it
+// read, and may be called several times.
 func (c *call) at(n foci.Name, id string, get func(foci.Name) (*objmeta.Attributes, error)) error {
 	if id == "" {
 		_, err := get(n)
@@ -90,7 +92,7 @@ func (c *call) noVersion(n foci.Name, id string) error {
 	return s3err.NoSuchVersion.About("Key", n.Key).About("VersionId", id)
 }
 
-// asked is the version that the request is for; "": the current one.
+// asked returns the versionId parameter, or "" for the current version.
 func (c *call) asked() (string, error) {
 	id := c.query.Get("versionId")
 	if id == "" && c.query.Has("versionId") {

@@ -17,7 +17,7 @@ import (
 type Client struct {
 	Name    string
 	Rights  rights.Rights
-	Secrets *sigv4.Secrets // each is valid
+	Secrets *sigv4.Secrets // Secrets holds all currently valid secrets.
 }
 
 // Principal is the client's identity, as in deny lists and certificates.
@@ -28,13 +28,13 @@ type Book struct {
 	keys  *auth.Keys
 	users Users
 
-	known *ttlcache.Map[*Client] // nil: the user was removed
+	known *ttlcache.Map[*Client] // known caches clients by access key; nil marks an invalid key.
 
 	mu  sync.Mutex
-	key hpke.PrivateKey // opens secrets; nil: not known yet
+	key hpke.PrivateKey // key opens users' secrets. It is nil until loaded.
 }
 
-// NewBook returns the book of a cluster. Keys nil: it has no key.
+// NewBook returns the Book of a cluster. keys is nil if the cluster has no key.
 func NewBook(keys *auth.Keys, users Users) *Book {
 	if keys == nil {
 		keys = auth.TheseKeys(Open)
@@ -44,12 +44,12 @@ func NewBook(keys *auth.Keys, users Users) *Book {
 
 const (
 	maxKnown = 1024
-	// KnownFor is how old a server's knowledge of users and cluster keys may be.
+	// KnownFor is how long a server caches a client's rights and secrets.
 	KnownFor = time.Second
 )
 
-// Find returns the owner of an access key. It fails with Denied if it cannot be one. That
-// the request is its owner's, only the secret shows.
+// Find returns the owner of an access key, or fails with Denied if the key is invalid. Find does
+// not authenticate: the caller must verify the request's signature with the returned secrets.
 func (b *Book) Find(ctx context.Context, access string, now time.Time) (*Client, error) {
 	c, err := b.known.Find(ctx, access, now, func(ctx context.Context) (*Client, error) { return b.ask(ctx, access, now) })
 	if err == nil && c == nil {
@@ -58,9 +58,9 @@ func (b *Book) Find(ctx context.Context, access string, now time.Time) (*Client,
 	return c, err
 }
 
-// ask finds a client that is not known, or not any more.
+// ask looks up a client after a cache miss.
 func (b *Book) ask(ctx context.Context, access string, now time.Time) (*Client, error) {
-	access = strings.Clone(access) // else all headers of the request are kept
+	access = strings.Clone(access) // A substring would keep all of the request's headers alive.
 	name, r, err := parse(access)
 	if err != nil {
 		return nil, err

@@ -1,14 +1,16 @@
-// Package account knows the key pairs of S3 clients. There are two kinds:
+// Package account manages the key pairs of S3 clients. There are two kinds of key pair.
 //
-// A user of the cluster has a record in the reserved bucket, with its rights and its secrets.
-// The secrets are sealed for the gateway key, whose private half is in the same bucket, sealed
-// with the cluster key. So an administrator can add users without the cluster key, and a disk
-// alone gives no secret away.
+// A user has a record in the reserved bucket with its rights and secrets. The secrets are sealed
+// (encrypted) with the public gateway key. The private gateway key is stored in the same bucket,
+// sealed with the cluster key. An administrator can therefore add users without the cluster key,
+// and a stolen disk reveals no secret.
 //
-// A derived pair is in no record: its secret follows from the cluster key and the access key,
-// which is the client's name and, unless it may read and write all buckets, its rights:
-// "reader~cGhvdG9zPXI". It cannot be forged, because the secret depends on all of it.
+// A derived pair has no record. Its secret is derived from the cluster key and the access key. The
+// access key is the client's name, followed by its rights unless it may read and write all buckets:
+// "reader~cGhvdG9zPXI". The rights cannot be forged, because the secret depends on the whole access
+// key.
 //
-// The record of a name counts before derived pairs of that name, also after the user was
-// removed. The package has no goroutines; Book.mu is held alone, and for no I/O.
+// A user's record overrides derived pairs with the same name, even after the user is removed.
+//
+// The package has no goroutines. Book.mu is never held with another lock or during I/O.
 package account

@@ -12,17 +12,17 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// gatewayKey is the record of the key pair for which secrets are sealed. It comes into being
-// with the first user.
+// gatewayKey is the record of the key pair that seals users' secrets. It is created with the first
+// user.
 type gatewayKey struct {
 	Public  []byte `json:"public"`
-	Private []byte `json:"private"` // sealed for those that have the cluster key
+	Private []byte `json:"private"` // sealed with the cluster key
 }
 
 var gatewayRecord = foci.Name{Bucket: upload.Reserved, Key: "gateway-key"}
 
-// What is sealed for one purpose is not opened for another: a secret that was copied to the
-// record of another user is of no use there.
+// Data that is sealed for one purpose cannot be opened for another, so a secret that is copied into
+// another user's record is useless.
 const gatewayPurpose = "foci s3 gateway key"
 
 func purpose(name string) string { return "foci s3 secret " + name }
@@ -69,8 +69,8 @@ func sealGateway(pair hpke.PrivateKey, sealing []byte) (gatewayKey, error) {
 	return gatewayKey{pair.PublicKey().Bytes(), private}, err
 }
 
-// find returns the user of a name, without secrets if the user was removed; nil: there never
-// was one.
+// find returns the user with the given name, or nil if there never was one. A removed user has no
+// secrets.
 func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, error) {
 	user, _, err := b.users.read(ctx, name)
 	if err != nil || user == nil {
@@ -103,8 +103,9 @@ func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, e
 	return c, nil
 }
 
-// Keep returns the key that opens the secrets of users; nil: there are none. If it is sealed with
-// a former cluster key, it is sealed again with the newest: so a server calls this from time to time.
+// Keep returns the private gateway key, which opens users' secrets, or nil if no user was ever
+// added. If the key is sealed with an older cluster key, Keep reseals it with the newest one.
+// Servers call Keep periodically for that reason.
 func (b *Book) Keep(ctx context.Context, now time.Time) (hpke.PrivateKey, error) {
 	var k gatewayKey
 	version, err := b.users.load(ctx, gatewayRecord, &k)
@@ -118,7 +119,7 @@ func (b *Book) Keep(ctx context.Context, now time.Time) (hpke.PrivateKey, error)
 	for i, sealing := range all {
 		text, err := auth.Unseal(sealing, gatewayPurpose, k.Private)
 		if err != nil {
-			continue // it is sealed with another one
+			continue // Try the next cluster key.
 		}
 		pair, err := auth.SealingKEM().NewPrivateKey(text)
 		if err == nil && i > 0 {

@@ -16,7 +16,7 @@ type Pair struct {
 	SecretKey string `json:"secret_key"`
 }
 
-// separator stands between name and rights; neither contains it.
+// separator separates the name from the rights in an access key. Neither may contain it.
 const separator = "~"
 
 // NewPair derives the key pair of a client. It fails with Invalid for a name that a client
@@ -32,14 +32,14 @@ func NewPair(key auth.Key, name string, r rights.Rights) (Pair, error) {
 	return Pair{access, secret(key.Derive(label + access))}, nil
 }
 
-// Open is the key of clusters without one: everybody can derive its pairs, as everybody
-// may read and write there anyway.
+// Open is the well-known key of clusters that have no cluster key. Anyone can derive its pairs, but
+// anyone may read and write such a cluster anyway.
 var Open auth.Key
 
 const label = "foci s3 client "
 
-// secretLen is how many bytes are a secret: 40 characters, as AWS has. They are hexadecimal,
-// so that none means anything to a shell.
+// secretLen is the length of a secret in bytes. It encodes to 40 characters, like an AWS secret.
+// The encoding is hexadecimal, so that a secret needs no quoting in a shell.
 const secretLen = 20
 
 func secret(derived [auth.KeySize]byte) string {

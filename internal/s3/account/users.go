@@ -18,10 +18,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Users are the records of users. Administrators may read and write them.
+// Users gives access to the user records. Only administrators may read and write them.
 type Users struct{ *client.Session }
 
-// User is the record of one.
+// User is the record of one user.
 type User struct {
 	Name    string   `json:"name"`
 	Rights  string   `json:"rights"`
@@ -35,8 +35,8 @@ type Secret struct {
 }
 
 const (
-	maxSecrets = 2 // the one in use, and the one before it until all programs have the new one
-	minSecret  = 8 // characters of one that was brought
+	maxSecrets = 2 // the current secret, and the previous one during a rotation
+	minSecret  = 8 // minimum length of a secret that the caller supplies
 	maxSecret  = 128
 
 	userPrefix = "user/"
@@ -46,7 +46,7 @@ func userRecord(name string) foci.Name {
 	return foci.Name{Bucket: upload.Reserved, Key: userPrefix + name}
 }
 
-// NewSecret draws a secret.
+// NewSecret returns a random secret.
 func NewSecret() string {
 	var b [secretLen]byte
 	_, _ = rand.Read(b[:]) // never fails
@@ -79,7 +79,7 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 	return u.renew(ctx, &User{Name: name, Rights: r.String()}, secret, version)
 }
 
-// Renew gives a user a new secret. The one before stays valid, unless only the new one is to be.
+// Renew gives a user a new secret. The previous secret stays valid unless only is set.
 func (u Users) Renew(ctx context.Context, name, secret string, only bool) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
@@ -173,13 +173,13 @@ func (u Users) load(ctx context.Context, n foci.Name, v any) (foci.Version, erro
 	}
 	defer r.Close()
 	text, err := io.ReadAll(r)
-	if err == nil && json.Unmarshal(text, v) != nil { // its error might show what the record says
+	if err == nil && json.Unmarshal(text, v) != nil { // The JSON error is dropped because it might quote the record.
 		err = foci.Errorf(foci.Corrupt, "%v is no record of this version of Foci", n)
 	}
 	return r.Version, err
 }
 
-// save writes a record that was of this version when it was read.
+// save writes a record if it still has the given version, or does not exist if version is zero.
 func (u Users) save(ctx context.Context, n foci.Name, v any, version foci.Version) error {
 	text, err := json.Marshal(v)
 	if err != nil {

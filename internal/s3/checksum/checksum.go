@@ -1,5 +1,5 @@
-// Package checksum computes the checksums that S3 clients send and want back, and joins
-// those of parts to that of the whole object.
+// Package checksum computes the checksums of the S3 API, and combines the checksums of parts into
+// the checksum of an object. It has no state.
 package checksum
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Algorithm is a checksum's, by its name in S3: "CRC32C".
+// Algorithm is the S3 name of a checksum algorithm, such as "CRC32C".
 type Algorithm string
 
 // The algorithms.
@@ -38,7 +38,7 @@ const (
 // All are the algorithms that are known.
 var All = []Algorithm{CRC32, CRC32C, CRC64NVME, SHA1, SHA256, SHA512, MD5, XXHash64, XXHash3, XXHash128}
 
-// Prefix is how the headers begin that carry a checksum.
+// Prefix is the prefix of the headers that carry a checksum.
 const Prefix = "x-amz-checksum-"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -90,7 +90,7 @@ func (a Algorithm) Valid(text string) bool {
 	return err == nil && len(b) == a.New().Size()
 }
 
-// Linear reports whether the checksum of a whole follows from those of its parts.
+// Linear reports whether the checksum of an object can be computed from the checksums of its parts.
 func (a Algorithm) Linear() bool { return a == CRC32 || a == CRC32C || a == CRC64NVME }
 
 // Part is the checksum of a part in base64, with the size of the part.

@@ -13,12 +13,12 @@ type Digest struct {
 	from io.Reader
 	md5  hash.Hash
 	kind Algorithm
-	sum  hash.Hash // nil: none
-	kept hash.Hash // of Default; nil: none
+	sum  hash.Hash // sum computes kind, or is nil.
+	kept hash.Hash // kept computes Default, or is nil.
 	Size int64     // bytes that were read
 }
 
-// NewDigest returns a digest of what is read from r; kind "" is no other checksum.
+// NewDigest returns a Digest that reads from r. If kind is "", it computes only the MD5.
 func NewDigest(r io.Reader, kind Algorithm) *Digest {
 	d := &Digest{from: r, md5: md5.New(), kind: kind}
 	if kind != "" {
@@ -30,7 +30,7 @@ func NewDigest(r io.Reader, kind Algorithm) *Digest {
 // Default is the checksum of content for which the client has named none.
 const Default = CRC64NVME
 
-// Keep computes the default checksum, too.
+// Keep makes d also compute the default checksum. Call it before the first Read.
 func (d *Digest) Keep() {
 	if d.kind != Default {
 		d.kept = Default.New()
@@ -45,8 +45,8 @@ func (d *Digest) Kept() string {
 	return encode(d.kept)
 }
 
-// Stored is the checksum that is kept with the content: the one that was asked for, or the
-// default one, after Keep.
+// Stored returns the checksum to store with the content: the requested one, or else the default
+// one, which requires an earlier call of Keep.
 func (d *Digest) Stored() (kind Algorithm, sum string) {
 	if d.kind != "" {
 		return d.kind, d.Sum()
@@ -68,7 +68,7 @@ func (d *Digest) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// MD5 is that of what was read.
+// MD5 returns the MD5 of the bytes read so far.
 func (d *Digest) MD5() []byte { return d.md5.Sum(nil) }
 
 // MD5Is reports whether text is the MD5 in base64.

@@ -1,8 +1,9 @@
 package checksum
 
-// shift is the CRC of content that has size more zero bytes behind it, but for the
-// inversions at begin and end, which cancel out when the CRC of those bytes is added. A
-// zero bit is a linear function of the CRC; its powers are made by squaring.
+// shift returns the CRC that results from appending size zero bytes to content with the CRC sum. It
+// ignores the initial and final inversions, which cancel out when the CRC of the following bytes is
+// added. Appending one zero bit is a linear function of the CRC, so shift computes the needed power
+// of that function by repeated squaring.
 func shift(sum, poly uint64, bits int, size int64) uint64 {
 	var step matrix // one zero bit
 	step[0] = poly

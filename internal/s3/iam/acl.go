@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// AllUsers is the group of everybody, also of those who do not sign.
+// AllUsers is the group that includes everyone, including anonymous clients.
 const AllUsers = "http://acs.amazonaws.com/groups/global/AllUsers"
 
 // Permissions of an ACL.
@@ -23,7 +23,7 @@ const (
 // Grant lets an access key, or AllUsers, do something.
 type Grant struct{ Grantee, Permission string }
 
-// ACL is what a bucket's owner lets others do.
+// ACL lists the permissions that a bucket's owner grants to others.
 type ACL []Grant
 
 var permissions = []string{FullControl, Read, readACL, Write, writeACL}
@@ -31,7 +31,7 @@ var permissions = []string{FullControl, Read, readACL, Write, writeACL}
 // Permitted reports whether a permission is one of S3's.
 func Permitted(permission string) bool { return slices.Contains(permissions, permission) }
 
-// Canned are the ACLs with a name.
+// canned maps the names of the canned ACLs to their grants.
 var canned = map[string]ACL{
 	"private":           nil,
 	"public-read":       {{AllUsers, Read}},
@@ -50,8 +50,8 @@ func Canned(name string) (ACL, error) {
 	return nil, s3err.Argument("x-amz-acl", name, "")
 }
 
-// Given reads the grants in the headers: id="KEY", uri="GROUP", or KEY. It reports whether there
-// are any.
+// Given parses the x-amz-grant-* headers, whose grantees have the form id="KEY", uri="GROUP" or
+// KEY. It reports whether any such header is present.
 func Given(h http.Header) (ACL, bool, error) {
 	var all ACL
 	found := false
@@ -76,14 +76,14 @@ func Given(h http.Header) (ACL, bool, error) {
 	return all, found, nil
 }
 
-// reading and writing are the actions that a permission stands for. As in S3's early days that of
-// a bucket is for its objects, too, as these have no ACLs of their own.
+// reading and writing are the actions that READ and WRITE grant. Objects have no ACLs of their own,
+// so a bucket's ACL also covers its objects.
 var (
 	reading = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads", "s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"}
 	writing = []string{"s3:PutObject", "s3:DeleteObject"}
 )
 
-// Allows reports whether someone may do something.
+// Allows reports whether the ACL grants a request.
 func (a ACL) Allows(r *Request) bool {
 	return slices.ContainsFunc(a, func(g Grant) bool {
 		if g.Grantee != AllUsers && (r.Principal == "" || g.Grantee != r.Principal) {

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
-// renamed are the actions of calls that are not called as the call is.
+// renamed maps operations to their policy actions where the two names differ.
 var renamed = map[string]string{
 	"HeadObject": "GetObject", "CopyObject": "PutObject", "PostObject": "PutObject", "CreateMultipartUpload": "PutObject",
 	"UploadPart": "PutObject", "UploadPartCopy": "PutObject", "CompleteMultipartUpload": "PutObject",
@@ -23,10 +23,11 @@ var renamed = map[string]string{
 	"GetBucketReplication": "GetReplicationConfiguration", "PutBucketReplication": "PutReplicationConfiguration", "DeleteBucketReplication": "PutReplicationConfiguration",
 }
 
-// versioned are the actions that have another name for one version of an object.
+// versioned lists the actions that have a different name when the request has a version ID.
 var versioned = []string{"GetObject", "DeleteObject", "GetObjectAttributes", "GetObjectAcl", "PutObjectAcl", "GetObjectTagging", "PutObjectTagging", "DeleteObjectTagging"}
 
-// Action is what policies call a call, or the same for one version.
+// Action returns the policy action for an operation. version reports whether the request has a
+// version ID.
 func Action(call string, version bool) string {
 	if name := renamed[call]; name != "" {
 		call = name

@@ -22,11 +22,11 @@ import (
 // removesAtOnce is how many objects are removed at a time.
 const removesAtOnce = 16
 
-// record is written by the server that runs the rules, each time.
+// record is the object that a server writes to claim a run.
 var record = foci.Name{Bucket: upload.Reserved, Key: "lifecycle-run"}
 
-// Claim reports whether this server is to run the rules now: of all servers one is, each time
-// that so much time has passed.
+// Claim reports whether this server should run the rules now. It returns true for at most one
+// server of the cluster in each period of length every.
 func Claim(ctx context.Context, s *client.Session, now time.Time, every time.Duration) (bool, error) {
 	o := client.PutOptions{IfAbsent: true}
 	info, err := s.Stat(ctx, record)

@@ -18,8 +18,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Attributes are the metadata of an object. Package blobfoci has the same names for what it
-// knows of them, so that each sees the other's.
+// Attributes are the S3 metadata of an object. Package blobfoci uses the same JSON names for the
+// fields that it knows, so both can read each other's objects.
 type Attributes struct {
 	ContentType        string            `json:"content_type,omitempty"`
 	CacheControl       string            `json:"cache_control,omitempty"`
@@ -30,9 +30,9 @@ type Attributes struct {
 	Expires            string            `json:"expires,omitempty"`
 	Tags               string            `json:"tags,omitempty"` // as in a query: a=1&b=2
 	Redirect           string            `json:"redirect,omitempty"`
-	Version            string            `json:"version,omitempty"`  // in a bucket with versions; empty: null
-	Written            int64             `json:"written,omitempty"`  // ns since 1970, when content was copied since; 0: its version says so
-	Key                []byte            `json:"long_key,omitempty"` // of a record of an earlier version that cannot have it in its name
+	Version            string            `json:"version,omitempty"`  // the S3 version ID; empty for the null version
+	Written            int64             `json:"written,omitempty"`  // original write time in ns since 1970, if the content was stored again; otherwise 0
+	Key                []byte            `json:"long_key,omitempty"` // the object's key, if it is too long for the name of its version record
 
 	// WrittenFor is a checksum of the name of the object for which Written was set, or zero.
 	WrittenFor uint32 `json:"written_for,omitempty"`
@@ -40,26 +40,26 @@ type Attributes struct {
 	Content
 }
 
-// Content is what is known of the content. Appends make it void.
+// Content holds the attributes that describe an object's content. An append invalidates them.
 type Content struct {
-	Size      *int64             `json:"size,omitempty"`     // of what all this is about; nil: an earlier version did not say
-	MD5       []byte             `json:"md5,omitempty"`      // of an object that was not uploaded in parts
+	Size      *int64             `json:"size,omitempty"`     // length of the content that these fields describe; nil if written by an older release
+	MD5       []byte             `json:"md5,omitempty"`      // not set for multipart objects
 	Algorithm checksum.Algorithm `json:"checksum,omitempty"` // of Sum
-	Sum       string             `json:"sum,omitempty"`      // of the content; with "-N" of its parts' sums
-	Joined    string             `json:"etag,omitempty"`     // of an object in parts
-	Parts     string             `json:"parts,omitempty"`    // their sizes: see Sizes
-	Upload    string             `json:"upload,omitempty"`   // that made the object
+	Sum       string             `json:"sum,omitempty"`      // checksum of the content or, with the suffix "-N", of the parts' checksums
+	Joined    string             `json:"etag,omitempty"`     // ETag of a multipart object
+	Parts     string             `json:"parts,omitempty"`    // sizes of the parts; see Sizes
+	Upload    string             `json:"upload,omitempty"`   // ID of the upload that created the object
 }
 
-// ContentOf is what is known of content that was read as a whole.
+// ContentOf returns the attributes of content that d has read completely.
 func ContentOf(d *checksum.Digest) Content {
 	kind, sum := d.Stored()
 	return Content{Size: &d.Size, MD5: d.MD5(), Algorithm: kind, Sum: sum}
 }
 
-// Of decodes the metadata of an object; attributes are empty if another program wrote it.
-// If the object was appended to since, nothing is known of its content. Mostly that is an append of its own;
-// one under a condition leaves a single record, which is only longer.
+// Of decodes the metadata of an object. The attributes are empty if another program wrote the
+// metadata. If the object has been appended to, Of drops the stale Content fields. A plain append
+// shows in info.Appends. A conditional append leaves a single record and shows only in the size.
 func Of(info *client.Info) *Attributes {
 	a := new(Attributes)
 	if len(info.Meta) == 0 || json.Unmarshal(info.Meta, a) != nil {
@@ -76,14 +76,14 @@ func OfItem(item *client.Item) *Attributes {
 	return Of(&client.Info{Size: item.Size, Appends: item.Appends, Meta: item.Meta})
 }
 
-// forCopies is how many bytes of the metadata are left free for what a copy of an earlier
-// version has beside them: its time and its key.
+// forCopies is how many bytes of metadata are reserved for the time and key that the record of a
+// noncurrent version adds.
 const forCopies = foci.MaxKeyLen*4/3 + 128
 
-// Encode makes metadata of the attributes.
+// Encode encodes the attributes as object metadata, leaving room for forCopies.
 func (a *Attributes) Encode() ([]byte, error) { return a.encode(foci.MaxMetaLen - forCopies) }
 
-// EncodeCopy makes metadata of the attributes of a copy.
+// EncodeCopy is like Encode, but may use the room that forCopies reserves.
 func (a *Attributes) EncodeCopy() ([]byte, error) { return a.encode(foci.MaxMetaLen) }
 
 func (a *Attributes) encode(most int) ([]byte, error) {
@@ -94,10 +94,10 @@ func (a *Attributes) encode(most int) ([]byte, error) {
 	return b, err
 }
 
-// ID is the version as S3 calls it.
+// ID returns the S3 version ID.
 func (a *Attributes) ID() string { return cmp.Or(a.Version, Null) }
 
-// Null is the version of what was written without versioning.
+// Null is the version ID of an object that was written while versioning was not enabled.
 const Null = "null"
 
 // maxMetadata is how many bytes of names and values a client may add.
@@ -105,7 +105,7 @@ const maxMetadata = 2 << 10
 
 const metaPrefix = "X-Amz-Meta-"
 
-// FromHeaders reads those in the headers of a request.
+// FromHeaders reads and validates the attributes in the headers of a request.
 func FromHeaders(h http.Header) (*Attributes, error) {
 	a := &Attributes{
 		ContentType: h.Get("Content-Type"), CacheControl: h.Get("Cache-Control"), ContentDisposition: h.Get("Content-Disposition"),
@@ -155,8 +155,8 @@ func checkTagging(text string) error {
 	return err
 }
 
-// ETag identifies the content. Of content that has no MD5, because another client wrote or
-// extended it, it is made from the version, and does not look like an MD5.
+// ETag returns the object's ETag. Content that a native client wrote or appended to has no MD5. Its
+// ETag is derived from the version and does not look like an MD5.
 func (a *Attributes) ETag(info *client.Info) string {
 	switch {
 	case a.MD5 == nil && a.Joined == "":
@@ -180,7 +180,7 @@ func (a *Attributes) ShowSum(h http.Header) {
 	}
 }
 
-// SumType is how S3 calls the checksum of parts' checksums, and that of the content.
+// SumType returns the S3 checksum type of sum: Composite or FullObject.
 func SumType(sum string) string {
 	if strings.Contains(sum, "-") {
 		return Composite
@@ -194,5 +194,5 @@ const (
 	FullObject = "FULL_OBJECT"
 )
 
-// Quoted is an ETag as headers and XML have it.
+// Quoted returns an ETag in the quoted form that headers and XML use.
 func Quoted(etag string) string { return `"` + etag + `"` }

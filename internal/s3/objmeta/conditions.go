@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Judge judges the conditions whose names begin with prefix, as RFC 9110 orders them. It fails with
-// PreconditionFailed or, of reads, NotModified.
+// Judge evaluates the conditional headers whose names begin with prefix, in the order that RFC 9110
+// specifies. It fails with PreconditionFailed or, if prefix is "", possibly with NotModified.
 func Judge(h http.Header, prefix string, info *client.Info, a *Attributes) error {
 	etag, at := a.ETag(info), a.Modified(info).Truncate(time.Second)
 	if match := h.Get(prefix + "If-Match"); match != "" {
@@ -49,14 +49,15 @@ func names(list, etag string) bool {
 // TimeIn reads a time in a header. It reports whether there is one.
 func TimeIn(h http.Header, name string) (time.Time, bool) {
 	text := h.Get(name)
-	if text == "" { // to parse it would make three errors
+	if text == "" { // Parsing "" would allocate three errors.
 		return time.Time{}, false
 	}
 	t, err := http.ParseTime(text)
 	return t, err == nil
 }
 
-// RangeIsOld reports whether a range is wanted of other content only (If-Range).
+// RangeIsOld reports whether an If-Range header does not match the object, so that the range must
+// be ignored.
 func RangeIsOld(h http.Header, info *client.Info, a *Attributes) bool {
 	only := h.Get("If-Range")
 	if only == "" {

@@ -1,4 +1,3 @@
-// Package objmeta is what S3 knows of an object beside its content: its attributes, which are
-// kept as the object's metadata, its ETag, and the conditions that depend on them. It has no
-// state.
+// Package objmeta handles the S3 attributes of an object, which are stored as its Foci metadata. It
+// also derives ETags and evaluates ranges and conditional headers. It has no state.
 package objmeta

@@ -12,12 +12,12 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Range is a range that a client wants: from first to last, the last suffix bytes, or a
-// part of an object that was uploaded in parts.
+// Range is a requested byte range: from first to last, the last suffix bytes, or one part of a
+// multipart object.
 type Range struct {
 	first, last int64
-	suffix      int64 // > 0: only this counts
-	part        int   // > 0: only this counts
+	suffix      int64 // if positive, overrides first and last
+	part        int   // if positive, overrides the other fields
 	text        string
 }
 
@@ -37,8 +37,8 @@ func Wanted(h http.Header, query url.Values) (*Range, error) {
 	return &Range{part: n}, nil
 }
 
-// ParseRange reads "bytes=1-5", "bytes=1-" or "bytes=-5". As in S3, anything else, also
-// several ranges, is the whole object.
+// ParseRange parses "bytes=1-5", "bytes=1-" or "bytes=-5". As in S3, any other value, including a
+// list of ranges, selects the whole object; ParseRange then returns nil.
 func ParseRange(header string) (*Range, error) {
 	text, ok := strings.CutPrefix(header, "bytes=")
 	first, last, dash := strings.Cut(text, "-")
@@ -67,8 +67,8 @@ func ParseRange(header string) (*Range, error) {
 	return s, nil
 }
 
-// Resolve finds what a range is of an object, and writes what an answer says of that. It
-// fails with InvalidRange if it is nothing.
+// Resolve returns the bytes that the range selects in an object, and sets the matching response
+// headers in h. It fails with InvalidRange if the range is outside the object.
 func (s *Range) Resolve(h http.Header, info *client.Info, a *Attributes) (from, length int64, err error) {
 	switch {
 	case s.part > 0:
@@ -81,7 +81,7 @@ func (s *Range) Resolve(h http.Header, info *client.Info, a *Attributes) (from, 
 		length = min(s.last, info.Size-1) - from + 1
 	}
 	if length == 0 && s.suffix > 0 {
-		return 0, 0, nil // the last bytes of nothing are all of it
+		return 0, 0, nil // A suffix of an empty object is the whole object.
 	}
 	if length == 0 {
 		h.Set("Content-Range", fmt.Sprintf("bytes */%d", info.Size))
@@ -116,8 +116,8 @@ func resolvePart(number int, h http.Header, info *client.Info, a *Attributes) (f
 // Bounded reports whether a range has a first and a last byte.
 func (s *Range) Bounded() bool { return s != nil && s.suffix == 0 && s.last < 1<<63-1 }
 
-// Exactly returns the bytes of a range that must be FIRST-LAST and in an object of so many.
-// It reports whether it is.
+// Exactly returns the bytes that a FIRST-LAST range selects. ok is false unless the range has that
+// form and lies within an object of the given size.
 func (s *Range) Exactly(size int64) (from, length int64, ok bool) {
 	if s == nil || s.suffix > 0 || s.last >= size {
 		return 0, 0, false

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// overrides are the parameters that replace headers of an answer.
+// overrides maps query parameters to the response headers that they override.
 var overrides = map[string]string{
 	"response-content-type": "Content-Type", "response-content-language": "Content-Language", "response-expires": "Expires",
 	"response-cache-control": "Cache-Control", "response-content-disposition": "Content-Disposition", "response-content-encoding": "Content-Encoding",
@@ -16,7 +16,7 @@ var overrides = map[string]string{
 
 const defaultType = "binary/octet-stream"
 
-// Show writes the headers that describe an object, or those that the query wants instead.
+// Show sets the response headers that describe an object, with any overrides from the query.
 func (a *Attributes) Show(h http.Header, info *client.Info, query url.Values) {
 	set := func(name, value string) {
 		if value != "" {

@@ -8,14 +8,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Sizes are the sizes of an object's parts in order, each with how many parts in a row
-// have it.
+// Sizes is the run-length encoded list of the sizes of an object's parts.
 type Sizes []struct {
 	size  int64
 	times int
 }
 
-// MaxSizes is how many different sizes in a row are kept: more do not fit the metadata.
+// MaxSizes is the largest number of runs that fits into an object's metadata.
 const MaxSizes = 100
 
 // String is the text form.
@@ -27,7 +26,8 @@ func (p Sizes) String() string {
 	return strings.Join(words, ",")
 }
 
-// ParseSizes reads the text form. It fails for that of an object that has too many.
+// ParseSizes parses the output of String. It fails on "", which is stored if an object has more
+// than MaxSizes runs.
 func ParseSizes(text string) (Sizes, error) {
 	var p Sizes
 	for word := range strings.SplitSeq(text, ",") {

@@ -24,7 +24,7 @@ func ParseTags(text string) (url.Values, error) {
 	return tags, CheckTags(tags, MaxTags, "Object tags cannot be greater than 10")
 }
 
-// CheckTags checks up to most tags; many is the message when there are more.
+// CheckTags validates tags. If there are more than most, it fails with the message many.
 func CheckTags(tags url.Values, most int, many string) error {
 	count := 0
 	for name, values := range tags {

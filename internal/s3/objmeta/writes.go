@@ -9,13 +9,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Expected is what the object must be that a write replaces or removes.
+// Expected is the precondition of a conditional put or delete.
 type Expected struct {
 	Absent   bool
-	ETag     string // empty: any; "*": any that is there
+	ETag     string // empty: no condition; "*": the object must exist
 	Size     string
 	Modified time.Time
-	Missing  error // the answer when there is none; nil: the condition holds
+	Missing  error // Missing is the error if the object does not exist. If it is nil, the condition then holds.
 }
 
 // ExpectedBy reads the conditions of a put; nil: it has none.
@@ -51,7 +51,7 @@ func ExpectedByDelete(etag, size, modified string) (*Expected, error) {
 	return e, nil
 }
 
-// Condition is Judge, or nil if nothing is expected.
+// Condition returns e.Judge, or nil if e is nil.
 func (e *Expected) Condition() func(*client.Info, *Attributes) error {
 	if e == nil {
 		return nil
@@ -59,8 +59,8 @@ func (e *Expected) Condition() func(*client.Info, *Attributes) error {
 	return e.Judge
 }
 
-// Judge fails unless an object is as expected; info is nil if there is none. One with appends never
-// is: it has no version by which the write could be judged with it.
+// Judge fails unless an object meets the precondition. info is nil if the object does not exist. An
+// object with appends never meets it, because the object has no version for a compare-and-set.
 func (e *Expected) Judge(info *client.Info, a *Attributes) error {
 	unmet := func(name string) error { return s3err.PreconditionFailed.About("Condition", name) }
 	switch {

@@ -2,7 +2,7 @@ package s3err
 
 import "net/http"
 
-// Faults of authentication. Codes and messages are those of S3: some clients read them.
+// Authentication errors. Codes and messages match those of S3, because some clients compare them.
 var (
 	AccessForbidden       = of("AccessForbidden", http.StatusForbidden, "CORSResponse: This CORS request is not allowed. This is usually because the evalution of Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.")
 	AccessDenied          = of("AccessDenied", http.StatusForbidden, "Access Denied.")
@@ -16,7 +16,7 @@ var (
 	ContentHashMismatch   = of("XAmzContentSHA256Mismatch", http.StatusBadRequest, "The provided 'x-amz-content-sha256' header does not match what was computed.")
 )
 
-// Faults of requests.
+// Errors for invalid requests.
 var (
 	BadRequest         = of("BadRequest", http.StatusBadRequest, "Bad request")
 	BadDigest          = of("BadDigest", http.StatusBadRequest, "The Content-MD5 you specified did not match what we received.")
@@ -48,7 +48,7 @@ var (
 	RequestTimeout     = of("RequestTimeout", http.StatusBadRequest, "The request was not read or written within the time allowed")
 )
 
-// Faults of buckets, objects and uploads.
+// Errors about buckets, objects and uploads, and server errors.
 var (
 	BucketNotEmpty     = of("BucketNotEmpty", http.StatusConflict, "The bucket you tried to delete is not empty.")
 	BucketOwned        = of("BucketAlreadyOwnedByYou", http.StatusConflict, "Your previous request to create the named bucket succeeded and you already own it.")

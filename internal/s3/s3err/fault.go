@@ -1,5 +1,5 @@
-// Package s3err defines the errors that S3 clients know: a code, an HTTP status and a
-// message. Clients decide by the code, and retry by the status.
+// Package s3err defines the errors of the S3 API. Each has a code, an HTTP status and a message.
+// Clients identify an error by its code, and decide whether to retry by its status.
 package s3err
 
 import (
@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Fault is an error as S3 tells it.
+// Fault is an S3 error response.
 type Fault struct {
 	Code   string
 	Status int
@@ -19,7 +19,7 @@ type Fault struct {
 	Details []Detail
 }
 
-// Detail is an element of the answer beside code and message.
+// Detail is an extra XML element of an error response.
 type Detail struct {
 	XMLName xml.Name
 	Value   string `xml:",chardata"`
@@ -63,12 +63,12 @@ func (f *Fault) About(name string, value any) *Fault {
 	return &more
 }
 
-// Argument says which argument is not valid, and why.
+// Argument returns an InvalidArgument error that names the argument and its value.
 func Argument(name, value, format string, args ...any) *Fault {
 	return InvalidArgument.With(format, args...).About("ArgumentName", name).About("ArgumentValue", value)
 }
 
-// Header says that a header asks for what is not done.
+// Header returns a NotImplemented error for a header that asks for an unsupported feature.
 func Header(name, why string) *Fault {
 	return of("NotImplemented", http.StatusNotImplemented, "A header you provided implies functionality that is not implemented.").About("Header", name).About("additionalMessage", why)
 }
@@ -77,7 +77,7 @@ func of(code string, status int, msg string) *Fault {
 	return &Fault{Code: code, Status: status, Msg: msg}
 }
 
-// NotImplemented says that Foci does not do something that S3 does, and names it.
+// NotImplemented returns a 501 error that names an unsupported S3 feature.
 func NotImplemented(what string) *Fault {
 	return of("NotImplemented", http.StatusNotImplemented, what+" is not implemented")
 }

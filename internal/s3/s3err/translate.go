@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Of makes an error what S3 clients understand: they try again after 500 and 503.
+// Of converts any error to an S3 error. Clients retry after status 500 and 503.
 func Of(err error) *Fault {
 	var known *Fault
 	var large *http.MaxBytesError

@@ -2,8 +2,8 @@ package s3op
 
 import "net/http"
 
-// All are the calls of S3. The first that matches a request is the one it makes, so those
-// with a parameter or a header stand before those without.
+// All lists the operations of the S3 API. The first match wins, so operations that need a parameter
+// or header come before those that do not.
 var All = []Operation{
 	{Name: "ListDirectoryBuckets", Method: http.MethodGet, Level: Service, Query: "x-id=ListDirectoryBuckets"},
 	{Name: "ListBuckets", Method: http.MethodGet, Level: Service},

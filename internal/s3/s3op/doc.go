@@ -1,3 +1,3 @@
-// Package s3op knows the calls of the S3 API by name, and finds the one that a request
-// makes. It has no state.
+// Package s3op lists the operations of the S3 API and finds the operation that an HTTP request
+// invokes. It has no state.
 package s3op

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Level is what a call is about.
+// Level is the kind of resource that an operation addresses.
 type Level uint8
 
 // The levels.
@@ -21,11 +21,11 @@ type Operation struct {
 	Name   string
 	Method string
 	Level  Level
-	Query  string // a parameter that only this call has, or several: "uploads", "list-type=2", "metrics&id"; may be empty
-	Header string // likewise
+	Query  string // required query parameters, if any: "uploads", "list-type=2", "metrics&id"
+	Header string // required header, if any
 }
 
-// Find returns the call that a request makes; nil if there is none.
+// Find returns the operation that a request invokes, or nil if none matches.
 func Find(r *http.Request, level Level, query url.Values) *Operation {
 	for i := range All {
 		if o := &All[i]; o.Method == r.Method && o.Level == level && o.matches(r, query) {

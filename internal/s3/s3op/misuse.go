@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Misuse returns the error of a request that looks like one call and would be answered as
-// another; nil if there is none.
+// Misuse returns an error for a malformed request that Find would mistake for a different
+// operation, and nil for all other requests.
 func Misuse(r *http.Request, level Level, query url.Values) error {
 	upload, part := query.Has("uploadId"), query.Has("partNumber")
 	if from := r.Header.Get("X-Amz-Copy-Source"); from != "" && r.Method != http.MethodPut && (r.Method != http.MethodPost || upload) {
@@ -30,7 +30,7 @@ func Misuse(r *http.Request, level Level, query url.Values) error {
 	return nil
 }
 
-// NotAllowed says that a method makes no sense for something.
+// NotAllowed returns a MethodNotAllowed error for a method and a type of resource.
 func NotAllowed(method, resource string) error {
 	return s3err.MethodNotAllowed.About("Method", method).About("ResourceType", resource)
 }

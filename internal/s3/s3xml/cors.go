@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// CORSRule lets pages of some origins make some requests.
+// CORSRule allows some cross-origin requests from some origins.
 type CORSRule struct {
 	AllowedOrigin []string
 	AllowedMethod []string
@@ -69,14 +69,14 @@ func IsCORSMethod(m string) bool {
 	return slices.Contains([]string{"GET", "PUT", "HEAD", "POST", "DELETE"}, m)
 }
 
-// IsHeader reports whether text may name a header, or a pattern of some.
+// IsHeader reports whether text is a valid header name, possibly with wildcards.
 func IsHeader(text string) bool {
 	return text != "" && !strings.ContainsFunc(text, func(r rune) bool {
 		return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r)
 	})
 }
 
-// Allows reports whether the rule is for a request.
+// Allows reports whether the rule matches a request's origin, method and headers.
 func (r *CORSRule) Allows(origin, method string, headers []string) bool {
 	return slices.ContainsFunc(r.AllowedOrigin, func(o string) bool { return matches(o, origin) }) && slices.Contains(r.AllowedMethod, method) &&
 		!slices.ContainsFunc(headers, func(h string) bool {

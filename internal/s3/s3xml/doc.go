@@ -1,3 +1,3 @@
-// Package s3xml defines the XML bodies of S3: what clients send, read within bounds of
-// length, depth and number, and what they are answered. It has no state.
+// Package s3xml defines the XML bodies of S3 requests and responses. Its parsers limit the length,
+// depth and number of elements of a request. It has no state.
 package s3xml

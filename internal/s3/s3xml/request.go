@@ -21,7 +21,7 @@ type Delete struct {
 	Objects []Victim
 }
 
-// Victim is an object to be removed.
+// Victim is one object in a DeleteObjects request.
 type Victim struct {
 	Key       string
 	VersionID string `xml:"VersionId"`
@@ -51,7 +51,7 @@ func ReadDelete(r io.Reader) (*Delete, error) {
 	return &d, err
 }
 
-// Part is a part of an upload as its completion names it.
+// Part is one part in a CompleteMultipartUpload request.
 type Part struct {
 	PartNumber int
 	ETag       string
@@ -77,8 +77,8 @@ func ReadComplete(r io.Reader, limit int) ([]Part, error) {
 	return parts, err
 }
 
-// ReadCreateBucket reads the body of CreateBucket, which may be empty. Each region is
-// accepted. It returns the tags that the bucket is to have.
+// ReadCreateBucket reads the body of CreateBucket, which may be empty, and returns the bucket's
+// tags. It accepts any region.
 func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 	err = read(r, "CreateBucketConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
 		if e.Name.Local != "Tags" {
@@ -95,8 +95,8 @@ func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 	return tags, err
 }
 
-// read calls each for the elements below the root. It fails with MalformedXML for what is
-// no such document, with io.EOF as its cause if there is nothing.
+// read calls each for every child of the root element. It fails with MalformedXML if the document
+// is invalid. The cause is io.EOF if the body is empty.
 func read(r io.Reader, root string, each func(*xml.Decoder, *xml.StartElement) error) error {
 	limited := &io.LimitedReader{R: r, N: maxBody + 1}
 	x := xml.NewTokenDecoder(&shallow{in: xml.NewDecoder(limited)})
@@ -131,7 +131,7 @@ func walk(x *xml.Decoder, root string, each func(*xml.Decoder, *xml.StartElement
 				return err
 			}
 		case xml.EndElement:
-			return nil // of the root: each has read those of its elements
+			return nil // This ends the root; each has consumed the children's end tags.
 		}
 	}
 }

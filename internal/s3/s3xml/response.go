@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Time is a time as S3's XML has it.
+// Time is a time in the format of S3's XML.
 type Time time.Time
 
 // MarshalText implements encoding.TextMarshaler.
@@ -31,7 +31,7 @@ type Error struct {
 	RequestID string `xml:"RequestId"`
 }
 
-// Owner is who owns buckets and objects: all belong to the cluster.
+// Owner is the owner of a bucket or object, which is always the cluster.
 type Owner struct {
 	ID          string
 	DisplayName string
@@ -46,7 +46,7 @@ type Buckets struct {
 	ContinuationToken string   `xml:",omitempty"`
 }
 
-// Bucket is one of them.
+// Bucket is one bucket in [Buckets].
 type Bucket struct {
 	Name         string
 	CreationDate Time
@@ -78,7 +78,8 @@ type Listing struct {
 	CommonPrefixes        []Prefix
 }
 
-// Write writes an element of a Listing. A page has a thousand: package xml takes six times as long.
+// Write encodes o as a Contents element of a Listing. It avoids package xml, which takes six times
+// as long, because a page has up to 1,000 elements.
 func (o *Object) Write(b *bytes.Buffer) {
 	b.WriteString("<Contents>")
 	writeElement(b, "Key", o.Key)
@@ -103,7 +104,7 @@ func writeElement(b *bytes.Buffer, name, text string) {
 	b.WriteByte('<')
 	b.WriteString(name)
 	b.WriteByte('>')
-	_ = xml.EscapeText(b, []byte(text)) // a buffer takes all
+	_ = xml.EscapeText(b, []byte(text)) // Writes to a bytes.Buffer never fail.
 	b.WriteString("</")
 	b.WriteString(name)
 	b.WriteByte('>')
@@ -122,7 +123,7 @@ type Object struct {
 	ChecksumType      string `xml:",omitempty"`
 }
 
-// Prefix is what several keys have in common.
+// Prefix is a common prefix in a listing.
 type Prefix struct{ Prefix string }
 
 // Deleted answers DeleteObjects.
@@ -160,14 +161,14 @@ type CopiedPart struct {
 	CopyResult
 }
 
-// CopyResult is what became of a copy.
+// CopyResult is the result of a copy.
 type CopyResult struct {
 	LastModified Time
 	ETag         string
 	Checksums
 }
 
-// Checksums are the elements with checksums; all but one are empty.
+// Checksums has one element per checksum algorithm, of which at most one is set.
 type Checksums struct {
 	ChecksumCRC32     string `xml:",omitempty"`
 	ChecksumCRC32C    string `xml:",omitempty"`
@@ -182,7 +183,7 @@ type Checksums struct {
 	ChecksumType      string `xml:",omitempty"`
 }
 
-// At is the element of an algorithm, by its name in S3; nil for an unknown one.
+// At returns the field for the algorithm with the given S3 name, or nil if the name is unknown.
 func (c *Checksums) At(algorithm string) *string {
 	switch algorithm {
 	case "CRC32":

@@ -14,7 +14,7 @@ type Versioning struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
 }
 
-// What a bucket does with versions; none: it never had any.
+// The versioning states of a bucket. The state is "" if versioning was never configured.
 const (
 	Enabled   = "Enabled"
 	Suspended = "Suspended"
@@ -86,7 +86,8 @@ type grantee struct {
 	URI         string `xml:",omitempty"`
 }
 
-// NewACL is the ACL of what belongs to o, who may do everything, and others what they are granted.
+// NewACL returns an ACL document that gives the owner o full control, followed by the grants in
+// others.
 func NewACL(o Owner, others iam.ACL) *ACL {
 	const space = "http://www.w3.org/2001/XMLSchema-instance"
 	a := &ACL{Owner: o, Grants: []grant{{grantee{space, "CanonicalUser", o.ID, o.DisplayName, ""}, iam.FullControl}}}
@@ -103,7 +104,7 @@ func NewACL(o Owner, others iam.ACL) *ACL {
 // maxGrants bounds an ACL.
 const maxGrants = 100
 
-// ReadACL reads the body of PutBucketAcl: what others than the owner are granted.
+// ReadACL reads the body of PutBucketAcl and returns the grants to everyone except the owner.
 func ReadACL(r io.Reader) (iam.ACL, error) {
 	var owner Owner
 	all := iam.ACL{}
@@ -153,7 +154,8 @@ type Ownership struct {
 	Rule    struct{ ObjectOwnership string }
 }
 
-// The ownerships. All objects belong to the cluster; they say whether a bucket may have an ACL.
+// The object ownership settings. All objects belong to the cluster, so the setting only determines
+// whether a bucket may have an ACL.
 const (
 	Enforced  = "BucketOwnerEnforced"
 	Preferred = "BucketOwnerPreferred"

@@ -16,7 +16,7 @@ type Tagging struct {
 	Tags    []Tag    `xml:"TagSet>Tag"`
 }
 
-// Tag is one of them.
+// Tag is one tag in a [Tagging].
 type Tag struct{ Key, Value string }
 
 // NewTagging answers GetObjectTagging.
@@ -28,7 +28,7 @@ func NewTagging(tags url.Values) *Tagging {
 	return t
 }
 
-const maxTags = 1000 // that are read; fewer are allowed
+const maxTags = 1000 // parser limit; the limits of objects and buckets are lower
 
 // ReadTagging reads the body of PutObjectTagging and PutBucketTagging.
 func ReadTagging(r io.Reader) (url.Values, error) {

@@ -38,7 +38,7 @@ type Parts struct {
 	Parts                []StoredPart `xml:"Part"`
 }
 
-// StoredPart is one of them.
+// StoredPart is one part in [Parts].
 type StoredPart struct {
 	PartNumber   int
 	LastModified Time
@@ -64,7 +64,7 @@ type Uploads struct {
 	CommonPrefixes     []Prefix
 }
 
-// OpenUpload is one of them.
+// OpenUpload is one upload in [Uploads].
 type OpenUpload struct {
 	Key          string
 	UploadID     string `xml:"UploadId"`
@@ -74,7 +74,7 @@ type OpenUpload struct {
 	Initiated    Time
 }
 
-// Posted answers a form that wants status 201.
+// Posted is the response to a form upload that asks for status 201.
 type Posted struct {
 	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ PostResponse"`
 	Location string

@@ -12,15 +12,15 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Body is the decoded content of a request. Read fails before it returns io.EOF if a
-// signature or a length is wrong, so content that was read to its end is what was signed.
+// Body is the decoded content of a request. If a signature or length is wrong, Read fails instead
+// of returning io.EOF. Content is therefore authentic only once it has been read to the end.
 type Body struct {
 	io.Reader
-	Trailer http.Header // complete at the end of the content; nil: none can come
+	Trailer http.Header // Trailer is filled in at the end of the content. It is nil unless the body is chunked.
 }
 
-// Streams reports whether the body is in chunks, so that its length is not that of the
-// content.
+// Streams reports whether the body uses aws-chunked encoding, so that its length differs from the
+// content's.
 func (c *Claim) Streams() bool { return c != nil && strings.HasPrefix(c.payload, streaming) }
 
 // Body decodes and verifies the body of a verified request.

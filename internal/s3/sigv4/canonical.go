@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// usualText is enough bytes for the canonical text of most requests.
+// usualText is a buffer size that fits most canonical requests.
 const usualText = 512
 
-// canonical is the text of a request that is signed.
+// canonical returns the canonical request, which the signature covers.
 func (c *Claim) canonical(r *http.Request) (string, error) {
 	var b strings.Builder
 	b.Grow(usualText)
@@ -46,8 +46,8 @@ func (c *Claim) canonical(r *http.Request) (string, error) {
 	return b.String(), nil
 }
 
-// headerValues are those of a header. Some are no longer among the headers, because
-// package http has taken them.
+// headerValues returns the values of a header, including the headers that package http moves into
+// fields of the request.
 func headerValues(r *http.Request, name string) []string {
 	if name == "host" {
 		return []string{r.Host}
@@ -65,7 +65,7 @@ func headerValues(r *http.Request, name string) []string {
 	return nil
 }
 
-// writeTrimmed writes a value without spaces at its ends, and with one for several.
+// writeTrimmed writes value without leading and trailing spaces, and collapses runs of spaces.
 func writeTrimmed(b *strings.Builder, value string) {
 	if !strings.Contains(value, "  ") && !strings.ContainsAny(value, "\t") {
 		b.WriteString(strings.TrimSpace(value))

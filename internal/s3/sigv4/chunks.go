@@ -16,27 +16,27 @@ import (
 
 const (
 	chunkBuffer = 16 << 10
-	maxLine     = 1 << 10 // of a chunk's head, or a trailer
+	maxLine     = 1 << 10 // length limit of a chunk header or trailer line
 	maxTrailers = 8
-	minChunk    = 8 << 10 // but for the last one
+	minChunk    = 8 << 10 // minimum size of every chunk except the last
 )
 
-// emptyHash is the SHA-256 of nothing.
+// emptyHash is the SHA-256 of the empty string.
 const emptyHash = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-// chunks decodes "SIZE[;chunk-signature=…]\r\nDATA\r\n", up to a chunk of size 0 and the
-// trailers behind it.
+// chunks decodes aws-chunked encoding: a sequence of "SIZE[;chunk-signature=…]\r\nDATA\r\n", ended
+// by a chunk of size 0 and the trailers.
 type chunks struct {
 	r       *bufio.Reader
 	claim   *Claim    // nil: chunks are not signed
-	sum     hash.Hash // of the chunk's data
-	last    string    // signature, on which the next one depends
+	sum     hash.Hash // sum hashes the current chunk's data.
+	last    string    // last is the previous signature, which the next signature covers.
 	own     string    // signature of the chunk that is being read
-	left    int64     // bytes of the chunk
-	size    int64     // of the chunk
-	count   int       // of chunks
+	left    int64     // left is the number of unread bytes in the current chunk.
+	size    int64     // size is the size of the current chunk.
+	count   int       // count is the number of chunks so far.
 	open    bool      // a chunk is being read
-	short   bool      // it must be the last one
+	short   bool      // short reports that the chunk is below minChunk and must be the last.
 	trails  bool      // trailers follow
 	trailer http.Header
 	err     error
@@ -125,7 +125,7 @@ func (d *chunks) end() error {
 			return bad("the body ends within its trailers", err)
 		}
 		if line == "" && err == nil && d.claim != nil && d.trails && own == "" {
-			continue // some clients, and AWS's documentation, have one before the signature
+			continue // Some clients, and AWS's documentation, put an empty line before the signature.
 		}
 		if line == "" {
 			return d.verifyTrailers(signed.String(), own)
@@ -178,7 +178,7 @@ func (d *chunks) line() (string, error) {
 
 var errLong = errors.New("a line is too long")
 
-// bad is the error of a body that is not in chunks as it should be.
+// bad returns the error for malformed chunked encoding.
 func bad(what string, err error) error {
 	if err != nil && !errors.Is(err, errLong) {
 		return cut(err)
@@ -186,7 +186,7 @@ func bad(what string, err error) error {
 	return s3err.IncompleteBody.Because(errors.New(what))
 }
 
-// cut makes the early end of a body an error of its own.
+// cut converts an unexpected end of the body to IncompleteBody.
 func cut(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return s3err.IncompleteBody.Because(io.ErrUnexpectedEOF)

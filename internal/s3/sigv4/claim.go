@@ -30,23 +30,23 @@ const (
 	signedWithTrails = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
 )
 
-// Claim is what a request says of its sender. Nothing of it is true before Verify.
+// Claim is the signature information of a request. It must not be trusted until Verify succeeds.
 type Claim struct {
 	AccessKey string
-	Presigned bool // by a URL
+	Presigned bool // Presigned reports whether the signature is in the URL.
 
 	date      string // yyyymmdd
-	region    string // any
+	region    string // any region is accepted
 	time      string // as in timestamp
 	headers   []string
 	signature string
 	payload   string // hash of the body in hex, or how it is signed
 
-	key []byte // that signs, once verified
+	key []byte // key is the signing key, set by Verify.
 }
 
-// Parse returns the claim of a request; nil if it is not signed. It fails when the
-// claim is malformed, or not for this time.
+// Parse returns the claim of a request, or nil if the request is not signed. It fails if the claim
+// is malformed, has expired, or is too far from the server's clock.
 func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
 	var c *Claim
 	var err error
@@ -79,7 +79,7 @@ func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
 		return nil, nil
 	}
 	if query.Has("X-Amz-Security-Token") || r.Header.Get("X-Amz-Security-Token") != "" {
-		return nil, s3err.InvalidToken // no keys are temporary
+		return nil, s3err.InvalidToken // Foci has no temporary credentials.
 	}
 	if err := c.checkPayload(); err != nil {
 		return nil, err

@@ -1,7 +1,9 @@
-// Package sigv4 verifies requests that are signed by AWS Signature Version 4: in a
-// header, in the query of a presigned URL, and chunk by chunk in the body.
+// Package sigv4 verifies AWS Signature Version 4: in the Authorization header, in the query of a
+// presigned URL, and chunk by chunk in the body.
 //
-// [Parse] reads what a request claims, [Claim.Verify] compares it with a secret key, and
-// [Claim.Body] decodes and verifies the body while it is read. Nothing is allocated by a
-// length that a request names. Of its types only Secrets has a lock, which is held alone.
+// Call [Parse] to read a request's claim, [Claim.Verify] to check it against the client's secrets,
+// and [Claim.Body] to decode and verify the body as it is read. The package never sizes an
+// allocation by a length that the request supplies.
+//
+// Only [Secrets] has a lock, which is never held with another lock.
 package sigv4

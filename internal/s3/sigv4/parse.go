@@ -91,11 +91,11 @@ func parseQuery(q url.Values) (*Claim, time.Duration, error) {
 	return c, time.Duration(seconds) * time.Second, nil
 }
 
-// maxRegion bounds the name of a region, which is kept.
+// maxRegion limits the length of a region name, because Secrets caches the name.
 const maxRegion = 64
 
-// scope reads KEY/DATE/REGION/s3/aws4_request, with any region, and says what is wrong with
-// it; "" for nothing.
+// scope parses the credential KEY/DATE/REGION/s3/aws4_request, and accepts any region. It returns a
+// description of the problem, or "" if the credential is valid.
 func (c *Claim) scope(text string) (wrong string) {
 	parts := strings.Split(text, "/")
 	n := len(parts)

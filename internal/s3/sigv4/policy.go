@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Policy is what the signer of a form lets its sender do.
+// Policy is a POST policy: the signed conditions that a form upload must meet.
 type Policy struct {
 	Claim    *Claim
-	Min, Max int64 // bytes of the file; Max < 0: any
+	Min, Max int64 // allowed file size in bytes; a negative Max means no limit
 
 	text   string
 	fields map[string]string
@@ -24,8 +24,8 @@ type Policy struct {
 // signed are the fields of a signed form.
 var signed = [...]string{"policy", "x-amz-signature", "x-amz-credential", "x-amz-date", "x-amz-algorithm"}
 
-// ParsePolicy reads the signed policy in the fields of a form, whose names are in lower
-// case, and compares it with the others. It returns nil if the form is not signed.
+// ParsePolicy parses the policy in a form's fields and checks the other fields against it. The
+// field names must be in lower case. ParsePolicy returns nil if the form is not signed.
 func ParsePolicy(fields map[string]string, bucket string, now time.Time) (*Policy, error) {
 	missing := ""
 	count := 0
@@ -132,8 +132,9 @@ func (p *Policy) Verify(secrets *Secrets) error {
 	return p.Claim.mismatch(p.text)
 }
 
-// check judges one condition, and returns the field that it is about: {"name": "value"},
-// ["eq" or "starts-with", "$name", "value"] or ["content-length-range", least, most].
+// check evaluates one condition and returns the name of the field that it covers. A condition is
+// {"name": "value"}, ["eq" or "starts-with", "$name", "value"], or ["content-length-range", min,
+// max].
 func (p *Policy) check(text json.RawMessage, bucket string) (name string, err error) {
 	var exact map[string]any
 	if json.Unmarshal(text, &exact) == nil && exact != nil {
@@ -194,7 +195,8 @@ func number(v any) (int64, error) {
 	return 0, strconv.ErrSyntax
 }
 
-// compare judges a field. Each type of content that it names must have the prefix.
+// compare evaluates an eq or starts-with condition. For starts-with, every type in a
+// comma-separated Content-Type must have the prefix.
 func (p *Policy) compare(kind, name, want, bucket, condition string) error {
 	got := p.fields[strings.ToLower(name)]
 	if strings.EqualFold(name, "bucket") {

@@ -2,20 +2,21 @@ package sigv4
 
 import "sync"
 
-// Secrets are those of one client: several are valid while keys are rotated. A client mostly
-// signs with the same key all day, so the last keys are kept. It is safe for concurrent use.
+// Secrets holds the secrets of one client. Several are valid during a key rotation. Secrets caches
+// the signing keys of the last date and region, because a client usually signs with the same key
+// all day. It is safe for concurrent use.
 type Secrets struct {
 	list []string
 
 	mu           sync.Mutex
 	date, region string   // guarded by mu, as are the keys
-	keys         [][]byte // that sign on that date for that region
+	keys         [][]byte // keys are the signing keys for date and region.
 }
 
 // NewSecrets returns the secrets of a client.
 func NewSecrets(list ...string) *Secrets { return &Secrets{list: list} }
 
-// keysFor are the keys that sign a claim, one for each secret.
+// keysFor returns the signing keys for a claim, one for each secret.
 func (s *Secrets) keysFor(c *Claim) [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -46,14 +46,15 @@ func (c *Claim) verifyCanonical(r *http.Request, secrets *Secrets) error {
 	return c.mismatch(text)
 }
 
-// mismatch says what was to be signed, so that the client can compare.
+// mismatch returns SignatureDoesNotMatch with the string to sign, so that the client can compare it
+// with its own.
 func (c *Claim) mismatch(text string) error {
 	return s3err.SignatureDoesNotMatch.About("AWSAccessKeyId", c.AccessKey).About("StringToSign", text).
 		About("SignatureProvided", c.signature).About("StringToSignBytes", fmt.Sprintf("% x", text))
 }
 
-// checkSigned fails when a header is not signed that changes what the request does: it may
-// have been added on the way.
+// checkSigned fails if Host or an x-amz-* header is not signed. Such headers change what a request
+// does, and could have been added in transit.
 func (c *Claim) checkSigned(r *http.Request) error {
 	if !slices.Contains(c.headers, "host") {
 		return s3err.AccessDenied.With("the header host is not signed")

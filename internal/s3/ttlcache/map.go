@@ -1,4 +1,4 @@
-// Package ttlcache remembers what was found out lately, within a bound of entries and age.
+// Package ttlcache provides a cache that limits the number and the age of its entries.
 package ttlcache
 
 import (
@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Map is such a memory. It has two halves: when the newer one is full, the older one is
-// forgotten. It is safe for concurrent use; its mutex is held alone, and for no I/O.
+// Map is a cache with two generations. When the newer generation is full, the older one is dropped.
+// A Map is safe for concurrent use. Its mutex is never held with another lock or during I/O.
 type Map[V any] struct {
-	half   int           // entries
-	age    time.Duration // of an entry, at most
+	half   int           // half is the capacity of one generation.
+	age    time.Duration // age is the time to live of an entry.
 	asking singleflight.Group
 
 	mu        sync.Mutex
@@ -27,13 +27,13 @@ type entry[V any] struct {
 	at    time.Time
 }
 
-// New returns a memory of up to two halves of entries, each for a time.
+// New returns a cache that holds up to 2*half entries, each for the duration age.
 func New[V any](half int, age time.Duration) *Map[V] {
 	return &Map[V]{half: half, age: age, now: map[string]entry[V]{}}
 }
 
-// Find returns the value of a key. If it is not remembered, Find asks for it, once for all
-// callers that wait, and remembers the answer unless the key is forgotten meanwhile.
+// Find returns the value of a key. On a miss it calls ask, once for all concurrent callers, and
+// caches the result unless ask fails or Forget is called meanwhile.
 func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, ask func(context.Context) (V, error)) (V, error) {
 	if v, known := m.Get(key, now); known {
 		return v, nil
@@ -42,7 +42,7 @@ func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, ask func(c
 		m.mu.Lock()
 		forgotten := m.forgotten
 		m.mu.Unlock()
-		// The caller that asks may be given up while others wait for the same answer.
+		// The first caller may be canceled while other callers wait for the same result.
 		v, err := ask(context.WithoutCancel(ctx))
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -51,11 +51,11 @@ func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, ask func(c
 		}
 		return v, err
 	})
-	v, _ := found.(V) // it is not if V is an interface and v nil
+	v, _ := found.(V) // The assertion fails if V is an interface and the value is nil.
 	return v, err
 }
 
-// Get returns the value of a key, if it is remembered.
+// Get returns the cached value of a key, if there is one.
 func (m *Map[V]) Get(key string, now time.Time) (V, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,7 +70,7 @@ func (m *Map[V]) Get(key string, now time.Time) (V, bool) {
 	return e.value, true
 }
 
-// Set remembers the value of a key.
+// Set caches the value of a key.
 func (m *Map[V]) Set(key string, value V, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,10 +82,10 @@ func (m *Map[V]) set(key string, value V, now time.Time) {
 	if len(m.now) >= m.half {
 		m.now, m.past = map[string]entry[V]{}, m.now
 	}
-	m.now[strings.Clone(key)] = entry[V]{value, now} // else it may keep the headers of a request
+	m.now[strings.Clone(key)] = entry[V]{value, now} // A substring could keep a request's headers alive.
 }
 
-// Forget forgets a key, and what is being asked about it.
+// Forget removes a key from the cache, and keeps running lookups from caching their results.
 func (m *Map[V]) Forget(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,11 +1,11 @@
-// Package upload keeps the records of uploads in parts: which are open, and which parts
-// they have. The content of parts is stored by package client.
+// Package upload stores the records of multipart uploads: which uploads are open, and which parts
+// they have. Package client stores the content of the parts.
 //
-// Records are empty objects in a reserved bucket, whose keys say all that a list or a
-// completion needs, so that 10,000 parts are read by ten requests:
+// The records are empty objects in the reserved bucket. Their keys contain everything that a
+// listing or completion needs, so ten list requests read 10,000 parts:
 //
-//	upload/BUCKET/KEY 0x01 0x01 ID     KEY is escaped so that uploads sort as their keys do
-//	part/ID/NUMBER/FIELDS              of those that were uploaded at the same time the newer counts
+//	upload/BUCKET/KEY 0x01 0x01 ID     KEY is escaped so that uploads sort by key
+//	part/ID/NUMBER/FIELDS              if a number was uploaded concurrently, the newest record wins
 //
 // The package has no state, goroutines or locks.
 package upload

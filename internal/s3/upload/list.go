@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// last is above each character that a key may have.
+// last is the greatest character that a key can contain.
 const last = "\U0010ffff"
 
 // Open yields a bucket's open uploads whose keys begin with prefix, ordered by key and then by
@@ -49,8 +49,8 @@ func (s Store) openAfter(ctx context.Context, bucket, prefix, after string) iter
 	}
 }
 
-// opened is the upload of a record; nil if it has ended meanwhile. Only the record of a
-// long key has to be read.
+// opened returns the upload that a listed record describes, or nil if the upload has just ended. It
+// reads the record only if the key was truncated in the record's name.
 func (s Store) opened(ctx context.Context, bucket string, item *client.Item, base int) (*Upload, error) {
 	key, id, ok := parseRecord(item.Key[base:])
 	if !ok {

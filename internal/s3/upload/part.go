@@ -18,23 +18,24 @@ type Part struct {
 	Modified time.Time
 }
 
-// ETag is that of the part.
+// ETag returns the part's ETag.
 func (p *Part) ETag() string { return hex.EncodeToString(p.MD5) }
 
-// sumEscapes has no slash in a checksum in base64, which would end the field.
+// sumEscapes replaces the slashes in a base64 checksum, because a slash separates the fields of a
+// record's key.
 var (
 	sumEscapes   = strings.NewReplacer("/", "_")
 	sumUnescapes = strings.NewReplacer("_", "/")
 )
 
-// partName is the object that stands for a part.
+// partName returns the name of a part's record.
 func partName(id string, p *Part) (foci.Name, error) {
 	text, err := p.MarshalText()
 	key := fmt.Sprintf("%s%s/%05d/%x/%s/%s", parts, id, p.Number, p.MD5, sumEscapes.Replace(p.Sum), text)
 	return foci.Name{Bucket: Reserved, Key: key}, err
 }
 
-// parsePart reads the key of a part's record behind the upload's id.
+// parsePart parses the portion of a part record's key that follows the upload ID.
 func parsePart(text string) (*Part, error) {
 	fields := strings.Split(text, "/")
 	if len(fields) != 4 {

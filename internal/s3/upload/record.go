@@ -18,15 +18,15 @@ const Reserved = reserved.Bucket
 const (
 	uploads = reserved.Uploads
 	parts   = "part/"
-	end     = "\x01\x01" // of a key: below all that may follow an equal beginning
-	clipped = "~"        // before the id: the key is longer
+	end     = "\x01\x01" // end terminates the key and sorts before any continuation of it.
+	clipped = "~"        // clipped precedes the ID if the key was truncated.
 	idLen   = 32
 )
 
 // maxKey is how many bytes of an escaped key fit the key of a record.
 const maxKey = foci.MaxKeyLen - len(uploads) - foci.MaxBucketLen - len("/") - len(end) - len(clipped) - idLen
 
-// newID draws the id of an upload that begins now: uploads of one key sort by their ages.
+// newID returns a new upload ID. It starts with the time, so the uploads of one key sort by age.
 func newID(now time.Time) string {
 	var b [idLen / 2]byte
 	binary.BigEndian.PutUint64(b[:], uint64(now.UnixNano()))
@@ -40,8 +40,8 @@ func validID(id string) bool {
 
 var escapes = strings.NewReplacer("\x01", "\x01\x02")
 
-// escape writes a key so that nothing in it looks like the end, and the order stays. It
-// reports whether all of it fits.
+// escape encodes a key so that it cannot contain the terminator end, preserving the order of keys.
+// It truncates the result to maxKey bytes, and reports whether the whole key fit.
 func escape(key string) (text string, whole bool) {
 	text = escapes.Replace(key)
 	if len(text) <= maxKey {
@@ -56,11 +56,11 @@ func escape(key string) (text string, whole bool) {
 
 var unescapes = strings.NewReplacer("\x01\x02", "\x01")
 
-// recordName is the object that stands for an upload.
+// recordName returns the name of an upload's record.
 func recordName(n foci.Name, id string) foci.Name { return Record(uploads, n, id) }
 
-// Record names a record of an object: records of one kind sort as their objects' keys do,
-// then by id. A kind and an id may have 39 bytes together.
+// Record returns the name of a record about object n. Records of one kind sort by object key and
+// then by id. kind and id may have at most 39 bytes together.
 func Record(kind string, n foci.Name, id string) foci.Name {
 	text, whole := escape(n.Key)
 	text = kind + n.Bucket + "/" + text + end
@@ -76,8 +76,8 @@ func parseRecord(text string) (key, id string, ok bool) {
 	return key, id, ok && validID(id)
 }
 
-// Split reads the key of a record behind its bucket. The key of the object is empty if it
-// does not fit.
+// Split parses the portion of a record's key that follows the bucket. The returned key is empty if
+// it was truncated.
 func Split(text string) (key, id string, ok bool) {
 	at := strings.LastIndex(text, end)
 	if at < 0 {
@@ -90,10 +90,11 @@ func Split(text string) (key, id string, ok bool) {
 	return key, id, true
 }
 
-// Clipped reports whether a record's name does not have all of the key.
+// Clipped reports whether the object's key is truncated in the record's name.
 func Clipped(record foci.Name) bool { return strings.Contains(record.Key, end+clipped) }
 
-// From is the least prefix of a kind's records of keys with a prefix.
+// From returns the prefix with which to list the records of a kind whose object keys begin with
+// prefix.
 func From(kind, bucket, prefix string) string {
 	text, _ := escape(prefix)
 	return kind + bucket + "/" + text

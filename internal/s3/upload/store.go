@@ -19,16 +19,16 @@ import (
 // Store keeps the records of uploads.
 type Store struct{ *client.Session }
 
-// Upload is an upload that was begun.
+// Upload is an open multipart upload.
 type Upload struct {
 	Name  foci.Name `json:"-"`
 	ID    string    `json:"-"`
 	Began time.Time `json:"-"`
 
 	Key       string             `json:"key"`
-	Object    json.RawMessage    `json:"object"` // attributes of the object to be
+	Object    json.RawMessage    `json:"object"` // attributes of the future object
 	Algorithm checksum.Algorithm `json:"checksum,omitempty"`
-	Whole     bool               `json:"whole,omitempty"` // the object's checksum is to be that of its content
+	Whole     bool               `json:"whole,omitempty"` // the checksum type is FULL_OBJECT, not COMPOSITE
 
 	// ACL is the canned ACL that the client asked for, if any.
 	ACL string `json:"acl,omitempty"`
@@ -70,9 +70,8 @@ func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error
 	return u, nil
 }
 
-// AddPart records a part that was stored, in place of those of the same number that were there
-// before. Their times do not tell which is the newest: two records may have theirs from nodes whose
-// clocks differ.
+// AddPart records a stored part and removes the earlier records with the same number. Timestamps
+// alone cannot identify the newest record, because they may come from nodes whose clocks differ.
 func (s Store) AddPart(ctx context.Context, id string, p *Part) error {
 	n, err := partName(id, p)
 	if err != nil {
@@ -126,7 +125,7 @@ func (s Store) Parts(ctx context.Context, id string, above int) iter.Seq2[*Part,
 	}
 }
 
-// End removes the record of an upload: it is neither listed nor completed any more.
+// End removes the record of an upload, so that the upload cannot be listed or completed.
 func (s Store) End(ctx context.Context, n foci.Name, id string) error {
 	_, err := s.Remove(ctx, recordName(n, id))
 	return err
@@ -155,8 +154,8 @@ func (s Store) Expire(ctx context.Context, before time.Time) error {
 	return nil
 }
 
-// removeAll removes the records with a prefix that are older than a time, unless it is
-// zero.
+// removeAll removes the records with a prefix that are older than before, or all of them if before
+// is zero.
 func (s Store) removeAll(ctx context.Context, prefix string, before time.Time) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(removesAtOnce)

@@ -16,7 +16,7 @@ import (
 
 const records = reserved.Versions
 
-// What a record is: the last character of its name.
+// The kinds of records, stored as the last character of a record's name.
 const (
 	content    = "v"
 	null       = "n" // content that was written without versioning
@@ -24,19 +24,19 @@ const (
 	nullMarker = "z"
 )
 
-// last is above each character that a key may have.
+// last is the greatest character that a key can contain.
 const last = "\U0010ffff"
 
 // Entry is an earlier version, or a delete marker.
 type Entry struct {
-	client.Item           // of the record
-	Object      foci.Name // that it is a version of
+	client.Item           // Item is the record's listing entry.
+	Object      foci.Name // Object is the object that this is a version of.
 	Version     foci.Version
 	Null        bool
 	Marker      bool
 }
 
-// ID is the version as S3 calls it.
+// ID returns the S3 version ID.
 func (e *Entry) ID() string {
 	if e.Null {
 		return objmeta.Null
@@ -44,13 +44,13 @@ func (e *Entry) ID() string {
 	return e.Version.String()
 }
 
-// Written is when the version came into being.
+// Written returns when the version was created.
 func (e *Entry) Written() time.Time { return time.Unix(0, e.Version.Time) }
 
-// Record is where the content of the version is.
+// Record returns the name of the record that holds the version's content.
 func (e *Entry) Record() foci.Name { return foci.Name{Bucket: upload.Reserved, Key: e.Key} }
 
-// inverted is a version so that newer ones sort first.
+// inverted encodes a version so that newer versions sort first.
 func inverted(v foci.Version) string {
 	b := v.Bytes()
 	for i := range b {
@@ -144,7 +144,7 @@ func (s Store) list(ctx context.Context, bucket, prefix, records, after string) 
 			if err == nil {
 				e, err = parse(bucket, item)
 			}
-			if err == nil && e.Object.Key == "" { // it did not fit the name of the record
+			if err == nil && e.Object.Key == "" { // The key was truncated in the record's name.
 				e.Object.Key = string(objmeta.OfItem(&item).Key)
 			}
 			if err != nil {

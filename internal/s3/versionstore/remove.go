@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// Remove removes an object that is there: a tombstone for each key that a client guesses would
-// take up space. Where the bucket has versions it puts a delete marker above the current one,
-// and returns its id.
+// Remove deletes the current object. It writes a tombstone only if the object exists, because
+// tombstones for arbitrary keys would waste space. In a versioned bucket, Remove adds a delete
+// marker and returns the marker's version ID.
 func (s Store) Remove(ctx context.Context, n foci.Name, status string, when Condition) (id string, err error) {
 	if status == "" {
 		return "", s.remove(ctx, n, when)
@@ -88,7 +88,8 @@ func (s Store) mark(ctx context.Context, record foci.Name, key string) error {
 	return err
 }
 
-// dropNull removes the null versions of an object but for one record: there is at most one.
+// dropNull removes all null versions of an object except the record named but, because S3 allows at
+// most one null version per key.
 func (s Store) dropNull(ctx context.Context, n foci.Name, but string) error {
 	for e, err := range s.Of(ctx, n) {
 		if err != nil {
@@ -103,8 +104,9 @@ func (s Store) dropNull(ctx context.Context, n foci.Name, but string) error {
 	return nil
 }
 
-// Drop removes one version for good. If it was the newest one, the one before it becomes current.
-// It reports whether it was a delete marker. A write at the same time may keep the version.
+// Drop permanently deletes one version, and reports whether it was a delete marker. If it was the
+// newest version, the previous version becomes current. A concurrent write may preserve the
+// version.
 func (s Store) Drop(ctx context.Context, n foci.Name, id string) (wasMarker bool, err error) {
 	found := false
 	for range tries {
@@ -129,9 +131,8 @@ func (s Store) Drop(ctx context.Context, n foci.Name, id string) (wasMarker bool
 	return wasMarker, errContended
 }
 
-// promote makes the newest earlier version current in the place of c, or removes c if that
-// is a delete marker or there is none. The record stays: a write at the same time may count on
-// it.
+// promote replaces c with the newest noncurrent version. If that is a delete marker, or there is
+// none, promote removes c. The version's record stays, because a concurrent write may rely on it.
 func (s Store) promote(ctx context.Context, n foci.Name, c *current) error {
 	e, err := s.Newest(ctx, n)
 	if err != nil {

@@ -16,16 +16,17 @@ import (
 type Store struct {
 	*client.Session
 	Now  func() time.Time
-	Hold func(ctx context.Context, size int64) (release func(), err error) // waits for the memory that copying content takes
+	Hold func(ctx context.Context, size int64) (release func(), err error) // Hold reserves the memory for copying content.
 
 	// Proposed is a result of Propose, or zero. A write uses it if it is still the newest version.
 	Proposed foci.Version
 }
 
-// Condition judges the current version of an object, nil if there is none.
+// Condition checks a write's precondition against the current version. Both arguments are nil if
+// the object does not exist.
 type Condition func(*client.Info, *objmeta.Attributes) error
 
-// tries bounds how often a write begins again because others were faster.
+// tries limits how often a write is attempted when it conflicts with other writes.
 const tries = 32
 
 var errContended = &foci.Error{Kind: foci.Busy, Msg: "others write the object all the time", Fix: "try again", RetryAfter: 50 * time.Millisecond}
@@ -36,7 +37,8 @@ type current struct {
 	a *objmeta.Attributes
 }
 
-// version is that of S3; of null the one in which it was written.
+// version returns the S3 version. For a null version, it is derived from the time of the original
+// write.
 func (c *current) version() foci.Version {
 	if v, err := foci.ParseVersion(c.a.Version); err == nil {
 		return v
@@ -44,7 +46,8 @@ func (c *current) version() foci.Version {
 	return foci.Version{Time: c.a.Modified(&c.Info).UnixNano(), Nonce: c.Version.Nonce}
 }
 
-// condition is that the object is still this version. Content with appends has none.
+// condition returns the condition that the object is still c. Content with appends has no version
+// to compare, so its condition is empty.
 func (c *current) condition() client.Condition {
 	switch {
 	case c == nil:
@@ -67,7 +70,7 @@ func (s Store) now(ctx context.Context, n foci.Name) (*current, error) {
 	return &current{info, objmeta.Of(&info)}, nil
 }
 
-// next makes a version that is newer than all of the object.
+// next returns a version that is newer than all versions of the object.
 func (s Store) next(ctx context.Context, n foci.Name, c *current) (foci.Version, error) {
 	var newest int64
 	if c != nil {
@@ -93,10 +96,13 @@ func (s Store) Propose(ctx context.Context, n foci.Name) (foci.Version, error) {
 	return s.next(ctx, n, c)
 }
 
-// Put runs put, which stores an object, after the current version was judged and, where the
-// bucket has versions, kept. When they are suspended the new version is null, and replaces the one
-// that was. Put may call put several times, each time with the version that the object is to have
-// and the condition that it must be stored under.
+// Put writes an object according to the bucket's versioning status. It checks when against the
+// current version, preserves that version if the bucket is versioned, and calls put to store the
+// new one. If versioning is suspended, the new version is null and replaces the previous null
+// version.
+//
+// put receives the version ID for the new object and the condition under which it must store the
+// object. After a conflict, Put calls it again.
 func (s Store) Put(ctx context.Context, n foci.Name, status string, when Condition, put func(id string, c client.Condition) (client.Result, error)) (client.Result, error) {
 	if status == "" && when == nil {
 		return put("", client.Condition{})
@@ -143,8 +149,8 @@ func (s Store) judged(ctx context.Context, n foci.Name, when Condition) (*curren
 	return c, when(&c.Info, c.a)
 }
 
-// keep copies the current version to its record, unless it is null and to be replaced. It
-// reports false if the object has changed.
+// keep copies the current version to its record, unless it is a null version that is about to be
+// replaced. keep returns false if the object has changed since c was read.
 func (s Store) keep(ctx context.Context, c *current, status string) (bool, error) {
 	if c == nil || status == "" || status == s3xml.Suspended && c.a.Version == "" {
 		return true, nil
@@ -184,13 +190,13 @@ func (s Store) recordFor(ctx context.Context, c *current) (foci.Name, error) {
 	return recordOf(c.Name, c.version(), null), err
 }
 
-// copy stores a version under another name: as a record, with the key of its object, or as the
-// object again.
+// copy stores a version under another name: either as a record, in which case key is the object's
+// key, or as the current object.
 func (s Store) copy(ctx context.Context, from *client.Object, to foci.Name, key string, when client.Condition) error {
 	info := from.Info()
 	a := objmeta.Of(&info)
 	if a.MD5 == nil && a.Joined == "" {
-		a.Content = objmeta.Content{Size: &info.Size, Joined: a.ETag(&info)} // it would change with the version
+		a.Content = objmeta.Content{Size: &info.Size, Joined: a.ETag(&info)} // Keep the ETag, which would otherwise change with the version.
 	}
 	a.KeepAge(&info)
 	a.Key = nil
