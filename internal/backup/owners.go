@@ -108,8 +108,8 @@ type page struct {
 	upTo foci.ID   // if more: the last id that it covers
 }
 
-// each calls f with all ids in an arc of which a record was acknowledged, some at a time, in
-// order. With live it leaves out removed objects.
+// each calls f with ascending pages of all ids in a token range that have an acknowledged
+// record. If live is true, it skips deleted objects.
 func (r *reader) each(ctx context.Context, arc ring.Arc, live bool, f func([]foci.ID) error) error {
 	var after foci.ID
 	for first := arc.First; ; {
