@@ -84,13 +84,13 @@ func New(cfg quorum.Config, c Change) *Proposer {
 	return p
 }
 
-// Start begins.
+// Start implements [quorum.Machine].
 func (p *Proposer) Start(now time.Duration) quorum.Out {
 	p.began = now
 	return p.begin(now)
 }
 
-// Replan takes a newer layout.
+// Replan switches to a newer layout.
 func (p *Proposer) Replan(now time.Duration, plan quorum.Plan) quorum.Out {
 	if p.cfg.Plan.Epoch < plan.Epoch {
 		p.cfg.Plan = plan
@@ -98,7 +98,7 @@ func (p *Proposer) Replan(now time.Duration, plan quorum.Plan) quorum.Out {
 	return p.Stages.Replan(now, plan)
 }
 
-// Result is the version of the change, once Done. It fails with PreconditionFailed if the
+// Result returns the version of the change after Out.Done. It fails with PreconditionFailed if the
 // object was not as the condition says; [Proposer.Found] says what it was.
 func (p *Proposer) Result() (foci.Version, error) { return p.version, p.err }
 

@@ -29,7 +29,7 @@ const mostSpared = 8
 // NewAny returns a machine that tries the plan's groups in order.
 func NewAny(cfg Config, f wire.Fetch) *Any { return &Any{op: op{cfg: cfg}, fetch: f} }
 
-// Start begins.
+// Start implements [Machine].
 func (y *Any) Start(now time.Duration) Out {
 	y.begin()
 	y.asked, y.open, y.lack = 0, 0, 0
@@ -39,7 +39,7 @@ func (y *Any) Start(now time.Duration) Out {
 	return y.give()
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (y *Any) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := y.observe(leg, &a)
 	if !current || y.done || y.awaiting != 0 || y.stale(&a) {
@@ -82,7 +82,7 @@ func (y *Any) Arriving(now time.Duration) {
 	}
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (y *Any) Wake(now time.Duration) Out {
 	switch {
 	case y.done || y.awaiting != 0 && !y.expired(now):
@@ -94,7 +94,7 @@ func (y *Any) Wake(now time.Duration) Out {
 	return y.give()
 }
 
-// Replan takes a newer layout and asks the groups again.
+// Replan switches to a newer layout and asks the groups again.
 func (y *Any) Replan(now time.Duration, p Plan) Out {
 	if y.replan(p) {
 		return y.Start(now)
@@ -102,7 +102,7 @@ func (y *Any) Replan(now time.Duration, p Plan) Out {
 	return y.give()
 }
 
-// Result is the reply and its body, once Done.
+// Result returns the response and its body after Out.Done.
 func (y *Any) Result() (*wire.FetchReply, []byte, error) {
 	m, _ := y.answer.Msg.(*wire.FetchReply)
 	return m, y.answer.Body, y.err

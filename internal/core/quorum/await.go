@@ -25,7 +25,7 @@ func NewAwait(cfg Config, id foci.ID, after foci.Version, wait time.Duration) *A
 	return &Await{op: op{cfg: cfg}, id: id, after: after, wait: wait}
 }
 
-// Start begins.
+// Start implements [Machine].
 func (w *Await) Start(time.Duration) Out {
 	w.begin()
 	w.asked, w.open = 0, 0
@@ -42,7 +42,7 @@ func (w *Await) askNext() {
 	w.open++
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (w *Await) Answer(_ time.Duration, leg Leg, a Answer) Out {
 	g, current := w.observe(leg, &a)
 	if !current || w.done || w.awaiting != 0 || w.stale(&a) {
@@ -72,7 +72,7 @@ func (w *Await) Answer(_ time.Duration, leg Leg, a Answer) Out {
 	return w.give()
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (w *Await) Wake(now time.Duration) Out {
 	if !w.done && w.expired(now) {
 		w.finish(nil) // nothing has changed
@@ -80,7 +80,7 @@ func (w *Await) Wake(now time.Duration) Out {
 	return w.give()
 }
 
-// Replan takes a newer layout and asks its groups.
+// Replan switches to a newer layout and asks its groups.
 func (w *Await) Replan(now time.Duration, p Plan) Out {
 	if w.replan(p) {
 		return w.Start(now)

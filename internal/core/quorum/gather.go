@@ -26,10 +26,10 @@ func NewGather(cfg Config, id foci.ID, parts []record.Entry, holders map[foci.Ve
 	return &Gather{cfg: cfg, id: id, parts: parts, holders: holders}
 }
 
-// Start begins.
+// Start implements [Machine].
 func (g *Gather) Start(now time.Duration) Out { return g.fetch(now) }
 
-// Replan takes a newer layout.
+// Replan switches to a newer layout.
 func (g *Gather) Replan(now time.Duration, p Plan) Out {
 	if g.cfg.Plan.Epoch < p.Epoch {
 		g.cfg.Plan = p

@@ -37,7 +37,7 @@ type Promise struct {
 // NewPrepare makes the machine; m is without its target.
 func NewPrepare(cfg Config, m wire.Prepare) *Prepare { return &Prepare{op: op{cfg: cfg}, msg: m} }
 
-// Start begins.
+// Start implements [Machine].
 func (p *Prepare) Start(now time.Duration) Out {
 	p.begin()
 	p.asked, p.open, p.outbid = 0, 0, foci.Version{}
@@ -60,7 +60,7 @@ func (p *Prepare) askNext(now time.Duration) {
 	p.hedge = now + p.cfg.Hedge
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (p *Prepare) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := p.observe(leg, &a)
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
@@ -106,7 +106,7 @@ func (p *Prepare) count(g foci.Group, r *wire.PrepareReply) {
 	}
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (p *Prepare) Wake(now time.Duration) Out {
 	switch {
 	case p.done:
@@ -120,7 +120,7 @@ func (p *Prepare) Wake(now time.Duration) Out {
 	return p.give()
 }
 
-// Replan takes a newer layout. The phase starts again, with the same ballot and without the
+// Replan switches to a newer layout. The phase starts again, with the same ballot and without the
 // promises of earlier owners.
 func (p *Prepare) Replan(now time.Duration, plan Plan) Out {
 	if p.replan(plan) {

@@ -23,13 +23,13 @@ func NewPresence(cfg Config, id foci.ID, version foci.Version) *Presence {
 	return &Presence{op: op{cfg: cfg}, query: versionQuery{id: id, intent: wire.ForWrite}, version: version}
 }
 
-// Start begins.
+// Start implements [Machine].
 func (p *Presence) Start(now time.Duration) Out {
 	p.query.start(&p.op, now, p.cfg.Plan.Groups)
 	return p.give()
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (p *Presence) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := p.observe(leg, &a)
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
@@ -72,7 +72,7 @@ func (p *Presence) undecided() error {
 	return p.why(foci.NoQuorum, "the groups that responded do not have its content", "see foci nodes for what is down")
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (p *Presence) Wake(now time.Duration) Out {
 	if !p.done && p.expired(now) && len(p.query.votes) >= p.cfg.needs() {
 		p.finish(p.undecided())
@@ -81,7 +81,7 @@ func (p *Presence) Wake(now time.Duration) Out {
 	return p.give()
 }
 
-// Replan takes a newer layout and asks the groups again.
+// Replan switches to a newer layout and asks the groups again.
 func (p *Presence) Replan(now time.Duration, plan Plan) Out {
 	if p.replan(plan) {
 		p.query.start(&p.op, now, plan.Groups)

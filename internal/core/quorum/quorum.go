@@ -58,7 +58,7 @@ type Answer struct {
 type Machine interface {
 	Start(now time.Duration) Out
 	Answer(now time.Duration, leg Leg, a Answer) Out
-	// Wake handles the time of Out.Wake.
+	// Wake must be called at the time in Out.Wake.
 	Wake(now time.Duration) Out
 	// Replan takes the newer layout that Out.Layout asked for.
 	Replan(now time.Duration, p Plan) Out

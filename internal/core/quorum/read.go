@@ -93,13 +93,13 @@ func NewRepair(cfg Config, id foci.ID, from foci.Version) *Read {
 	return r
 }
 
-// Start begins.
+// Start implements [Machine].
 func (r *Read) Start(now time.Duration) Out {
 	r.query.start(&r.op, now, r.cfg.Plan.Groups)
 	return r.give()
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (r *Read) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := r.observe(leg, &a)
 	switch {
@@ -117,7 +117,7 @@ func (r *Read) Answer(now time.Duration, leg Leg, a Answer) Out {
 	return r.give()
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (r *Read) Wake(now time.Duration) Out {
 	switch {
 	case r.content.waits && !r.done:
@@ -133,7 +133,7 @@ func (r *Read) Wake(now time.Duration) Out {
 // querying reports whether the read is in its version query rather than a write-back.
 func (r *Read) querying() bool { return r.bring == nil && r.reconcile == nil }
 
-// Replan takes a newer layout and starts the read again.
+// Replan switches to a newer layout and starts the read again.
 func (r *Read) Replan(now time.Duration, p Plan) Out {
 	if r.replan(p) {
 		r.bring, r.reconcile, r.watermarks = nil, nil, nil // a group may be another backend now

@@ -19,12 +19,12 @@ type Single struct {
 // NewSingle makes the machine. The request already has its target.
 func NewSingle(g foci.Group, m codec.Message) *Single { return &Single{msg: m, group: g} }
 
-// Start begins.
+// Start implements [Machine].
 func (s *Single) Start(time.Duration) Out {
 	return Out{Asks: []Ask{{Group: s.group, Msg: s.msg}}}
 }
 
-// Answer ends it.
+// Answer records the response and finishes the operation.
 func (s *Single) Answer(_ time.Duration, _ Leg, a Answer) Out {
 	if s.done {
 		return Out{}
@@ -42,5 +42,5 @@ func (s *Single) Replan(time.Duration, Plan) Out { return Out{} }
 // Idle reports whether it was answered.
 func (s *Single) Idle() bool { return s.done }
 
-// Result is the answer, once Done.
+// Result returns the response after Out.Done.
 func (s *Single) Result() Answer { return s.answer }

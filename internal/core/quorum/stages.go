@@ -53,7 +53,7 @@ func (s *Stages) End() Out {
 	return Out{Done: true}
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (s *Stages) Answer(now time.Duration, leg Leg, a Answer) Out {
 	if int(leg) >= len(s.ended) || s.ended[leg] {
 		return Out{Wake: s.wake}
@@ -65,10 +65,10 @@ func (s *Stages) Answer(now time.Duration, leg Leg, a Answer) Out {
 	return s.pass(now, s.stage.Answer(now, leg-s.first, a))
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (s *Stages) Wake(now time.Duration) Out { return s.pass(now, s.stage.Wake(now)) }
 
-// Replan takes a newer layout.
+// Replan switches to a newer layout.
 func (s *Stages) Replan(now time.Duration, p Plan) Out { return s.pass(now, s.stage.Replan(now, p)) }
 
 // Idle reports whether the operation has ended and no leg is open.

@@ -22,13 +22,13 @@ func NewStamp(cfg Config, id foci.ID) *Stamp {
 	return &Stamp{op: op{cfg: cfg}, query: versionQuery{id: id, intent: wire.ForWrite}}
 }
 
-// Start begins.
+// Start implements [Machine].
 func (s *Stamp) Start(now time.Duration) Out {
 	s.query.start(&s.op, now, s.cfg.Plan.Groups)
 	return s.give()
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (s *Stamp) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := s.observe(leg, &a)
 	if !current || s.done || s.awaiting != 0 || s.stale(&a) {
@@ -45,13 +45,13 @@ func (s *Stamp) Answer(now time.Duration, leg Leg, a Answer) Out {
 	return s.give()
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (s *Stamp) Wake(now time.Duration) Out {
 	s.query.wake(&s.op, now)
 	return s.give()
 }
 
-// Replan takes a newer layout and asks the groups again.
+// Replan switches to a newer layout and asks the groups again.
 func (s *Stamp) Replan(now time.Duration, p Plan) Out {
 	if s.replan(p) {
 		s.query.start(&s.op, now, p.Groups)
@@ -59,7 +59,7 @@ func (s *Stamp) Replan(now time.Duration, p Plan) Out {
 	return s.give()
 }
 
-// Result is the version, once Done.
+// Result returns the version after Out.Done.
 func (s *Stamp) Result() (foci.Version, error) { return s.version, s.err }
 
 func (s *Stamp) give() Out {

@@ -55,7 +55,7 @@ func NewSurvey(cfg Config, id foci.ID, from foci.Version) *Survey {
 	return &Survey{op: op{cfg: cfg}, id: id, from: from}
 }
 
-// Start begins.
+// Start implements [Machine].
 func (s *Survey) Start(now time.Duration) Out {
 	s.begin()
 	s.asked, s.open, s.pages, s.found = 0, 0, nil, Surveyed{}
@@ -65,7 +65,7 @@ func (s *Survey) Start(now time.Duration) Out {
 	return s.give()
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (s *Survey) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := s.observe(leg, &a)
 	if !current || s.done || s.awaiting != 0 || s.stale(&a) {
@@ -88,7 +88,7 @@ func (s *Survey) Answer(now time.Duration, leg Leg, a Answer) Out {
 	return s.give()
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (s *Survey) Wake(now time.Duration) Out {
 	switch {
 	case s.done:
@@ -100,7 +100,7 @@ func (s *Survey) Wake(now time.Duration) Out {
 	return s.give()
 }
 
-// Replan takes a newer layout and reads the page again.
+// Replan switches to a newer layout and reads the page again.
 func (s *Survey) Replan(now time.Duration, p Plan) Out {
 	if s.replan(p) {
 		return s.Start(now)
@@ -108,7 +108,7 @@ func (s *Survey) Replan(now time.Duration, p Plan) Out {
 	return s.give()
 }
 
-// Result is the page, once Done.
+// Result returns the page after Out.Done.
 func (s *Survey) Result() (Surveyed, error) { return s.found, s.err }
 
 func (s *Survey) askNext(now time.Duration) {

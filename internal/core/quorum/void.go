@@ -46,7 +46,7 @@ func NewVoid(cfg Config, n foci.Name, target foci.Version) *Void {
 	return &Void{cfg: cfg, id: foci.ObjectID(n), name: n, target: target}
 }
 
-// Start begins.
+// Start implements [Machine].
 func (v *Void) Start(now time.Duration) Out {
 	v.read = NewRead(v.reading(), v.id, 0)
 	return v.Begin(now, v.read, v.resolved)
@@ -65,7 +65,7 @@ func (v *Void) finish(err error) Out {
 	return v.End()
 }
 
-// Replan takes a newer layout.
+// Replan switches to a newer layout.
 func (v *Void) Replan(now time.Duration, p Plan) Out {
 	if v.cfg.Plan.Epoch < p.Epoch {
 		v.cfg.Plan = p
@@ -73,7 +73,7 @@ func (v *Void) Replan(now time.Duration, p Plan) Out {
 	return v.Stages.Replan(now, p)
 }
 
-// Result is the version of the record that takes the version away, once Done.
+// Result returns the version of the void record after Out.Done.
 func (v *Void) Result() (foci.Version, error) {
 	if v.write == nil {
 		return v.how.Done, v.err

@@ -76,7 +76,7 @@ func NewRestore(cfg Config, rec record.Record) *Write {
 	return w
 }
 
-// Start begins.
+// Start implements [Machine].
 func (w *Write) Start(now time.Duration) Out {
 	switch {
 	case w.chosen:
@@ -89,7 +89,7 @@ func (w *Write) Start(now time.Duration) Out {
 	return w.give()
 }
 
-// Answer ends a leg.
+// Answer handles the result of a replica request.
 func (w *Write) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := w.observe(leg, &a)
 	switch {
@@ -109,7 +109,7 @@ func (w *Write) Answer(now time.Duration, leg Leg, a Answer) Out {
 	return w.give()
 }
 
-// Wake handles the time of Out.Wake.
+// Wake must be called at the time in Out.Wake.
 func (w *Write) Wake(now time.Duration) Out {
 	switch {
 	case !w.chosen:
@@ -122,7 +122,7 @@ func (w *Write) Wake(now time.Duration) Out {
 	return w.give()
 }
 
-// Replan takes a newer layout: the phase starts again, with the same version and without
+// Replan switches to a newer layout: the phase starts again, with the same version and without
 // the earlier votes.
 func (w *Write) Replan(now time.Duration, p Plan) Out {
 	if w.replan(p) {
@@ -136,7 +136,7 @@ func (w *Write) Replan(now time.Duration, p Plan) Out {
 	return w.give()
 }
 
-// Result is the version of the transaction, once Done.
+// Result returns the version of the transaction after Out.Done.
 func (w *Write) Result() (foci.Version, error) { return w.rec.Version, w.err }
 
 // Outbid reports whether the write failed and a replica refused the record because it had

@@ -2,8 +2,6 @@
 // old owners to pull from, and when it has pulled from enough of them (docs/adr/0036). A
 // transfer has two phases:
 //
-// X
-//
 //   - Copying: the old owners still own the ranges. The backend first copies each fragment from
 //     one old owner. Further passes fetch new writes from as many owners as merging will need,
 //     until a pass fetches little. This keeps merging short, and the switch is not proposed

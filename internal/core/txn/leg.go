@@ -14,7 +14,7 @@ type Target struct {
 	ID      foci.ID
 }
 
-// Path
+// Path is how a request reaches its target.
 type Path struct {
 	Peer  foci.NodeID // the node that serves the target
 	Relay foci.NodeID // the node that forwards requests to Peer; zero for a direct path
