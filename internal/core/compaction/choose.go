@@ -28,13 +28,13 @@ type Chooser struct {
 	// doubles each time, up to a day.
 	Recheck time.Duration
 
-	left   map[uint64]string
-	barren map[uint64]barren
+	left    map[uint64]string
+	skipped map[uint64]skipped
 }
 
-// barren describes a segment that was examined and skipped. Either most of its garbage is
+// skipped describes a segment that was examined and skipped. Either most of its garbage is
 // history that must still be kept, or the disk has no room for the records to keep.
-type barren struct {
+type skipped struct {
 	until   time.Duration
 	wait    time.Duration // for until
 	garbage uint64
@@ -71,7 +71,7 @@ func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
 	if !c.enough(s.garbage(), s.Bytes, space.Tight) || c.left[s.Number] != "" {
 		return false
 	}
-	b, looked := c.barren[s.Number]
+	b, looked := c.skipped[s.Number]
 	if !looked || now >= b.until || b.needs > 0 && b.needs <= space.Free {
 		return true
 	}
@@ -95,19 +95,19 @@ func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
 func (c *Chooser) Looked(now time.Duration, s Segment, keep, waits uint64, space Space) bool {
 	worth := c.enough(s.Bytes-min(keep, s.Bytes), s.Bytes, space.Tight)
 	if worth && keep <= space.Free {
-		delete(c.barren, s.Number)
+		delete(c.skipped, s.Number)
 		return true
 	}
-	if c.barren == nil {
-		c.barren = map[uint64]barren{}
+	if c.skipped == nil {
+		c.skipped = map[uint64]skipped{}
 	}
-	b := barren{wait: max(c.Recheck, min(2*c.barren[s.Number].wait, maxRecheck)), garbage: s.garbage(), drops: s.Bytes - min(keep, s.Bytes)}
+	b := skipped{wait: max(c.Recheck, min(2*c.skipped[s.Number].wait, maxRecheck)), garbage: s.garbage(), drops: s.Bytes - min(keep, s.Bytes)}
 	b.until = now + b.wait
 	b.waits = c.enough(s.Bytes-min(keep-waits, s.Bytes), s.Bytes, space.Tight)
 	if worth {
 		b.needs = keep
 	}
-	c.barren[s.Number] = b
+	c.skipped[s.Number] = b
 	return false
 }
 
@@ -124,12 +124,12 @@ func (c *Chooser) Left() map[uint64]string { return c.left }
 
 // Again makes all excluded and skipped segments eligible again. It is called when an operator
 // requests a compaction.
-func (c *Chooser) Again() { c.left, c.barren = nil, nil }
+func (c *Chooser) Again() { c.left, c.skipped = nil, nil }
 
 // Removed forgets a deleted segment. Newer segments that were waiting for an older one to go
 // become eligible again.
 func (c *Chooser) Removed(number uint64) {
 	delete(c.left, number)
-	delete(c.barren, number)
-	maps.DeleteFunc(c.barren, func(n uint64, b barren) bool { return b.waits && n > number })
+	delete(c.skipped, number)
+	maps.DeleteFunc(c.skipped, func(n uint64, b skipped) bool { return b.waits && n > number })
 }

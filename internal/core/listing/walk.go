@@ -83,7 +83,7 @@ func (w *Walk) Next() Step {
 		full := w.o.Limit > 0 && w.count == w.o.Limit
 		switch {
 		case len(l.queue) > 0 && !full && w.decided(&l.queue[0]):
-			w.judge(l)
+			w.consume(l)
 		case len(w.items) > 0:
 			items := w.items
 			w.items = nil
@@ -175,8 +175,8 @@ func (w *Walk) undecided(l *level) (keys []string) {
 	return keys
 }
 
-// judge decides on the first key of the queue.
-func (w *Walk) judge(l *level) {
+// consume decides on the first key of the queue.
+func (w *Walk) consume(l *level) {
 	e := l.queue[0]
 	l.queue = l.queue[1:]
 	shown := e.Vote.Exists() || w.o.Removed && e.Vote.BaseOp.IsTombstone()

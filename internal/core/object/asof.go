@@ -67,7 +67,7 @@ func (a *AsOf) Result() (record.Vote, error) {
 	switch {
 	case a.Void():
 		return a.vote, foci.Errorf(foci.NotFound, "version %v was taken away by %v", a.at, a.named)
-	case !a.whole():
+	case !a.complete():
 		return a.vote, foci.Errorf(foci.Gone, "version %v was destroyed as the log was read", a.found.Newest)
 	case !a.known:
 		return a.vote, foci.Errorf(foci.NotFound, "it has no version %v: it never had, or its space was reclaimed; foci history shows what is left", a.at)
@@ -83,7 +83,7 @@ func (a *AsOf) Result() (record.Vote, error) {
 // everything older has been reclaimed.
 func (a *AsOf) Void() bool { return !a.named.IsZero() }
 
-func (a *AsOf) whole() bool {
+func (a *AsOf) complete() bool {
 	f := a.found
 	return f == nil || a.base != f.Base.IsZero() && a.newest != f.Newest.IsZero()
 }

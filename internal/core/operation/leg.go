@@ -27,10 +27,10 @@ type leg struct {
 	one   [1]*Attempt // initial backing array of open
 }
 
-// together is the maximum number of requests in one allocation. A finished request and its
+// legsPerAlloc is the maximum number of requests in one allocation. A finished request and its
 // payload stay in memory until the others in its allocation finish, so requests of different
 // phases never share an allocation.
-const together = 3
+const legsPerAlloc = 3
 
 // short is the largest body, in bytes, for which progress is not tracked.
 const short = 64 << 10
@@ -40,7 +40,7 @@ func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 	var room []leg
 	for i := range asks {
 		if len(room) == 0 {
-			room = make([]leg, min(len(asks)-i, together))
+			room = make([]leg, min(len(asks)-i, legsPerAlloc))
 		}
 		l := &room[0]
 		room = room[1:]

@@ -34,10 +34,10 @@ type Config struct {
 const (
 	// DefaultLinger is the default of [Config.Linger].
 	DefaultLinger = 2 * time.Second
-	// lingerMost limits, in multiples of Linger, how long a request that is making progress
+	// maxLingerFactor limits, in multiples of Linger, how long a request that is making progress
 	// continues. Falling back to a hint would make another replica send the body again, adding
 	// to the load that slowed the request.
-	lingerMost = 15
+	maxLingerFactor = 15
 	// HintPatience is the deadline of a request that stores a hint.
 	HintPatience = 2 * time.Second
 )

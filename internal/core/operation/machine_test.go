@@ -41,7 +41,7 @@ func TestEndedLegsAreForgotten(t *testing.T) {
 	if len(out) != 2 || out[0].Do != Answer || out[1].Do != Idle {
 		t.Fatalf("%+v", out)
 	}
-	if len(o.legs) > 0 || cap(o.legs) > together || len(m.work) > 0 {
+	if len(o.legs) > 0 || cap(o.legs) > legsPerAlloc || len(m.work) > 0 {
 		t.Errorf("%d legs are kept, room for %d, %d effects", len(o.legs), cap(o.legs), len(m.work))
 	}
 }

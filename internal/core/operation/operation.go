@@ -32,10 +32,10 @@ type Op struct {
 // Operation is a running operation.
 type Operation struct {
 	Op
-	legs     []*leg         // open legs
-	few      [together]*leg // initial backing array of legs
-	out      int            // attempts that were sent and not delivered
-	answered bool           // the Answer effect was emitted
+	legs     []*leg             // open legs
+	few      [legsPerAlloc]*leg // initial backing array of legs
+	out      int                // attempts that were sent and not delivered
+	answered bool               // the Answer effect was emitted
 	idle     bool
 	progress bool          // an attempt made progress since the last wake of the quorum machine
 	arrives  bool          // part of a response has arrived since that wake
@@ -81,7 +81,7 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 		invariant.Check(!o.answered, "an operation is answered once")
 		o.answered = true
 		m.lingering++
-		o.progress, o.lingers = false, m.now+lingerMost*m.cfg.Linger
+		o.progress, o.lingers = false, m.now+maxLingerFactor*m.cfg.Linger
 		m.out = append(m.out, Effect{Do: Answer, Op: o})
 	}
 	m.ask(o, q.Asks)

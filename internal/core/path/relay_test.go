@@ -64,12 +64,12 @@ func TestJudge(t *testing.T) {
 		{relay, foci.Denied, refuses, foci.NoRoute},       // it was not passed on
 		{relay, foci.Internal, refuses, foci.Unreachable}, // perhaps it was
 	} {
-		got, works := judge(relay, v.author, foci.Errorf(v.kind, "no"))
+		got, works := classify(relay, v.author, foci.Errorf(v.kind, "no"))
 		if works != v.want || foci.KindOf(got.Err) != v.means || got.ByRelay != (v.author == relay) || got.NotSent && got.Lost {
 			t.Errorf("%v of %v: %v, %+v", v.kind, v.author.Short(), works, got)
 		}
 	}
-	if got, works := judge(relay, self, nil); works != relays || got != (Verdict{}) {
+	if got, works := classify(relay, self, nil); works != relays || got != (Verdict{}) {
 		t.Error(works, got)
 	}
 }

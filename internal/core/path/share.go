@@ -70,9 +70,9 @@ func (a *Addresses) Lanes(class foci.Class, open []foci.Table, now time.Duration
 	return lanes
 }
 
-// alikeRates is the factor by which a lane may be slower than the best lane and still take
+// rateTolerance is the factor by which a lane may be slower than the best lane and still take
 // turns with it. Measurements of identical tables differ by this much.
-const alikeRates = 1.25
+const rateTolerance = 1.25
 
 // Pick returns the index of the lane in which one more request would finish first, or -1 if no
 // lane accepts requests. load is the number of requests in each lane, or -1 for a lane that
@@ -97,7 +97,7 @@ func Pick(lanes []Lane, load []int, turn uint32) int {
 		}
 	}
 	for n := range lanes {
-		if i := int((uint64(turn) + uint64(n)) % uint64(len(lanes))); load[i] >= 0 && wait(i) <= least*alikeRates {
+		if i := int((uint64(turn) + uint64(n)) % uint64(len(lanes))); load[i] >= 0 && wait(i) <= least*rateTolerance {
 			return i
 		}
 	}

@@ -12,9 +12,9 @@ const (
 	// DefaultReturn is how long a path that has failed must be healthy before classes
 	// that prefer it return to it.
 	DefaultReturn = 10 * time.Second
-	// hope is how long a table counts as healthy after dialling starts, so that other channels
+	// dialGrace is how long a table counts as healthy after dialling starts, so that other channels
 	// need not wait for its ping channel.
-	hope = 100 * time.Millisecond
+	dialGrace = 100 * time.Millisecond
 	// lossy is the share of late pings at which a path counts as failed.
 	lossy = 0.5
 	// dropping is the fraction of slow pings at which a path fails, provided that another path
@@ -186,12 +186,12 @@ func (a *Addresses) Renew(now time.Duration) {
 	}
 }
 
-// blind is how long a table without a ping channel is still trusted. The channel may only have
+// pingGrace is how long a table without a ping channel is still trusted. The channel may only have
 // been reset, and be redialled shortly.
-const blind = time.Second
+const pingGrace = time.Second
 
 // broken reports whether channels should leave a table.
-func (t *table) broken(now time.Duration) bool { return t.failed || !t.up && now-t.since >= blind }
+func (t *table) broken(now time.Duration) bool { return t.failed || !t.up && now-t.since >= pingGrace }
 
 // returned reports whether a table that has failed is healthy for long enough again.
 func (a *Addresses) returned(t *table, now time.Duration) bool {
@@ -219,7 +219,7 @@ func (a *Addresses) health(v *address, now time.Duration) health {
 		return silent
 	case mutant.On(mutant.HealthByPeer):
 		return healthy
-	case (!t.failed || a.returned(t, now)) && (t.up || now-t.since < hope):
+	case (!t.failed || a.returned(t, now)) && (t.up || now-t.since < dialGrace):
 		return healthy
 	case t.up:
 		return returning

@@ -20,7 +20,7 @@ type Verdict struct {
 // Relayed records the result of a request sent through a relay. author is the node that
 // returned err, or zero for a local error such as a lost channel.
 func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.Duration) Verdict {
-	v, works := judge(relay, author, err)
+	v, works := classify(relay, author, err)
 	t := m.targets[node]
 	switch {
 	case t == nil:
@@ -44,9 +44,9 @@ const (
 	refuses              // it has none, or does not relay for this process
 )
 
-// judge interprets the errors of relayed requests. An error of the node behind the relay
+// classify interprets the errors of relayed requests. An error of the node behind the relay
 // is the answer. An error of the relay itself concerns the path: another relay may work.
-func judge(relay, author foci.NodeID, err error) (Verdict, works) {
+func classify(relay, author foci.NodeID, err error) (Verdict, works) {
 	v := Verdict{Err: err, ByRelay: err != nil && author == relay}
 	switch {
 	case err == nil:

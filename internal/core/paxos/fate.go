@@ -6,23 +6,23 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// fate is the outcome of a record that was sent and that some replica refused as outbid.
-type fate uint8
+// outcome is the outcome of a record that was sent and that some replica refused as outbid.
+type outcome uint8
 
 const (
-	lost    fate = iota // it did not take effect, and never will if the next ballot is stored
-	took                // it took effect
-	unknown             // the lineage does not reach back far enough
+	lost    outcome = iota // it did not take effect, and never will if the next ballot is stored
+	took                   // it took effect
+	unknown                // the lineage does not reach back far enough
 )
 
-// fateOf returns the outcome of the record with version v. without means that the change is
+// outcomeOf returns the outcome of the record with version v. unconditional means that the change is
 // unconditional.
 //
 // If a newer unconditional put overwrote an unconditional put, the older put counts as having
 // taken effect just before it. This is linearizable, because the newer put cannot have finished
 // before the older one began. The comparison uses the newer put's original version, not the
 // ballots under which it was later confirmed.
-func (u *union) fateOf(v foci.Version, without, byBallot bool) fate {
+func (u *union) outcomeOf(v foci.Version, unconditional, byBallot bool) outcome {
 	l := &u.lineage
 	if u.has(v) || slices.Contains(l.Done, v) {
 		return took
@@ -35,7 +35,7 @@ func (u *union) fateOf(v foci.Version, without, byBallot bool) fate {
 		return unknown
 	}
 	if !base.Op.IsBallot() {
-		if without && isBlind(base.Op) {
+		if unconditional && isBlind(base.Op) {
 			return took
 		}
 		return unknown
@@ -45,7 +45,7 @@ func (u *union) fateOf(v foci.Version, without, byBallot bool) fate {
 		blind = base.Version
 	}
 	switch {
-	case without && v.Less(blind):
+	case unconditional && v.Less(blind):
 		return took
 	case l.Since.Less(v):
 		return lost

@@ -10,12 +10,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// judge decides the change, given everything that can take effect below the ballot.
-func (p *Proposer) judge(now time.Duration) quorum.Out {
+// decide decides the change, given everything that can take effect below the ballot.
+func (p *Proposer) decide(now time.Duration) quorum.Out {
 	c := &p.change
 	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
 	for _, v := range p.sent {
-		switch p.union.fateOf(v, c.If.isNone(), mutant.On(mutant.BlindByBallot)) {
+		switch p.union.outcomeOf(v, c.If.isNone(), mutant.On(mutant.BlindByBallot)) {
 		case took:
 			p.version = v
 			return p.confirm(now)

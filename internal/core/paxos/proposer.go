@@ -53,8 +53,8 @@ type Proposer struct {
 }
 
 const (
-	firstLimit = 16 // entries in a promise: enough where few appends are not folded yet
-	mostSent   = 64 // limit on attempts to store a change
+	firstLimit  = 16 // entries in a promise: enough where few appends are not folded yet
+	maxAttempts = 64 // limit on attempts to store a change
 )
 
 // Level returns the consistency level that a [Proposer] uses for l: All if l is All, and
@@ -121,7 +121,7 @@ func (p *Proposer) propose(now time.Duration) quorum.Out {
 	switch {
 	case err != nil:
 		return p.fail(err)
-	case now >= p.cfg.Deadline || len(p.sent) == mostSent:
+	case now >= p.cfg.Deadline || len(p.sent) == maxAttempts:
 		return p.fail(&foci.Error{Kind: foci.Busy, Msg: "others change the object faster", Fix: "try again", RetryAfter: 50 * time.Millisecond})
 	}
 	p.ballot, p.seen = b, b
@@ -181,11 +181,11 @@ func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
 		return p.look(now)
 	}
 	unit := max(p.cfg.Hedge, 2*time.Millisecond)
-	return p.rest(now, min(unit<<min(p.outbid, 8), max(4*unit, mostRest)))
+	return p.rest(now, min(unit<<min(p.outbid, 8), max(4*unit, maxBackoff)))
 }
 
-// mostRest is the longest backoff when replicas are near.
-const mostRest = 200 * time.Millisecond
+// maxBackoff is the longest backoff when replicas are near.
+const maxBackoff = 200 * time.Millisecond
 
 // rest waits for a random time below most, and then calls look.
 func (p *Proposer) rest(now, most time.Duration) quorum.Out {
@@ -216,7 +216,7 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 		refused := p.union.agreed && !p.holds()
 		switch {
 		case refused && len(p.sent) > 0 && p.isOver():
-			return p.judge(now)
+			return p.decide(now)
 		case refused && len(p.sent) == 0 && !competes:
 			p.err, p.last = p.refusal(), p.unchanged()
 			return p.End()
@@ -270,7 +270,7 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 		return p.prepare(now)
 	}
 	p.union, p.promises = u, promises
-	return p.judge(now)
+	return p.decide(now)
 }
 
 // fail answers the caller with an error.

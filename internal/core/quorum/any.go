@@ -22,9 +22,9 @@ type Any struct {
 	answer Answer
 }
 
-// mostSpared limits how many hedging delays are skipped while a response is arriving. It bounds
+// maxHedgeSkips limits how many hedging delays are skipped while a response is arriving. It bounds
 // the delay caused by a group that only trickles bytes.
-const mostSpared = 8
+const maxHedgeSkips = 8
 
 // NewAny returns a machine that tries the plan's groups in order.
 func NewAny(cfg Config, f wire.Fetch) *Any { return &Any{op: op{cfg: cfg}, fetch: f} }
@@ -36,14 +36,14 @@ func (y *Any) Start(now time.Duration) Out {
 	for y.asked == 0 || y.cfg.Hedge == 0 && y.asked < len(y.cfg.Plan.Groups) {
 		y.askNext(now)
 	}
-	return y.give()
+	return y.output()
 }
 
 // Answer handles the result of a replica request.
 func (y *Any) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := y.observe(leg, &a)
 	if !current || y.done || y.awaiting != 0 || y.stale(&a) {
-		return y.give()
+		return y.output()
 	}
 	y.open--
 	m, ok := a.Msg.(*wire.FetchReply)
@@ -58,7 +58,7 @@ func (y *Any) Answer(now time.Duration, leg Leg, a Answer) Out {
 	default:
 		y.answer = a
 		y.finish(nil)
-		return y.give()
+		return y.output()
 	}
 	switch {
 	case y.asked < len(y.cfg.Plan.Groups):
@@ -69,14 +69,14 @@ func (y *Any) Answer(now time.Duration, leg Leg, a Answer) Out {
 	default:
 		y.finish(y.why(foci.NoQuorum, "no group could serve it", "see foci nodes for what is down"))
 	}
-	return y.give()
+	return y.output()
 }
 
 // Arriving reports that part of a response has arrived since the last event. Hedging is then
 // postponed, because a second copy from the next group would slow both down. The shell calls
 // Arriving before Wake.
 func (y *Any) Arriving(now time.Duration) {
-	if now >= y.hedge && y.spared < mostSpared && !mutant.On(mutant.ArrivingIsLate) {
+	if now >= y.hedge && y.spared < maxHedgeSkips && !mutant.On(mutant.ArrivingIsLate) {
 		y.spared++
 		y.hedge = now + y.cfg.Hedge
 	}
@@ -91,7 +91,7 @@ func (y *Any) Wake(now time.Duration) Out {
 	case now >= y.hedge && y.asked < len(y.cfg.Plan.Groups):
 		y.askNext(now)
 	}
-	return y.give()
+	return y.output()
 }
 
 // Replan switches to a newer layout and asks the groups again.
@@ -99,7 +99,7 @@ func (y *Any) Replan(now time.Duration, p Plan) Out {
 	if y.replan(p) {
 		return y.Start(now)
 	}
-	return y.give()
+	return y.output()
 }
 
 // Result returns the response and its body after Out.Done.
@@ -118,7 +118,7 @@ func (y *Any) askNext(now time.Duration) {
 	y.hedge, y.spared = now+y.cfg.Hedge, 0
 }
 
-func (y *Any) give() Out {
+func (y *Any) output() Out {
 	next := time.Duration(0)
 	if y.asked < len(y.cfg.Plan.Groups) && y.cfg.Hedge > 0 && y.awaiting == 0 {
 		next = y.hedge

@@ -42,7 +42,7 @@ var anyStories = []struct {
 	}, foci.NumKinds},
 	{"an answer that arrives is not late, for a while", func(s *story) {
 		s.asks("fetch 1")
-		for range mostSpared {
+		for range maxHedgeSkips {
 			s.arriving(hedge)
 			s.asks()
 		}

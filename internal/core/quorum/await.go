@@ -32,7 +32,7 @@ func (w *Await) Start(time.Duration) Out {
 	for w.asked < min(w.cfg.Holders(), len(w.cfg.Plan.Groups)) {
 		w.askNext()
 	}
-	return w.give()
+	return w.output()
 }
 
 func (w *Await) askNext() {
@@ -46,7 +46,7 @@ func (w *Await) askNext() {
 func (w *Await) Answer(_ time.Duration, leg Leg, a Answer) Out {
 	g, current := w.observe(leg, &a)
 	if !current || w.done || w.awaiting != 0 || w.stale(&a) {
-		return w.give()
+		return w.output()
 	}
 	w.open--
 	m, ok := a.Msg.(*wire.Awaited)
@@ -69,7 +69,7 @@ func (w *Await) Answer(_ time.Duration, leg Leg, a Answer) Out {
 			w.finish(w.why(foci.NoQuorum, "too few groups can tell of changes", "see foci nodes for what is down"))
 		}
 	}
-	return w.give()
+	return w.output()
 }
 
 // Wake must be called at the time in Out.Wake.
@@ -77,7 +77,7 @@ func (w *Await) Wake(now time.Duration) Out {
 	if !w.done && w.expired(now) {
 		w.finish(nil) // nothing has changed
 	}
-	return w.give()
+	return w.output()
 }
 
 // Replan switches to a newer layout and asks its groups.
@@ -85,13 +85,13 @@ func (w *Await) Replan(now time.Duration, p Plan) Out {
 	if w.replan(p) {
 		return w.Start(now)
 	}
-	return w.give()
+	return w.output()
 }
 
 // Result returns the newer version once the machine is done, or zero if none appeared in time.
 func (w *Await) Result() (foci.Version, error) { return w.news, w.err }
 
-func (w *Await) give() Out {
+func (w *Await) output() Out {
 	w.wakeAt(0)
 	return w.take()
 }

@@ -8,40 +8,40 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// bring is read repair performed by a replica, for a caller that cannot write back itself. The
+// remoteRepair is read repair performed by a replica, for a caller that cannot write back itself. The
 // caller asks one replica to send the missing records to another, and then repeats the version
 // query. Such a read is as linearizable as any other.
-type bring struct {
+type remoteRepair struct {
 	missed foci.Group
 	outbid bool
 }
 
-// startBring delegates read repair to a replica after the caller's own write-back was refused.
+// startRemoteRepair delegates read repair to a replica after the caller's own write-back was refused.
 // Either the caller lacks the right to write, or the content must be confirmed by a
 // compare-and-set, which the replica runs.
-func (r *Read) startBring(now time.Duration, holder, missed foci.Group, why foci.Kind) {
+func (r *Read) startRemoteRepair(now time.Duration, holder, missed foci.Group, why foci.Kind) {
 	r.begin()
-	r.reconcile, r.bring = nil, &bring{missed, why == foci.Outbid}
+	r.reconcile, r.remoteRepair = nil, &remoteRepair{missed, why == foci.Outbid}
 	r.ask(holder, &wire.Hint{Target: wire.Target{Epoch: r.cfg.Plan.Epoch, Group: holder}, ID: r.query.id, Missed: missed, Now: true})
 	r.wait(now)
 }
 
-// answerBring continues when the holder has answered.
-func (r *Read) answerBring(now time.Duration, g foci.Group, a *Answer) {
+// answerRemoteRepair continues when the holder has answered.
+func (r *Read) answerRemoteRepair(now time.Duration, g foci.Group, a *Answer) {
 	m, ok := a.Msg.(*wire.HintReply)
 	switch {
 	case isDenied(a.Err):
 		r.finish(a.Err) // the caller lacks the right to read, too
 	case a.Err != nil:
 		r.fail(g, a, a.Err)
-		r.restart(now, []foci.Group{r.bring.missed, g})
+		r.restart(now, []foci.Group{r.remoteRepair.missed, g})
 	case !ok || m.Epoch != r.cfg.Plan.Epoch:
 		r.fail(g, a, foci.Errorf(foci.Protocol, "an unexpected %T, or of another epoch than %d", a.Msg, r.cfg.Plan.Epoch))
 		r.restart(now, []foci.Group{g})
 	case mutant.On(mutant.BroughtUnasked):
 		r.resolve()
-	case r.bring.outbid: // the others may agree by now, while this group may still refuse records this old
-		r.restart(now, []foci.Group{r.bring.missed})
+	case r.remoteRepair.outbid: // the others may agree by now, while this group may still refuse records this old
+		r.restart(now, []foci.Group{r.remoteRepair.missed})
 	default:
 		r.restart(now, nil)
 	}

@@ -28,9 +28,9 @@ const (
 	leastContentPatience = 100 * time.Millisecond
 	mostContentPatience  = 500 * time.Millisecond
 
-	// mostSparedContent limits how often arriving bytes restart the wait. It bounds the delay
+	// maxContentExtensions limits how often arriving bytes restart the wait. It bounds the delay
 	// caused by a group that only trickles bytes.
-	mostSparedContent = 32
+	maxContentExtensions = 32
 )
 
 // expects reports whether the responses so far imply that the first group, which has not
@@ -80,7 +80,7 @@ func (r *Read) wakeContent(now time.Duration) {
 // Arriving reports that a part of an answer has arrived since the last event. The shell calls
 // it before Wake.
 func (r *Read) Arriving(now time.Duration) {
-	if c := &r.content; c.waits && now >= c.until && c.spared < mostSparedContent {
+	if c := &r.content; c.waits && now >= c.until && c.spared < maxContentExtensions {
 		c.spared++
 		c.until = now + r.contentPatience()
 	}

@@ -30,7 +30,7 @@ func TestContentComesWithTheVote(t *testing.T) {
 		"the group fails":      {func(s *story) { s.fails("query 1", foci.Corrupt) }, false, []foci.Group{2, 3}},
 		"it is an older one":   {func(s *story) { s.whole("query 1", &old) }, false, []foci.Group{2, 3}},
 		"it arrives for ever": {func(s *story) {
-			for range mostSparedContent {
+			for range maxContentExtensions {
 				s.arriving(leastContentPatience)
 				s.going()
 			}

@@ -47,7 +47,7 @@ func (p *Prepare) Start(now time.Duration) Out {
 	for p.asked < min(p.cfg.needs(), len(p.cfg.Plan.Groups)) || p.cfg.Hedge == 0 && p.asked < len(p.cfg.Plan.Groups) {
 		p.askNext(now)
 	}
-	return p.give()
+	return p.output()
 }
 
 func (p *Prepare) askNext(now time.Duration) {
@@ -64,7 +64,7 @@ func (p *Prepare) askNext(now time.Duration) {
 func (p *Prepare) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := p.observe(leg, &a)
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
-		return p.give()
+		return p.output()
 	}
 	p.open--
 	r, ok := a.Msg.(*wire.PrepareReply)
@@ -82,7 +82,7 @@ func (p *Prepare) Answer(now time.Duration, leg Leg, a Answer) Out {
 		}
 	default:
 		p.count(g, r)
-		return p.give()
+		return p.output()
 	}
 	if p.asked < len(p.cfg.Plan.Groups) {
 		p.askNext(now)
@@ -94,7 +94,7 @@ func (p *Prepare) Answer(now time.Duration, leg Leg, a Answer) Out {
 	default:
 		p.finish(p.noQuorum(len(p.promises)))
 	}
-	return p.give()
+	return p.output()
 }
 
 func (p *Prepare) count(g foci.Group, r *wire.PrepareReply) {
@@ -117,7 +117,7 @@ func (p *Prepare) Wake(now time.Duration) Out {
 	case p.awaiting == 0 && now >= p.hedge && p.asked < len(p.cfg.Plan.Groups):
 		p.askNext(now)
 	}
-	return p.give()
+	return p.output()
 }
 
 // Replan switches to a newer layout. The phase starts again, with the same ballot and without the
@@ -126,7 +126,7 @@ func (p *Prepare) Replan(now time.Duration, plan Plan) Out {
 	if p.replan(plan) {
 		return p.Start(now)
 	}
-	return p.give()
+	return p.output()
 }
 
 // Result returns the promises of a quorum once the machine is done. If there is no quorum
@@ -142,7 +142,7 @@ func (p *Prepare) Result() (all []Promise, outbid foci.Version, err error) {
 // returns zero if no group refused.
 func (p *Prepare) Refused() foci.Version { return p.outbid }
 
-func (p *Prepare) give() Out {
+func (p *Prepare) output() Out {
 	next := time.Duration(0)
 	if p.awaiting == 0 && p.asked < len(p.cfg.Plan.Groups) {
 		next = p.hedge

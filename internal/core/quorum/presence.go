@@ -26,21 +26,21 @@ func NewPresence(cfg Config, id foci.ID, version foci.Version) *Presence {
 // Start implements [Machine].
 func (p *Presence) Start(now time.Duration) Out {
 	p.query.start(&p.op, now, p.cfg.Plan.Groups)
-	return p.give()
+	return p.output()
 }
 
 // Answer handles the result of a replica request.
 func (p *Presence) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := p.observe(leg, &a)
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
-		return p.give()
+		return p.output()
 	}
 	if _, err := p.query.answer(&p.op, now, g, &a); err != nil {
 		p.finish(err)
 	} else if len(p.query.votes) >= p.cfg.needs() {
 		p.decide()
 	}
-	return p.give()
+	return p.output()
 }
 
 // decide ends the operation if the responses allow it, and otherwise asks the remaining groups.
@@ -78,7 +78,7 @@ func (p *Presence) Wake(now time.Duration) Out {
 		p.finish(p.undecided())
 	}
 	p.query.wake(&p.op, now)
-	return p.give()
+	return p.output()
 }
 
 // Replan switches to a newer layout and asks the groups again.
@@ -86,14 +86,14 @@ func (p *Presence) Replan(now time.Duration, plan Plan) Out {
 	if p.replan(plan) {
 		p.query.start(&p.op, now, plan.Groups)
 	}
-	return p.give()
+	return p.output()
 }
 
 // Result is nil if the chunk is stored, once Done. The error has the kind Gone if the chunk
 // was freed or no group has it.
 func (p *Presence) Result() error { return p.err }
 
-func (p *Presence) give() Out {
+func (p *Presence) output() Out {
 	p.wakeAt(p.query.next(&p.op))
 	return p.take()
 }

@@ -17,19 +17,19 @@ import (
 // the content is small, the caller fetches it afterwards from one of Found.Holders.
 type Read struct {
 	op
-	query      versionQuery
-	whole      bool         // compares the logs, not the current content alone
-	from       foci.Version // where the logs are compared from, if whole
-	reconcile  *reconcile
-	bring      *bring        // instead of reconcile, when this caller may not write
-	patience   time.Duration // when a stalled write-back restarts without the silent replicas
-	content    awaited
-	restarts   int
-	watermarks map[foci.Group]record.Watermark // watermarks reported before the current version query
-	found      Found
-	effort     Effort
-	room       room
-	holders    [usualGroups]foci.Group // memory of found.Holders
+	query        versionQuery
+	whole        bool         // compares the logs, not the current content alone
+	from         foci.Version // where the logs are compared from, if whole
+	reconcile    *reconcile
+	remoteRepair *remoteRepair // instead of reconcile, when this caller may not write
+	patience     time.Duration // when a stalled write-back restarts without the silent replicas
+	content      awaited
+	restarts     int
+	watermarks   map[foci.Group]record.Watermark // watermarks reported before the current version query
+	found        Found
+	effort       Effort
+	room         room
+	holders      [usualGroups]foci.Group // memory of found.Holders
 }
 
 // A write-back has a longer timeout than a version query, because it transfers and syncs
@@ -96,7 +96,7 @@ func NewRepair(cfg Config, id foci.ID, from foci.Version) *Read {
 // Start implements [Machine].
 func (r *Read) Start(now time.Duration) Out {
 	r.query.start(&r.op, now, r.cfg.Plan.Groups)
-	return r.give()
+	return r.output()
 }
 
 // Answer handles the result of a replica request.
@@ -105,8 +105,8 @@ func (r *Read) Answer(now time.Duration, leg Leg, a Answer) Out {
 	switch {
 	case !current || r.awaiting != 0 || r.done:
 	case r.stale(&a):
-	case r.bring != nil:
-		r.answerBring(now, g, &a)
+	case r.remoteRepair != nil:
+		r.answerRemoteRepair(now, g, &a)
 	case r.reconcile != nil:
 		r.answerReconcile(now, g, leg, &a)
 	case r.content.waits:
@@ -114,7 +114,7 @@ func (r *Read) Answer(now time.Duration, leg Leg, a Answer) Out {
 	default:
 		r.answerQuery(now, g, &a)
 	}
-	return r.give()
+	return r.output()
 }
 
 // Wake must be called at the time in Out.Wake.
@@ -127,20 +127,20 @@ func (r *Read) Wake(now time.Duration) Out {
 	case !r.done && r.awaiting == 0 && r.impatient() && now >= r.patience:
 		r.restart(now, r.silent())
 	}
-	return r.give()
+	return r.output()
 }
 
 // querying reports whether the read is in its version query rather than a write-back.
-func (r *Read) querying() bool { return r.bring == nil && r.reconcile == nil }
+func (r *Read) querying() bool { return r.remoteRepair == nil && r.reconcile == nil }
 
 // Replan switches to a newer layout and starts the read again.
 func (r *Read) Replan(now time.Duration, p Plan) Out {
 	if r.replan(p) {
-		r.bring, r.reconcile, r.watermarks = nil, nil, nil // a group may be another backend now
+		r.remoteRepair, r.reconcile, r.watermarks = nil, nil, nil // a group may be another backend now
 		r.content = awaited{}
 		r.query.start(&r.op, now, p.Groups)
 	}
-	return r.give()
+	return r.output()
 }
 
 // Result returns the object's state once the machine is done. A missing object is not an error:
@@ -160,7 +160,7 @@ func (r *Read) Seen() foci.Version {
 	return v
 }
 
-func (r *Read) give() Out {
+func (r *Read) output() Out {
 	next := time.Duration(0)
 	switch {
 	case r.content.waits:
@@ -183,7 +183,7 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	case r.doubted() && r.whole:
 		r.finish(outbid())
 	case r.doubted():
-		r.startBring(now, r.query.votes[0].group, r.query.votes[len(r.query.votes)-1].group, foci.Outbid)
+		r.startRemoteRepair(now, r.query.votes[0].group, r.query.votes[len(r.query.votes)-1].group, foci.Outbid)
 	case !r.whole && r.agreed() && r.expects():
 		r.awaitContent(now)
 	case !r.whole && r.agreed():
@@ -264,7 +264,7 @@ func (r *Read) resolve() {
 func (r *Read) answerReconcile(now time.Duration, g foci.Group, leg Leg, a *Answer) {
 	switch holder, why := r.reconcile.refusal(leg, a); {
 	case why == foci.Denied, why == foci.Outbid && !r.whole && !mutant.On(mutant.ReadsUnconfirmed):
-		r.startBring(now, holder, g, why)
+		r.startRemoteRepair(now, holder, g, why)
 		return
 	}
 	done, err := r.reconcile.answer(&r.op, g, leg, a)
@@ -295,7 +295,7 @@ func (r *Read) wait(now time.Duration) {
 
 // impatient reports whether another group can be asked instead of a silent voter.
 func (r *Read) impatient() bool {
-	return r.bring != nil || len(r.reconcile.voters) < len(r.cfg.Plan.Groups)
+	return r.remoteRepair != nil || len(r.reconcile.voters) < len(r.cfg.Plan.Groups)
 }
 
 // restart repeats the version query, with the groups in last tried last. Records that were
@@ -310,7 +310,7 @@ func (r *Read) restart(now time.Duration, last []foci.Group) {
 	slices.SortStableFunc(order, func(a, b foci.Group) int {
 		return cmp.Compare(slices.Index(last, a), slices.Index(last, b))
 	})
-	r.bring, r.reconcile = nil, nil
+	r.remoteRepair, r.reconcile = nil, nil
 	if r.watermarks == nil {
 		r.watermarks = map[foci.Group]record.Watermark{}
 	}

@@ -26,7 +26,7 @@ type reconcile struct {
 	to      foci.Version // the newest reported version; newer records are ignored
 	voters  []voter
 	union   record.Vote
-	pending map[Leg]errand
+	pending map[Leg]repairTask
 	copies  int
 	effort  *Effort // of the whole read
 	lagging bool    // a voter did not have the base
@@ -55,9 +55,9 @@ type transfer struct {
 	open  int   // stores under way
 }
 
-// errand is the purpose of a request: fetching a page of a log, fetching a record to copy, or
+// repairTask is the purpose of a request: fetching a page of a log, fetching a record to copy, or
 // storing that record.
-type errand struct {
+type repairTask struct {
 	page     bool
 	voter    int
 	transfer *transfer
@@ -67,7 +67,7 @@ type errand struct {
 func newReconcile(o *op, by *Read) *reconcile {
 	o.begin()
 	votes := by.query.votes
-	r := &reconcile{id: by.query.id, pending: map[Leg]errand{}, effort: &by.effort}
+	r := &reconcile{id: by.query.id, pending: map[Leg]repairTask{}, effort: &by.effort}
 	for i := range votes {
 		v := &votes[i].reply.Vote
 		if r.base.Less(v.Base) {
@@ -159,7 +159,7 @@ func (r *reconcile) filled(o *op) bool {
 			Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group},
 			ID:     r.id, From: v.next, To: r.to, Limit: wire.MaxFetchEntries,
 		})
-		r.pending[leg] = errand{page: true, voter: i}
+		r.pending[leg] = repairTask{page: true, voter: i}
 	}
 	return all
 }
@@ -221,7 +221,7 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 		Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: g},
 		ID:     r.id, From: e.Version, To: e.Version, Limit: 1, MaxBytes: foci.MaxPayload,
 	})
-	r.pending[leg] = errand{transfer: t}
+	r.pending[leg] = repairTask{transfer: t}
 	return nil
 }
 
@@ -260,7 +260,7 @@ func (r *reconcile) answer(o *op, g foci.Group, leg Leg, a *Answer) (bool, error
 }
 
 // run processes the answer to an errand.
-func (r *reconcile) run(o *op, g foci.Group, e errand, a *Answer) error {
+func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	fetched, isFetch := a.Msg.(*wire.FetchReply)
 	stored, isStore := a.Msg.(*wire.StoreReply)
 	switch {
@@ -314,7 +314,7 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 			Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group},
 			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Record: rec,
 		})
-		r.pending[leg] = errand{transfer: t, storing: true}
+		r.pending[leg] = repairTask{transfer: t, storing: true}
 		t.open++
 	}
 	return nil

@@ -25,14 +25,14 @@ func NewStamp(cfg Config, id foci.ID) *Stamp {
 // Start implements [Machine].
 func (s *Stamp) Start(now time.Duration) Out {
 	s.query.start(&s.op, now, s.cfg.Plan.Groups)
-	return s.give()
+	return s.output()
 }
 
 // Answer handles the result of a replica request.
 func (s *Stamp) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := s.observe(leg, &a)
 	if !current || s.done || s.awaiting != 0 || s.stale(&a) {
-		return s.give()
+		return s.output()
 	}
 	switch enough, err := s.query.answer(&s.op, now, g, &a); {
 	case err != nil:
@@ -42,13 +42,13 @@ func (s *Stamp) Answer(now time.Duration, leg Leg, a Answer) Out {
 		s.version, err = version.Next(foci.Version{}, s.cfg.Clock(), s.query.clocks(), s.cfg.Nonce())
 		s.finish(err)
 	}
-	return s.give()
+	return s.output()
 }
 
 // Wake must be called at the time in Out.Wake.
 func (s *Stamp) Wake(now time.Duration) Out {
 	s.query.wake(&s.op, now)
-	return s.give()
+	return s.output()
 }
 
 // Replan switches to a newer layout and asks the groups again.
@@ -56,13 +56,13 @@ func (s *Stamp) Replan(now time.Duration, p Plan) Out {
 	if s.replan(p) {
 		s.query.start(&s.op, now, p.Groups)
 	}
-	return s.give()
+	return s.output()
 }
 
 // Result returns the version after Out.Done.
 func (s *Stamp) Result() (foci.Version, error) { return s.version, s.err }
 
-func (s *Stamp) give() Out {
+func (s *Stamp) output() Out {
 	s.wakeAt(s.query.next(&s.op))
 	return s.take()
 }

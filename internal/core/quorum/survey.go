@@ -62,14 +62,14 @@ func (s *Survey) Start(now time.Duration) Out {
 	for s.asked < min(s.cfg.needs(), len(s.cfg.Plan.Groups)) || s.cfg.Hedge == 0 && s.asked < len(s.cfg.Plan.Groups) {
 		s.askNext(now)
 	}
-	return s.give()
+	return s.output()
 }
 
 // Answer handles the result of a replica request.
 func (s *Survey) Answer(now time.Duration, leg Leg, a Answer) Out {
 	g, current := s.observe(leg, &a)
 	if !current || s.done || s.awaiting != 0 || s.stale(&a) {
-		return s.give()
+		return s.output()
 	}
 	s.open--
 	failed := s.add(g, &a)
@@ -85,7 +85,7 @@ func (s *Survey) Answer(now time.Duration, leg Leg, a Answer) Out {
 	case len(s.pages)+s.open < need:
 		s.finish(s.noQuorum(len(s.pages)))
 	}
-	return s.give()
+	return s.output()
 }
 
 // Wake must be called at the time in Out.Wake.
@@ -97,7 +97,7 @@ func (s *Survey) Wake(now time.Duration) Out {
 	case s.awaiting == 0 && now >= s.hedge && s.asked < len(s.cfg.Plan.Groups):
 		s.askNext(now)
 	}
-	return s.give()
+	return s.output()
 }
 
 // Replan switches to a newer layout and reads the page again.
@@ -105,7 +105,7 @@ func (s *Survey) Replan(now time.Duration, p Plan) Out {
 	if s.replan(p) {
 		return s.Start(now)
 	}
-	return s.give()
+	return s.output()
 }
 
 // Result returns the page after Out.Done.
@@ -180,7 +180,7 @@ func (s *Survey) merge() {
 	}
 }
 
-func (s *Survey) give() Out {
+func (s *Survey) output() Out {
 	next := time.Duration(0)
 	if s.asked < len(s.cfg.Plan.Groups) && s.awaiting == 0 {
 		next = s.hedge

@@ -86,7 +86,7 @@ func (w *Write) Start(now time.Duration) Out {
 	default:
 		w.query.start(&w.op, now, w.cfg.Plan.Groups)
 	}
-	return w.give()
+	return w.output()
 }
 
 // Answer handles the result of a replica request.
@@ -97,7 +97,7 @@ func (w *Write) Answer(now time.Duration, leg Leg, a Answer) Out {
 	case w.hints.asked[leg] != nil:
 		if w.hints.answer(&w.op, w.rec.ID, leg, &a) && mutant.On(mutant.HintVotes) {
 			w.store.acks++
-			w.judge()
+			w.checkAcks()
 		}
 	case w.done && !w.chosen: // it certainly failed, and must not begin to store now
 	case w.stale(&a):
@@ -106,7 +106,7 @@ func (w *Write) Answer(now time.Duration, leg Leg, a Answer) Out {
 	default:
 		w.answerQuery(now, g, &a)
 	}
-	return w.give()
+	return w.output()
 }
 
 // Wake must be called at the time in Out.Wake.
@@ -119,7 +119,7 @@ func (w *Write) Wake(now time.Duration) Out {
 	case !w.done && w.outbid != 0 && now >= w.outbid:
 		w.unknown()
 	}
-	return w.give()
+	return w.output()
 }
 
 // Replan switches to a newer layout: the phase starts again, with the same version and without
@@ -133,7 +133,7 @@ func (w *Write) Replan(now time.Duration, p Plan) Out {
 			w.query.start(&w.op, now, p.Groups)
 		}
 	}
-	return w.give()
+	return w.output()
 }
 
 // Result returns the version of the transaction after Out.Done.
@@ -147,7 +147,7 @@ func (w *Write) Outbid() bool { return w.outbid != 0 && w.err != nil }
 // Version is the version as soon as it is fixed; zero before.
 func (w *Write) Version() foci.Version { return w.rec.Version }
 
-func (w *Write) give() Out {
+func (w *Write) output() Out {
 	next := w.outbid
 	if !w.chosen {
 		next = w.query.next(&w.op)
@@ -236,7 +236,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		s.acks++
 		s.acked = append(s.acked, g)
 	}
-	w.judge()
+	w.checkAcks()
 	if (w.done || mutant.On(mutant.HintVotes)) && len(s.acked) > 0 && !w.Outbid() { // an outbid record may never take effect
 		w.hint()
 	}
@@ -259,8 +259,8 @@ func (w *Write) outbids(k foci.Kind) bool {
 	return k == foci.Outbid || k == foci.BelowWatermark && w.rec.Op.IsBallot()
 }
 
-// judge decides whether the caller can be answered.
-func (w *Write) judge() {
+// checkAcks decides whether the caller can be answered.
+func (w *Write) checkAcks() {
 	s := &w.store
 	left := len(w.cfg.Plan.Groups) - s.answered
 	switch {

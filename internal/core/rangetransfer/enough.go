@@ -27,20 +27,20 @@ func (m *Machine) needed(set []foci.Group) int {
 }
 
 // lacks returns how many more old owners a fragment needs for buckets on a set of groups.
-func (m *Machine) lacks(p *piece, set []foci.Group) int {
+func (m *Machine) lacks(p *fragment, set []foci.Group) int {
 	if m.cfg.Switched && len(set) == 1 && !slices.ContainsFunc(p.sources, func(s int) bool { return m.sources[s].Group == set[0] }) {
 		return 0 // the only copy is lost; this move exists only if an operator accepted that
 	}
-	owners, left, through := 0, 0, 0
+	owners, left, pulled := 0, 0, 0
 	for k, s := range p.sources {
 		if !slices.Contains(set, m.sources[s].Group) {
 			continue
 		}
 		owners++
-		if p.through[k] {
-			through++
+		if p.pulled[k] {
+			pulled++
 		}
-		if p.through[k] || m.sources[s].failures < lostAfter {
+		if p.pulled[k] || m.sources[s].failures < lostAfter {
 			left++
 		}
 	}
@@ -48,13 +48,13 @@ func (m *Machine) lacks(p *piece, set []foci.Group) int {
 	if m.cfg.Accepted {
 		n = min(n, max(left, 1), owners) // require at least one if any exists: all may be down only briefly
 	}
-	return n - through
+	return n - pulled
 }
 
 // helps reports whether a piece needs its source k.
-func (m *Machine) helps(p *piece, k int) bool {
+func (m *Machine) helps(p *fragment, k int) bool {
 	g := m.sources[p.sources[k]].Group
-	return !p.through[k] && slices.ContainsFunc(m.cfg.Sets, func(set []foci.Group) bool {
+	return !p.pulled[k] && slices.ContainsFunc(m.cfg.Sets, func(set []foci.Group) bool {
 		return slices.Contains(set, g) && m.lacks(p, set) > 0
 	})
 }
@@ -73,8 +73,8 @@ func (m *Machine) wait(now time.Duration) Step {
 // missing describes what the first incomplete fragment is waiting for. It prefers a fragment
 // that can never be completed.
 func (m *Machine) missing() (why string) {
-	for i := range m.pieces {
-		p := &m.pieces[i]
+	for i := range m.fragments {
+		p := &m.fragments[i]
 		for _, set := range m.cfg.Sets {
 			if m.lacks(p, set) <= 0 {
 				continue
@@ -83,7 +83,7 @@ func (m *Machine) missing() (why string) {
 			for k, s := range p.sources {
 				if src := &m.sources[s]; slices.Contains(set, src.Group) {
 					has++
-					if !p.through[k] && src.err != nil {
+					if !p.pulled[k] && src.err != nil {
 						failed += fmt.Sprintf("; backend %s of group %d: %v", src.Backend.Short(), src.Group, src.err)
 					}
 				}

@@ -34,7 +34,7 @@ func TestMergeMeetsEveryQuorum(t *testing.T) {
 			}
 			cfg.Pieces = append(cfg.Pieces, p)
 		}
-		through := map[ring.Member][]ring.Arc{}
+		pulled := map[ring.Member][]ring.Arc{}
 		m := New(cfg)
 		now := time.Duration(0)
 		for steps := 0; ; steps++ {
@@ -60,23 +60,23 @@ func TestMergeMeetsEveryQuorum(t *testing.T) {
 				m.Pulled(now, 0, errors.New("unreachable"))
 				continue
 			}
-			through[s.From] = append(through[s.From], s.Arcs...)
+			pulled[s.From] = append(pulled[s.From], s.Arcs...)
 			m.Pulled(now, 1, nil)
 		}
 		for prefix := range uint64(30) {
-			missesNone(t, seed, &cfg, through, prefix)
+			missesNone(t, seed, &cfg, pulled, prefix)
 		}
 	}
 }
 
 // missesNone fails the test if a quorum of the old owners of a prefix was not pulled from.
-func missesNone(t *testing.T, seed uint64, cfg *Config, through map[ring.Member][]ring.Arc, prefix uint64) {
+func missesNone(t *testing.T, seed uint64, cfg *Config, pulled map[ring.Member][]ring.Arc, prefix uint64) {
 	t.Helper()
 	for _, set := range cfg.Sets {
 		missed := 0 // old owners that may have a write alone
 		for _, g := range set {
 			if !slices.ContainsFunc(cfg.Pieces[prefix/10].Owners, func(o ring.Member) bool {
-				return o.Group == g && slices.ContainsFunc(through[o], func(a ring.Arc) bool { return a.First <= prefix && prefix <= a.Last })
+				return o.Group == g && slices.ContainsFunc(pulled[o], func(a ring.Arc) bool { return a.First <= prefix && prefix <= a.Last })
 			}) {
 				missed++
 			}

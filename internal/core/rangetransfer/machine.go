@@ -60,26 +60,26 @@ type Step struct {
 
 // Machine is the state of a move at the backend that takes over.
 type Machine struct {
-	cfg     Config
-	pieces  []piece
-	sources []source
-	pulling Step          // under way; Do is Wait if there is none
-	covers  []int         // the pieces of pulling
-	since   time.Duration // when it began
-	grasp   int           // maximum number of parts in one pull
-	moved   int           // objects brought
-	inPass  int           // objects copied in the current pass
-	before  int           // objects copied in the previous pass
-	passes  int           // that have ended
-	passed  time.Duration // when the last one did
-	ready   bool          // the last pass brought little
+	cfg          Config
+	fragments    []fragment
+	sources      []source
+	pulling      Step          // under way; Do is Wait if there is none
+	covers       []int         // the pieces of pulling
+	since        time.Duration // when it began
+	partsPerPull int           // maximum number of parts in one pull
+	moved        int           // objects brought
+	inPass       int           // objects copied in the current pass
+	before       int           // objects copied in the previous pass
+	passes       int           // that have ended
+	passed       time.Duration // when the last one did
+	ready        bool          // the last pass brought little
 }
 
-// piece is a piece, or a part of one, with the sources that have it.
-type piece struct {
+// fragment is a piece, or a part of one, with the sources that have it.
+type fragment struct {
 	arcs    []ring.Arc
 	sources []int
-	through []bool // by index of sources: pulled in this pass
+	pulled  []bool // by index of sources: pulled in this pass
 }
 
 // source is an old owner.
@@ -92,10 +92,10 @@ type source struct {
 
 // New makes the machine of a move. It begins at once, at time 0.
 func New(cfg Config) *Machine {
-	m := &Machine{cfg: cfg, grasp: 1}
+	m := &Machine{cfg: cfg, partsPerPull: 1}
 	index := map[ring.Member]int{}
 	for _, part := range cut(cfg.Pieces, cfg.Parts) {
-		p := piece{arcs: part.Arcs}
+		p := fragment{arcs: part.Arcs}
 		for _, o := range part.Owners {
 			s, ok := index[o]
 			if !ok {
@@ -105,11 +105,11 @@ func New(cfg Config) *Machine {
 			}
 			p.sources = append(p.sources, s)
 		}
-		p.through = make([]bool, len(p.sources))
-		m.pieces = append(m.pieces, p)
+		p.pulled = make([]bool, len(p.sources))
+		m.fragments = append(m.fragments, p)
 	}
 	if cfg.Parts == 0 {
-		m.grasp = len(m.pieces)
+		m.partsPerPull = len(m.fragments)
 	}
 	return m
 }
@@ -160,16 +160,16 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	}
 	s.failures = 0
 	for _, i := range m.covers {
-		p := &m.pieces[i]
-		p.through[slices.Index(p.sources, from)] = true
+		p := &m.fragments[i]
+		p.pulled[slices.Index(p.sources, from)] = true
 	}
 }
 
 // begin begins another pass.
 func (m *Machine) begin() {
 	m.ready, m.before, m.inPass = false, m.inPass, 0
-	for i := range m.pieces {
-		clear(m.pieces[i].through)
+	for i := range m.fragments {
+		clear(m.fragments[i].pulled)
 	}
 }
 
@@ -198,8 +198,8 @@ func (m *Machine) endPass(now time.Duration) {
 // fragments.
 func (m *Machine) choose(now time.Duration) (best int, open bool) {
 	gives := make([]int, len(m.sources))
-	for i := range m.pieces {
-		p := &m.pieces[i]
+	for i := range m.fragments {
+		p := &m.fragments[i]
 		for _, set := range m.cfg.Sets {
 			open = open || m.lacks(p, set) > 0
 		}
@@ -229,8 +229,8 @@ func (m *Machine) prefer(a, b int, gives []int) bool {
 func (m *Machine) pull(now time.Duration, from int) Step {
 	m.covers, m.since = m.covers[:0], now
 	var arcs []ring.Arc
-	for i := 0; i < len(m.pieces) && len(m.covers) < m.grasp; i++ {
-		p := &m.pieces[i]
+	for i := 0; i < len(m.fragments) && len(m.covers) < m.partsPerPull; i++ {
+		p := &m.fragments[i]
 		if k := slices.Index(p.sources, from); k >= 0 && m.helps(p, k) {
 			m.covers = append(m.covers, i)
 			arcs = append(arcs, p.arcs...)

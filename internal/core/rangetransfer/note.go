@@ -21,9 +21,9 @@ type Note struct {
 // Note returns a checkpoint. If cautious is set, the parts being pulled are marked as not
 // pulled from any owner, so that after a crash they are compared with all owners again.
 func (m *Machine) Note(cautious bool) Note {
-	n := Note{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.before, Ready: m.ready, Grasp: m.grasp, Through: make([]byte, m.noteBytes())}
-	m.eachBit(func(i, piece int, through *bool) {
-		if *through && !(cautious && m.pulling.Do == Pull && slices.Contains(m.covers, piece)) {
+	n := Note{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.before, Ready: m.ready, Grasp: m.partsPerPull, Through: make([]byte, m.noteBytes())}
+	m.eachBit(func(i, fragment int, pulled *bool) {
+		if *pulled && !(cautious && m.pulling.Do == Pull && slices.Contains(m.covers, fragment)) {
 			n.Through[i/8] |= 1 << (i % 8)
 		}
 	})
@@ -41,20 +41,20 @@ func (m *Machine) Resume(n *Note, age time.Duration) {
 	}
 	m.passes, m.moved, m.inPass, m.before, m.ready = n.Passes, n.Moved, n.InPass, n.Before, n.Ready
 	if m.cfg.Parts > 0 {
-		m.grasp = max(1, min(n.Grasp, len(m.pieces))/2)
+		m.partsPerPull = max(1, min(n.Grasp, len(m.fragments))/2)
 	}
-	m.eachBit(func(i, _ int, through *bool) { *through = n.Through[i/8]&(1<<(i%8)) != 0 })
+	m.eachBit(func(i, _ int, pulled *bool) { *pulled = n.Through[i/8]&(1<<(i%8)) != 0 })
 	if !m.cfg.Switched && (age < 0 || age > fresh) {
 		m.begin()
 	}
 }
 
 // eachBit calls f for each owner of each part.
-func (m *Machine) eachBit(f func(i, piece int, through *bool)) {
+func (m *Machine) eachBit(f func(i, fragment int, pulled *bool)) {
 	n := 0
-	for i := range m.pieces {
-		for k := range m.pieces[i].through {
-			f(n, i, &m.pieces[i].through[k])
+	for i := range m.fragments {
+		for k := range m.fragments[i].pulled {
+			f(n, i, &m.fragments[i].pulled[k])
 			n++
 		}
 	}
@@ -62,8 +62,8 @@ func (m *Machine) eachBit(f func(i, piece int, through *bool)) {
 
 func (m *Machine) noteBytes() int {
 	bits := 0
-	for i := range m.pieces {
-		bits += len(m.pieces[i].through)
+	for i := range m.fragments {
+		bits += len(m.fragments[i].pulled)
 	}
 	return (bits + 7) / 8
 }

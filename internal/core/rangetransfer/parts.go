@@ -15,23 +15,23 @@ const (
 
 // cut splits fragments into parts of equal size, so that there are roughly parts in total. It
 // never joins fragments.
-func cut(pieces []ring.Piece, parts int) (all []ring.Piece) {
+func cut(fragments []ring.Piece, parts int) (all []ring.Piece) {
 	if parts <= 1 {
-		return pieces
+		return fragments
 	}
 	unit := uint64(0) // prefixes in a part
-	for i := range pieces {
-		for _, a := range pieces[i].Arcs {
+	for i := range fragments {
+		for _, a := range fragments[i].Arcs {
 			unit += (a.Last-a.First)/uint64(parts) + 1
 		}
 	}
-	for i := range pieces {
-		all = append(all, cutPiece(&pieces[i], unit)...)
+	for i := range fragments {
+		all = append(all, cutFragment(&fragments[i], unit)...)
 	}
 	return all
 }
 
-func cutPiece(p *ring.Piece, unit uint64) (parts []ring.Piece) {
+func cutFragment(p *ring.Piece, unit uint64) (parts []ring.Piece) {
 	part, room := ring.Piece{Owners: p.Owners}, unit
 	add := func(a ring.Arc) {
 		part.Arcs = append(part.Arcs, a)
@@ -58,8 +58,8 @@ func cutPiece(p *ring.Piece, unit uint64) (parts []ring.Piece) {
 func (m *Machine) adapt(took time.Duration, err error) {
 	switch {
 	case err != nil || took > slowPull:
-		m.grasp = max(1, m.grasp/2)
+		m.partsPerPull = max(1, m.partsPerPull/2)
 	case took < quickPull:
-		m.grasp = min(2*m.grasp, len(m.pieces))
+		m.partsPerPull = min(2*m.partsPerPull, len(m.fragments))
 	}
 }

@@ -19,13 +19,13 @@ func TestCut(t *testing.T) {
 		if seed%2 == 0 {
 			top = r.Uint64N(300) + 1
 		}
-		pieces := []ring.Piece{{Owners: []ring.Member{{Group: 1}}}, {Owners: []ring.Member{{Group: 2}}}}
+		fragments := []ring.Piece{{Owners: []ring.Member{{Group: 1}}}, {Owners: []ring.Member{{Group: 2}}}}
 		for first := r.Uint64N(top); ; {
 			last := first + r.Uint64N(top-first+1)
 			if seed == 1 {
 				first, last = 0, top
 			}
-			p := &pieces[r.IntN(2)]
+			p := &fragments[r.IntN(2)]
 			p.Arcs = append(p.Arcs, ring.Arc{First: first, Last: last})
 			if last >= top-1 || r.IntN(9) == 0 {
 				break
@@ -33,19 +33,19 @@ func TestCut(t *testing.T) {
 			first = last + 2
 		}
 		most := 1 + r.IntN(300)
-		parts := cut(pieces, most)
+		parts := cut(fragments, most)
 		if len(parts) > most+2 {
 			t.Errorf("seed %d: %d parts, want about %d", seed, len(parts), most)
 		}
-		for i := range pieces {
+		for i := range fragments {
 			var arcs []ring.Arc
 			for _, p := range parts {
-				if reflect.DeepEqual(p.Owners, pieces[i].Owners) {
+				if reflect.DeepEqual(p.Owners, fragments[i].Owners) {
 					arcs = append(arcs, p.Arcs...)
 				}
 			}
-			if got := join(arcs); len(got)+len(pieces[i].Arcs) > 0 && !reflect.DeepEqual(got, pieces[i].Arcs) {
-				t.Fatalf("seed %d: the parts of %v have %v", seed, pieces[i].Arcs, got)
+			if got := join(arcs); len(got)+len(fragments[i].Arcs) > 0 && !reflect.DeepEqual(got, fragments[i].Arcs) {
+				t.Fatalf("seed %d: the parts of %v have %v", seed, fragments[i].Arcs, got)
 			}
 		}
 	}
@@ -55,10 +55,10 @@ func TestCut(t *testing.T) {
 func TestNoteOfAnotherMove(t *testing.T) {
 	owners := []ring.Member{{Group: 1, Backend: foci.BackendID{1}}}
 	cfg := Config{Group: 1, Switched: true, Sets: [][]foci.Group{{1}}, Pieces: []ring.Piece{{Arcs: []ring.Arc{{First: 0, Last: 99}}, Owners: owners}}, Parts: 4}
-	for _, through := range [][]byte{nil, {0xff, 0xff}} {
+	for _, pulled := range [][]byte{nil, {0xff, 0xff}} {
 		m := New(cfg)
-		if m.Resume(&Note{Through: through}, 0); m.Next(0).Do != Pull {
-			t.Errorf("%x is taken for progress", through)
+		if m.Resume(&Note{Through: pulled}, 0); m.Next(0).Do != Pull {
+			t.Errorf("%x is taken for progress", pulled)
 		}
 	}
 }

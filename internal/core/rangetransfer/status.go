@@ -29,10 +29,10 @@ func (m *Machine) Status() Status {
 	for i := range m.sources {
 		s.Owners = append(s.Owners, Owner{Member: m.sources[i].Member, Err: m.sources[i].err})
 	}
-	for i := range m.pieces {
-		for k, from := range m.pieces[i].sources {
+	for i := range m.fragments {
+		for k, from := range m.fragments[i].sources {
 			s.Owners[from].Pieces++
-			if m.pieces[i].through[k] {
+			if m.fragments[i].pulled[k] {
 				s.Owners[from].Through++
 			}
 		}

@@ -84,11 +84,11 @@ func (p *teller) config(merge bool, args []string) Config {
 			continue
 		}
 		first, last, _ := strings.Cut(what, "-")
-		piece := ring.Piece{Arcs: []ring.Arc{{First: uint64(p.Number(first)), Last: uint64(p.Number(last))}}}
+		fragment := ring.Piece{Arcs: []ring.Arc{{First: uint64(p.Number(first)), Last: uint64(p.Number(last))}}}
 		for _, o := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
-			piece.Owners = append(piece.Owners, ring.Member{Group: p.group(o[:1]), Backend: foci.BackendID{o[1]}})
+			fragment.Owners = append(fragment.Owners, ring.Member{Group: p.group(o[:1]), Backend: foci.BackendID{o[1]}})
 		}
-		cfg.Pieces = append(cfg.Pieces, piece)
+		cfg.Pieces = append(cfg.Pieces, fragment)
 	}
 	return cfg
 }

@@ -12,10 +12,10 @@ import (
 
 // usualPoints is the number of points for a backend of average weight. It is high enough that a
 // new backend takes a little from many others. Very large clusters use fewer points, to keep
-// the total near mostPoints, because a layout is always sent in full.
+// the total near maxTotalPoints, because a layout is always sent in full.
 const (
-	usualPoints = 64
-	mostPoints  = 1 << 18
+	usualPoints    = 64
+	maxTotalPoints = 1 << 18
 )
 
 // Place divides the ring among the backends of one group in proportion to their weights. A
@@ -49,7 +49,7 @@ func Place(group []Backend, all int) error {
 	case placed:
 		return rebalance(group, pointCount(1, 1, 1, all), 0)
 	}
-	deal(group, weights, all)
+	placeInitial(group, weights, all)
 	return nil
 }
 
@@ -69,16 +69,16 @@ func Redraw(group []Backend, i, all int, where uint64) error {
 
 // pointCount is the number of points for a weight among n backends of a group.
 func pointCount(weight uint32, weights uint64, n, all int) int {
-	base := min(usualPoints, mostPoints/float64(all))
+	base := min(usualPoints, maxTotalPoints/float64(all))
 	k := math.Round(base * float64(weight) * float64(n) / float64(weights))
 	return int(min(max(k, 1), foci.MaxPoints))
 }
 
-// deal places the token ranges of all backends around the ring in pseudo-random order. All
+// placeInitial places the token ranges of all backends around the ring in pseudo-random order. All
 // ranges of a backend have the same length, so its share is exact. Every group starts at zero,
 // so groups with the same number of equal backends have the same points, which keeps the number
 // of distinct ranges small.
-func deal(group []Backend, weights uint64, all int) {
+func placeInitial(group []Backend, weights uint64, all int) {
 	type turn struct {
 		order   uint64
 		backend int

@@ -137,8 +137,8 @@ func TestPlaceTheLargestCluster(t *testing.T) {
 	}
 	r := mustRing(t, bs)
 	t.Logf("%d backends, %d points, placed and built in %v", len(bs), points, time.Since(start))
-	if points > 2*mostPoints {
-		t.Errorf("%d points, want about %d", points, mostPoints)
+	if points > 2*maxTotalPoints {
+		t.Errorf("%d points, want about %d", points, maxTotalPoints)
 	}
 	n := 0
 	for range r.Ranges() {

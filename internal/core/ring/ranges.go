@@ -15,7 +15,7 @@ func (r Range) Contains(prefix uint64) bool {
 }
 
 // Fraction is the part of the ring that the range covers, above 0 to 1.
-func (r Range) Fraction() float64 { return arcLength(r.From, r.To) / whole }
+func (r Range) Fraction() float64 { return arcLength(r.From, r.To) / ringSize }
 
 // Arcs returns the range as one arc, or as two if it wraps; in ascending order.
 func (r Range) Arcs() []Arc {

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// crumb is a negligible number of prefixes: one object in 10¹². It exceeds the rounding error
+// negligible is a negligible number of prefixes: one object in 10¹². It exceeds the rounding error
 // in sums of floating-point shares.
-const crumb = 1 << 24
+const negligible = 1 << 24
 
 // span is a token range during rebalancing.
 type span struct {
@@ -23,7 +23,7 @@ type span struct {
 // points, so the number of points does not grow with each change. If there are few ranges,
 // cutting is preferred: with more ranges, more backends of other groups take part in refilling
 // a lost directory.
-func rebalance(group []Backend, pieces int, skip float64) error {
+func rebalance(group []Backend, maxDonors int, skip float64) error {
 	marks, err := marksOf(group)
 	if err != nil {
 		return err
@@ -38,8 +38,8 @@ func rebalance(group []Backend, pieces int, skip float64) error {
 		spans[i] = span{m.at, length, m.owner}
 		owned[m.owner] += float64(length)
 	}
-	want := share(group, owned, pieces)
-	if len(spans) > len(group)*pieces/4 {
+	want := share(group, owned, maxDonors)
+	if len(spans) > len(group)*maxDonors/4 {
 		spans = moveBorders(spans, want)
 	}
 	spans = handOver(spans, want, skip)
@@ -86,11 +86,11 @@ func sum(a, b uint64) uint64 {
 // movable returns how much of a span backend to should take, and updates want accordingly.
 func movable(want []float64, s *span, to int) uint64 {
 	most := min(-want[s.owner], want[to])
-	if most <= crumb || s.length == 0 {
+	if most <= negligible || s.length == 0 {
 		return 0
 	}
 	n := s.length
-	if float64(n)-most > crumb {
+	if float64(n)-most > negligible {
 		n = uint64(most)
 	}
 	want[s.owner] += float64(n)

@@ -6,18 +6,18 @@ import (
 	"slices"
 )
 
-// uneven is the tolerated deviation of a backend's share from its fair share by weight. Without
+// shareTolerance is the tolerated deviation of a backend's share from its fair share by weight. Without
 // this tolerance, every change to a group would move a little data on every backend.
-const uneven = 0.05
+const shareTolerance = 0.05
 
-// whole is the number of prefixes.
-const whole = 1 << 64
+// ringSize is the number of prefixes.
+const ringSize = 1 << 64
 
 // share returns how many prefixes each backend should gain (positive) or lose (negative). A
 // backend that is out of tolerance, joining or leaving gets exactly its fair share. The
 // resulting deficit or surplus is split among the other backends that are furthest from their
-// fair share. At most pieces of them take part, if that keeps them within tolerance.
-func share(group []Backend, owned []float64, pieces int) []float64 {
+// fair share. At most maxDonors of them take part, if that keeps them within tolerance.
+func share(group []Backend, owned []float64, maxDonors int) []float64 {
 	total := 0.0
 	for i := range group {
 		total += float64(group[i].Weight)
@@ -27,8 +27,8 @@ func share(group []Backend, owned []float64, pieces int) []float64 {
 	missing := 0.0
 	var others []int
 	for i := range group {
-		due[i] = whole * float64(group[i].Weight) / total
-		if math.Abs(owned[i]-due[i]) > uneven*due[i] {
+		due[i] = ringSize * float64(group[i].Weight) / total
+		if math.Abs(owned[i]-due[i]) > shareTolerance*due[i] {
 			want[i] = due[i] - owned[i]
 			missing += want[i]
 		} else {
@@ -43,7 +43,7 @@ func share(group []Backend, owned []float64, pieces int) []float64 {
 	for n, i := range others {
 		sumOwned, sumDue = sumOwned+owned[i], sumDue+due[i]
 		level = (sumOwned - missing) / sumDue
-		if n+1 == len(others) || sign*(level-1) >= load(others[n+1]) || n+1 >= pieces && math.Abs(level-1) < uneven {
+		if n+1 == len(others) || sign*(level-1) >= load(others[n+1]) || n+1 >= maxDonors && math.Abs(level-1) < shareTolerance {
 			others = others[:n+1]
 			break
 		}

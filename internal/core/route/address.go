@@ -76,7 +76,7 @@ func (a *Address) UnmarshalText(t []byte) (err error) {
 // resolves in it. Other processes dial the address, so the host may be neither
 // unspecified nor have a zone.
 func ParseAddress(s string) (Address, error) {
-	refuse := refusal("address", s, "host:port:family-table, like 10.0.0.17:1025:2-0")
+	refuse := parseError("address", s, "host:port:family-table, like 10.0.0.17:1025:2-0")
 	if len(s) > MaxAddressText {
 		return Address{}, refuse("%d bytes long, at most %d", len(s), MaxAddressText)
 	}
@@ -113,9 +113,9 @@ func ParseAddress(s string) (Address, error) {
 	return a, nil
 }
 
-// refusal returns a constructor for parse errors that quote the text and state the expected
+// parseError returns a constructor for parse errors that quote the text and state the expected
 // form.
-func refusal(what, text, want string) func(format string, args ...any) error {
+func parseError(what, text, want string) func(format string, args ...any) error {
 	return func(format string, args ...any) error {
 		cause := foci.Errorf(foci.Invalid, format, args...)
 		return &foci.Error{Kind: foci.Invalid, Where: what + " " + strconv.Quote(foci.Clip(text)), Msg: cause.Error(), Fix: "want " + want}
@@ -140,7 +140,7 @@ func ParseBind(addr, listen string) (Bind, error) {
 	if listen == "" {
 		return b, nil
 	}
-	refuse := refusal("listen", listen, "IP:port, like 0.0.0.0:11025")
+	refuse := parseError("listen", listen, "IP:port, like 0.0.0.0:11025")
 	host, port, rest, ok := splitHostPort(listen + ":")
 	if !ok || rest != "" {
 		return Bind{}, refuse("a part is missing, or too many")

@@ -125,7 +125,7 @@ func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
 	if proofs {
 		out = slices.DeleteFunc(out, func(e wire.Route) bool { return !r.Tellable(&e) })
 	} else {
-		out = bare(out)
+		out = withoutProofs(out)
 	}
 	return wire.FitRoutes(out)
 }
@@ -134,11 +134,11 @@ func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
 // proofs.
 func (r *Routes) Since(sums []uint64) []wire.Route {
 	if len(sums) == 0 {
-		return wire.FitRoutes(bare(r.Entries()))
+		return wire.FitRoutes(withoutProofs(r.Entries()))
 	}
 	var out []wire.Route
 	for _, n := range r.under(r.differing(sums, r.fold(len(sums)))) {
 		out = append(out, n.entry)
 	}
-	return wire.FitRoutes(bare(out))
+	return wire.FitRoutes(withoutProofs(out))
 }

@@ -68,9 +68,9 @@ func cloneProof(p wire.RouteProof) wire.RouteProof {
 	return wire.RouteProof{Cert: bytes.Clone(p.Cert), Sig: bytes.Clone(p.Sig)}
 }
 
-// bare strips the proofs from entries for transport clients. Those clients need no proofs,
+// withoutProofs strips the proofs from entries for transport clients. Those clients need no proofs,
 // because the nodes that they dial authenticate themselves.
-func bare(entries []wire.Route) []wire.Route {
+func withoutProofs(entries []wire.Route) []wire.Route {
 	for i := range entries {
 		entries[i].Proof = wire.RouteProof{}
 	}

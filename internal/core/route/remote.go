@@ -44,7 +44,7 @@ const DefaultPort = 1025
 // 127.0.0.1:1025:2, or srv:name for the SRV records of a name. Without a family it is that of the
 // IP, or whatever the name resolves to.
 func ParseRemote(s string) (Remote, error) {
-	refuse := refusal("remote", s, "host, host:port or host:port:family, like 10.0.0.17:1025, or srv:name")
+	refuse := parseError("remote", s, "host, host:port or host:port:family, like 10.0.0.17:1025, or srv:name")
 	if len(s) > MaxAddressText {
 		return Remote{}, refuse("%d bytes long, at most %d", len(s), MaxAddressText)
 	}

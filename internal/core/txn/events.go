@@ -46,7 +46,7 @@ func (m *Machine) Progress(now time.Duration, id LegID, attempt uint32) {
 	if p == nil || attempt == 0 || attempt > p.attempt || !p.waiting() || mutant.On(mutant.NewestMovesOnly) && attempt < p.attempt {
 		return
 	}
-	m.schedule(p, m.now+p.patience())
+	m.schedule(p, m.now+p.stallTimeout())
 }
 
 // Delivered records the outcome of an attempt. A successful response to any attempt finishes
@@ -92,7 +92,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 			p.refunds++
 			p.left = min(p.left+1, maxResends) // the replica is working, so refund the resend
 		}
-		m.schedule(p, m.now+p.patience())
+		m.schedule(p, m.now+p.stallTimeout())
 		return out
 	default:
 		return m.send(out, p, false)
@@ -137,7 +137,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 			return m.send(out, p, false)
 		}
 		// A relay has lost the peer, or PeerDown has not been reported yet.
-		return m.another(out, p)
+		return m.reroute(out, p)
 	}
 	return m.refused(out, p, d)
 }

@@ -76,9 +76,9 @@ func (p *pending) mayApply() bool {
 	return p.mutation && (p.beyond || p.sent&^p.undone != 0)
 }
 
-// patience returns the current response timeout: the stall time, doubled after each stall. A
+// stallTimeout returns the current response timeout: the stall time, doubled after each stall. A
 // busy peer thus gets more time instead of more copies of the same work.
-func (p *pending) patience() time.Duration { return p.stall << p.grown }
+func (p *pending) stallTimeout() time.Duration { return p.stall << p.grown }
 
 // held returns the payload bytes that the request holds in memory.
 func (p *pending) held() int64 {

@@ -21,9 +21,9 @@ func (m *Machine) send(out []Effect, p *pending, ask bool) []Effect {
 	return m.noPath(out, p, path, err)
 }
 
-// another reroutes a request whose path has just failed. If the router offers a different path,
+// reroute reroutes a request whose path has just failed. If the router offers a different path,
 // the request is resent at once, up to quickResends times. Otherwise it backs off.
-func (m *Machine) another(out []Effect, p *pending) []Effect {
+func (m *Machine) reroute(out []Effect, p *pending) []Effect {
 	if m.now >= p.deadline {
 		return m.expire(out, p)
 	}
@@ -118,7 +118,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	if p.attempt > 1 {
 		m.stats.Resent++
 	}
-	m.schedule(p, m.now+p.patience())
+	m.schedule(p, m.now+p.stallTimeout())
 	return append(out, e)
 }
 
