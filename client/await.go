@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	tellSlack = 5 * time.Second       // tellSlack is the time allowed for a response on top of the requested wait.
-	tellLast  = 50 * time.Millisecond // tellLast is the shortest remaining time that is worth another request.
-	tellAgain = time.Second           // tellAgain is the delay before a failed wait is retried.
+	awaitSlack      = 5 * time.Second       // awaitSlack is the time allowed for a response on top of the requested wait.
+	minAwait        = 50 * time.Millisecond // minAwait is the shortest remaining time that is worth another request.
+	awaitRetryDelay = time.Second           // awaitRetryDelay is the delay before a failed wait is retried.
 )
 
 // Await waits until an object has a transaction newer than after, and returns its version. The
@@ -33,12 +33,12 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 		if at, ok := ctx.Deadline(); ok {
 			wait = max(min(wait, time.Until(at)), 0)
 		}
-		deadline := s.client.peer.Now() + wait + tellSlack
+		deadline := s.client.peer.Now() + wait + awaitSlack
 		cfg, err := s.configBy(n, id, foci.Quorum, deadline)
 		if err == nil {
 			w := quorum.NewAwait(cfg, id, after, wait.Truncate(time.Millisecond))
 			op := s.op(id, wire.ObjectScope(n), n.Bucket, foci.Reg, deadline)
-			op.Stall, op.Resends = wait+tellSlack, Off
+			op.Stall, op.Resends = wait+awaitSlack, Off
 			s.run(ctx, w, op)
 			var v foci.Version
 			if v, err = w.Result(); !v.IsZero() {
@@ -47,7 +47,7 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 				}
 			}
 		}
-		if at, ok := ctx.Deadline(); ok && err == nil && time.Until(at) < tellLast {
+		if at, ok := ctx.Deadline(); ok && err == nil && time.Until(at) < minAwait {
 			<-ctx.Done()
 		}
 		switch {
@@ -57,7 +57,7 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 			return after, about("await", n, err)
 		case err != nil:
 			select {
-			case <-time.After(tellAgain):
+			case <-time.After(awaitRetryDelay):
 			case <-ctx.Done():
 			}
 		}
@@ -68,8 +68,8 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 // may report v before the other replicas have it. If the write never reaches them, repair
 // eventually does. reached returns the zero version when ctx ends.
 func (s *Session) reached(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
-	for rest := time.Millisecond; ctx.Err() == nil; rest = min(2*rest, tellAgain) {
-		found, err := s.find(ctx, n, readVote, nil)
+	for rest := time.Millisecond; ctx.Err() == nil; rest = min(2*rest, awaitRetryDelay) {
+		found, err := s.find(ctx, n, readNoContent, nil)
 		if (err == nil || foci.KindOf(err) == foci.NotFound) && !found.Vote.Newest.Less(v) {
 			return found.Vote.Newest
 		}

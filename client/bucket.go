@@ -59,7 +59,7 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	}
 	_, known := c.layout.Load().Buckets[name]
 	if !known { // For a known bucket, the node gives a more precise error.
-		if err := c.emptied(ctx, name, false, "exists", "use another name"); err != nil {
+		if err := c.requireEmpty(ctx, name, false, "exists", "use another name"); err != nil {
 			return err
 		}
 	}
@@ -113,10 +113,10 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 			return nil
 		default:
 			const why = "was not created"
-			err := c.emptied(ctx, name, true, why, "use another name, or try again when the removal of its objects is forgotten, a day after it")
+			err := c.requireEmpty(ctx, name, true, why, "use another name, or try again when the removal of its objects is forgotten, a day after it")
 			return cmp.Or(err, error(&foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: why + ": something was written to it meanwhile, or it was given up", Fix: "try again"}))
 		}
-		until := c.peer.Now() + awaitAgain
+		until := c.peer.Now() + layoutAttemptTimeout
 		err := c.peer.AwaitLayout(ctx, l.Epoch+1, until)
 		if ctx.Err() != nil || err != nil && c.peer.Now() < until { // The wait also ends early if the client is closed.
 			return &foci.Error{
@@ -128,8 +128,8 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 	}
 }
 
-// awaitAgain is how long one attempt to get the next layout may take.
-const awaitAgain = 5 * time.Second
+// layoutAttemptTimeout is how long one attempt to get the next layout may take.
+const layoutAttemptTimeout = 5 * time.Second
 
 // RemoveBucket removes an empty bucket that this package or an S3 client created, or cancels a
 // creation that is in progress. It requires administrator rights and uses only the options DryRun
@@ -149,7 +149,7 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	if c.layout.Load().Buckets[name].Creating != nil {
 		return c.changeBucket(ctx, q, &o)
 	}
-	if err := c.emptied(ctx, name, false, "is not removed", "remove its objects first"); err != nil {
+	if err := c.requireEmpty(ctx, name, false, "is not removed", "remove its objects first"); err != nil {
 		return err
 	}
 	records, err := c.readS3Records(ctx, name)
@@ -198,8 +198,8 @@ func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o 
 	return records.awaitGateways(ctx)
 }
 
-// emptied returns nil if the bucket is empty, and otherwise an error that names some of its keys.
-func (c *Client) emptied(ctx context.Context, name string, removed bool, msg, fix string) error {
+// requireEmpty returns nil if the bucket is empty, and otherwise an error that names some of its keys.
+func (c *Client) requireEmpty(ctx context.Context, name string, removed bool, msg, fix string) error {
 	const shown = 3
 	page, err := c.Session(SessionOptions{}).ListPage(ctx, name, ListOptions{Limit: shown, Removed: removed})
 	if err != nil || len(page.Items) == 0 {

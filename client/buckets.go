@@ -89,7 +89,7 @@ func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, after stri
 			stale = max(stale, peer.StaleEpoch(a.Err))
 			continue
 		}
-		names, next = append(names, a.names...), sooner(next, a.next)
+		names, next = append(names, a.names...), minName(next, a.next)
 		if got++; got == need {
 			return names, next, 0, nil
 		}
@@ -97,8 +97,8 @@ func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, after stri
 	return nil, "", stale, tooFew(got, need, "buckets", told)
 }
 
-// sooner returns the lesser of two names, where "" sorts last.
-func sooner(a, b string) string {
+// minName returns the lesser of two names, where "" sorts last.
+func minName(a, b string) string {
 	if a == "" || b != "" && b < a {
 		return b
 	}
@@ -131,20 +131,20 @@ func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group,
 	a.Err = eg.Wait()
 	for _, r := range replies {
 		if r != nil && a.Err == nil {
-			a.names, a.next = append(a.names, r.Names...), sooner(a.next, r.Next)
+			a.names, a.next = append(a.names, r.Names...), minName(a.next, r.Next)
 		}
 	}
 	return a
 }
 
-// lookTimeout limits how long Buckets spends checking whether one bucket has objects.
-const lookTimeout = 5 * time.Second
+// bucketCheckTimeout limits how long Buckets spends checking whether one bucket has objects.
+const bucketCheckTimeout = 5 * time.Second
 
 // existing returns the named buckets that were explicitly created or have objects. This filters out
 // removed buckets.
 func (s *Session) existing(ctx context.Context, l *layout.Snapshot, names []string) []Bucket {
 	all := make([]Bucket, len(names))
-	quick := s.With(SessionOptions{Timeout: lookTimeout})
+	quick := s.With(SessionOptions{Timeout: bucketCheckTimeout})
 	var eg errgroup.Group
 	eg.SetLimit(16)
 	for i, name := range names {

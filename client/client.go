@@ -64,7 +64,7 @@ type Client struct {
 	layout       *layout.Holder
 	defaults     SessionOptions // defaults are the default session options; no field is zero.
 	fixedTimeout bool           // fixedTimeout reports whether Config.Timeout was set.
-	lasts        lasts
+	casCache     casCache
 
 	snapshots snapshots
 	line      chunkLine

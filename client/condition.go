@@ -23,8 +23,8 @@ type Condition struct {
 	Fence Fence
 }
 
-func (c *Condition) judged() paxos.Condition {
-	return paxos.Condition{Absent: c.IfAbsent, Version: c.IfVersion, Fence: c.Fence.judged()}
+func (c *Condition) toInternal() paxos.Condition {
+	return paxos.Condition{Absent: c.IfAbsent, Version: c.IfVersion, Fence: c.Fence.toInternal()}
 }
 
 // AppendIf is a conditional [Session.Append]. It fails as a conditional [Session.Put] does.
@@ -32,7 +32,7 @@ func (c *Condition) judged() paxos.Condition {
 // again. It therefore fails with TooLarge if the result exceeds 4 MiB or the object is stored in
 // chunks.
 func (s *Session) AppendIf(ctx context.Context, n foci.Name, r io.Reader, size int64, c Condition) (Result, error) {
-	return s.write(ctx, &change{op: record.OpAppend, name: n, from: r, size: size, when: c.judged()})
+	return s.write(ctx, &change{op: record.OpAppend, name: n, from: r, size: size, when: c.toInternal()})
 }
 
 // RemoveIf is a conditional [Session.Remove]. It fails as a conditional [Session.Put] does, and
@@ -41,6 +41,6 @@ func (s *Session) RemoveIf(ctx context.Context, n foci.Name, c Condition) (foci.
 	if c.IfAbsent {
 		return foci.Version{}, about("remove", n, foci.Errorf(foci.Invalid, "an object that is absent cannot be removed"))
 	}
-	res, err := s.write(ctx, &change{op: record.OpRemove, name: n, when: c.judged()})
+	res, err := s.write(ctx, &change{op: record.OpRemove, name: n, when: c.toInternal()})
 	return res.Version, err
 }

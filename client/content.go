@@ -50,11 +50,11 @@ const aheadWindow = 2
 
 // begin prepares to read length bytes from offset, and returns the object's metadata.
 // It lists the object's log first, so a changed or destroyed object is noticed before
-// any byte is returned. The argument votes owns the buffers of the content that came with the
+// any byte is returned. The argument inline owns the buffers of the content that came with the
 // version query.
-func (c *content) begin(ctx context.Context, votes *peer.Bodies, offset, length int64) (meta []byte, err error) {
+func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length int64) (meta []byte, err error) {
 	f := &c.found
-	c.own = votes
+	c.own = inline
 	if f.Inline && !f.Entry.Manifest {
 		c.ctx = ctx // nothing is fetched, so Close has nothing to cancel
 		return record.ContentMeta(f.Entry.Op, f.Meta), c.beginSmall(offset, length)

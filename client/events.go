@@ -46,8 +46,8 @@ func (c *Client) Events(ctx context.Context, after map[foci.NodeID]time.Time) ([
 	return all, ctx.Err()
 }
 
-// witnesses is how many live nodes are asked about the nodes that do not respond.
-const witnesses = 2
+// maxEventSources is how many live nodes are asked about the nodes that do not respond.
+const maxEventSources = 2
 
 // lost fills in when and why each unresponsive node was lost, using the events of live nodes.
 func (c *Client) lost(ctx context.Context, all []NodeStatus) {
@@ -58,7 +58,7 @@ func (c *Client) lost(ctx context.Context, all []NodeStatus) {
 	asked := 0
 	for i := range all {
 		var events []Event
-		if silent(all[i]) || asked == witnesses {
+		if silent(all[i]) || asked == maxEventSources {
 			continue
 		}
 		asked++

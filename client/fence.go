@@ -46,8 +46,8 @@ func ParseFence(s string) (f Fence, err error) {
 	return f, nil
 }
 
-// judged converts the fence to the form that replicas store.
-func (f *Fence) judged() (r record.Fence) {
+// toInternal converts the fence to the form that replicas store.
+func (f *Fence) toInternal() (r record.Fence) {
 	if f.Lock != "" {
 		r.Lock = record.LockIDOf(f.Lock)
 	}

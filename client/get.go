@@ -37,7 +37,7 @@ type GetOptions struct {
 type Reader struct {
 	Info
 	content
-	votes peer.Bodies // votes owns the buffers of content that arrived with the version responses.
+	inline peer.Bodies // inline owns the buffers of content that arrived with the version responses.
 }
 
 var (
@@ -80,13 +80,13 @@ func (o *GetOptions) finder() finder {
 	if !o.Version.IsZero() || o.Offset > 0 || o.Length > 0 && o.Length < wire.MaxInline {
 		return readSmall
 	}
-	return readWhole
+	return readMaxInline
 }
 
 // get prepares r to read an object. If found is nil, get resolves the object first. Otherwise the
-// caller must already hold a reference on r.votes for found.
+// caller must already hold a reference on r.inline for found.
 func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions, found *quorum.Found) error {
-	return s.pin(ctx, n, o.Version, found, o.finder(), &r.votes, func(found quorum.Found) (err error) {
+	return s.pin(ctx, n, o.Version, found, o.finder(), &r.inline, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
 		if o.Offset > r.Size {
 			return foci.Errorf(foci.Invalid, "offset %d is beyond the end of its %d bytes", o.Offset, r.Size)
@@ -96,7 +96,7 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 			left = min(left, o.Length)
 		}
 		r.content = content{s: s, name: n, found: found}
-		if r.Meta, err = r.begin(ctx, &r.votes, o.Offset, left); err != nil {
+		if r.Meta, err = r.begin(ctx, &r.inline, o.Offset, left); err != nil {
 			_ = r.Close() // never fails
 		}
 		return err
@@ -106,8 +106,8 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 // pin resolves an object and calls begin to start reading it. It repeats both steps
 // when begin fails with Gone, because the version was destroyed meanwhile, or with
 // [paging.ErrChanged]. first is the object if it is already resolved, and otherwise nil.
-// votes owns the content that begin receives, and begin must release it once per call.
-func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *quorum.Found, by finder, votes *peer.Bodies, begin func(quorum.Found) error) error {
+// inline owns the content that begin receives, and begin must release it once per call.
+func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *quorum.Found, by finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
 	const tries = 16
 	for try := 1; ; try++ {
 		var found quorum.Found
@@ -115,9 +115,9 @@ func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *
 		if first != nil && try == 1 {
 			found = *first
 		} else {
-			votes.Hold()
-			if found, err = s.resolve(ctx, n, at, by, votes); err != nil {
-				votes.Release()
+			inline.Hold()
+			if found, err = s.resolve(ctx, n, at, by, inline); err != nil {
+				inline.Release()
 				return err
 			}
 		}
@@ -191,12 +191,12 @@ func newest(v *record.Vote) foci.Version {
 	return v.Newest
 }
 
-// resolve finds the state of an object at version at, or its newest state if at is zero. votes owns
+// resolve finds the state of an object at version at, or its newest state if at is zero. inline owns
 // any content that arrives with the version responses.
-func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by finder, votes *peer.Bodies) (quorum.Found, error) {
+func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by finder, inline *peer.Bodies) (quorum.Found, error) {
 	const tries = 16
 	for try := 1; ; try++ {
-		found, err := s.find(ctx, n, by, votes)
+		found, err := s.find(ctx, n, by, inline)
 		if at.IsZero() || at == found.Vote.Newest || err != nil && foci.KindOf(err) != foci.NotFound {
 			return found, err
 		}
@@ -208,14 +208,14 @@ func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by 
 	}
 }
 
-// find runs a version query for an object. votes, if not nil, owns any content that arrives with
+// find runs a version query for an object. inline, if not nil, owns any content that arrives with
 // the responses.
-func (s *Session) find(ctx context.Context, n foci.Name, by finder, votes *peer.Bodies) (quorum.Found, error) {
-	m, op, err := s.question(ctx, n, by)
+func (s *Session) find(ctx context.Context, n foci.Name, by finder, inline *peer.Bodies) (quorum.Found, error) {
+	m, op, err := s.versionQuery(ctx, n, by)
 	if err != nil {
 		return quorum.Found{}, err
 	}
-	op.Bodies = votes
+	op.Bodies = inline
 	s.run(ctx, m, op)
 	return s.answer(ctx, n, m)
 }
@@ -223,17 +223,18 @@ func (s *Session) find(ctx context.Context, n foci.Name, by finder, votes *peer.
 // finder creates the state machine of a version query.
 type finder func(quorum.Config, foci.ID) *quorum.Read
 
-// readWhole asks for as much inline content as a version response can carry. readSmall asks for an
-// amount that is cheap even if the caller wants only a part of it. readVote asks for the minimum.
-func readWhole(cfg quorum.Config, id foci.ID) *quorum.Read {
+// readMaxInline asks for as much inline content as a version response can carry. readSmall asks for an
+// amount that is cheap even if the caller wants only a part of it. readNoContent asks for the minimum.
+func readMaxInline(cfg quorum.Config, id foci.ID) *quorum.Read {
 	return quorum.NewRead(cfg, id, wire.MaxInline)
 }
 
 func readSmall(cfg quorum.Config, id foci.ID) *quorum.Read { return quorum.NewRead(cfg, id, 64<<10) }
-func readVote(cfg quorum.Config, id foci.ID) *quorum.Read  { return quorum.NewRead(cfg, id, 1) }
 
-// question builds the version query for an object.
-func (s *Session) question(ctx context.Context, n foci.Name, by finder) (*quorum.Read, peer.Op, error) {
+func readNoContent(cfg quorum.Config, id foci.ID) *quorum.Read { return quorum.NewRead(cfg, id, 1) }
+
+// versionQuery builds the version query for an object.
+func (s *Session) versionQuery(ctx context.Context, n foci.Name, by finder) (*quorum.Read, peer.Op, error) {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, s.opts.Read)
 	if err != nil {

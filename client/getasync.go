@@ -59,12 +59,12 @@ func (g *asyncGet) start() {
 		g.s.client.readers.add(func() { g.begin(nil) })
 		return
 	}
-	m, op, err := g.s.question(g.ctx, g.n, g.o.finder())
+	m, op, err := g.s.versionQuery(g.ctx, g.n, g.o.finder())
 	if err != nil {
 		g.complete(err)
 		return
 	}
-	op.Bodies = &g.r.votes
+	op.Bodies = &g.r.inline
 	op.Bodies.Hold()
 	op.Done = func() {
 		found, err := g.s.answer(g.ctx, g.n, m)

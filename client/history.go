@@ -75,8 +75,8 @@ func (s *Session) History(ctx context.Context, n foci.Name) iter.Seq2[HistoryEnt
 func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEntry) bool) error {
 	var voids object.Voids
 	var since foci.Version
-	first, err := s.surveyed(ctx, n, foci.Version{})
-	for page := first; err == nil; page, err = s.surveyed(ctx, n, page.Next) {
+	first, err := s.logPage(ctx, n, foci.Version{})
+	for page := first; err == nil; page, err = s.logPage(ctx, n, page.Next) {
 		if since.Less(page.Since) {
 			since = page.Since
 		}
@@ -90,7 +90,7 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 		}
 	}
 	var base foci.Version
-	for page := first; err == nil; page, err = s.surveyed(ctx, n, page.Next) {
+	for page := first; err == nil; page, err = s.logPage(ctx, n, page.Next) {
 		for i := range page.Entries {
 			e := &page.Entries[i]
 			if e.Op.IsBase() {
@@ -146,8 +146,8 @@ func (s *Session) log(ctx context.Context, n foci.Name, since *foci.Version) ite
 	}
 }
 
-// surveyed is the page of an object's log that begins at a version.
-func (s *Session) surveyed(ctx context.Context, n foci.Name, from foci.Version) (quorum.Surveyed, error) {
+// logPage is the page of an object's log that begins at a version.
+func (s *Session) logPage(ctx context.Context, n foci.Name, from foci.Version) (quorum.Surveyed, error) {
 	return s.survey(ctx, n, nil, func(cfg quorum.Config, id foci.ID) *quorum.Survey { return quorum.NewSurvey(cfg, id, from) })
 }
 

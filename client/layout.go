@@ -252,7 +252,7 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 		done, err = c.peer.ChangeLayout(ctx, n, q, plan)
 		return err
 	}
-	if n := c.concerned(ch); n.IsZero() {
+	if n := c.requiredNode(ch); n.IsZero() {
 		err = c.anyNode(ask)
 	} else {
 		err = ask(n)
@@ -263,9 +263,9 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 	return c.estimate(ctx, done), nil
 }
 
-// concerned returns the node that must validate a change because only that node knows its
+// requiredNode returns the node that must validate a change because only that node knows its
 // directories. It returns the zero ID if any node can validate the change.
-func (c *Client) concerned(ch *LayoutChange) (n foci.NodeID) {
+func (c *Client) requiredNode(ch *LayoutChange) (n foci.NodeID) {
 	l := c.layout.Load()
 	if b := l.Backend(ch.Refill); b != nil {
 		return b.Node

@@ -206,13 +206,13 @@ func itemOf(i *listing.Item) Item {
 // read finds the state of keys on which the groups do not agree.
 func (l *listed) read(keys []string) error {
 	const atOnce = 16
-	votes := make([]record.Vote, len(keys))
+	inline := make([]record.Vote, len(keys))
 	eg, ctx := errgroup.WithContext(l.ctx)
 	eg.SetLimit(atOnce)
 	for i, key := range keys {
 		eg.Go(func() error {
-			found, err := l.s.find(ctx, foci.Name{Bucket: l.bucket, Key: key}, readVote, nil)
-			votes[i] = found.Vote
+			found, err := l.s.find(ctx, foci.Name{Bucket: l.bucket, Key: key}, readNoContent, nil)
+			inline[i] = found.Vote
 			if foci.KindOf(err) == foci.NotFound {
 				return nil
 			}
@@ -223,7 +223,7 @@ func (l *listed) read(keys []string) error {
 		return givenUp(l.ctx, err)
 	}
 	for i, key := range keys {
-		l.walk.Found(key, votes[i])
+		l.walk.Found(key, inline[i])
 	}
 	return nil
 }

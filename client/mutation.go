@@ -253,7 +253,7 @@ func (m *mutation) machine(cfg quorum.Config) writing {
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
 	case m.when != (paxos.Condition{}):
-		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.when, Last: m.s.client.lasts.take(m.rec.ID), Asked: m.asked})
+		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.when, Last: m.s.client.casCache.take(m.rec.ID), Asked: m.asked})
 	case !m.rec.Version.IsZero(): // it was sent before, and its outcome was unknown
 		return quorum.NewRepeat(cfg, m.rec)
 	}
@@ -280,11 +280,11 @@ func (m *mutation) Ended() {
 	if foci.KindOf(err) == foci.Outbid { // Only a void ends this way.
 		err = &foci.Error{Kind: foci.Busy, Msg: "a compare-and-set was faster", Err: err, Fix: "try again; the current version of an object with fencing tokens cannot be taken away: remove the object"}
 	}
-	p, judged := w.(*paxos.Proposer)
-	if judged {
-		m.s.client.lasts.note(m.rec.ID, p.Last())
+	p, conditional := w.(*paxos.Proposer)
+	if conditional {
+		m.s.client.casCache.note(m.rec.ID, p.Last())
 	}
-	m.complete(Result{Version: v, Size: int64(m.rec.Size), unsent: err != nil && judged && p.Untouched()}, err)
+	m.complete(Result{Version: v, Size: int64(m.rec.Size), unsent: err != nil && conditional && p.Untouched()}, err)
 	if !starting { // else the caller of start releases the turn
 		m.s.turns.release(m.rec.Name)
 	}

@@ -43,7 +43,7 @@ type PutOptions struct {
 
 // condition is the condition of a put.
 func (o *PutOptions) condition() paxos.Condition {
-	return (&Condition{IfAbsent: o.IfAbsent, IfVersion: o.IfVersion, Fence: o.Fence}).judged()
+	return (&Condition{IfAbsent: o.IfAbsent, IfVersion: o.IfVersion, Fence: o.Fence}).toInternal()
 }
 
 // Meta returns a function that returns b, for [PutOptions].

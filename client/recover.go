@@ -27,8 +27,8 @@ type Recovery struct {
 	Silent  []string   `json:"silent"` // nodes that did not respond; layout changes that only they know are lost
 }
 
-// recoveredSoon is how long a client waits for the first layout after a recovery.
-const recoveredSoon = 10 * time.Second
+// recoveryTimeout is how long a client waits for the first layout after a recovery.
+const recoveryTimeout = 10 * time.Second
 
 // RecoverLayout appoints new keepers after a majority of the keepers is permanently lost. The new
 // keepers start with the layout of the node from. If from is zero, any node's layout is used, and
@@ -68,7 +68,7 @@ func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool,
 		return nil, foci.Errorf(foci.Protocol, "the node does not know how to recover the keepers: upgrade it")
 	}
 	if !plan { // Without this wait, the client's next requests would use the old layout.
-		if err := c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+recoveredSoon); err != nil {
+		if err := c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+recoveryTimeout); err != nil {
 			return nil, foci.Errorf(foci.OutcomeUnknown, "the keepers were recovered, but this client does not hear of it: %w", err)
 		}
 	}

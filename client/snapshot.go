@@ -60,9 +60,9 @@ func (r *Reader) unchanged() (paxos.Condition, error) {
 	return paxos.Condition{Is: &is}, err
 }
 
-// ofContent lists the S3 metadata fields that describe the content and become stale when it
+// s3ContentFields lists the S3 metadata fields that describe the content and become stale when it
 // changes.
-var ofContent = []string{"size", "md5", "checksum", "sum", "etag", "parts", "upload", "version", "written", "written_for", "long_key"}
+var s3ContentFields = []string{"size", "md5", "checksum", "sum", "etag", "parts", "upload", "version", "written", "written_for", "long_key"}
 
 // inherited is the metadata that new content takes over from the old one.
 func inherited(meta []byte) []byte {
@@ -70,7 +70,7 @@ func inherited(meta []byte) []byte {
 	if json.Unmarshal(meta, &fields) != nil || fields["md5"] == nil && fields["etag"] == nil {
 		return meta
 	}
-	for _, name := range ofContent {
+	for _, name := range s3ContentFields {
 		delete(fields, name)
 	}
 	rest, _ := json.Marshal(fields) // they were valid JSON

@@ -40,7 +40,7 @@ type UpdateOptions struct {
 // and does not retry, if the new content may have been written or may still be. This happens when
 // too few replicas respond, or when other sessions make many changes in quick succession.
 func (s *Session) Update(ctx context.Context, n foci.Name, o UpdateOptions, change func(old []byte, info *Info) ([]byte, error)) (Result, error) {
-	u := update{s: s, name: n, fence: o.Fence.judged(), asked: s.client.peer.Now()}
+	u := update{s: s, name: n, fence: o.Fence.toInternal(), asked: s.client.peer.Now()}
 	if err := n.Validate(); err != nil {
 		return Result{}, err
 	}

@@ -57,17 +57,17 @@ type request struct {
 	try    bool // do not wait
 }
 
-// lookEvery is the minimum interval at which a waiter checks the sessions ahead of it. A waiter
+// minCheckInterval is the minimum interval at which a waiter checks the sessions ahead of it. A waiter
 // checks four times within the shortest of their TTLs. The lock object itself is not polled,
 // because its replicas report changes.
-const lookEvery = time.Second
+const minCheckInterval = time.Second
 
-func pauseOf(ahead []lockstate.Entry) time.Duration {
+func checkInterval(ahead []lockstate.Entry) time.Duration {
 	least := int64(lockstate.MaxTTL / time.Millisecond)
 	for i := range ahead {
 		least = min(least, ahead[i].TTL)
 	}
-	return max(time.Duration(least)*time.Millisecond/4, lookEvery)
+	return max(time.Duration(least)*time.Millisecond/4, minCheckInterval)
 }
 
 // acquire waits until the lock is acquired, the session ends, or ctx ends.
@@ -111,7 +111,7 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 		h.sent = true
 		return true, nil
 	})
-	eyes := new(lockstate.Lookout)
+	lookout := new(lockstate.Lookout)
 	for seen := v; err == nil; {
 		if mine := l.Holder(e.ID); mine != nil {
 			h.token = mine.Token
@@ -120,12 +120,12 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 		if !l.Waits(e.ID) {
 			return foci.Errorf(foci.Unreachable, "others took this session for ended, and the place in the queue was lost")
 		}
-		seen, err = h.next(ctx, l, eyes, seen)
+		seen, err = h.next(ctx, l, lookout, seen)
 		for err == nil {
 			if l, v, err = h.session.read(ctx, h.name); foci.KindOf(err) != foci.NoQuorum || ctx.Err() != nil {
 				break
 			}
-			err = pause(ctx, slowly) // Too few replicas respond. Stay in the queue and retry.
+			err = pause(ctx, maxBackoffAttempt) // Too few replicas respond. Stay in the queue and retry.
 		}
 		if seen.Less(v) {
 			seen = v
@@ -136,16 +136,16 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 
 // next waits until the lock may have changed since version seen. Meanwhile it checks the sessions
 // ahead in the queue and removes those that have expired.
-func (h *Held) next(ctx context.Context, l *lockstate.Lock, eyes *lockstate.Lookout, seen foci.Version) (foci.Version, error) {
+func (h *Held) next(ctx context.Context, l *lockstate.Lock, lookout *lockstate.Lookout, seen foci.Version) (foci.Version, error) {
 	ahead := l.Ahead(h.id)
 	for {
-		soon, cancel := context.WithTimeout(ctx, pauseOf(ahead))
+		soon, cancel := context.WithTimeout(ctx, checkInterval(ahead))
 		v, err := h.session.store.Await(soon, h.name, seen)
 		cancel()
 		if err == nil || ctx.Err() != nil || foci.KindOf(err) != foci.Canceled {
 			return v, err
 		}
-		ended, err := h.session.look(ctx, eyes, ahead)
+		ended, err := h.session.look(ctx, lookout, ahead)
 		if err != nil {
 			continue // Without a quorum nothing is known, and no session can be renewed either.
 		}
@@ -172,7 +172,7 @@ func (s *Session) abandon(n foci.Name, id string) {
 				return
 			}
 			select {
-			case <-time.After(lookEvery):
+			case <-time.After(minCheckInterval):
 			case <-s.ended.Done():
 			}
 		}

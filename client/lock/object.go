@@ -38,7 +38,7 @@ const maxLock = 4 << 20
 func (s *Session) note(n foci.Name, text []byte, v foci.Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.known) >= mostKnown {
+	if len(s.known) >= maxKnown {
 		clear(s.known)
 	}
 	s.known[n] = known{text, v}
@@ -82,7 +82,7 @@ func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockst
 			}
 		}
 		repeated = repeated || foci.KindOf(err) == foci.OutcomeUnknown
-		if err != nil && !goesOn(err) {
+		if err != nil && !retryable(err) {
 			break
 		}
 		if err = pause(ctx, attempt); err == nil {
@@ -93,8 +93,8 @@ func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockst
 	return nil, v, err
 }
 
-// goesOn reports whether a failed update should be retried with the lock's new state.
-func goesOn(err error) bool {
+// retryable reports whether a failed update should be retried with the lock's new state.
+func retryable(err error) bool {
 	k := foci.KindOf(err)
 	return k == foci.PreconditionFailed || k == foci.Busy || k == foci.OutcomeUnknown
 }
@@ -121,14 +121,14 @@ func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uin
 	return r.Version, err
 }
 
-// slowly is the attempt at which the backoff reaches its cap of about a quarter of a second.
-const slowly = 8
+// maxBackoffAttempt is the attempt at which the backoff reaches its cap of about a quarter of a second.
+const maxBackoffAttempt = 8
 
 // pause waits before a retry, with randomized exponential backoff. Attempt 0 does not wait.
 func pause(ctx context.Context, attempt int) error {
 	most := time.Duration(0)
 	if attempt > 0 {
-		most = time.Millisecond << min(attempt, slowly)
+		most = time.Millisecond << min(attempt, maxBackoffAttempt)
 	}
 	timer := time.NewTimer(rand.N(most + 1))
 	defer timer.Stop()

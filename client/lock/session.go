@@ -36,8 +36,8 @@ type known struct {
 	version foci.Version
 }
 
-// mostKnown bounds the locks whose state a session remembers.
-const mostKnown = 256
+// maxKnown bounds the locks whose state a session remembers.
+const maxKnown = 256
 
 // NewSession starts a session for locks in a bucket. If the process stops, its locks pass to other
 // processes after ttl, which must be between one second and one hour. The session is renewed four
@@ -144,8 +144,8 @@ func (s *Session) run() {
 }
 
 // look reads the sessions of some entries, and returns those that have ended.
-func (s *Session) look(ctx context.Context, eyes *lockstate.Lookout, of []lockstate.Entry) (map[string]bool, error) {
-	eyes.Keep(of)
+func (s *Session) look(ctx context.Context, lookout *lockstate.Lookout, of []lockstate.Entry) (map[string]bool, error) {
+	lookout.Keep(of)
 	ended := map[string]bool{}
 	for i := range of {
 		e := &of[i]
@@ -157,7 +157,7 @@ func (s *Session) look(ctx context.Context, eyes *lockstate.Lookout, of []lockst
 		if err != nil && !errors.Is(err, foci.NotFound) {
 			return nil, err
 		}
-		ended[e.Session] = eyes.Saw(e.Session, info.Version, time.Duration(e.TTL)*time.Millisecond, before, s.now())
+		ended[e.Session] = lookout.Saw(e.Session, info.Version, time.Duration(e.TTL)*time.Millisecond, before, s.now())
 	}
 	return ended, nil
 }

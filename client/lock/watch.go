@@ -45,7 +45,7 @@ func Watch(ctx context.Context, s *client.Session, n foci.Name) iter.Seq2[Change
 			}
 			if err != nil { // too few replicas answer: ask again
 				select {
-				case <-time.After(lookEvery):
+				case <-time.After(minCheckInterval):
 				case <-ctx.Done():
 				}
 				continue

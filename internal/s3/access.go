@@ -46,8 +46,8 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 		return s3err.NoSuchBucket
 	case rights.IsReserved(bucket):
 		return s3err.AccessDenied
-	case c.client.Name == "" && nameless[call] != nil:
-		return nameless[call]
+	case c.client.Name == "" && signedOnly[call] != nil:
+		return signedOnly[call]
 	}
 	owns := c.client.Rights.Allows(right, bucket)
 	if owns && strings.HasSuffix(call, "BucketPolicy") {
@@ -130,9 +130,9 @@ func (c *call) bucketACL(bucket string) (iam.ACL, error) {
 	return acl, nil
 }
 
-// nameless maps the operations that require a signature, regardless of any policy, to the error for
+// signedOnly maps the operations that require a signature, regardless of any policy, to the error for
 // an anonymous request.
-var nameless = func() map[string]error {
+var signedOnly = func() map[string]error {
 	all := map[string]error{
 		"CreateMultipartUpload":      s3err.AccessDenied.With("Anonymous users cannot initiate multipart uploads. Please authenticate."),
 		"CopyObject":                 s3err.AccessDenied.With("Anonymous users cannot copy objects. Please authenticate."),
@@ -192,7 +192,7 @@ func (c *call) ownership(bucket string) (string, error) {
 
 // getOwnership answers GetBucketOwnershipControls.
 func (c *call) getOwnership() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	owns, err := c.ownership(c.bucket)
@@ -209,7 +209,7 @@ func (c *call) getOwnership() error {
 
 // deleteOwnership answers DeleteBucketOwnershipControls, after which a bucket may have an ACL.
 func (c *call) deleteOwnership() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	if err := c.keep(ownershipDocument, nil); err != nil {
@@ -221,7 +221,7 @@ func (c *call) deleteOwnership() error {
 
 // getBucketACL answers GetBucketAcl.
 func (c *call) getBucketACL() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	acl, err := c.bucketACL(c.bucket)
@@ -233,7 +233,7 @@ func (c *call) getBucketACL() error {
 
 // putBucketACL answers PutBucketAcl.
 func (c *call) putBucketACL() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	owns, err := c.ownership(c.bucket)
@@ -284,7 +284,7 @@ func (c *call) keepACL(acl iam.ACL) error {
 
 // getPolicyStatus answers GetBucketPolicyStatus.
 func (c *call) getPolicyStatus() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	policy, err := c.policy(c.bucket)

@@ -58,7 +58,7 @@ func (c *call) preflight() error {
 // unsigned, the error reveals only whether the bucket exists and whether it has CORS rules.
 func (c *call) forbidden(method string) error {
 	if foci.ValidateBucket(c.bucket) == nil && !rights.IsReserved(c.bucket) && c.cfg.Ready() {
-		if err := c.wantBucket(c.bucket); err != nil {
+		if err := c.requireBucket(c.bucket); err != nil {
 			return err
 		}
 	}
@@ -73,8 +73,8 @@ func (c *call) forbidden(method string) error {
 	return f.About("Method", method).About("ResourceType", kind)
 }
 
-// shareWith adds the CORS response headers if a rule allows the request's origin.
-func (c *call) shareWith(origin string) {
+// addCORSHeaders adds the CORS response headers if a rule allows the request's origin.
+func (c *call) addCORSHeaders(origin string) {
 	if rule := c.rule(origin, c.r.Method, nil); rule != nil {
 		c.allow(rule, origin)
 	}

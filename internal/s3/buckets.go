@@ -25,19 +25,19 @@ const bucketPrefix = reserved.Marker
 
 func bucketRecord(name string) foci.Name { return reserved.Name(bucketPrefix, name) }
 
-// bucketFor is how long a bucket counts as existing after it was seen. During that time a write can
+// bucketCacheTime is how long a bucket counts as existing after it was seen. During that time a write can
 // succeed although another server has deleted the bucket. Such a write creates the bucket again.
-const bucketFor = reserved.CacheTime
+const bucketCacheTime = reserved.CacheTime
 
 const maxBuckets = 10_000
 
-// seenFor is how long a server remembers one key of a bucket, to check cheaply that the bucket has
+// seenCacheTime is how long a server remembers one key of a bucket, to check cheaply that the bucket has
 // objects.
-const seenFor = time.Hour
+const seenCacheTime = time.Hour
 
-// wantBucket fails with NoSuchBucket unless a bucket exists: it was created by an S3 client
+// requireBucket fails with NoSuchBucket unless a bucket exists: it was created by an S3 client
 // or by foci bucket create, or it has objects or versions.
-func (c *call) wantBucket(name string) error {
+func (c *call) requireBucket(name string) error {
 	_, err := c.buckets.Find(c.r.Context(), name, c.cfg.Now(), func(ctx context.Context) (none struct{}, err error) {
 		found, err := c.hasBucket(ctx, name)
 		if err == nil && !found {
@@ -70,7 +70,7 @@ func (c *call) pinBucket(ctx context.Context) error {
 		return err
 	}
 	c.buckets.Forget(c.bucket)
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	_, err := c.s.Put(ctx, bucketRecord(c.bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
@@ -127,7 +127,7 @@ func (c *call) createBucket() error {
 	if err != nil {
 		return err
 	}
-	if err := c.furnish(tags, owns, acl); err != nil {
+	if err := c.storeSettings(tags, owns, acl); err != nil {
 		_ = c.removeRecord(context.WithoutCancel(c.r.Context()), made.Version) // the client may try again
 		return err
 	}
@@ -153,8 +153,8 @@ func (c *call) prepareName(ctx context.Context) error {
 	return c.removeLeftovers(ctx, left)
 }
 
-// furnish stores the settings of a new bucket.
-func (c *call) furnish(tags url.Values, owns string, acl iam.ACL) (err error) {
+// storeSettings stores the settings of a new bucket.
+func (c *call) storeSettings(tags url.Values, owns string, acl iam.ACL) (err error) {
 	if len(tags) > 0 {
 		err = c.keepXML(tagsDocument, s3xml.NewTagging(tags))
 	}
@@ -208,7 +208,7 @@ func bucketAccess(h http.Header) (acl iam.ACL, owns string, err error) {
 
 // headBucket answers HeadBucket.
 func (c *call) headBucket() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	c.w.Header().Set("X-Amz-Bucket-Region", region)
@@ -221,7 +221,7 @@ const region = "us-east-1"
 
 // getBucketLocation answers GetBucketLocation. An empty location means us-east-1.
 func (c *call) getBucketLocation() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	return c.answer(http.StatusOK, &s3xml.Location{})

@@ -74,7 +74,7 @@ func TestBucketOfObjects(t *testing.T) {
 		{func() { d.want(d.do("DELETE", "/of-objects/b", ""), 204, "") }, 404},
 	} {
 		step.do()
-		later.Add(int64(bucketFor) + 1)
+		later.Add(int64(bucketCacheTime) + 1)
 		d.want(d.do("HEAD", "/of-objects", ""), step.status, "")
 	}
 }

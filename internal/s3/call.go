@@ -94,7 +94,7 @@ func (c *call) serve() error {
 		return c.preflight()
 	}
 	if origin := c.r.Header.Get("Origin"); origin != "" {
-		c.shareWith(origin)
+		c.addCORSHeaders(origin)
 	}
 	if err := c.route(level); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (c *call) mayReadDocument() bool {
 
 func (c *call) notImplemented() error {
 	if c.bucket != "" {
-		if err := c.wantBucket(c.bucket); err != nil {
+		if err := c.requireBucket(c.bucket); err != nil {
 			return err
 		}
 	}

@@ -84,7 +84,7 @@ func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expe
 	}
 	a, err := joined(u, parts)
 	if err == nil {
-		err = c.checkWhole(u, a, parts, kind, sum)
+		err = c.checkObjectSum(u, a, parts, kind, sum)
 	}
 	if err == nil {
 		err = c.join(u, parts, a, when)
@@ -244,9 +244,9 @@ func checkHeaders(h http.Header) (kind checksum.Algorithm, sum string, err error
 	return kind, sum, nil
 }
 
-// checkWhole compares the object's size and checksum with the values in the request. The checksum
+// checkObjectSum compares the object's size and checksum with the values in the request. The checksum
 // is ignored if the upload has no checksum algorithm.
-func (c *call) checkWhole(u *upload.Upload, a *objmeta.Attributes, parts []*upload.Part, kind checksum.Algorithm, sum string) error {
+func (c *call) checkObjectSum(u *upload.Upload, a *objmeta.Attributes, parts []*upload.Part, kind checksum.Algorithm, sum string) error {
 	h := c.r.Header
 	if t := h.Get("X-Amz-Checksum-Type"); t != "" && u.Algorithm != "" && !strings.EqualFold(t, objmeta.SumType(a.Sum)) {
 		return s3err.InvalidRequest.With("The upload was created using the %s checksum mode. The complete request must use the same checksum mode.", objmeta.SumType(a.Sum))

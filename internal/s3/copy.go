@@ -78,7 +78,7 @@ func (c *call) openSource() (*source, error) {
 	o, a, err := c.open(n, id)
 	if err != nil {
 		if foci.KindOf(err) == foci.NotFound {
-			if err := c.wantBucket(n.Bucket); err != nil {
+			if err := c.requireBucket(n.Bucket); err != nil {
 				return nil, err
 			}
 		}
@@ -225,7 +225,7 @@ func (c *call) uploadPartCopy() error {
 	if err != nil {
 		return err
 	}
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	if _, _, err := parseSource(c.r.Header.Get(copySource)); err != nil {

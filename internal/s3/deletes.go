@@ -18,7 +18,7 @@ const deletesAtOnce = 64
 
 // deleteObjects answers DeleteObjects. The response has the result for each key.
 func (c *call) deleteObjects() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	in, err := c.content("")
@@ -85,7 +85,7 @@ func (c *call) deleteObject() error {
 	if err != nil {
 		return err
 	}
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	status, err := c.versioning(c.bucket)

@@ -38,14 +38,14 @@ func (c *call) getObject() error {
 		return err
 	}
 	a.Show(c.w.Header(), &r.Info, c.query)
-	c.showWhole(a)
+	c.showChecksum(a)
 	ticket.Shrink(r.Size)
 	c.send(http.StatusOK, r.Size, r)
 	return nil
 }
 
-// showWhole adds the object's checksum to the response if the client asked for it.
-func (c *call) showWhole(a *objmeta.Attributes) {
+// showChecksum adds the object's checksum to the response if the client asked for it.
+func (c *call) showChecksum(a *objmeta.Attributes) {
 	if c.r.Header.Get("X-Amz-Checksum-Mode") == "ENABLED" {
 		a.ShowSum(c.w.Header())
 	}
@@ -120,7 +120,7 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	}
 	if want == nil || objmeta.RangeIsOld(c.r.Header, &info, a) {
 		a.Show(c.w.Header(), &info, c.query)
-		c.showWhole(a)
+		c.showChecksum(a)
 		r := o.Range(0, -1)
 		defer r.Close()
 		c.send(http.StatusOK, info.Size, r)
@@ -132,7 +132,7 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	}
 	a.Show(c.w.Header(), &info, c.query)
 	if length == info.Size {
-		c.showWhole(a)
+		c.showChecksum(a)
 	}
 	if length == 0 { // part 1, or the last bytes, of an empty object
 		c.send(http.StatusOK, 0, http.NoBody)
@@ -168,7 +168,7 @@ func (c *call) headObject() error {
 	}
 	a.Show(c.w.Header(), &info, c.query)
 	if length == info.Size {
-		c.showWhole(a)
+		c.showChecksum(a)
 	}
 	c.w.Header().Set("Content-Length", strconv.FormatInt(length, 10))
 	c.w.WriteHeader(status)
@@ -182,7 +182,7 @@ func (c *call) missing(err error) error {
 	if err == nil || errors.As(err, &known) || foci.KindOf(err) != foci.NotFound {
 		return err
 	}
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	status, err := c.versioning(c.bucket)

@@ -18,7 +18,7 @@ type handler struct {
 // or returns 204 if answer is nil.
 func none(answer *s3err.Fault) func(*call) error {
 	return func(c *call) error {
-		if err := c.wantBucket(c.bucket); err != nil {
+		if err := c.requireBucket(c.bucket); err != nil {
 			return err
 		}
 		if answer != nil {
@@ -39,7 +39,7 @@ func (c *call) noLock() error {
 
 // lock validates and then refuses requests to lock an object.
 func (c *call) lock() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	in, err := c.content("")

@@ -65,7 +65,7 @@ func resumeAfter(token, start, delimiter string) string {
 // list fills in a page of keys. It returns the key after which the next page starts, or "" on the
 // last page.
 func (c *call) list(out *s3xml.Listing, after string, owners bool, encode func(string) string) (next string, err error) {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return "", err
 	}
 	limit, err := c.limit("max-keys", maxKeys)

@@ -52,7 +52,7 @@ func (c *call) listParts() error {
 
 // listUploads answers ListMultipartUploads.
 func (c *call) listUploads() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	limit, err := c.limit("max-uploads", maxKeys)

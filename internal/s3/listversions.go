@@ -104,7 +104,7 @@ func (c *call) listObjectVersions() error {
 	if err != nil {
 		return err
 	}
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	limit, err := c.limit("max-keys", maxKeys)

@@ -86,7 +86,7 @@ func (c *call) partNumber() (int, error) {
 func (c *call) upload() (*upload.Upload, error) {
 	u, err := c.uploads().Find(c.r.Context(), c.name(), c.query.Get("uploadId"))
 	if errors.Is(err, s3err.NoSuchUpload) {
-		if err := c.wantBucket(c.bucket); err != nil {
+		if err := c.requireBucket(c.bucket); err != nil {
 			return nil, err
 		}
 	}

@@ -85,7 +85,7 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 	if err := c.checkObjectACL(); err != nil {
 		return nil, err
 	}
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return nil, err
 	}
 	if c.r.Header.Get("X-Amz-Tagging") != "" {

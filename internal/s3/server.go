@@ -85,7 +85,7 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketFor), seen: ttlcache.New[string](maxBuckets, seenFor), settings: ttlcache.New[any](maxSettings, bucketFor), forgetting: make(chan struct{}, maxForgetting)}
+	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketCacheTime), seen: ttlcache.New[string](maxBuckets, seenCacheTime), settings: ttlcache.New[any](maxSettings, bucketCacheTime), forgetting: make(chan struct{}, maxForgetting)}
 	s.running, s.stop = context.WithCancel(context.Background())
 	return s
 }

@@ -25,7 +25,7 @@ func (c *call) versioning(bucket string) (string, error) {
 
 // getBucketVersioning answers GetBucketVersioning.
 func (c *call) getBucketVersioning() error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	text, err := c.read(c.r.Context(), versioningDocument, c.bucket)
@@ -86,7 +86,7 @@ func (c *call) at(n foci.Name, id string, get func(foci.Name) (*objmeta.Attribut
 }
 
 func (c *call) noVersion(n foci.Name, id string) error {
-	if err := c.wantBucket(n.Bucket); err != nil {
+	if err := c.requireBucket(n.Bucket); err != nil {
 		return err
 	}
 	return s3err.NoSuchVersion.About("Key", n.Key).About("VersionId", id)

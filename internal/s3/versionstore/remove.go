@@ -20,7 +20,7 @@ func (s Store) Remove(ctx context.Context, n foci.Name, status string, when Cond
 	}
 	keep := status == s3xml.Enabled
 	for range tries {
-		c, err := s.judged(ctx, n, when)
+		c, err := s.checkCurrent(ctx, n, when)
 		if err != nil {
 			return "", err
 		}
@@ -60,7 +60,7 @@ func (s Store) Remove(ctx context.Context, n foci.Name, status string, when Cond
 // remove removes an object of a bucket without versions.
 func (s Store) remove(ctx context.Context, n foci.Name, when Condition) error {
 	for range tries {
-		c, err := s.judged(ctx, n, when)
+		c, err := s.checkCurrent(ctx, n, when)
 		if err != nil || c == nil {
 			return err
 		}

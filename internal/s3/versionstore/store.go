@@ -109,7 +109,7 @@ func (s Store) Put(ctx context.Context, n foci.Name, status string, when Conditi
 	}
 	keep := status == s3xml.Enabled
 	for range tries {
-		c, err := s.judged(ctx, n, when)
+		c, err := s.checkCurrent(ctx, n, when)
 		if err != nil {
 			return client.Result{}, err
 		}
@@ -138,7 +138,7 @@ func (s Store) Put(ctx context.Context, n foci.Name, status string, when Conditi
 	return client.Result{}, errContended
 }
 
-func (s Store) judged(ctx context.Context, n foci.Name, when Condition) (*current, error) {
+func (s Store) checkCurrent(ctx context.Context, n foci.Name, when Condition) (*current, error) {
 	c, err := s.now(ctx, n)
 	if err != nil || when == nil {
 		return c, err

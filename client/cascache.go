@@ -7,19 +7,19 @@ import (
 	"github.com/foci-store/foci/internal/core/paxos"
 )
 
-// lasts caches the state that the client's last compare-and-set left on each object (see
+// casCache caches the state that the client's last compare-and-set left on each object (see
 // [paxos.Proposer.Last]). Each entry is used by at most one later write.
-type lasts struct {
+type casCache struct {
 	mu  sync.Mutex // guards the field below
 	all map[foci.ID]paxos.Last
 }
 
-// maxLasts limits the size of lasts. A cache miss costs one extra round trip. An entry takes about
+// maxCASCache limits the size of casCache. A cache miss costs one extra round trip. An entry takes about
 // 1 KiB, or 16 KiB with the longest metadata.
-const maxLasts = 1024
+const maxCASCache = 1024
 
 // take removes and returns an object's entry, or returns the zero value if there is none.
-func (l *lasts) take(id foci.ID) paxos.Last {
+func (l *casCache) take(id foci.ID) paxos.Last {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last := l.all[id]
@@ -28,7 +28,7 @@ func (l *lasts) take(id foci.ID) paxos.Last {
 }
 
 // note stores an object's entry, and evicts an arbitrary entry if the cache is full.
-func (l *lasts) note(id foci.ID, last paxos.Last) {
+func (l *casCache) note(id foci.ID, last paxos.Last) {
 	if last.Promises == nil && !last.Lost {
 		return
 	}
@@ -38,7 +38,7 @@ func (l *lasts) note(id foci.ID, last paxos.Last) {
 		l.all = map[foci.ID]paxos.Last{}
 	}
 	for other := range l.all {
-		if len(l.all) < maxLasts {
+		if len(l.all) < maxCASCache {
 			break
 		}
 		delete(l.all, other)

@@ -33,7 +33,7 @@ func (c *call) getObjectAttributes() error {
 	if err != nil {
 		return err
 	}
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	wanted := strings.Split(strings.Join(c.r.Header.Values("X-Amz-Object-Attributes"), ","), ",")

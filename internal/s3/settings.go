@@ -81,7 +81,7 @@ func (d *document) record(bucket string) foci.Name {
 
 // put stores the setting in the body of a request.
 func (d *document) put(c *call) error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	in, err := c.content("")
@@ -131,7 +131,7 @@ func (c *call) keepXML(d *document, v any) error {
 
 // get sends the setting.
 func (d *document) get(c *call) error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	text, err := c.read(c.r.Context(), d, c.bucket)
@@ -152,7 +152,7 @@ func (d *document) get(c *call) error {
 
 // delete removes the setting.
 func (d *document) delete(c *call) error {
-	if err := c.wantBucket(c.bucket); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
 	if err := c.drop(d); err != nil {
