@@ -16,10 +16,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// openBackends opens the directories of the node's backends that are not open yet, each
-// under the identity that the layout has for it. One whose directory is empty, as if its
-// disk had failed, is not served, and neither is one of a later layout that cannot be opened, or
-// one whose disk gives errors, unless there is no other: the others are.
+// openBackends opens each backend that layout s gives this node and that is not open yet. A backend
+// whose directory was emptied or cannot be opened is recorded as refused, and the others are still
+// served. During startup, a failure to open is fatal if the disk did not cause it, or if no backend
+// could be opened.
 func (n *Node) openBackends(s *layout.Snapshot) error {
 	if n.cfg.Role != foci.RoleData || s == nil {
 		return nil
@@ -63,8 +63,8 @@ func (n *Node) openBackends(s *layout.Snapshot) error {
 	return nil
 }
 
-// ofDisk reports whether a backend could not be opened because of its disk. Else the node's
-// configuration contradicts what is there, or another process has it open.
+// ofDisk reports whether the disk caused a failure to open a backend. Any other failure means that
+// the configuration contradicts the directory's content, or that another process has it open.
 func ofDisk(err error) bool {
 	switch foci.KindOf(err) {
 	case foci.ReadOnly, foci.Internal, foci.Corrupt:
@@ -73,12 +73,12 @@ func ofDisk(err error) bool {
 	return false
 }
 
-// serveBackend serves a backend that was opened; lost says that it had another directory
-// before.
+// serveBackend starts serving an opened backend. lost reports whether the backend's directory
+// replaces a lost directory.
 func (n *Node) serveBackend(b opened, s *layout.Snapshot, lost bool) {
 	n.adoptLayout(b.Backend, s)
-	if n.lives != nil { // it is made with those that are open when the node starts
-		n.lives.Add(b.Backend, b.dir, lost) // first: who is not judged votes
+	if n.lives != nil { // nil during startup; start passes it the open backends
+		n.lives.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
 	}
 	st := b.Stats()
 	b.cache.latest.Store(&st)
@@ -89,8 +89,8 @@ func (n *Node) serveBackend(b opened, s *layout.Snapshot, lost bool) {
 	}
 }
 
-// openNew opens the backends that a newer layout adds to the node. If that fails, the node
-// works by the layout all the same, and tries again at its next start.
+// openNew opens the backends that a newer layout adds to the node. If that fails, the node still
+// uses the layout, and tries again at its next start.
 func (n *Node) openNew(s *layout.Snapshot) {
 	n.served.mu.Lock()
 	defer n.served.mu.Unlock()
@@ -104,10 +104,10 @@ func (n *Node) openNew(s *layout.Snapshot) {
 	}
 }
 
-// assign finds a directory for each of the node's backends: the one that has its
-// identity already, else a free configured one of its group, else, when none is
-// configured, one in the node's own directory. A backend that was added later, and has none,
-// gets "": the others are served all the same.
+// assign returns a directory for each backend in mine. It prefers the directory that already holds
+// the backend, then a free configured directory of the backend's group, and, if no directories are
+// configured, a subdirectory of the node's directory. A backend without a directory is an error in
+// the first layout. In later layouts it gets "" and is recorded in without.
 func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[foci.BackendID]refused) ([]string, error) {
 	taken := map[string]bool{}
 	dirs := make([]string, len(mine))
@@ -119,7 +119,7 @@ func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[fo
 			}
 		}
 	}
-	for i, lb := range mine { // the node's identity may be lost, and its disks not
+	for i, lb := range mine { // the identity file may be lost while the disks survive
 		if dirs[i] != "" {
 			continue
 		}
@@ -147,9 +147,9 @@ func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[fo
 	return dirs, nil
 }
 
-// checkGroups refuses a configured group that is not the one the layout has for
-// the backend of that directory. A configured directory that no backend of the
-// layout uses is logged: it may be meant for a later layout.
+// checkGroups returns an error if a directory's configured group differs from its backend's group
+// in the layout. An unused configured directory is only logged, because it may be meant for a later
+// layout.
 func (n *Node) checkGroups(mine []*layout.Backend, dirs []string) error {
 	for _, b := range n.cfg.Backends {
 		i := slices.IndexFunc(dirs, func(d string) bool { return filepath.Clean(d) == filepath.Clean(b.Dir) })
@@ -167,8 +167,9 @@ func (n *Node) checkGroups(mine []*layout.Backend, dirs []string) error {
 	return nil
 }
 
-// heldDir is the directory, configured or named by the layout, that holds a backend already;
-// "" if none does. It does not read the directories of served backends, whose disks may be hung.
+// heldDir returns the directory, from the configuration or the layout, that already holds backend
+// lb, or "". It does not read the configured directories of served backends, whose disks may be
+// hung.
 func (n *Node) heldDir(lb *layout.Backend) string {
 	served := slices.Collect(maps.Values(n.served.dirs()))
 	for _, b := range n.cfg.Backends {
@@ -182,7 +183,7 @@ func (n *Node) heldDir(lb *layout.Backend) string {
 	return ""
 }
 
-// inside is a directory that may be given relative to the node's own.
+// inside resolves a relative path against the node's directory.
 func (n *Node) inside(dir string) string {
 	if filepath.IsAbs(dir) {
 		return dir
@@ -190,9 +191,8 @@ func (n *Node) inside(dir string) string {
 	return filepath.Join(n.cfg.Dir, dir)
 }
 
-// freeDir is the directory of a backend at its first start; "" if there is none. One that
-// was added to the first layout may have another directory than the configured ones: an
-// administrator has named it.
+// freeDir picks the directory for a backend's first start, or returns "". For a backend added after
+// the first layout, the administrator may have named a directory that is not in the configuration.
 func (n *Node) freeDir(l *layout.Layout, lb *layout.Backend, taken map[string]bool) string {
 	for _, b := range n.cfg.Backends {
 		if !taken[b.Dir] && (b.Group == 0 || b.Group == lb.Group) && (lb.Dir == "" || lb.Dir == b.Dir) {
@@ -209,8 +209,8 @@ func (n *Node) freeDir(l *layout.Layout, lb *layout.Backend, taken map[string]bo
 	return n.inside(dir)
 }
 
-// checkPlaces refuses a layout that adds a backend to this node for which there is no
-// directory. What another node has only that node knows: it says it in its moves.
+// checkPlaces rejects a layout that adds a backend to this node without a usable directory. It
+// cannot check other nodes; they report a missing directory in the status of their moves.
 func (n *Node) checkPlaces(next *layout.Layout) error {
 	taken, known, now := map[string]bool{}, n.served.dirs(), n.layout.Load()
 	for _, dir := range known {
@@ -236,15 +236,15 @@ func (n *Node) checkPlaces(next *layout.Layout) error {
 	return nil
 }
 
-// emptied returns an error if a directory has held a backend and does not hold anything now:
-// its disk is not mounted, has failed, or is a new one.
+// emptied returns an error if dir once held backend id and is empty, missing or unreadable. That
+// happens when its disk is not mounted, has failed or was replaced.
 func (n *Node) emptied(dir string, id foci.BackendID) error {
 	if n.id.Backends[n.keptAs(dir)] != id || store.Exists(n.cfg.FS, dir) {
 		return nil
 	}
 	what, others := n.whatIsIn(dir)
 	if others {
-		return nil // which open refuses
+		return nil // open rejects such a directory
 	}
 	return &foci.Error{
 		Kind: foci.NotReady, Where: dir, Msg: "held backend " + id.String() + " and " + what,
@@ -252,8 +252,9 @@ func (n *Node) emptied(dir string, id foci.BackendID) error {
 	}
 }
 
-// open opens a backend of a layout, which is perhaps not adopted yet. It refuses a directory that has lost the backend's
-// identity: the backend would vote that its objects never existed.
+// open opens a backend of layout s, which the node may not have adopted yet. It rejects a directory
+// that has lost the backend's identity file, because the backend would report that its objects
+// never existed.
 func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened, error) {
 	kept := n.keptAs(dir)
 	if n.id.Backends[kept] == lb.ID && !store.Exists(n.cfg.FS, dir) {
@@ -290,8 +291,8 @@ func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened,
 	return opened{Backend: b, dir: dir, disk: disk, cache: new(statsCache)}, nil
 }
 
-// bucketsOf is what a backend must know of buckets: by a layout, or the newer one that the node
-// works by.
+// bucketsOf returns a backend's source of bucket settings: layout s, or the node's current layout
+// once that is at least as new.
 func (n *Node) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 	return func() store.Buckets {
 		if now := n.layout.Load(); now != nil && now.Epoch >= s.Epoch {
@@ -318,10 +319,11 @@ func (n *Node) whatIsIn(dir string) (what string, others bool) {
 	return fmt.Sprintf("has no backend's identity (the file %s) now, though it holds %d other files or directories", store.IdentityFile, len(names)), true
 }
 
-// adoptLayout has a backend refuse stores that are stale by a layout. When the backend is
-// read-only the layout in the node's own directory serves instead.
+// adoptLayout makes a backend reject writes that layout s makes stale. If the backend is read-only
+// and cannot persist the epoch, the layout in the node's directory provides that protection.
 //
-// A backend that knows more than the layout does not adopt it, and the node does not vote.
+// If the backend has used an epoch that s has forgotten, the backend does not adopt s and the node
+// goes out of quorum.
 func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 	if err := s.Forgets(b.Epoch()); err != nil {
 		n.part(err, s.Epoch)
@@ -332,10 +334,10 @@ func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 	}
 }
 
-// inside is the prefix of directories within the node's own.
+// inside is the prefix that marks a path as relative to the node's directory.
 const inside = "./"
 
-// keptAs is the form of a directory in the node's identity.
+// keptAs returns the form in which the identity file stores dir.
 func (n *Node) keptAs(dir string) string {
 	if rel, err := filepath.Rel(n.cfg.Dir, dir); err == nil && filepath.IsLocal(rel) {
 		return inside + rel
@@ -343,7 +345,7 @@ func (n *Node) keptAs(dir string) string {
 	return dir
 }
 
-// dirOf is the directory of such a form.
+// dirOf is the inverse of keptAs.
 func (n *Node) dirOf(kept string) string {
 	if rel, ok := strings.CutPrefix(kept, inside); ok {
 		return filepath.Join(n.cfg.Dir, rel)

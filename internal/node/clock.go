@@ -9,12 +9,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/version"
 )
 
-// watchEvery is the interval between comparisons of the node's clock with those of
-// the others. Pings refresh these about every second.
+// watchEvery is the interval between clock checks. Pings refresh the offsets of the other nodes'
+// clocks about once a second.
 const watchEvery = 500 * time.Millisecond
 
-// watchClock compares this node's clock with those of the other storing nodes
-// until ctx ends. While the clock is wrong (astray) the node does not vote.
+// watchClock compares this node's clock with those of the other storage nodes until ctx ends. While
+// its clock is skewed, the node is out of quorum.
 func (n *Node) watchClock(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
@@ -41,8 +41,8 @@ func (n *Node) judgeClock() {
 	}
 }
 
-// clockOffsets returns the known clocks of the other storing nodes of the layout,
-// and the number of storing nodes, this one included.
+// clockOffsets returns the known clock offsets of the layout's other storage nodes, and the number
+// of storage nodes including this node.
 func (n *Node) clockOffsets() (others []version.Offset, of int) {
 	s := n.layout.Load()
 	if s == nil {
@@ -60,7 +60,7 @@ func (n *Node) clockOffsets() (others []version.Offset, of int) {
 		}
 	}
 	if !seen[n.id.Node] {
-		return nil, 0 // it stores nothing, so it has no votes
+		return nil, 0 // a node without backends takes no part in quorums
 	}
 	return others, len(seen)
 }

@@ -14,71 +14,114 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Config is one node. The zero values are noted; New validates the rest.
+// Config configures a node. Each field's comment gives the meaning of its zero value. New validates
+// the configuration.
 type Config struct {
-	Cluster   string         // name of the cluster; required
-	Dir       string         // identity, layout, and backends that have no directory of their own; required
-	Name      string         // which node of the layout this is; needed at the first start only
-	Layout    *layout.Layout // given at the first start, or to replace the kept one by a newer; nil = the kept one
-	Role      foci.Role      // RoleData or RoleClient
-	Addresses []route.Bind   // at least one; none = those that the layout gives the node
-	Seeds     []route.Remote // besides the nodes of the layout
-	Backends  []Backend      // none = those that the layout gives the node, in Dir
+	// Cluster is the name of the cluster. It is required.
+	Cluster string
+	// Dir holds the node's identity, its layout, and any backends that have no directory of their own.
+	// It is required.
+	Dir string
+	// Name is the node's name in the layout. It is needed only at the first start.
+	Name string
+	// Layout is the initial layout, or a newer replacement for the stored layout. Nil means the stored
+	// layout.
+	Layout *layout.Layout
+	// Role is RoleData or RoleClient.
+	Role foci.Role
+	// Addresses are the addresses to listen on. Empty means the node's addresses in the layout.
+	Addresses []route.Bind
+	// Seeds are peers to contact in addition to the nodes of the layout.
+	Seeds []route.Remote
+	// Backends are the backend directories. Empty means that the layout's backends for this node are
+	// placed in Dir.
+	Backends []Backend
 
-	// Auth is the credential of this node, and what it demands of peers; nil: none,
-	// which New refuses for addresses that are not loopback, unless Insecure.
+	// Auth holds this node's credential and its requirements for peers. Nil disables authentication,
+	// which New allows only on loopback addresses unless Insecure is set.
 	Auth     *auth.Credentials
 	Insecure bool
 
-	// Multicast is the group and port by which nodes find each other; it needs a
-	// cluster key in Auth. Zero: none.
+	// Multicast is the multicast group and port for node discovery, which needs a cluster key in Auth.
+	// Zero disables multicast.
 	Multicast netip.AddrPort
 
-	Stall    time.Duration // a request of this node without an answer for this long is resent; 0 = 2 s
-	Resends  int           // maximum of resends; 0 = 5, < 0 = none
-	Deadline time.Duration // of one repair; 0 = 30 s
+	// Stall is how long the node waits for a response before it resends a request. Zero means 2 s.
+	Stall time.Duration
+	// Resends is the maximum number of resends. Zero means 5; negative means none.
+	Resends int
+	// Deadline is the timeout of one repair. Zero means 30 s.
+	Deadline time.Duration
 
 	// HungAfter is how long an I/O call may be in flight on a disk that shows no progress, before
 	// the disk is taken out of service. Zero means 10 s.
 	HungAfter time.Duration
 
-	ScrubEvery time.Duration // between the beginnings of two scrubs of all that is stored; 0 = 14 days, < 0 = only when asked for
-	ScrubRate  int64         // bytes a second that the scrub of a backend reads, at most; 0 = 5 % of the rate measured at its start
+	// ScrubEvery is the interval between the starts of two full scrubs. Zero means 14 days; negative
+	// means only on request.
+	ScrubEvery time.Duration
+	// ScrubRate limits the bytes per second that a backend's scrub reads. Zero means 5% of the rate
+	// measured when the scrub starts.
+	ScrubRate int64
 
-	CompareEvery time.Duration // between two comparisons with the replicas of other groups; 0 = 1 min, < 0 = only when asked for
-	FillRate     int64         // bytes a second that a backend brings from others while it takes over a range, at most; 0 = it works for an eighth of the time
+	// CompareEvery is the interval between anti-entropy rounds. Zero means 1 min; negative means only
+	// on request.
+	CompareEvery time.Duration
+	// FillRate limits the bytes per second that a backend copies while it takes over a token range.
+	// Zero means that the backend works for an eighth of the time.
+	FillRate int64
 
-	UploadAge time.Duration // an object may name an upload until then, and later its chunks are freed if none does; 0 = 7 days, < 0 = never
+	// UploadAge is the time within which an upload must be completed. After that, its chunks are freed
+	// unless an object references them. Zero means 7 days; negative means never.
+	UploadAge time.Duration
 
-	HistoryVersions int           // earlier versions of each object that are kept
-	HistoryAge      time.Duration // what was replaced is kept for so long; 0 = 1 min, < 0 = not at all
-	NoCompaction    bool          // segments are compacted only when that is asked for
-	CompactGarbage  int           // percent of a segment that must be garbage; 0 = 40
-	SegmentBytes    int64         // a file of the log is closed beyond this size; 0 = 256 MiB
-	CompactRate     int64         // bytes a second that the compaction of a backend copies, at most; 0 = 32 MiB
+	// HistoryVersions is the number of earlier versions to keep for each object.
+	HistoryVersions int
+	// HistoryAge is how long replaced content is kept. Zero means 1 min; negative means not at all.
+	HistoryAge time.Duration
+	// NoCompaction restricts compaction to explicit requests.
+	NoCompaction bool
+	// CompactGarbage is the percentage of garbage at which a segment is compacted. Zero means 40.
+	CompactGarbage int
+	// SegmentBytes is the size beyond which a log segment is closed. Zero means 256 MiB.
+	SegmentBytes int64
+	// CompactRate limits the bytes per second that a backend's compaction copies. Zero means 32 MiB.
+	CompactRate int64
 
-	Links   mesh.LinkMode                     // what the loss of one channel means for its siblings
-	Eager   bool                              // keep all channels of a link open, instead of opening them on first use
-	Return  time.Duration                     // a route table that failed must be healthy for so long before classes return to it; 0 = 10 s
-	Classes [foci.NumClasses]mesh.ClassConfig // settings of each class
+	// Links sets how the loss of one channel affects the other channels of its link.
+	Links mesh.LinkMode
+	// Eager keeps all channels of a link open, instead of opening them on first use.
+	Eager bool
+	// Return is how long a failed route table must be healthy before classes use it again. Zero means
+	// 10 s.
+	Return time.Duration
+	// Classes holds the settings of each class.
+	Classes [foci.NumClasses]mesh.ClassConfig
 
-	Channels [foci.NumClasses]int // per link and class; 0 = 1, 1, 6, 3, 2
-	FS       vfs.FS               // nil = the system's
-	Now      func() int64         // wall clock, nanoseconds since 1970; nil = the system's
-	Grace    time.Duration        // that Close waits for requests being served; 0 = 1 s
-	// KeepersNow has the keepers of a new cluster begin at once, for they can do so only while all
-	// of them are up. Else they wait ten seconds, or for the first change of the layout: most
-	// clusters of tests need none.
+	// Channels is the number of channels per link for each class. Zero means the class's default: 1, 1,
+	// 6, 3 and 2, in class order.
+	Channels [foci.NumClasses]int
+	// FS is the file system. Nil means the operating system's.
+	FS vfs.FS
+	// Now returns the wall clock in Unix nanoseconds. Nil means the system clock.
+	Now func() int64
+	// Grace is how long Close waits for requests in progress. Zero means 1 s.
+	Grace time.Duration
+	// KeepersNow starts the keepers of a new cluster immediately, because they can start only while all
+	// of them are up. Otherwise they wait ten seconds, or until the first layout change, because most
+	// test clusters never need them.
 	KeepersNow bool
 
-	Logger *slog.Logger // nil = silent
-	Events *event.Ring  // those of Logger; nil = New keeps them
+	// Logger receives the node's log. Nil discards it.
+	Logger *slog.Logger
+	// Events holds the recent events of Logger. If it is nil, New creates a ring and attaches it.
+	Events *event.Ring
 }
 
 // Backend is one directory of a node.
 type Backend struct {
 	Dir   string
-	Group foci.Group // 0 = that of the first backend of this node in the layout that has no directory yet
+	Group foci.Group // 0 = the group of this node's first backend in the layout that has no directory yet
 }
 
 func (c *Config) validate() error {

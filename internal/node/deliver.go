@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	maxDeliveries = 64 // hints delivered at a time, by one node
-	maxRepairs    = 16 // of them by comparing replicas, which may copy long records
+	maxDeliveries = 64 // concurrent hint deliveries per node
+	maxRepairs    = 16 // concurrent deliveries that compare replicas and may copy large records
 	deliverPause  = 50 * time.Millisecond
-	deliverRest   = time.Second      // after a round in which some could not be delivered, or had to wait
-	maxFailures   = 8                // hints for one backend that fail in a round; the rest waits for the next
-	deliverAgain  = 10 * time.Second // between rounds for hints that could not be delivered
+	deliverRest   = time.Second      // pause after a round with failed or postponed deliveries
+	maxFailures   = 8                // failures per target backend after which its hints wait for the next round
+	deliverAgain  = 10 * time.Second // interval between retries of undelivered hints
 	hintPage      = 256              // hints read from a backend at a time
 
-	// A hint costs its giver one short message, and two replicas the comparison of a history that
-	// may be long. So the long comparisons of one principal wait while they exceed this rate.
-	comparedRate = 2000 // transactions a second, at one node
-	comparedFree = 16   // for each hint, and for each record that was missed: they cost about as much
+	// A hint costs its sender one short message, but can make two replicas compare a long history. A
+	// principal's long comparisons are therefore postponed while they exceed comparedRate.
+	comparedRate = 2000 // transactions per second, per node
+	comparedFree = 16   // free transactions per hint and per missed record, which cost about as much
 
-	maxSentAgain      = 64 << 10 // content that is sent without asking whether the group has it
+	maxSentAgain      = 64 << 10 // largest content sent without first checking whether the group has it
 	sendAgainPatience = 5 * time.Second
 )
 
@@ -61,16 +61,16 @@ func (n *Node) deliverHints(ctx context.Context) {
 				pause = deliverRest
 			}
 		}
-		select { // hints come in thousands, each with a signal
+		select { // batch the signals: hints arrive in thousands
 		case <-ctx.Done():
 		case <-time.After(pause):
 		}
 	}
 }
 
-// deliverAll delivers the hints of one backend whose owner is reachable, up to
-// maxDeliveries at a time; those of a lost backend wait, and long ones of a principal over its budget.
-// It reports whether all deliveries succeeded and none was postponed for the budget.
+// deliverAll delivers one backend's hints to reachable targets, up to maxDeliveries at a time. It
+// skips a backend whose directory was lost, and postpones long comparisons for principals that are
+// over budget. It returns true if no delivery failed or was postponed.
 func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) bool {
 	b := o.Backend
 	if o.stats().Hints == 0 || n.lost(b.ID()) != nil {
@@ -91,7 +91,7 @@ func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) boo
 		for _, k := range page {
 			l := n.layout.Load()
 			if lb := l.Backend(b.ID()); lb != nil && b.Epoch() <= l.Epoch && !l.Needs(lb, k.ID.Prefix()) {
-				// The present owner compares itself with the group that lacks the object.
+				// Drop the hint: anti-entropy on the object's current owner repairs the other group.
 				if _, end := b.Follow(k.Hint); end != nil {
 					end(true)
 				}
@@ -126,8 +126,8 @@ func newHintBudget() *hintBudget {
 	return &hintBudget{budget: share.Budget{Rate: comparedRate, Burst: comparedRate}}
 }
 
-// postpones reports whether a hint for what was missed from a version on must wait. One whose
-// comparison is free never does.
+// postpones reports whether hint k, which covers the versions since from, must wait for the budget.
+// A hint with at most comparedFree transactions to compare never waits.
 func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Version, now time.Duration) bool {
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)
@@ -135,11 +135,11 @@ func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Ve
 	if !overdrawn {
 		return false
 	}
-	long, _ := b.Exceeds(k.ID, from, comparedFree) // the delivery meets the same error
+	long, _ := b.Exceeds(k.ID, from, comparedFree) // the delivery will hit the same error
 	return long
 }
 
-// charge charges a delivery when it has ended: only then is it known how much of it was needed.
+// charge bills a finished delivery to a principal. The cost is not known any earlier.
 func (h *hintBudget) charge(by share.Who, e quorum.Effort, now time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -149,14 +149,15 @@ func (h *hintBudget) charge(by share.Who, e quorum.Effort, now time.Duration) {
 // round is one pass through a backend's hints.
 type round struct {
 	open    sync.WaitGroup
-	tokens  chan struct{} // one for each that is being delivered
-	repairs chan struct{} // one for each repair
+	tokens  chan struct{} // semaphore for deliveries
+	repairs chan struct{} // semaphore for repairs
 
-	budget    *hintBudget
-	postponed bool // a hint waits for the budget; used by the goroutine of the round alone
+	budget *hintBudget
+	// postponed reports whether a hint is waiting for the budget. Only the round's goroutine uses it.
+	postponed bool
 
 	mu     sync.Mutex
-	failed map[foci.BackendID]int // guarded by mu; deliveries to a backend that failed, as to one that is full
+	failed map[foci.BackendID]int // guarded by mu; failed deliveries per target backend
 }
 
 func (r *round) failedOften(b foci.BackendID) bool {
@@ -171,14 +172,14 @@ func (r *round) fail(b foci.BackendID) {
 	r.failed[b]++
 }
 
-// target is the backend that a hint is for.
+// target returns the backend that must receive a hint.
 func (n *Node) target(k store.Hint) foci.BackendID {
 	b, _, _ := n.layout.Load().Owner(k.Group, k.ID)
 	return b
 }
 
-// nextHints returns the next hints of a group with a reachable node. It skips other
-// groups whole: they may have very many hints, for a long time.
+// nextHints returns the next page of hints for a group that has a reachable node. It seeks past
+// unreachable groups, which can accumulate very many hints over a long time.
 func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint, error) {
 	for {
 		page, err := b.Hints(after, hintPage)
@@ -197,8 +198,8 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 		<-r.tokens
 		return
 	}
-	// By a newer layout the bucket may be in other groups: this one would refuse the
-	// object at every delivery.
+	// A newer layout may have put the bucket in other groups. Drop such a hint, because its group would
+	// reject every delivery.
 	if _, is := n.isStray(b, &wire.Scope{}, k.ID, k.Group); is {
 		end(true)
 		<-r.tokens
@@ -226,7 +227,7 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 			ended(nil)
 			return
 		}
-		r.repairs <- struct{}{} // repairs end by their deadline
+		r.repairs <- struct{}{} // cannot block forever: repairs have a deadline
 		n.peer.Load().Repair(k.ID, from, own, k.Group, n.cfg.Deadline, func(e quorum.Effort, err error) {
 			r.budget.charge(given.By, e, n.peer.Load().Now())
 			<-r.repairs
@@ -235,12 +236,13 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 	})
 }
 
-// sendAgain sends a group the one record that this backend has of an object from a version on, as its
-// writer would have: most hints are for a put that the group has missed, and to compare the two
-// replicas first takes three more requests. An error says that they must be compared.
+// sendAgain is the fast path of hint delivery. If this backend has exactly one small record of the
+// object since version from, sendAgain sends it as the original writer would have. Most hints are
+// for one missed put, and comparing the replicas first would take three more requests. After an
+// error, the caller must compare the replicas.
 //
-// It names no watermark. So a group that has destroyed removed objects up to a newer version
-// refuses the record, which may be one of them.
+// The request carries no watermark. A group that has destroyed tombstones up to a newer version
+// therefore rejects the record, which may belong to a deleted object.
 func (n *Node) sendAgain(b *store.Backend, k store.Hint, from foci.Version) error {
 	log, body, err := b.Fetch(&wire.Fetch{ID: k.ID, From: from, Limit: 1, MaxBytes: maxSentAgain}, nil)
 	if err != nil {
@@ -262,8 +264,8 @@ func (n *Node) sendAgain(b *store.Backend, k store.Hint, from foci.Version) erro
 
 var errCompare = errors.New("the replicas must be compared")
 
-// owns reports whether a backend owns an id in its group. If another backend owns it by
-// a newer layout, a repair does not read this one, so its hint must not be dropped.
+// owns reports whether backend b owns id in group g. If a newer layout gives id to another backend,
+// a repair would not read from b, so b must keep its hint.
 func owns(l *layout.Snapshot, g foci.Group, id foci.ID, b foci.BackendID) bool {
 	if l == nil {
 		return false
@@ -272,7 +274,7 @@ func owns(l *layout.Snapshot, g foci.Group, id foci.ID, b foci.BackendID) bool {
 	return ok && owner == b
 }
 
-// groupOf is the group of one of this node's backends in the present layout.
+// groupOf returns a backend's group in the current layout.
 func (n *Node) groupOf(id foci.BackendID) (foci.Group, bool) {
 	if l := n.layout.Load(); l != nil {
 		if b := l.Backend(id); b != nil {

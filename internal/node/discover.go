@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/beacon"
 )
 
-// peersFile holds addresses of members that the node knew last, one per line, as
-// seeds for the next start. Without it the start only takes longer.
+// peersFile holds the last known addresses of members, one per line, as seeds for the next start.
+// Losing the file only slows that start.
 const (
 	peersFile = "peers"
 	maxPeers  = 64 << 10 // bytes
@@ -78,8 +78,8 @@ func (n *Node) announce(p *peer.Peer) error {
 	return err
 }
 
-// Beacons counts the multicast packets received by outcome; false without
-// multicast.
+// Beacons returns the counts of received multicast packets by outcome, or false if multicast is
+// off.
 func (n *Node) Beacons() (beacon.Counters, bool) {
 	if n.beacon == nil {
 		return beacon.Counters{}, false
@@ -87,11 +87,11 @@ func (n *Node) Beacons() (beacon.Counters, bool) {
 	return n.beacon.Counters(), true
 }
 
-// Members are the members of the mesh that this node knows, itself included, each
-// with the node that told of it.
+// Members returns the known members of the mesh, including this node, each with the node that
+// reported it.
 func (n *Node) Members() []peer.KnownRoute { return n.peer.Load().Known() }
 
-// RouteCounters count this node's messages about routes.
+// RouteCounters returns the counts of this node's routing messages.
 func (n *Node) RouteCounters() peer.RouteCounters { return n.peer.Load().RouteCounters() }
 
 // Watchers is the number of transport clients that watch this node.

@@ -1,18 +1,31 @@
-// Package node is the server: it opens the backends of one process and serves the
-// requests to a replica. It counts no quorums; the process of the caller does.
+// Package node is the Foci server. A [Node] opens the backends of one process and serves replica
+// requests. It does not count quorums; the requesting process does. Call [New] to start a node and
+// [Node.Close] to stop it.
 //
-// serve.go lists the handlers, by file: put.go, get.go, repair.go. start.go determines
-// the identity of the node, backends.go opens its directories, deliver.go delivers
-// hints to other groups (hinted handoff), evidence.go validates times ahead of the
-// clock, disks.go isolates hung disks. What goes on beside requests is in packages of its own: lives decides which
-// backends vote, handover fills those that take something over, repair compares with other
-// groups, collect frees what no object needs.
+// A node or backend is "out of quorum" when it rejects the requests whose responses count towards a
+// quorum. The causes are a skewed clock, a layout that may have diverged from the cluster's, a hung
+// disk, and a directory that may have been lost or rolled back.
 //
-// Goroutines: one each for hint delivery, for searches of evidence and for the check of
-// the clock, and one for each slow request. put, have and query run on the goroutine
-// that reads the channel, and block only on a disk; the channel is closed if that disk hangs.
+// The main files are:
 //
-// Locks: inquiries.mu, then slots.mu; apartRequests.mu, then the lock of a diskwatch.Disk;
-// asking.mu, hintBudget.mu and round.mu are held alone.
-// No lock is held while a request is answered.
+//   - serve.go lists the handlers and finds the backend for a request.
+//   - put.go, get.go and repair.go contain the handlers.
+//   - start.go determines the node's identity, and backends.go opens its directories.
+//   - layouts.go changes the layout.
+//   - deliver.go delivers hints to other groups (hinted handoff).
+//   - evidence.go validates timestamps that are ahead of the clock.
+//   - disks.go isolates hung disks.
+//
+// Background work lives in subpackages. Package rollback detects lost or rolled-back directories,
+// rebalance fills backends that take over token ranges, antientropy compares replicas across
+// groups, chunkgc frees unreferenced chunks, and bucketsetup finishes bucket creation.
+//
+// Goroutines: [Node.serve] starts one for each of those subpackages, and one each for hint
+// delivery, evidence searches, the clock check and the removal of departed nodes. Each slow request
+// gets its own goroutine. Remote put, have and query requests run on the goroutine that reads the
+// channel and block only on disk I/O; the channel is closed if that disk hangs.
+//
+// Lock order: inquiries.mu before slots.mu, and apartRequests.mu before the lock of a
+// diskwatch.Disk. asking.mu, hintBudget.mu and round.mu are never held with another lock. No lock
+// is held while a response is sent.
 package node

@@ -15,23 +15,24 @@ import (
 )
 
 const (
-	maxInquiries    = 64                    // searches for evidence at a time, on one node
-	inquiryPatience = time.Second           // of one; less than the time after which a sender sends again
-	inquiryRest     = 50 * time.Millisecond // before a sender tries again when too many run
+	maxInquiries    = 64                    // concurrent evidence searches per node
+	inquiryPatience = time.Second           // timeout of one search; shorter than a sender's stall time
+	inquiryRest     = 50 * time.Millisecond // retry delay suggested when all slots are taken
 )
 
-// inquiries are a node's searches for evidence: it asks the other owners of an
-// object when the time of a record is ahead of its clock. Each search holds a
-// slot from the store's refusal to its end; slots are divided among principals.
+// inquiries tracks a node's evidence searches. When a record's timestamp is ahead of the node's
+// clock, the node asks the object's other owners for evidence that the timestamp is legitimate. A
+// search holds a slot from the store's rejection until the search ends. The slots are divided among
+// principals.
 type inquiries struct {
-	begin chan doubt // never full: there are as many places as slots
+	begin chan doubt // never blocks: its capacity equals the number of slots
 	slots *slots
 
-	mu     sync.Mutex // also held while sending to begin; taken before that of slots
+	mu     sync.Mutex // also held while sending to begin; acquired before slots.mu
 	closed bool       // guarded by mu
 }
 
-// doubt is a record that needs evidence.
+// doubt is a record whose timestamp needs evidence.
 type doubt struct {
 	store *wire.Store
 	slot  *share.Part
@@ -60,8 +61,7 @@ func (q *inquiries) add(who share.Who, d doubt) (err error) {
 
 var errShutDown = foci.Errorf(foci.Closed, "the node is shutting down")
 
-// close ends the searches that have not begun, and refuses new ones. It may be
-// called again.
+// close fails the queued searches and rejects new searches. It is idempotent.
 func (q *inquiries) close() {
 	q.mu.Lock()
 	q.closed = true
@@ -82,28 +82,28 @@ func (q *inquiries) end(d doubt, held int64, err error) {
 	d.done(held, err)
 }
 
-// proof tells whether the sender of a record proved an identity.
+// proof returns a record's initial evidence, which notes whether the sender is unauthenticated.
 func proof(who *mesh.Identity) version.Evidence {
 	return version.Evidence{Unproved: who.Principal == "" && who.Role == foci.RoleTransport}
 }
 
-// needsEvidence reports whether a record that the store refused may be accepted
-// once another owner was asked.
+// needsEvidence reports whether the store rejected a record for a timestamp that evidence from
+// another owner could justify.
 func (n *Node) needsEvidence(m *wire.Store, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && m.Evidence.Held == 0 &&
 		!version.Unprovable(m.Record.Version.Time, m.Evidence, n.cfg.Now())
 }
 
-// inquire looks for evidence for a record's time. It does not block: the store
-// calls it from the goroutine that writes the log.
+// inquire queues an evidence search for a record's timestamp. It must not block, because it is
+// called on the goroutine that writes the store's log.
 func (n *Node) inquire(who share.Who, m *wire.Store, done func(held int64, err error)) {
 	if err := n.inquiries.add(who, doubt{store: m, done: done}); err != nil {
 		done(0, err)
 	}
 }
 
-// investigate runs the inquiries until ctx ends. It is a goroutine of its own
-// because an owner may be a backend of this node, whose index is then read here.
+// investigate starts the queued searches until ctx ends. It needs its own goroutine because an
+// owner may be a local backend, whose index is then read on this goroutine.
 func (n *Node) investigate(ctx context.Context) {
 	defer n.inquiries.close()
 	for {
@@ -120,9 +120,9 @@ func (n *Node) investigate(ctx context.Context) {
 	}
 }
 
-// askOwners queries the owners of an object in the other groups of its bucket, by this
-// node's own layout, for their votes on fsynced records. The query goes to the node of
-// the owner, so no other node can answer it.
+// askOwners asks the object's owners in the bucket's other groups for their durable replica state.
+// It finds the owners in this node's own layout and sends each query to the owner's node, so no
+// other node can supply the response.
 func (n *Node) askOwners(d doubt) {
 	m, s := d.store, n.layout.Load()
 	var groups []foci.Group
@@ -145,7 +145,8 @@ func (n *Node) askOwners(d doubt) {
 	}
 }
 
-// seenOf returns the newest version that an owner knows of, by its answer, or nil.
+// seenOf returns the newest version in an owner's response, or nil if the query failed or the
+// response is not from epoch e.
 func seenOf(a *quorum.Answer, e foci.Epoch) *foci.Version {
 	if r, ok := a.Msg.(*wire.QueryReply); ok && a.Err == nil && r.Epoch == e {
 		seen := r.Seen()
@@ -154,7 +155,7 @@ func seenOf(a *quorum.Answer, e foci.Epoch) *foci.Version {
 	return nil
 }
 
-// asking is an inquiry whose owners are being asked.
+// asking collects the owners' responses for one evidence search.
 type asking struct {
 	mu      sync.Mutex
 	inquiry object.Inquiry // guarded by mu

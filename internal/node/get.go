@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// query answers a version query: the replica's vote on an object, with the content
-// when it is small and wanted.
+// query serves a version query. The response holds the replica's state of the object, and also the
+// content if it is small and was requested.
 func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	n.noteArrival(in, &m.Target)
 	b := n.voter(in, &m.Target, &m.ID)
@@ -27,7 +27,7 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	}
 	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), Vote: vote, Promises: b.Promises(m.ID, &vote)}
 	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Asker(in), &m.Scope, m.ID) {
-		reply.Vote.Sum = record.Hash{} // it would confirm a guess of the content
+		reply.Vote.Sum = record.Hash{} // the hash would let the client confirm a guess of the content
 	}
 	var body []byte
 	switch {
@@ -40,7 +40,8 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	in.Reply(reply.Append(make([]byte, 0, 160)), body)
 }
 
-// lookUp asks the store for what a query is for. The record is valid until in is answered.
+// lookUp reads the data that a query needs from the store. The record is valid until the response
+// to in is sent.
 func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (vote record.Vote, rec *record.Record, err error) {
 	switch {
 	case m.For == wire.ForStat:
@@ -81,7 +82,7 @@ func (n *Node) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	in.ReplySource(reply.Append(nil), &streamedContent{content, in, n.diskOf(b)})
 }
 
-// await answers when the replica has a newer transaction of an object, or when the time is over.
+// await responds when the replica has a newer transaction of an object, or when the wait times out.
 func (n *Node) await(in *mesh.Incoming, m *wire.Await) {
 	n.noteArrival(in, &m.Target)
 	b := n.voter(in, &m.Target, &m.ID)
@@ -98,16 +99,16 @@ func (n *Node) await(in *mesh.Incoming, m *wire.Await) {
 		reply := wire.Awaited{Epoch: epoch, Newest: newest}
 		in.Reply(reply.Append(nil), nil)
 	})
-	v, err := b.Vote(id) // after it waits, or a change between would be missed
+	v, err := b.Vote(id) // read after registering, or a change in between would be missed
 	if err != nil || m.After.Less(v.Newest) {
 		w.End(v.Newest)
 	}
 }
 
-// wholeFetch is the longest payload that fetch reads at once, on a goroutine where
-// waiting for a disk delays nothing else. The goroutine that writes the channel
-// reads a longer payload, a block at a time as the asker grants credit: it takes
-// no memory while it waits, and a slow disk slows that channel only.
+// wholeFetch is the largest payload that fetch reads in one call, on a goroutine where disk waits
+// delay nothing else. The channel's writer goroutine reads a larger payload one block at a time, as
+// the requester grants credit. Such a payload uses no memory while it waits, and a slow disk slows
+// only that channel.
 const wholeFetch = 64 << 10
 
 // list serves a page of a bucket's keys.
@@ -126,8 +127,8 @@ func (n *Node) list(in *mesh.Incoming, m *wire.List) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// buckets names the buckets of which a backend has something, and the asker may know. Others
-// are neither named nor counted: a page that ended with one would name it.
+// buckets lists the buckets for which a backend has data and which the requester may read. Other
+// buckets do not count towards the page size, because the cursor could reveal their names.
 func (n *Node) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	n.noteArrival(in, &m.Target)
 	b := n.voter(in, &m.Target, nil)
@@ -153,8 +154,8 @@ func (n *Node) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// bucketsFor calls yield for the buckets above one of which a backend has something, until it
-// returns false. If the asker may read only some, it looks for these alone.
+// bucketsFor calls yield for each bucket after above for which b has data, until yield returns
+// false. If the requester may read only some buckets, only those buckets are looked up.
 func bucketsFor(b *store.Backend, may rights.Rights, above string, yield func(string) bool) error {
 	if may.Allows(rights.Read, "") {
 		return b.Buckets(above, yield)

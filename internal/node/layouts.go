@@ -29,10 +29,10 @@ const (
 	dropAgain     = 3 * time.Second
 	claimAgain    = 2 * time.Second
 	maxClaimAgain = time.Minute
-	maxShown      = 8 // nodes in an error
+	maxShown      = 8 // nodes listed in one error message
 )
 
-// startKeeper starts this node's part in changing the layout.
+// startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
 func (n *Node) startKeeper() {
 	idle := keeperIdle
 	if n.cfg.KeepersNow {
@@ -44,7 +44,7 @@ func (n *Node) startKeeper() {
 	}))
 }
 
-// worked is what [keeper.Config.Worked] says.
+// worked implements [keeper.Config.Worked].
 func (n *Node) worked() (last foci.Epoch) {
 	for _, b := range n.served.list() {
 		e, now := b.Epoch(), n.layout.Load()
@@ -55,7 +55,7 @@ func (n *Node) worked() (last foci.Epoch) {
 	return last
 }
 
-// layoutChanged tells those who act on the layout that it is another one.
+// layoutChanged notifies the components that depend on the layout.
 func (n *Node) layoutChanged() {
 	for _, b := range n.served.list() {
 		b.TrackSets()
@@ -67,12 +67,12 @@ func (n *Node) layoutChanged() {
 	}
 }
 
-// newFiller makes what fills this node's backends from others.
+// newFiller returns the component that copies token ranges to this node's backends.
 func (n *Node) newFiller() *rebalance.Filler {
 	return rebalance.New(rebalance.Config{
 		Log: n.log, Layout: n.layout.Load,
 		Own: func() map[foci.BackendID]*store.Backend {
-			if n.disagrees() != nil { // what it would forget may be nowhere else
+			if n.disagrees() != nil { // data dropped under a wrong layout may be the only copy
 				return nil
 			}
 			return n.served.backends()
@@ -93,7 +93,7 @@ func (n *Node) newFiller() *rebalance.Filler {
 	})
 }
 
-// newSettler makes what ends the creation of buckets.
+// newSettler returns the component that finishes bucket creation.
 func (n *Node) newSettler() *bucketsetup.Settler {
 	return bucketsetup.New(bucketsetup.Config{
 		Node: func() foci.NodeID { return n.id.Node }, Log: n.log, Layout: n.layout.Load, Call: n.askReplica,
@@ -106,14 +106,14 @@ func (n *Node) newSettler() *bucketsetup.Settler {
 	})
 }
 
-// adoptCommitted works by a layout that the keepers have made.
+// adoptCommitted adopts a layout that the keepers have committed.
 func (n *Node) adoptCommitted(l *layout.Layout) {
 	if err := n.peer.Load().Adopt(l); err != nil {
 		event.Of(n.log, event.Layout).Error("a new layout cannot be adopted", "epoch", l.Epoch, "err", err)
 	}
 }
 
-// collected collects a request, and answers it on a goroutine of its own.
+// collected receives a request's complete body and then serves the request on a new goroutine.
 func (n *Node) collected(in *mesh.Incoming, answer func(context.Context, []byte) ([]byte, error)) {
 	in.Collect(func(err error) {
 		if err == nil && n.keeper.Load() == nil {
@@ -136,7 +136,7 @@ func (n *Node) collected(in *mesh.Incoming, answer func(context.Context, []byte)
 	})
 }
 
-// change changes the layout as an administrator asks for, or says what that would move.
+// change serves an administrator's layout change. For a dry run it only reports the transfers.
 func (n *Node) change(in *mesh.Incoming, m *wire.Change) {
 	if n.keeper.Load() == nil {
 		in.Fail(errStarting)
@@ -159,7 +159,7 @@ func (n *Node) change(in *mesh.Incoming, m *wire.Change) {
 	in.Reply(nil, reply)
 }
 
-// request makes the layout that an administrator asks for, and commits it if do is set.
+// request builds the layout that an administrator requested, and commits it if do is set.
 func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error) {
 	ctx, cancel := context.WithTimeout(n.running, changeTimeout)
 	defer cancel()
@@ -175,7 +175,7 @@ func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error)
 	}
 	next, err := n.changeLayout(ctx, do, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return n.requested(l, q) })
 	if err != nil && begun {
-		n.reclaim(q.Refill) // as for a directory that was found to be lost
+		n.reclaim(q.Refill) // keep trying, as for a directory that was detected as lost
 	}
 	if err != nil {
 		return nil, err
@@ -183,12 +183,13 @@ func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error)
 	return changed(next), nil
 }
 
-// recoverKeepers begins a new lineage with this node's layout, if do is set.
+// recoverKeepers starts a new lineage of layouts from this node's layout. Unless do is set, it only
+// reports the plan.
 func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do bool) (*status.Change, error) {
 	refuse := func(kind foci.Kind, msg, fix string) error {
 		return &foci.Error{Kind: kind, Op: "recover", Where: "the keepers", Msg: msg, Fix: fix}
 	}
-	if do { // two at a time would begin two lineages
+	if do { // concurrent recoveries would start two lineages
 		if !n.recovering.CompareAndSwap(false, true) {
 			return nil, refuse(foci.Busy, "they are being recovered by another request", "see in foci layout history what it did")
 		}
@@ -237,22 +238,22 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	return done, nil
 }
 
-// changed describes what a layout does that the ones before it did not.
+// changed describes the transfers that start with layout next.
 func changed(next *layout.Layout) *status.Change {
 	begun := layout.Layout{Moves: slices.Clone(next.Moves)}
 	begun.Moves = slices.DeleteFunc(begun.Moves, func(m layout.Move) bool { return m.Began != next.Epoch })
 	return &status.Change{Epoch: next.Epoch, Transfers: begun.Transfers()}
 }
 
-// ChangeLayout makes the layout that an operator asks for, and commits it if do is set.
+// ChangeLayout applies c to the current layout, and commits the result if do is set.
 func (n *Node) ChangeLayout(ctx context.Context, c *layout.Change, do bool) (*layout.Layout, error) {
 	return n.changeLayout(ctx, do, "a program in Go", func(l *layout.Snapshot) (*layout.Layout, error) { return l.Change(c, rand.Reader) })
 }
 
-// Layout is the one that the node works by; nil: none yet.
+// Layout returns the node's current layout, or nil if it has none yet.
 func (n *Node) Layout() *layout.Snapshot { return n.layout.Load() }
 
-// requested makes the layout that a request asks for.
+// requested returns the layout that results from applying q to l.
 func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
 	switch b := q.Bucket; {
 	case b != nil && b.Remove:
@@ -289,7 +290,8 @@ func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.L
 	return l.Claim(q.Refill, b.Birth(), q.AcceptLoss)
 }
 
-// claimAnew is the layout in which a backend begins anew in a directory that is not made yet.
+// claimAnew returns the layout that gives a backend a new disk generation (a Birth), for a
+// directory that is not initialized yet.
 func (n *Node) claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
 	birth, err := foci.NewUUID(rand.Reader)
 	if err != nil {
@@ -298,9 +300,9 @@ func (n *Node) claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*l
 	return l.Claim(id, birth, accept)
 }
 
-// beginAnew opens a backend in its directory, which was emptied, unless it is served. It
-// does not vote before the layout has given it the place of the former one, and it has what
-// that had. Nothing is made if the layout would not do so.
+// beginAnew reopens an unserved backend in its emptied directory. The backend stays out of quorum
+// until the layout names the new directory and the backend has been refilled. beginAnew creates
+// nothing if the layout would reject the claim.
 func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error) {
 	n.served.mu.Lock()
 	defer n.served.mu.Unlock()
@@ -315,7 +317,7 @@ func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error)
 	if _, err := n.claimAnew(l, id, accept); err != nil {
 		return false, err
 	}
-	if !slices.Contains(n.id.Anew, id) { // saved first: the node may end before the layout has the claim
+	if !slices.Contains(n.id.Anew, id) { // save first: the node may crash before the claim is committed
 		n.id.Anew = append(n.id.Anew, id)
 		if err := n.save(); err != nil {
 			return false, err
@@ -335,8 +337,9 @@ func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error)
 	return true, nil
 }
 
-// changeLayout makes the next layout of the present one, and commits it if do is set, with
-// the reason in its history; "": it is a step of an earlier change. When another change comes first it begins again.
+// changeLayout applies change to the current layout, and commits the result if do is set. It
+// retries if another change commits first. why is recorded in the layout's history; it is empty for
+// a step of an earlier change.
 func (n *Node) changeLayout(ctx context.Context, do bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
 	for {
 		l := n.layout.Load()
@@ -360,9 +363,9 @@ func (n *Node) changeLayout(ctx context.Context, do bool, why string, change fun
 	}
 }
 
-// dropNodes lets the nodes go that leave and have no backend any more. The keepers refuse
-// that as long as one of them keeps the layout. One node does it for all, and sees to it that
-// there are three keepers.
+// dropNodes removes departing nodes from the layout once they have no backends. The keepers reject
+// the removal while such a node is still a keeper. dropNodes also adds keepers until there are
+// three. Only the first keeper does this work.
 func (n *Node) dropNodes(ctx context.Context) {
 	up := func(id foci.NodeID) bool { return id == n.id.Node || n.peer.Load().Paths().IsUp(id) }
 	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.DropNodes() }
@@ -394,14 +397,15 @@ func (n *Node) dropNodes(ctx context.Context) {
 	}
 }
 
-// reclaim asks for the place of a backend whose former directory is lost, until the layout
-// gives it to the present one, which is then filled from the other groups.
+// reclaim proposes, in the background, that a backend's current directory replace its lost
+// directory. It retries until the layout accepts; the backend is then refilled from the other
+// groups.
 func (n *Node) reclaim(id foci.BackendID) {
 	n.tasks.Go(func() {
 		for again := claimAgain; ; again = min(2*again, maxClaimAgain) {
 			b := n.served.find(id)
 			_, err := n.changeLayout(n.running, true, "backend "+id.Short()+" begins with a new directory", func(l *layout.Snapshot) (*layout.Layout, error) {
-				if b.Backend == nil { // it was judged before it is served
+				if b.Backend == nil { // the loss was detected before the backend is served
 					return nil, errStarting
 				}
 				if lb := l.Backend(id); lb == nil || lb.Birth == b.Birth() {

@@ -45,14 +45,14 @@ type Node struct {
 	layout       layout.Holder
 	peer         atomic.Pointer[peer.Peer] // set once it serves
 	beacon       *beacon.Beacon            // nil: no multicast
-	reads        *slots                    // one for each request that is served apart
+	reads        *slots                    // one slot per request that [Node.apart] serves
 	reports      *slots                    // reports has separate slots for status requests, so blocked reads cannot starve them.
 	runningApart apartRequests
 	home         *diskwatch.Disk // the disk of the node's own directory
-	writeBacks   *slots          // one for each write-back for a reader
+	writeBacks   *slots          // one slot per read repair done for a reader
 	tasks        sync.WaitGroup  // goroutines of requests and of the node
 	traces       status.Traces
-	hinted       chan struct{} // there may be hints to deliver
+	hinted       chan struct{} // signals that there may be hints to deliver
 	repairer     *antientropy.Repairer
 	collector    *chunkgc.Collector
 	lives        *rollback.Lives
@@ -60,27 +60,27 @@ type Node struct {
 	filler       *rebalance.Filler
 	settler      *bucketsetup.Settler
 	keeper       atomic.Pointer[keeper.Keeper] // set once it serves
-	running      context.Context               // ends with the node
+	running      context.Context               // canceled by Close
 	stop         context.CancelFunc
 
 	inquiries inquiries
-	astray    atomic.Pointer[version.Astray] // nil: it votes
-	parted    atomic.Pointer[parted]         // nil: its layout is the cluster's, as far as it knows
+	astray    atomic.Pointer[version.Astray] // non-nil while the clock is skewed
+	parted    atomic.Pointer[parted]         // non-nil while the layout may have diverged from the cluster's
 
-	recovering atomic.Bool   // an administrator has the keepers recovered
-	adopting   atomic.Uint64 // the epoch that the backends have adopted, or do now
+	recovering atomic.Bool   // true during a keeper recovery
+	adopting   atomic.Uint64 // epoch that the backends have adopted or are adopting
 
 	served served
-	rates  struct{ scrub, fill, compact atomic.Int64 } // those of the configuration, or newer ones
+	rates  struct{ scrub, fill, compact atomic.Int64 } // current limits; see SetRates
 
 	closing sync.Once
 	closed  error
 }
 
-// New opens the node's directory and backends and serves.
+// New opens the node's directory and backends, and starts serving.
 //
-// It fails with Denied for a directory of another cluster or node, with Busy
-// when another process has it open, and with Invalid for a configuration that cannot work.
+// It fails with Denied for a directory of another cluster or node, with Busy when another process
+// has the directory open, and with Invalid for a configuration that cannot work.
 func New(cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func New(cfg Config) (*Node, error) {
 // the gateway admits, because a write keeps its content while it waits for a lagging replica.
 const maxHeld = 1 << 30
 
-// serve joins the mesh.
+// serve joins the mesh and starts the background goroutines.
 func (n *Node) serve() error {
 	pc := peer.Config{
 		Mesh: mesh.Config{
@@ -177,8 +177,8 @@ func (n *Node) serve() error {
 	return nil
 }
 
-// adopt persists a newer layout before this node votes by it: the layout in the
-// node's directory, and its epoch as the minimum in each backend.
+// adopt persists a newer layout before the node serves requests under it. It saves the layout in
+// the node's directory, and its epoch as the minimum in each backend.
 func (n *Node) adopt(s *layout.Snapshot) error {
 	if err := n.refuseLayout(s.Layout); err != nil {
 		return err
@@ -188,14 +188,14 @@ func (n *Node) adopt(s *layout.Snapshot) error {
 	}
 	n.adopting.Store(uint64(s.Epoch))
 	n.openNew(s)
-	var forgotten error // by a backend that was opened just now
+	var forgotten error // a backend that was just opened may have used an epoch that s has forgotten
 	was := n.layout.Load()
 	for _, b := range n.served.list() {
 		b.disk.Apply(func() { n.moveOn(b.Backend, was, s) })
 		forgotten = cmp.Or(forgotten, s.Forgets(b.Epoch()))
 	}
 	if forgotten == nil && n.parted.Swap(nil) != nil {
-		_ = n.home.FS().Remove(filepath.Join(n.cfg.Dir, identity.RefusedFile)) // there may be none
+		_ = n.home.FS().Remove(filepath.Join(n.cfg.Dir, identity.RefusedFile)) // the file may not exist
 	}
 	return nil
 }
@@ -210,14 +210,14 @@ func (n *Node) moveOn(b *store.Backend, was, next *layout.Snapshot) {
 	}
 }
 
-// parted is why the cluster may work by another layout than this node, which does not vote
-// then.
+// parted records why this node's layout may have diverged from the cluster's. Such a node is out of
+// quorum.
 type parted struct {
 	err   error
-	other foci.Epoch // of the layout that it has refused
+	other foci.Epoch // epoch of the rejected layout
 }
 
-// disagrees returns why this node's layout may not be the cluster's; nil: it is.
+// disagrees returns why this node's layout may have diverged from the cluster's, or nil.
 func (n *Node) disagrees() error {
 	if p := n.parted.Load(); p != nil {
 		return p.err
@@ -225,8 +225,9 @@ func (n *Node) disagrees() error {
 	return nil
 }
 
-// refuseLayout returns why this node does not go on with a layout. If one of the two may have
-// cost changes, the node does not vote before the keepers are recovered, also after a restart.
+// refuseLayout returns an error if the node must not adopt l. If either l or the current layout may
+// have lost committed changes, the node stays out of quorum until the keepers are recovered, even
+// across restarts.
 func (n *Node) refuseLayout(l *layout.Layout) error {
 	now := n.layout.Load()
 	if now == nil {
@@ -242,7 +243,7 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 	switch {
 	case err == nil:
 	case n.cfg.Role != foci.RoleData && foci.KindOf(err) == foci.NotReady && l.Epoch > now.Epoch:
-		return nil // nothing is stored here by either
+		return nil // this node stores nothing under either layout
 	case foci.KindOf(err) != foci.NotReady || n.cfg.Role != foci.RoleData:
 		n.log.Warn("another node's layout is refused", "epoch", now.Epoch, "other", l.Epoch, "err", err)
 	case n.part(err, l.Epoch):
@@ -253,7 +254,8 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 	return err
 }
 
-// part has the node vote no more. It reports whether it did until now.
+// part takes the node out of quorum because its layout may have diverged. It returns false if a
+// divergence was already recorded.
 func (n *Node) part(err error, other foci.Epoch) bool {
 	if !n.parted.CompareAndSwap(nil, &parted{err, other}) {
 		return false
@@ -262,7 +264,7 @@ func (n *Node) part(err error, other foci.Epoch) bool {
 	return true
 }
 
-// refuseAgain looks at the layout for which the node did not vote before it was restarted.
+// refuseAgain rechecks the rejected layout that kept the node out of quorum before its restart.
 func (n *Node) refuseAgain() {
 	l, err := identity.LoadLayout(n.home.FS(), n.cfg.Dir, identity.RefusedFile)
 	now := n.layout.Load()
@@ -270,15 +272,14 @@ func (n *Node) refuseAgain() {
 	case err != nil:
 		n.log.Warn("this node votes until it meets other layouts", "err", err)
 	case l != nil && now != nil && l.Epoch >= now.Epoch && !identity.SameLayout(l, now.Layout):
-		_ = n.refuseLayout(l) // which says why
+		_ = n.refuseLayout(l) // refuseLayout logs the reason
 	}
 }
 
 // ID is the node's identity.
 func (n *Node) ID() foci.NodeID { return n.id.Node }
 
-// Close stops serving, waits for what is being written, and closes the
-// backends. It may be called again.
+// Close stops serving, waits for writes in progress, and closes the backends. It is idempotent.
 func (n *Node) Close() error {
 	n.closing.Do(func() {
 		var errs []error
@@ -287,7 +288,7 @@ func (n *Node) Close() error {
 			errs = append(errs, k.Close())
 		}
 		n.awaiting.Close()
-		n.inquiries.close() // a node that could not start never began them
+		n.inquiries.close() // investigate never ran if the start failed
 		if n.beacon != nil {
 			errs = append(errs, n.beacon.Close())
 		}

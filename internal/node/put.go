@@ -15,10 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// put is the replica's part of a put, append or remove. A long body first waits for
-// admission. Once the whole record has arrived, put checks it, appends it to the log and
-// acknowledges it when it is fsynced and visible. A repeat of a stored record is
-// acknowledged too.
+// put is the replica's side of a put, append or remove. A large body first waits for admission.
+// Once the complete record has arrived, put validates it, appends it to the log, and acknowledges
+// it when it is fsynced and visible. A duplicate of a stored record is acknowledged too.
 func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 	n.noteArrival(in, &m.Target)
 	if int64(m.Record.Length) != in.BodyLen() {
@@ -51,19 +50,19 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 	})
 }
 
-// backendQueueBytes bounds the records that wait for the fsync of one backend. Besides the
-// admitted bodies it has room for those that bypass admission: short and relayed bodies, and
-// those of a gateway in this process.
+// backendQueueBytes bounds the records that wait for one backend's fsync. It has room for the
+// admitted bodies and for those that bypass admission: small bodies, relayed bodies, and bodies
+// from a gateway in this process.
 const backendQueueBytes = 128 << 20
 
-// The checksums of frames serve as those of the log's blocks, so both must be equally long.
+// Frame checksums are reused as the log's block checksums, so both block sizes must be equal.
 var _ *[segment.Block]byte = (*[frame.MaxPiece]byte)(nil)
 
-// keep stores a whole record and answers. When the record's time is ahead of this
-// node's clock and another owner gives evidence for it, keep runs again.
+// keep stores a complete record and responds. If the record's timestamp is ahead of this node's
+// clock and another owner provides evidence for it, keep runs again.
 func (n *Node) keep(in *mesh.Incoming, m *wire.Store) {
-	// The body may have taken long: an acknowledgement counts by the layout of the
-	// moment when it is given.
+	// Look the backend up again. The layout may have changed while the body arrived, and an
+	// acknowledgement must be valid under the layout at the time it is sent.
 	b := n.voter(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
@@ -101,8 +100,8 @@ func (n *Node) keep(in *mesh.Incoming, m *wire.Store) {
 	})
 }
 
-// prepare promises the ballot of a compare-and-set, and answers with the replica's vote. It
-// tells the writer what the object is, so it takes the right to read, too.
+// prepare promises the ballot of a compare-and-set and responds with the replica's state. The
+// response describes the object, so the writer also needs the read right.
 func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	n.noteArrival(in, &m.Target)
 	b := n.voter(in, &m.Target, &m.ID)
@@ -135,8 +134,8 @@ func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	}
 }
 
-// failStore answers with the error of a backend. If the backend has adopted a newer layout
-// while the record waited, the sender learns its epoch, as from [Node.backend].
+// failStore responds with a backend's error. If the backend adopted a newer layout while the record
+// was queued, the response carries the new epoch, as in [Node.backend].
 func failStore(in *mesh.Incoming, err error) {
 	var sealed store.Sealed
 	if errors.As(err, &sealed) {
@@ -146,9 +145,9 @@ func failStore(in *mesh.Incoming, err error) {
 	in.Fail(err)
 }
 
-// arrived turns the Corrupt of a received record's check into Invalid: frames have
-// checksums, so the sender itself sent other bytes than it had hashed, and nothing
-// was stored, which Corrupt would leave open.
+// arrived converts a Corrupt error from validating a received record into Invalid. Frames have
+// checksums, so the sender must have sent different bytes than it hashed. Invalid tells the sender
+// that nothing was stored; Corrupt would leave the outcome unknown.
 func arrived(err error) error {
 	if err != nil && foci.KindOf(err) == foci.Corrupt {
 		return foci.Errorf(foci.Invalid, "%w: the content may have changed while it was sent", err)

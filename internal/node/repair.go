@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	maxWriteBacks     = 64              // write-backs for readers at a time, divided among principals
-	writeBackPatience = 5 * time.Second // of one
+	maxWriteBacks     = 64              // concurrent read repairs for readers, divided among principals
+	writeBackPatience = 5 * time.Second // timeout of one read repair
 )
 
-// hint keeps a durable hint that a group has missed something, until this replica
-// has delivered it.
+// hint durably records that a group has missed a write. The replica keeps the hint until it has
+// delivered the write.
 func (n *Node) hint(in *mesh.Incoming, m *wire.Hint) {
 	n.noteArrival(in, &m.Target)
 	b := n.backend(in, &m.Target, &m.ID)
@@ -56,9 +56,8 @@ func (n *Node) hint(in *mesh.Incoming, m *wire.Hint) {
 	})
 }
 
-// writeBack does read repair for a reader that may not write: it sends the group
-// that missed something what this replica holds of the object, and answers when
-// that is done. It sends only what is durable here, and keeps no hint.
+// writeBack performs read repair for a reader without the write right. It sends this replica's
+// durable records of the object to the lagging group, and then responds. It stores no hint.
 func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 	p := n.joined(in)
 	if p == nil {
@@ -84,7 +83,7 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 	}
 	p.Repair(id, vote.Base, m.Group, m.Missed, writeBackPatience, func(_ quorum.Effort, err error) {
 		n.writeBacks.release(slot)
-		if err != nil && foci.KindOf(err) != foci.Outbid { // else a quorum agrees, and the reader will ask that
+		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
 			in.Fail(err)
 			return
 		}
@@ -93,7 +92,7 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 	})
 }
 
-// sums answers a node that compares one of its backends with one of this node.
+// sums returns a backend's digest sums to a node that is comparing replicas.
 func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 	b := n.holder(in, &m.Target, m.Arcs)
 	if b == nil {
@@ -112,7 +111,7 @@ func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// objects tells such a node which objects are in the cells that differ.
+// objects lists the objects in the digest cells that a comparison found to differ.
 func (n *Node) objects(in *mesh.Incoming, m *wire.Objects) {
 	b := n.holder(in, &m.Target, m.Arcs)
 	if b == nil {
@@ -138,7 +137,7 @@ func (n *Node) objects(in *mesh.Incoming, m *wire.Objects) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// which sums a comparison is about.
+// which returns the kind of sums that a comparison uses: with or without deleted objects.
 func which(c *wire.Compared) digest.Which {
 	if c.Removed {
 		return digest.All
@@ -146,7 +145,7 @@ func which(c *wire.Compared) digest.Which {
 	return digest.Live
 }
 
-// pull answers a backend that fills itself.
+// pull serves object logs to a backend that is being filled.
 func (n *Node) pull(in *mesh.Incoming, m *wire.Pull) {
 	b := n.holder(in, &m.Target, arcsOf(m.IDs))
 	if b == nil {
@@ -160,7 +159,7 @@ func (n *Node) pull(in *mesh.Incoming, m *wire.Pull) {
 	in.Reply(reply.Append(nil), body)
 }
 
-// arcsOf are the prefixes of ids, which ascend.
+// arcsOf returns a single-token range for each id. The ids must be in ascending order.
 func arcsOf(ids []foci.ID) []ring.Arc {
 	arcs := make([]ring.Arc, len(ids))
 	for i := range ids {
@@ -169,14 +168,15 @@ func arcsOf(ids []foci.ID) []ring.Arc {
 	return arcs
 }
 
-// unnamed tells the owner of chunks which uploads no object names here.
+// unnamed reports to a chunk owner which uploads no object on this replica references.
 func (n *Node) unnamed(in *mesh.Incoming, m *wire.Uploads) {
 	if b := n.holder(in, &m.Target, everything); b != nil {
 		judged(in)(n.collector.Answer(n.layout.Load(), b, m))
 	}
 }
 
-// removed tells which removed objects have nothing but a tombstone here, and destroys that.
+// removed reports which deleted objects have only a tombstone left on this replica, and destroys
+// those tombstones on request.
 func (n *Node) removed(in *mesh.Incoming, m *wire.Removed) {
 	if b := n.holder(in, &m.Target, everything); b != nil {
 		judged(in)(n.collector.Removed(n.layout.Load(), b, m))
@@ -193,14 +193,14 @@ func judged(in *mesh.Incoming) func(*wire.Verdicts, error) {
 	}
 }
 
-// askReplica sends a question of a comparison, by the recovery class.
+// askReplica sends a background request to a replica in the recovery class.
 func (n *Node) askReplica(ctx context.Context, q codec.Message, patience time.Duration) (codec.Message, error) {
 	p := n.peer.Load()
 	reply, _, err := p.Call(ctx, q, foci.Recovery, p.Now()+patience)
 	return reply, err
 }
 
-// tellLives sends the lives of this node's backends to another node.
+// tellLives reports the disk generations of this node's backends to another node.
 func (n *Node) tellLives(ctx context.Context, to foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
 	r, err := n.peer.Load().Paths().Call(ctx, to, foci.State, wire.MethodLives, m.Append(nil))
 	if err != nil {

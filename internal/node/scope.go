@@ -15,9 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// visible is the id with which a request is looked up in a backend: its own, or,
-// for a blind request about an object of a reserved bucket, an id that does not
-// exist, so that the answer is the same as for any absent object.
+// visible returns the id to look up for a request. Normally that is id itself. A blind request (see
+// [access.Blind]) must not reveal objects in reserved buckets, so for those it returns a
+// nonexistent id, and the response looks like that for any absent object.
 func visible(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
 	if !access.Blind(serve.Asker(in), s) {
 		return id
@@ -35,9 +35,8 @@ func livesIn(s *layout.Snapshot, bucket string, g foci.Group) bool {
 	return slices.Contains(s.GroupsOf(bucket), g)
 }
 
-// misplaced returns why a record is not stored in a group: its bucket is being created, or
-// does not live there. A sender with a newer layout may know better; keep refuses what it
-// must not store.
+// misplaced returns an error if a record's bucket is being created or does not use the target
+// group. It skips the group check for a sender with a newer layout; keep validates the epoch later.
 func (n *Node) misplaced(m *wire.Store) error {
 	s, bucket := n.layout.Load(), m.Record.Name.Bucket
 	if _, created := s.PlannedBy(bucket); !created {
@@ -49,8 +48,8 @@ func (n *Node) misplaced(m *wire.Store) error {
 	return nil
 }
 
-// foreign returns why an object must not name the upload that it names: the bucket was
-// created while the upload ran, and some chunks are on groups that the bucket had before.
+// foreign returns an error if a manifest references an upload that began before its bucket was
+// created. Some of that upload's chunks are in the groups that the bucket used earlier.
 func (n *Node) foreign(m *wire.Store) error {
 	r := &m.Record
 	if !r.Manifest || m.Repair {
@@ -71,7 +70,7 @@ func (n *Node) foreign(m *wire.Store) error {
 	return nil
 }
 
-// stray is the error for an object that is sent to a group of another bucket.
+// stray returns the error for an object sent to a group that its bucket does not use.
 func stray(bucket string, g foci.Group) error {
 	return &foci.Error{
 		Kind: foci.Invalid, Msg: "bucket " + foci.Clip(bucket) + " does not live in group " + groupText(g),
@@ -79,15 +78,15 @@ func stray(bucket string, g foci.Group) error {
 	}
 }
 
-// isStray reports whether an object that a backend may hold does not belong in a
-// group. An object that is not there, and whose bucket is not known, does not count.
+// isStray reports whether an object's bucket does not use group g. It returns false if neither the
+// request nor the backend knows the bucket.
 func (n *Node) isStray(b *store.Backend, s *wire.Scope, id foci.ID, g foci.Group) (bucket string, is bool) {
 	bucket = bucketOf(b, s, id)
 	return bucket, bucket != "" && !livesIn(n.layout.Load(), bucket, g)
 }
 
-// bucketOf is the bucket of an object: the one that the request names, or, when
-// it names none, that of the record that a backend holds; "" when there is none.
+// bucketOf returns an object's bucket, from the request's scope or else from the backend's record.
+// It returns "" if neither has it.
 func bucketOf(b *store.Backend, s *wire.Scope, id foci.ID) string {
 	if bucket, ok := s.Within(id); ok {
 		return bucket

@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// handlers returns the handlers of a replica's methods. Package peer has those of every
-// member.
+// handlers returns the handlers of the replica methods. Package peer handles the methods that every
+// mesh member serves.
 func (n *Node) handlers() []serve.Handler {
 	return []serve.Handler{
 		serve.On(offCaller(n.query)), serve.On(n.fetch), serve.On(n.list), serve.On(n.buckets), serve.On(offCaller(n.await)), // get.go
@@ -28,8 +28,8 @@ func (n *Node) handlers() []serve.Handler {
 	}
 }
 
-// apart serves a request that may wait for a disk, or take long, on a goroutine of its
-// own. If too many run, it refuses the request.
+// apart serves a slow request, such as a disk read, on its own goroutine. It rejects the request
+// with Busy if no slot is free.
 func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	pool := n.reads
 	if in.Method == wire.MethodStatus {
@@ -42,7 +42,7 @@ func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	}
 	n.tasks.Go(func() {
 		free := func() { pool.release(slot) }
-		if in.Canceled() { // a copy has taken its place, or its asker is gone
+		if in.Canceled() { // a resend replaced the request, or the requester is gone
 			in.Fail(foci.Errorf(foci.Canceled, "no longer wanted"))
 			free()
 			return
@@ -51,9 +51,9 @@ func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	})
 }
 
-// voter finds the backend that votes for a target, as backend does. A node whose
-// clock is astray does not vote, and neither does a backend whose directory may be
-// another one than it had: gets, puts and listings count votes.
+// voter is [Node.backend] for requests whose responses count towards a quorum, such as gets, puts
+// and listings. It also fails the request if the node's clock is skewed, or if the backend's
+// directory may have been replaced or rolled back.
 func (n *Node) voter(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	if a := n.astray.Load(); a != nil {
 		in.Fail(a.Err())
@@ -76,13 +76,13 @@ func (n *Node) voter(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Back
 
 var everything = []ring.Arc{{First: 0, Last: math.MaxUint64}}
 
-// merging is the answer of an owner that does not have yet what it takes over. The others
-// are a quorum without it, or the sender tries again.
+// merging is the response of a new owner that has not received all of its token range yet. Either
+// the other replicas form a quorum, or the sender retries.
 var merging = &foci.Error{Kind: foci.Busy, Msg: "the backend takes over this part of the ring, and does not have all of it yet", RetryAfter: 100 * time.Millisecond}
 
-// holder finds the backend that a comparison names, as backend does, and fails the request
-// if it does not have all that it should, or that is not known yet: others must not make
-// themselves equal to it.
+// holder is [Node.backend] for replica comparisons. It also fails the request unless the backend is
+// known to be complete in the given token ranges, because other replicas must not synchronize with
+// an incomplete backend.
 func (n *Node) holder(in *mesh.Incoming, t *wire.Target, arcs []ring.Arc) *store.Backend {
 	b := n.backend(in, t, nil)
 	if b == nil {
@@ -99,8 +99,7 @@ func (n *Node) holder(in *mesh.Incoming, t *wire.Target, arcs []ring.Arc) *store
 	return b
 }
 
-// lost returns why the directory of a backend does not hold what the backend held; nil
-// if it does as far as is known.
+// lost returns an error if a backend's directory is known to have lost data, and nil otherwise.
 func (n *Node) lost(b foci.BackendID) error {
 	if n.lives.Judge(b).Lost() {
 		return n.lives.Refusal(b)
@@ -108,17 +107,18 @@ func (n *Node) lost(b foci.BackendID) error {
 	return nil
 }
 
-// backend finds the backend that serves a target; without one it fails the request. A
-// request is stale, and fails with StaleLayout, if its ids have had other owners since its
-// epoch: changes elsewhere do not concern it. One of a newer layout fails with Busy, and
-// this node fetches that layout.
+// backend returns the backend that serves a target. Otherwise it fails the request and returns nil.
+//
+// A request fails with StaleLayout if its ids have changed owners since its epoch; changes
+// elsewhere on the ring do not matter. A request from a newer epoch fails with Busy, and the node
+// fetches that layout.
 func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	s := n.layout.Load()
 	if s == nil {
 		in.Fail(&foci.Error{Kind: foci.NotReady, Msg: "this node has no layout", Fix: n.layoutRemedy()})
 		return nil
 	}
-	if p := n.parted.Load(); p != nil && t.Epoch <= max(s.Epoch, p.other) { // else there may be a layout to go on with
+	if p := n.parted.Load(); p != nil && t.Epoch <= max(s.Epoch, p.other) { // a later epoch may end the divergence
 		in.Fail(p.err)
 		return nil
 	}

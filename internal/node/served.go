@@ -13,24 +13,26 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// served is the backends that this node serves. It is read without a lock.
+// served is the set of backends that this node serves. Its maps are copied on write, so readers
+// need no lock.
 type served struct {
 	all     atomic.Pointer[map[foci.BackendID]opened]
 	refused atomic.Pointer[map[foci.BackendID]refused]
-	mu      sync.Mutex // held while they change, and the node's identity with them
+	mu      sync.Mutex // serializes changes to the maps and to the node's identity
 }
 
 // refused is a backend of the layout that this node does not serve.
 type refused struct {
 	why     error
-	dir     string // "": it has none
-	emptied bool   // the directory is empty or gone: [Node.beginAnew] can begin with another one
+	dir     string // empty if the backend has no directory
+	emptied bool   // the directory is empty or missing, so [Node.beginAnew] can reinitialize it
 }
 
-// refusal says why a backend of the layout is not served; its why is nil if that is not known.
+// refusal returns why a backend of the layout is not served. Its why field is nil if no reason is
+// known.
 func (s *served) refusal(id foci.BackendID) refused { return s.refusals()[id] }
 
-// refusals is all of them. It must not be changed.
+// refusals returns all refused backends. The caller must not modify the map.
 func (s *served) refusals() map[foci.BackendID]refused {
 	if all := s.refused.Load(); all != nil {
 		return *all
@@ -38,7 +40,7 @@ func (s *served) refusals() map[foci.BackendID]refused {
 	return nil
 }
 
-// opened is an open backend and where it is.
+// opened is an open backend with its directory and disk.
 type opened struct {
 	*store.Backend
 	dir   string
@@ -49,7 +51,7 @@ type opened struct {
 // find returns a backend; its Backend is nil if this node does not serve it.
 func (s *served) find(id foci.BackendID) opened { return s.list()[id] }
 
-// list is all backends. It must not be changed.
+// list returns all served backends. The caller must not modify the map.
 func (s *served) list() map[foci.BackendID]opened {
 	if all := s.all.Load(); all != nil {
 		return *all
@@ -67,8 +69,8 @@ func (s *served) add(id foci.BackendID, b opened) {
 	s.all.Store(&all)
 }
 
-// retire closes a backend that the layout does not have any more. Its directory stays, for
-// the administrator to remove.
+// retire closes a backend that has left the layout. Its directory remains for the administrator to
+// delete.
 func (n *Node) retire(id foci.BackendID) {
 	n.served.mu.Lock()
 	defer n.served.mu.Unlock()

@@ -15,16 +15,16 @@ const maxReads = 128
 // maxReports bounds the status requests that are served at a time.
 const maxReports = 32
 
-// slots bound what runs at a time, divided among principals.
+// slots is a concurrency limit that is divided among principals.
 type slots struct {
-	full foci.Error // the answer when all are taken
+	full foci.Error // error returned when no slot is free
 
 	mu   sync.Mutex
 	pool *share.Pool // guarded by mu
 }
 
-// newSlots returns slots. The error when all are taken begins with msg and asks to
-// try again after a while.
+// newSlots returns limit slots. When none is free, the error starts with msg and suggests a retry
+// after the delay again.
 func newSlots(limit int64, msg string, again time.Duration) *slots {
 	return &slots{
 		full: foci.Error{Kind: foci.Busy, Msg: msg, RetryAfter: again},
@@ -36,7 +36,7 @@ func readSlots(limit int64) *slots {
 	return newSlots(limit, "too many reads run here", 20*time.Millisecond)
 }
 
-// take takes a slot.
+// take acquires a slot, or fails with Busy.
 func (s *slots) take(who share.Who) (*share.Part, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

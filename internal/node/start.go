@@ -62,8 +62,7 @@ func (n *Node) lockDir() error {
 	return &foci.Error{Kind: foci.Busy, Where: n.cfg.Dir, Msg: "is in use by another process", Err: err, Fix: "stop the node that runs on it, or name another directory"}
 }
 
-// save puts the node's identity on its disk: into the spare file when the disk
-// is full.
+// save persists the node's identity. If the disk is full, it uses the spare file.
 func (n *Node) save() error {
 	n.id.Saved++
 	err := n.id.Save(n.home.FS(), n.cfg.Dir)
@@ -129,18 +128,18 @@ func (n *Node) identify() error {
 	if err := n.findBinds(l); err != nil {
 		return err
 	}
-	// Saved before it is used: an incarnation is never used twice.
+	// Save the incarnation before using it, so that it is never reused.
 	return n.save()
 }
 
-// begin gives this start a new incarnation, in milliseconds: two copies of a
-// directory hardly ever start with the same one, so that peers refuse the older.
+// begin picks a new incarnation for this start. Incarnations are in milliseconds, so two copies of
+// a directory almost never pick the same value, and peers can reject the older copy.
 //
-// A stored incarnation that is out of bounds does not count, as other nodes refuse
-// it: the clock was far ahead at an earlier start, or is far behind now. The next
-// incarnation is then the clock's, or above those of the last starts in bounds.
-// So an incarnation is used twice only when the clock shows the same millisecond
-// again and none of the last [route.MaxStarts] distinct starts was near it.
+// A stored incarnation that is too far ahead of the clock is ignored, because other nodes would
+// reject it. That happens if the clock was far ahead at an earlier start, or is far behind at this
+// start. The new incarnation then comes from the clock, or exceeds the recent incarnations that are
+// within bounds. An incarnation is therefore reused only if the clock repeats a millisecond and
+// none of the last [route.MaxStarts] distinct starts was near it.
 func (n *Node) begin(id *identity.Identity) {
 	past := id.Earlier
 	if id.Incarnation != 0 {
@@ -154,8 +153,8 @@ func (n *Node) begin(id *identity.Identity) {
 	id.Incarnation, id.Earlier = next, past
 }
 
-// newestLayout is the kept layout or the given one, whichever is newer; the
-// newer one is kept. nil when there is none.
+// newestLayout adopts, stores and returns the newer of the stored and the configured layout. It
+// returns nil if there is neither.
 func (n *Node) newestLayout() (*layout.Layout, error) {
 	kept, err := identity.LoadLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile)
 	if err != nil {
@@ -202,9 +201,9 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 	return best, nil
 }
 
-// claim is the node's identity at its first start: the one that the layout has for
-// the configured name, else the one in its certificate, else a new one. A node
-// that is not in the layout owns nothing.
+// claim returns the node's id for its first start. That is the layout's id for the configured name
+// or, without a name, the id in the certificate or a random id. A node that is not in the layout
+// owns no data.
 func (n *Node) claim(l *layout.Layout) (foci.NodeID, error) {
 	switch {
 	case n.cfg.Name == "" && n.cfg.Auth.Certificates() != nil:
@@ -227,7 +226,7 @@ func (n *Node) layoutRemedy() string {
 	return "if the cluster is running, save the output of foci layout export as " + path + "; for a new cluster, copy the layout from foci init there"
 }
 
-// findBinds takes the configured addresses, or those in the layout.
+// findBinds selects the listen addresses from the configuration, or else from the layout.
 func (n *Node) findBinds(l *layout.Layout) error {
 	n.binds = n.cfg.Addresses
 	if len(n.binds) > 0 {

@@ -18,7 +18,7 @@ import (
 // Status describes this node and its backends.
 func (n *Node) Status() status.Node { return n.peer.Load().Status() }
 
-// describe adds what the process uses and stores, and whether it votes.
+// describe adds the node's resource usage, quorum state and backends to s.
 func (n *Node) describe(s *status.Node) {
 	s.Processor, s.Resident = usage.Processor(), usage.Resident()
 	s.OpenFiles, s.MaxFiles = usage.Files()
@@ -54,7 +54,7 @@ func (n *Node) describe(s *status.Node) {
 	}
 }
 
-// describeLayout describes the layout and its keepers, which it asks.
+// describeLayout returns the layout and the status of its keepers, which it queries.
 func (n *Node) describeLayout() (*status.Layout, error) {
 	l, k := n.layout.Load(), n.keeper.Load()
 	if l == nil || k == nil {
@@ -95,7 +95,7 @@ func (n *Node) moves() []status.Move {
 // Mesh describes this node's links and channels.
 func (n *Node) Mesh() mesh.Stats { return n.peer.Load().Mesh() }
 
-// Txns describes the transactions that this node has under way itself.
+// Txns describes the pending transactions that this node has started.
 func (n *Node) Txns() status.Txns { return n.peer.Load().Txns() }
 
 // ProbePaths tests the addresses of the other nodes.
@@ -104,7 +104,7 @@ func (n *Node) ProbePaths() status.Paths { return n.peer.Load().ProbePaths() }
 // Comparisons describes how this node's replicas compare with those of other groups.
 func (n *Node) Comparisons() []status.Comparison { return n.repairer.Status() }
 
-// NameOf is a node's name in the layout, or its id where it has none there.
+// NameOf returns a node's name in the layout, or its id if it has no name.
 func (n *Node) NameOf(id foci.NodeID) string {
 	if l := n.layout.Load(); l != nil {
 		if named := l.Node(id); named != nil && named.Name != "" {
@@ -114,8 +114,8 @@ func (n *Node) NameOf(id foci.NodeID) string {
 	return id.String()
 }
 
-// Peer is the node's process in the mesh, for what else runs in this process: client.Of
-// makes a client of it.
+// Peer returns the node's mesh endpoint, so that other components in this process, such as the S3
+// gateway, can use it as a client.
 func (n *Node) Peer() *peer.Peer { return n.peer.Load() }
 
 // Denied fails with Denied for a principal in the node's deny list.

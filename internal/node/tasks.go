@@ -11,7 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// task describes a background task of each backend, and runs it first if start is set.
+// task returns the named status report. If start is set and the report is about a background task
+// (scrub, compaction or repair), it starts that task first.
 func (n *Node) task(name string, start bool) (any, error) {
 	if after, is := strings.CutPrefix(name, status.AskEvents); is {
 		ns, err := strconv.ParseInt(after, 10, 64)
@@ -36,8 +37,7 @@ func (n *Node) task(name string, start bool) (any, error) {
 	return nil, foci.Errorf(foci.Invalid, "%.80q is no task of a node", name)
 }
 
-// SetRates changes ScrubRate, FillRate and CompactRate of the configuration, also for work that is
-// under way.
+// SetRates changes the ScrubRate, FillRate and CompactRate limits, including for work in progress.
 func (n *Node) SetRates(scrub, fill, compact int64) {
 	n.rates.scrub.Store(scrub)
 	n.rates.fill.Store(fill)
@@ -60,8 +60,9 @@ func (n *Node) own(f func(*layout.Backend, *store.Backend)) {
 	}
 }
 
-// ownSure is own, but for none while the node's layout may be a wrong one: what objects and
-// chunks have no place in that may be nowhere else. It also skips backends whose disk is hung.
+// ownSure is like own, but skips backends whose disk is hung. It does nothing while the node's
+// layout may have diverged, because data that looks misplaced under a wrong layout may be the only
+// copy.
 func (n *Node) ownSure(f func(*layout.Backend, *store.Backend)) {
 	if n.disagrees() != nil {
 		return
@@ -73,8 +74,8 @@ func (n *Node) ownSure(f func(*layout.Backend, *store.Backend)) {
 	})
 }
 
-// run is own, with a task that is started before if start is set, and why it could not
-// be.
+// run calls f for each served backend. If start is set, it first starts task on the backend, and
+// passes any error text to f as why.
 func (n *Node) run(start bool, task func(*store.Backend) error, f func(lb *layout.Backend, b *store.Backend, why string)) {
 	n.own(func(lb *layout.Backend, b *store.Backend) {
 		var why string
@@ -134,7 +135,7 @@ func scrubOf(b *store.Backend) status.Scrub {
 	return s
 }
 
-// moment is a time since 1970; zero stays zero.
+// moment converts a duration since the Unix epoch to a time. Zero becomes the zero time.
 func moment(since time.Duration) time.Time {
 	if since == 0 {
 		return time.Time{}

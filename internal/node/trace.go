@@ -7,11 +7,11 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// slow is the time from which the storing of a record is noted even when its
-// trace does not ask for it.
+// slow is the write latency from which a write is traced even if the request did not ask for
+// tracing.
 const slow = time.Second
 
-// noteArrival notes where a request of a trace came from.
+// noteArrival records where a traced request came from.
 func (n *Node) noteArrival(in *mesh.Incoming, t *wire.Target) {
 	if t.Trace.Noted() {
 		n.traces.Note(t.Trace, "%v for group %d came from %s by table %d, class %v", in.Method, t.Group, sender(in), in.From.Table, in.Class)
