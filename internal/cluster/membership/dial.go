@@ -12,7 +12,7 @@ import (
 // dialer has the mesh keep links to other processes.
 type dialer struct {
 	*env
-	hints   chan struct{}       // holds a token for each hint that is dialled
+	hints   chan struct{}       // semaphore for hints that are being dialed
 	observe func(mesh.Identity) // called for each peer that was dialled by address
 }
 
@@ -34,8 +34,8 @@ func (d *dialer) keepLinks() {
 	d.view.notify()
 }
 
-// keepLinksTo has the mesh keep links to nodes, in a random order: else all
-// newcomers would begin with the same one.
+// keepLinksTo keeps links to the given nodes. It dials in random order, so that
+// new processes do not all contact the same node first.
 func (d *dialer) keepLinksTo(ids []foci.NodeID) {
 	rand.Shuffle(len(ids), func(a, b int) { ids[a], ids[b] = ids[b], ids[a] })
 	for _, id := range ids {
@@ -43,8 +43,8 @@ func (d *dialer) keepLinksTo(ids []foci.NodeID) {
 	}
 }
 
-// keepLink has the mesh keep a link to a node at the addresses that are known
-// now, or none when the node has left.
+// keepLink updates the link to a node with the currently known addresses, or
+// removes the link if the node has left.
 func (d *dialer) keepLink(id foci.NodeID) {
 	want, at := d.view.want(id, placed(d.Layout(), id))
 	switch {
@@ -71,8 +71,8 @@ func (d *dialer) hangUp(id foci.NodeID) {
 	d.mesh.RemovePeer(id)
 }
 
-// retry makes a link that is down dial now, and requests that wait for a relay to the
-// node find one again.
+// retry redials a link that is down, and retries path selection for requests
+// that are waiting for a relay to the node.
 func (d *dialer) retry(id foci.NodeID) {
 	if l := d.mesh.Peer(id); l != nil && !l.Up() {
 		l.Retry()

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// env is what all parts of Members share: the view, and what does not change after
-// Start.
+// env is the state shared by all parts of Members: the view, and fields that do
+// not change after Start.
 type env struct {
 	cfg   Config
 	log   *slog.Logger
@@ -29,13 +29,13 @@ type env struct {
 // isMember reports whether this process is in the route tables of other nodes.
 func (e *env) isMember() bool { return !e.cfg.Node.IsZero() }
 
-// Layout is the layout that this process works by; nil when it has none.
+// Layout returns the current layout, or nil if the process has none.
 func (e *env) Layout() *layout.Snapshot { return e.cfg.Layout.Load() }
 
-// epoch is that of the layout; 0 = there is none.
+// epoch returns the epoch of the current layout, or 0 if there is none.
 func (e *env) epoch() foci.Epoch { return e.cfg.Layout.Epoch() }
 
-// pause waits. It returns false if this process ends.
+// pause sleeps for d. It returns false if the process stops first.
 func (e *env) pause(d time.Duration) bool {
 	select {
 	case <-e.ctx.Done():
@@ -60,7 +60,7 @@ func (e *env) linksUp() []*mesh.Link {
 	return up
 }
 
-// peersUp are some random peers whose links are up.
+// peersUp returns up to most random peers whose links are up.
 func (e *env) peersUp(most int) []foci.NodeID {
 	up := e.linksUp()
 	ids := make([]foci.NodeID, min(most, len(up)))

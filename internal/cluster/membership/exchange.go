@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	callTimeout  = 5 * time.Second // for a question about routes
-	maxExchanges = 32              // that run at a time
+	callTimeout  = 5 * time.Second // timeout of a route request
+	maxExchanges = 32              // maximum number of concurrent exchanges
 )
 
-// exchanger exchanges routes with peers (anti-entropy), with several at a time: a peer
-// that does not answer does not delay the others.
+// exchanger exchanges routes with peers (anti-entropy). Exchanges run
+// concurrently, so an unresponsive peer does not delay the others.
 type exchanger struct {
 	*env
 	learn func(from *mesh.Identity, entries []wire.Route)
-	fetch func(_ *mesh.Link, _ foci.Epoch, sum uint64) error // a peer's layout, when it is news
+	fetch func(_ *mesh.Link, _ foci.Epoch, sum uint64) error // fetches a peer's layout if it is new
 
 	mu lockorder.Mutex[lockorder.Leaf]
 
@@ -50,7 +50,8 @@ func (x *exchanger) add(id foci.NodeID) {
 	}
 }
 
-// take returns the next peer. If there is none, it counts the worker as ended.
+// take returns the next waiting peer. If none is waiting, take deregisters the
+// calling worker.
 func (x *exchanger) take() (id foci.NodeID, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -76,7 +77,8 @@ func (x *exchanger) work() {
 	}
 }
 
-// exchange compares routes with a peer, and fetches its layout if that is news.
+// exchange synchronizes routes with a peer and fetches the peer's layout if it
+// is new.
 func (x *exchanger) exchange(id foci.NodeID) error {
 	l := x.mesh.Peer(id)
 	if l == nil {

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// gossipEvery is the shortest time between two rounds; what is learnt
-	// meanwhile goes into one message.
+	// gossipEvery is the minimum interval between gossip rounds. Changes that
+	// arrive in between are batched into one message.
 	gossipEvery  = 20 * time.Millisecond
-	leaveTimeout = 300 * time.Millisecond // for the answers in Leave
+	leaveTimeout = 300 * time.Millisecond // how long Leave waits for responses
 )
 
 // gossip sends changed routes to other members.
 type gossip struct {
 	*env
 	kick     chan struct{}                                            // holds a token while there is something to send
-	tellable func(to mesh.Identity, routes []wire.Route) []wire.Route // those that a peer would accept
+	tellable func(to mesh.Identity, routes []wire.Route) []wire.Route // filters routes to those that the peer would accept
 	exchange func(foci.NodeID)                                        // queues an exchange of routes with a peer
 }
 
@@ -93,7 +93,7 @@ func (g *gossip) tellPeer(to foci.NodeID, msg *wire.Routes, done func()) bool {
 func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
 	var theirs wire.Routes
 	if codec.Unmarshal(r.Head, &theirs) != nil {
-		return // the next comparison will do
+		return // the next anti-entropy exchange catches up
 	}
 	if len(theirs.Routes) > 0 || theirs.Epoch > g.epoch() {
 		g.exchange(to)
@@ -104,7 +104,7 @@ func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
 // answers.
 func (g *gossip) Leave() {
 	if g.view.leave(g.cfg.Wall()) != nil {
-		return // a transport client, which no node knows of, or out of bounds: the others give it up in time
+		return // a transport client, which nodes do not track, or a route out of bounds; peers expire the route eventually
 	}
 	heard := make(chan struct{}, foci.MaxNodes)
 	end := time.NewTimer(leaveTimeout)
@@ -118,7 +118,8 @@ func (g *gossip) Leave() {
 	}
 }
 
-// flush takes what is to be told now: the recipients and their messages.
+// flush removes the pending gossip and returns the recipients and their
+// messages.
 func (v *view) flush(self foci.NodeID, epoch foci.Epoch) ([]route.Tell, []wire.Routes) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -135,7 +136,7 @@ func (v *view) flush(self foci.NodeID, epoch foci.Epoch) ([]route.Tell, []wire.R
 	return tells, msgs
 }
 
-// finishTell records the end of a message of flush.
+// finishTell records that a message returned by flush was answered or lost.
 func (v *view) finishTell(to foci.NodeID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// maxHints is how many hints are dialled at a time.
+// maxHints is the maximum number of hints that are dialed concurrently.
 const maxHints = 8
 
 // Hint handles a route from a beacon, which has no proof. If routes need proofs, it does

@@ -9,15 +9,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// KnownRoute is what is known of a node, and the node that told it; zero for what
-// the layout says, and for a process's own entry.
+// KnownRoute is a node's route together with the peer that sent it. From is
+// zero for routes taken from the layout and for this process's own route.
 type KnownRoute struct {
 	wire.Route
 	From foci.NodeID
 }
 
-// Known is what this process knows of the nodes' addresses; those of nodes that
-// have not told theirs are the layout's.
+// Known returns the known routes. For a node that has not announced a route,
+// Known uses the addresses in the layout.
 func (m *Members) Known() []KnownRoute {
 	known := m.view.known()
 	l := m.Layout()
@@ -38,16 +38,16 @@ func (m *Members) Known() []KnownRoute {
 	return known
 }
 
-// Routes is all that this process knows, to be told to others.
+// Routes returns all known routes as a message for other processes.
 func (m *Members) Routes() wire.Routes {
 	return wire.Routes{Epoch: m.epoch(), Routes: wire.FitRoutes(m.view.entries())}
 }
 
-// Self is this member's own entry, as it is told to others.
+// Self returns the route that this member advertises.
 func (m *Members) Self() wire.Route { return m.view.self() }
 
-// Tables are the tables in which a node has addresses: those that it has told,
-// else those of the layout.
+// Tables returns the route tables in which a node has addresses. It uses the
+// node's announced route, or else the layout.
 func (m *Members) Tables(id foci.NodeID) []foci.Table {
 	if told := m.view.tablesOf(id); len(told) > 0 {
 		return told
@@ -58,7 +58,7 @@ func (m *Members) Tables(id foci.NodeID) []foci.Table {
 // OwnTables are the tables that this process uses, the best first.
 func (m *Members) OwnTables() []foci.Table { return m.view.ownTables() }
 
-// At is the address, host:port, by which a link to a node is up; "" when none is.
+// At returns the host:port of the live link to a node, or "" if no link is up.
 func (e *env) At(id foci.NodeID) string {
 	if l := e.mesh.Peer(id); l != nil && l.Up() {
 		return l.Peer().Addr
@@ -66,35 +66,35 @@ func (e *env) At(id foci.NodeID) string {
 	return ""
 }
 
-// MayLink reports whether this process keeps a link to a node when it can: a
-// client that stays with the nodes it was given has links to these alone.
+// MayLink reports whether this process may keep a link to a node. With
+// Config.Stay, it links only to the nodes that it was given.
 func (e *env) MayLink(id foci.NodeID) bool {
 	return !e.cfg.Stay || e.mesh.Peer(id) != nil
 }
 
-// RouteCounters count what a process says about routes.
+// RouteCounters counts the route messages of a process.
 type RouteCounters struct {
-	Told     uint64 `json:"told"`     // messages that told others of a change
+	Told     uint64 `json:"told"`     // gossip messages sent
 	Compared uint64 `json:"compared"` // comparisons with a peer
-	Watched  uint64 `json:"watched"`  // answers to clients that watch
+	Watched  uint64 `json:"watched"`  // responses to watches
 }
 
 type counters struct{ told, compared, watched atomic.Uint64 }
 
-// RouteCounters are those of this process.
+// RouteCounters returns the counters of this process.
 func (m *Members) RouteCounters() RouteCounters {
 	c := &m.counters
 	return RouteCounters{Told: c.told.Load(), Compared: c.compared.Load(), Watched: c.watched.Load()}
 }
 
-// present are the nodes that neither left nor were given up.
+// present returns the routes of nodes that have neither left nor expired.
 func (v *view) present() []wire.Route {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.routes.Present()
 }
 
-// known are the present nodes with the nodes that told of them.
+// known returns the present routes, each with the peer that sent it.
 func (v *view) known() []KnownRoute {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -14,26 +14,26 @@ import (
 )
 
 const (
-	layoutTimeout  = 2 * time.Second // for a peer to give its layout
+	layoutTimeout  = 2 * time.Second // timeout for fetching a layout from a peer
 	minSearchPause = 100 * time.Millisecond
 	maxSearchPause = 10 * time.Second // between two rounds of a search
 	maxSearched    = 32               // random peers that are asked in a round
-	// claimEvery is the shortest time between two searches that requests cause by
-	// naming a newer epoch.
+	// claimEvery is the minimum interval between searches triggered by requests
+	// that name a newer epoch.
 	claimEvery = 5 * time.Second
 )
 
-// layouts keeps the layout up to date. The holder of it is the process's.
+// layouts keeps the layout in Config.Layout up to date.
 type layouts struct {
 	*env
-	keepLinks func()            // to the nodes of a layout that was adopted
+	keepLinks func()            // links to the nodes of a newly adopted layout
 	exchange  func(foci.NodeID) // queues an exchange of routes and layout with a peer
 
 	fetching chan struct{} // holds a token while a peer's layout is fetched
-	needed   chan struct{} // has room for one: another waiter has come
+	needed   chan struct{} // capacity 1; signals a new waiter
 
-	// adopting is held while a layout is adopted: an older one must not be put on
-	// the disk after a newer one.
+	// adopting serializes adoption, so that an older layout is never persisted
+	// after a newer one.
 	adopting lockorder.Mutex[lockorder.Adoption]
 
 	mu lockorder.Mutex[lockorder.Leaf]
@@ -52,19 +52,21 @@ type layoutWaiter struct {
 	tell  func(*layout.Snapshot)
 }
 
-// NoLayout is the error of what needs a layout when there is none.
+// NoLayout returns the error for an action that needs a layout before one is
+// known.
 func NoLayout() error {
 	return &foci.Error{Kind: foci.NotReady, Msg: "no layout is known yet", Fix: "foci init makes one; members send theirs to new members"}
 }
 
-// isNews reports whether a peer's layout is newer than ours, or another one of the same epoch,
-// which must not be. sum is its checksum; 0: unknown.
+// isNews reports whether a peer's layout is newer than ours, or has the same
+// epoch but different content, which indicates divergence. sum is the checksum
+// of the peer's layout, or 0 if unknown.
 func (l *layouts) isNews(epoch foci.Epoch, sum uint64) bool {
 	now := l.cfg.Layout.Load()
 	return epoch > l.epoch() || now != nil && epoch == now.Epoch && sum != 0 && sum != now.Sum()
 }
 
-// Adopt makes a layout the one to work by if it is newer than the present one.
+// Adopt makes v the current layout if it is newer.
 func (l *layouts) Adopt(v *layout.Layout) error {
 	l.adopting.Lock()
 	defer l.adopting.Unlock()
@@ -94,18 +96,18 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 		if l.cfg.Changed != nil {
 			l.cfg.Changed()
 		}
-		for _, id := range l.peersUp(maxSearched) { // they hear of the epoch so
+		for _, id := range l.peersUp(maxSearched) { // the exchange tells peers about the new epoch
 			l.exchange(id)
 		}
 	}
 	return nil
 }
 
-// fetch fetches a peer's layout if it is news. It asks one peer at a time, as the next peer
-// mostly has the same layout.
+// fetch fetches a peer's layout if it is new. Only one fetch runs at a time,
+// because the next peer usually has the same layout.
 func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	if from.Peer().Role != foci.RoleData {
-		sum = 0 // a member that stores nothing may remember a layout that counts no more
+		sum = 0 // a member that stores nothing may have cached an obsolete layout
 	}
 	if !l.isNews(epoch, sum) {
 		return nil
@@ -128,8 +130,9 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	return l.Adopt(parsed)
 }
 
-// NeedLayout searches for a layout of at least an epoch, and calls tell once with it, or
-// never if until, on Config.Clock, passes first.
+// NeedLayout searches for a layout of at least the given epoch and calls tell
+// once with it. It does not call tell if until, a time on Config.Clock, passes
+// first.
 func (l *layouts) NeedLayout(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot)) {
 	l.add(layoutWaiter{epoch, until, tell})
 	select {
@@ -176,8 +179,8 @@ func (l *layouts) SearchLayout() {
 	}
 }
 
-// search asks peers for their layout while there are waiters: ever more rarely, until another
-// waiter comes.
+// search polls peers for their layout while there are waiters. It backs off
+// exponentially, and a new waiter resets the backoff.
 func (l *layouts) search() {
 	for pause := minSearchPause; ; pause = min(2*pause, maxSearchPause) {
 		for _, id := range l.peersUp(maxSearched) {
@@ -231,7 +234,7 @@ func (l *layouts) claim(now time.Duration) bool {
 	return true
 }
 
-// begin reports whether a search must begin: none is running.
+// begin marks a search as running. It returns false if one was already running.
 func (l *layouts) begin() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -4,9 +4,9 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Listening tells the other members by which of Config.Addresses this node can be reached
-// now. open has one element for each. Without any the node tells nothing new: an entry
-// without addresses would say that it has left.
+// Listening announces which of Config.Addresses currently accept connections;
+// open has one element per address. If none is open, Listening announces
+// nothing, because a route without addresses means that the node has left.
 func (m *Members) Listening(open []bool) {
 	if len(open) != len(m.cfg.Addresses) {
 		return

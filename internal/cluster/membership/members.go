@@ -43,22 +43,24 @@ type Config struct {
 	Role        foci.Role
 	Auth        *auth.Credentials
 
-	Addresses  []route.Address // that this node advertises
+	Addresses  []route.Address // advertised addresses
 	Seeds      []route.Remote  // peers to contact first
 	Remembered []route.Remote  // peers known from the last run, dialled while no link is up
 	// Remember is called from time to time with the known peers, if they have changed;
 	// never concurrently. It may be nil.
 	Remember func([]route.Remote)
 	Stay     bool         // keep links to the seeds only
-	Tables   []foci.Table // to use, in this order; none: those of Addresses, or those in which the seeds answer, in their order
-	// Prefer is called with the tables, in their order, when they are known only now.
+	Tables   []foci.Table // route tables in order of preference; default: the tables of Addresses, or else those in which the seeds respond, in seed order
+	// Prefer is called with the ranked route tables when they are learned from the
+	// seeds.
 	Prefer func([]foci.Table)
 
 	Layout *layout.Holder
 	// Adopted is called with each newer layout before it is used; if it fails, the
 	// layout is not used. It may be nil.
 	Adopted func(*layout.Snapshot) error
-	// Changed is called once the process works by another layout; nil: nothing is.
+	// Changed is called after the process has switched to a new layout. It may be
+	// nil.
 	Changed func()
 
 	Links   Links
@@ -70,8 +72,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Members is the view that a process has of the others, and keeps it up to date. Its
-// parts share env; New passes functions of one part to another.
+// Members maintains a process's view of the other members. Its parts share env,
+// and New connects them with callbacks.
 type Members struct {
 	*env
 	proofs
@@ -124,15 +126,15 @@ func (m *Members) Start(over *mesh.Mesh) {
 	}
 }
 
-// Stop ends the watches that wait here and begins to end all goroutines. It may
-// be called twice.
+// Stop fails the pending watches and cancels all goroutines. It may be called
+// twice.
 func (m *Members) Stop() {
 	m.watchers.close()
 	m.stop()
 }
 
-// Wait waits for the goroutines to end. It is called when the mesh is closed, so
-// that no event begins another one.
+// Wait waits for all goroutines to exit. Call it after closing the mesh, so
+// that no event can start a new goroutine.
 func (m *Members) Wait() { m.tasks.Wait() }
 
 // LinkUp records that a link came up.
@@ -144,9 +146,10 @@ func (m *Members) LinkUp(peer mesh.Identity) {
 // LinkDown records that a link was lost.
 func (m *Members) LinkDown(node foci.NodeID) { m.view.peerDown(node) }
 
-// observe records a peer to which a link is up: a member gossips its own route to it and
-// exchanges routes with it. A transport client that knows routes and a layout learns
-// changes by its watch, and exchanges nothing.
+// observe handles a peer whose link is up. A member gossips its own route to
+// the peer and exchanges routes with it. A transport client exchanges routes
+// only until it has routes and a layout; after that, its watch delivers
+// changes.
 func (m *Members) observe(peer mesh.Identity) {
 	m.view.enter(peer.Table)
 	if m.isMember() {
@@ -186,8 +189,8 @@ func (m *Members) learn(from *mesh.Identity, entries []wire.Route) {
 	m.cfg.Paths.RoutesChanged()
 }
 
-// Learn merges routes that a node has sent; if routes need proofs, those that are
-// proved.
+// Learn merges routes that a node has sent. If proofs are required, routes
+// without a valid proof are dropped.
 func (m *Members) Learn(from foci.NodeID, entries []wire.Route) {
 	m.learn(&mesh.Identity{Node: from, Protocol: wire.MaxProtocol}, entries)
 }

@@ -11,33 +11,34 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// prover signs this node's route and verifies those of others: certificates. A
-// cluster without certificates has none.
+// prover signs this node's route and verifies other routes, using certificates.
+// A cluster without certificates has no prover.
 type prover interface {
 	// Sign signs with this process's certificate.
 	Sign(msg []byte) (cert, sig []byte, err error)
-	// VerifyMember is the node whose certificate has signed. A client's never does.
+	// VerifyMember checks a signature and returns the signing node. It rejects
+	// client certificates.
 	VerifyMember(cert, msg, sig []byte, now time.Time) (foci.NodeID, error)
 }
 
 // protocolProofs is the first protocol in which routes have proofs.
 const protocolProofs = 2
 
-// verifies reports whether a peer reads the proofs of routes: transport clients and
-// nodes of protocol 1 take all that they are told.
+// verifies reports whether a peer checks route proofs. Transport clients and
+// protocol 1 nodes accept every route.
 func verifies(peer mesh.Identity) bool {
 	return peer.Role != foci.RoleTransport && peer.Protocol >= protocolProofs
 }
 
-// maxBadProofs is how many proofs of one message may be wrong before the rest of
-// it is not looked at.
+// maxBadProofs is the number of invalid proofs after which the rest of a
+// message is ignored.
 const maxBadProofs = 16
 
 // proofs signs our own route and checks those of others.
 type proofs struct {
 	*env
 	prover prover // nil: routes have no proofs
-	told   func() // is called when our own route was signed anew
+	told   func() // called after our own route is signed again
 }
 
 // init has our own route signed, if this process is a member with certificates.
@@ -63,13 +64,13 @@ func (p *proofs) sign(e *wire.Route) wire.RouteProof {
 	return wire.RouteProof{Cert: cert, Sig: sig}
 }
 
-// renew signs our own route anew, as a newer one, when our certificate has
-// changed, and has it told.
+// renew signs and gossips a new version of our own route if our certificate has
+// changed.
 func (p *proofs) renew() {
 	if p.prover == nil {
 		return
 	}
-	cert, _, err := p.prover.Sign(nil) // it reads files that have changed
+	cert, _, err := p.prover.Sign(nil) // Sign reloads certificate files that have changed
 	if err != nil {
 		return // the old proof is good as long as its certificate is
 	}
@@ -78,8 +79,8 @@ func (p *proofs) renew() {
 	}
 }
 
-// tellable lists the routes that a peer would take: where routes have proofs, those
-// that are proved.
+// tellable filters routes to those that a peer would accept. If the peer checks
+// proofs, unsigned routes are dropped.
 func (p *proofs) tellable(peer mesh.Identity, routes []wire.Route) []wire.Route {
 	if p.prover == nil || !verifies(peer) {
 		return routes
@@ -87,9 +88,9 @@ func (p *proofs) tellable(peer mesh.Identity, routes []wire.Route) []wire.Route 
 	return slices.DeleteFunc(routes, func(e wire.Route) bool { return e.Proof.IsZero() })
 }
 
-// proved lists those entries that a peer told which would change our table and
-// are proved by their nodes. Without certificates all entries are as good as
-// any, and have no proof.
+// proved returns the received entries that would change our table and carry a
+// valid proof. Without certificates, it returns all entries with their proofs
+// removed.
 func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route {
 	if p.prover == nil {
 		for i := range entries {
@@ -110,7 +111,7 @@ func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route 
 		}
 		level := slog.LevelWarn
 		if e.Proof.IsZero() && from.Protocol < protocolProofs {
-			level = slog.LevelDebug // its node tells it itself
+			level = slog.LevelDebug // a protocol 1 node announces its route directly
 		} else {
 			bad++
 		}
@@ -125,8 +126,8 @@ func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route 
 // verify checks an entry's proof.
 func (p *proofs) verify(from *mesh.Identity, e *wire.Route, now time.Time) error {
 	if e.Proof.IsZero() {
-		// A node of protocol 1 signs nothing. On its own channel it has proved its
-		// id, so its own route is its own; no other node can pass that on.
+		// A protocol 1 node does not sign. It has authenticated on its own channel, so
+		// its route is trusted there, but not when another node forwards it.
 		if from.Node == e.Node && from.Protocol < protocolProofs && from.Principal.IsNode() {
 			return nil
 		}
@@ -148,8 +149,8 @@ func (v *view) signBy(sign func(*wire.Route) wire.RouteProof) {
 	v.routes.SignBy(sign)
 }
 
-// renew makes our own route a newer one when it was signed by another certificate,
-// and reports whether it did.
+// renew creates a new version of our own route if the route was signed with a
+// certificate other than cert. It reports whether it did so.
 func (v *view) renew(cert []byte, now int64) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

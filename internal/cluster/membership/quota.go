@@ -12,16 +12,16 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// How many bytes of routes transport clients may ask for: at once, and in a second.
-// The first answer in the largest cluster is less than 1 MiB, and a client that
-// watches asks only for what it lacks.
+// routeBurst and routeRate limit the route data that a transport client may
+// request, in bytes and bytes per second. The first response in the largest
+// cluster is under 1 MiB, and a watching client requests only what it lacks.
 const (
 	routeBurst = 32 << 20
 	routeRate  = 4 << 20
-	leastCost  = 1 << 10 // of a question
+	leastCost  = 1 << 10 // minimum charge per request
 )
 
-// quota bounds what the questions of transport clients about routes cost.
+// quota rate-limits the route requests of transport clients.
 type quota struct {
 	clock func() time.Duration
 
@@ -33,7 +33,8 @@ func (q *quota) init(clock func() time.Duration) {
 	q.clock, q.by = clock, share.Budget{Rate: routeRate, Burst: routeBurst}
 }
 
-// source is whose questions are counted. An unauthenticated client is named by its host.
+// source returns the identity that a request is charged to. An unauthenticated
+// client is identified by its host.
 func source(in *mesh.Incoming) share.Who {
 	w := share.Who{Principal: in.From.Principal, Member: in.From.Role != foci.RoleTransport}
 	if w.Principal == "" {
@@ -43,8 +44,8 @@ func source(in *mesh.Incoming) share.Who {
 	return w
 }
 
-// admit reports whether a question about routes may be answered; else it has been
-// refused.
+// admit reports whether a route request is within its quota. If not, admit
+// fails the request.
 func (q *quota) admit(in *mesh.Incoming) bool {
 	w := source(in)
 	q.mu.Lock()
@@ -56,7 +57,7 @@ func (q *quota) admit(in *mesh.Incoming) bool {
 	return ok
 }
 
-// reply answers a question about routes and charges for it.
+// reply responds to a route request and charges the response to the quota.
 func (q *quota) reply(in *mesh.Incoming, a codec.Message) {
 	b := a.Append(nil)
 	q.mu.Lock()

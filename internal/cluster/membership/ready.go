@@ -12,12 +12,13 @@ import (
 // is up, so that the first operations reach them too.
 const settleTime = time.Second
 
-// Ready waits until this process can work: it has a layout, a link to some
-// node, and the others were at least tried. It fails at once when every seed
-// was tried and none could be reached, and when no node is in our tables.
+// Ready waits until the process has a layout and a link to some node, and has
+// tried the other nodes or waited settleTime for them. It fails immediately if
+// every seed was tried and is unreachable, or if no node has an address in our
+// route tables.
 func (m *Members) Ready(ctx context.Context) error {
 	var settled <-chan time.Time
-	look := time.NewTicker(20 * time.Millisecond) // failures to dial are not told
+	look := time.NewTicker(20 * time.Millisecond) // poll, because dial failures send no notification
 	defer look.Stop()
 	for {
 		change := m.view.change()
@@ -43,8 +44,8 @@ func (m *Members) Ready(ctx context.Context) error {
 }
 
 // linked reports whether a link to a node of the layout is up, and whether all
-// were at least tried. A client that keeps to its seeds may have a link to a member that
-// stores nothing alone: that relays its requests.
+// nodes have been tried. With Config.Stay any link counts, because a member
+// that stores nothing can relay the requests.
 func (m *Members) linked() (up, tried bool) {
 	l := m.Layout()
 	if l == nil {
@@ -66,8 +67,9 @@ func (m *Members) linked() (up, tried bool) {
 	return up, tried
 }
 
-// inTables is NoRoute when no other node has an address in our tables. The node
-// that told the layout was reached by a seed's address, whatever its table.
+// inTables returns NoRoute if no other node has an address in our route tables.
+// Having a layout does not rule this out, because a seed is dialed regardless
+// of its table.
 func (m *Members) inTables() error {
 	l := m.Layout()
 	others := 0

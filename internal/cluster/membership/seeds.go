@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	dialTimeout = 10 * time.Second      // for all places of one name
-	dialStagger = 30 * time.Millisecond // between dials to the places of one name
+	dialTimeout = 10 * time.Second      // covers all addresses of one name
+	dialStagger = 30 * time.Millisecond // delay between dials to the addresses of one name
 )
 
 // dialSeeds dials all seeds at the same time.
@@ -31,9 +31,9 @@ func (d *dialer) dialSeeds() {
 	begin(d.cfg.Remembered, true)
 }
 
-// dialSeed dials a seed whenever it is due. Once it has answered, the link to the
-// node that it is keeps itself up; the seed is dialled again, its name looked up
-// anew, when no link is up any more.
+// dialSeed dials a seed whenever it is due. Once the seed responds, the
+// resulting link reconnects by itself. The seed is resolved and dialed again
+// only when no link is up.
 func (d *dialer) dialSeed(n int, r route.Remote) {
 	for {
 		err := d.dialRemote(r, func(l *mesh.Link, at route.Address) { d.reached(n, l, at) })
@@ -56,8 +56,8 @@ func (d *dialer) dialSeed(n int, r route.Remote) {
 	}
 }
 
-// reached records the table in which a seed has answered. Unless tables are configured, the
-// process uses those of all its seeds, and prefers them in the order of these.
+// reached records the route table in which a seed responded. Unless tables are
+// configured, the process uses the tables of all its seeds, in seed order.
 func (d *dialer) reached(n int, l *mesh.Link, at route.Address) {
 	table, ok := l.TableOf(at)
 	if !ok {
@@ -72,7 +72,8 @@ func (d *dialer) reached(n int, l *mesh.Link, at route.Address) {
 	d.cfg.Paths.RoutesChanged()
 }
 
-// dialRemote dials all places of a remote, and calls reached for each that answers.
+// dialRemote resolves a remote, dials all its addresses, and calls reached for
+// each address that responds.
 func (d *dialer) dialRemote(r route.Remote, reached func(*mesh.Link, route.Address)) error {
 	found, err := dns.Resolve(d.ctx, r)
 	if err != nil {
@@ -81,10 +82,10 @@ func (d *dialer) dialRemote(r route.Remote, reached func(*mesh.Link, route.Addre
 	return d.dialAny(found, reached)
 }
 
-// dialAny dials places nearly at the same time: several of a name may be several
-// nodes, or one of which some do not work. It reports the errors when none of
-// them has answered; that one is this process itself only when no other error
-// says more.
+// dialAny dials addresses concurrently, with a short stagger. The addresses of
+// one name may belong to several nodes, or to one node that is reachable at
+// only some of them. dialAny fails only if no address responds, and returns
+// mesh.ErrSelf only if there is no other error.
 func (d *dialer) dialAny(found []route.Address, reached func(*mesh.Link, route.Address)) error {
 	ctx, cancel := context.WithTimeout(d.ctx, dialTimeout)
 	defer cancel()
@@ -117,7 +118,7 @@ func (d *dialer) dialAny(found []route.Address, reached func(*mesh.Link, route.A
 	return self
 }
 
-// dialPlace makes a link to the node at a place, whichever it is.
+// dialPlace creates a link to whichever node listens at an address.
 func (d *dialer) dialPlace(ctx context.Context, at route.Address, reached func(*mesh.Link, route.Address)) error {
 	l, err := d.mesh.Dial(ctx, at, true)
 	if err != nil {
@@ -160,7 +161,7 @@ func (v *view) seedDue(n int, alone bool) bool {
 	return v.seeds.Due(n, alone)
 }
 
-// hopeless is the error when every seed was dialled and none has answered.
+// hopeless returns an error if every seed was dialed and none responded.
 func (v *view) hopeless() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()

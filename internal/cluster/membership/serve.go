@@ -7,16 +7,17 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Handlers answer the questions about routes and layouts that every member
-// answers. All but the layout's do not block.
+// Handlers returns the route and layout handlers that every member serves. Only
+// the layout handler may block.
 func (m *Members) Handlers() []serve.Handler {
 	return []serve.Handler{
 		serve.On(m.serveRoutes), serve.On(m.serveDigest), serve.On(m.watchers.serve), serve.On(m.serveLayout),
 	}
 }
 
-// serveRoutes merges what a member tells and gives what the asker wants. What a
-// transport client tells is ignored, its epoch too: it is in no node's state.
+// serveRoutes merges the routes that a member sent and returns the requested
+// routes. Routes and epochs from a transport client are ignored, because nodes
+// keep no state about such clients.
 func (m *Members) serveRoutes(in *mesh.Incoming, q *wire.Routes) {
 	if in.From.Role != foci.RoleTransport {
 		m.learn(&in.From, q.Routes)
@@ -28,7 +29,8 @@ func (m *Members) serveRoutes(in *mesh.Incoming, q *wire.Routes) {
 	m.observeEpoch(in, q.Epoch)
 }
 
-// serveDigest tells what differs.
+// serveDigest responds with the route versions that differ from the requester's
+// digest.
 func (m *Members) serveDigest(in *mesh.Incoming, q *wire.Digest) {
 	if !m.quota.admit(in) {
 		return
@@ -41,16 +43,16 @@ func (m *Members) serveDigest(in *mesh.Incoming, q *wire.Digest) {
 	m.observeEpoch(in, q.Epoch)
 }
 
-// observeEpoch searches for the layout when a member works by a newer one.
+// observeEpoch starts a layout search if a member reports a newer epoch.
 func (m *Members) observeEpoch(in *mesh.Incoming, epoch foci.Epoch) {
 	if epoch > m.epoch() && in.From.Role != foci.RoleTransport {
 		m.SearchLayout()
-		m.layouts.exchange(in.From.Node) // a search that runs has perhaps asked it before
+		m.layouts.exchange(in.From.Node) // a running search may have asked this member too early
 	}
 }
 
-// serveLayout answers with the layout that this process works by. It may take a
-// while: a layout can be long.
+// serveLayout responds with the current layout. It can be slow, because a
+// layout can be large.
 func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 	s := m.cfg.Layout.Load()
 	if s == nil {

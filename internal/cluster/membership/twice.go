@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// dialAgain is how long a dial may take before a second one begins beside it.
+// dialAgain is how long a dial may take before a second dial starts in
+// parallel.
 const dialAgain = 1500 * time.Millisecond
 
-// twice dials and, if nothing has come of that for a while, a second time beside the first.
-// TCP waits for seconds before it repeats the packets with which a connection begins, so a
-// network that loses one in twenty would now and then seem to be down.
+// twice runs a hedged dial: if the first dial has not finished after dialAgain,
+// a second one starts in parallel. TCP waits seconds before it retransmits
+// handshake packets, so without hedging a network with 5% loss would sometimes
+// appear to be down.
 func (d *dialer) twice(ctx context.Context, dial func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // the other dial, when one has succeeded
+	defer cancel() // cancels the other dial after a success
 	ended := make(chan error, 2)
 	begin := func() { ended <- dial(ctx) }
 	d.tasks.Go(begin)

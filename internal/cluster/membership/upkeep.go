@@ -13,8 +13,8 @@ const (
 	upkeepEvery   = 5 * time.Second
 )
 
-// MaxRemembered is the most addresses that are remembered from run to run: enough
-// to find a node, few enough to dial them all.
+// MaxRemembered is the maximum number of addresses saved across restarts. It is
+// enough to find a node and small enough to dial them all.
 const MaxRemembered = 64
 
 // upkeep exchanges routes with a random peer from time to time, gives up absent nodes,
@@ -54,7 +54,8 @@ func (m *Members) giveUpAbsent(now time.Duration) {
 	}
 }
 
-// giveUp records whether a node is absent, and gives it up if it was absent for long.
+// giveUp records whether a node is absent, and expires its route after a long
+// absence. It reports whether the route expired.
 func (v *view) giveUp(id foci.NodeID, absent bool, now time.Duration) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -77,8 +78,8 @@ func (m *Members) remember() {
 	}
 }
 
-// unsavedRemotes are the places of all nodes when these have changed since they
-// were taken last.
+// unsavedRemotes returns the addresses of all nodes, or nil if they have not
+// changed since the last call.
 func (v *view) unsavedRemotes() []route.Remote {
 	v.mu.Lock()
 	defer v.mu.Unlock()

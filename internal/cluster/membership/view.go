@@ -9,19 +9,19 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// view is the state of the other members, as this process knows it. Only its methods,
-// which stand where they are used, take mu.
+// view is this process's knowledge of the other members. Only view's methods
+// take mu; they are defined in the files that use them.
 type view struct {
 	mu lockorder.Mutex[lockorder.Members]
 
 	// Guarded by mu.
 	routes  *route.Routes
 	spread  route.Spread
-	tables  []foci.Table // that this process uses, the best first; empty until the first welcome
-	given   bool         // tables are configured, or those of our own addresses
+	tables  []foci.Table // route tables in use, best first; may be empty until the first handshake
+	given   bool         // tables come from the configuration or from our own addresses
 	seeds   route.Seeds
 	absent  route.Absences
-	unsaved bool          // the nodes that are present have changed since they were remembered
+	unsaved bool          // the routes have changed since they were last saved
 	changed chan struct{} // closed and replaced at each change
 }
 
@@ -37,7 +37,7 @@ func (v *view) notify() {
 	v.changed = make(chan struct{})
 }
 
-// change is closed when something changes.
+// change returns a channel that is closed at the next change.
 func (v *view) change() <-chan struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -67,7 +67,7 @@ func (v *view) ownTables() []foci.Table {
 	return slices.Clone(v.tables)
 }
 
-// tablesOf are the tables of the addresses that a node has told.
+// tablesOf returns the route tables of the addresses that a node has announced.
 func (v *view) tablesOf(id foci.NodeID) []foci.Table {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -110,7 +110,7 @@ func (v *view) entries() []wire.Route {
 // merged is what a merge has changed.
 type merged struct {
 	route.Changes
-	restarted []foci.NodeID // of Nodes, those that have another incarnation than before
+	restarted []foci.NodeID // the subset of Nodes whose incarnation changed
 	tell      bool          // there is something to gossip
 }
 

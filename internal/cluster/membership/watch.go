@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	watchAfter = 500 * time.Millisecond // a command that ends sooner watches nothing
-	watchAgain = time.Second            // after a watch that failed
-	watchSlack = 5 * time.Second        // for the answer, over what was asked for
+	watchAfter = 500 * time.Millisecond // initial delay, so that short commands never start a watch
+	watchAgain = time.Second            // delay after a failed watch
+	watchSlack = 5 * time.Second        // added to the requested wait to form the timeout
 )
 
-// watch is how a transport client learns changes: a request to one node, which the node
-// answers when something changes (a long poll). So no node dials the client, and no
-// other node knows the client.
+// watch keeps a transport client up to date by long polling: one node responds
+// when something changes. No node has to dial the client, and the other nodes
+// need not know about it.
 type watch struct {
 	*env
 	learn func(from *mesh.Identity, entries []wire.Route)
-	fetch func(*mesh.Link, foci.Epoch, uint64) error // a node's layout, when it is newer than ours
+	fetch func(*mesh.Link, foci.Epoch, uint64) error // fetches a node's layout if it is newer than ours
 	retry func(foci.NodeID)                          // dials a node that is reachable again
 }
 
@@ -47,7 +47,7 @@ func (w *watch) run() {
 	}
 }
 
-// node watches a node until that fails.
+// node long-polls one node until a request fails.
 func (w *watch) node(id foci.NodeID) error {
 	l := w.mesh.Peer(id)
 	if l == nil {

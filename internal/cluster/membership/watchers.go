@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxWatchers = 8192                   // that wait here; an eighth of one principal, a quarter is kept for members
+	maxWatchers = 8192                   // pending watches; one principal may use an eighth, and a quarter is reserved for members
 	answerEvery = 200 * time.Millisecond // the shortest time between two rounds of answers
 )
 
@@ -27,7 +27,7 @@ type watchers struct {
 	mu lockorder.Mutex[lockorder.Watches]
 
 	// Guarded by mu.
-	slots   *share.Pool // of those that wait, divided among principals
+	slots   *share.Pool // slots for pending watches, shared among principals
 	waiting map[*watcher]struct{}
 	ups     route.UpLog
 	closed  bool
@@ -45,8 +45,8 @@ func (w *watchers) init(e *env, q *quota) {
 	w.slots, w.waiting = share.New(maxWatchers), map[*watcher]struct{}{}
 }
 
-// serve serves a watch: it is answered at once if there is news, else when news arrives
-// or its time is over.
+// serve handles a watch. It responds immediately if something has changed, and
+// otherwise at the next change or when the watch expires.
 func (w *watchers) serve(in *mesh.Incoming, q *wire.Watch) {
 	if !w.quota.admit(in) {
 		return
@@ -80,13 +80,14 @@ func (w *watchers) park(n *watcher) {
 	w.waiting[n] = struct{}{}
 }
 
-// unpark takes out a watch that waited; mu is held.
+// unpark removes a pending watch; mu is held.
 func (w *watchers) unpark(n *watcher) {
 	delete(w.waiting, n)
 	w.slots.Give(n.slot, 1)
 }
 
-// news reports whether there is something to tell; mu is held.
+// news reports whether anything has changed since the state described by q; mu
+// is held.
 func (w *watchers) news(q *wire.Watch) bool {
 	if w.ups.Count() != q.Ups || w.epoch() != q.Epoch {
 		return true
@@ -127,7 +128,7 @@ func (w *watchers) wake() {
 func (w *watchers) run() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var told []byte // the authorities of which watchers were told
+	var told []byte // the digest of authorities last sent to watchers
 	for {
 		select {
 		case <-w.ctx.Done():
@@ -145,8 +146,8 @@ func (w *watchers) run() {
 	}
 }
 
-// look answers watches whose time is over or whose clients are gone and, when
-// something has changed, those for which it is news.
+// look responds to watches that have expired or were canceled. If changed is
+// set, it also responds to watches that are out of date.
 func (w *watchers) look(changed bool, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -158,7 +159,7 @@ func (w *watchers) look(changed bool, now time.Time) {
 	}
 }
 
-// close ends all watches, so that a node which stops waits for none of them.
+// close fails all pending watches, so that they do not delay shutdown.
 func (w *watchers) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -169,7 +170,7 @@ func (w *watchers) close() {
 	}
 }
 
-// Watchers is how many clients wait here to be told of changes.
+// Watchers returns the number of pending watches.
 func (w *watchers) Watchers() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -18,38 +18,38 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// sending is the mesh request of one attempt, and its receiver. It is used once, and
-// never again: the mesh, a cancellation or the machine may refer to it for long after the
-// caller was answered.
+// sending is the mesh request of one attempt and the receiver of its response.
+// It is never reused, because the mesh, a cancellation or the state machine may
+// refer to it long after the caller has its result.
 type sending struct {
 	runner  *Runner
 	attempt *core.Attempt
 	req     mesh.Request
 	body    *reading    // nil: the body is in memory, or there is none
-	ended   atomic.Bool // the fate was delivered to the machine
+	ended   atomic.Bool // the outcome was delivered to the state machine
 	reader  codec.Reader
-	stored  wire.StoreReply  // memory for the answer to a record
-	vote    *wire.QueryReply // memory for the answer to a query
+	stored  wire.StoreReply  // space for a store response
+	vote    *wire.QueryReply // space for a query response
 	room    [usualHead]byte  // memory for the head
 }
 
-// voting is a sending of a query, with memory for the vote.
+// voting is a sending for a version query, with space for the response.
 type voting struct {
 	sending
 	vote wire.QueryReply
 }
 
-// usualHead is enough for the head of a query or record with a name of 40 bytes. With it
-// two or three requests fill an allocation.
+// usualHead is large enough for the head of a query or record with a 40-byte
+// name. At this size, two or three requests fill an allocation.
 const usualHead = 232
 
-// together is how many requests share an allocation at most.
+// together is the maximum number of requests that share one allocation.
 const together = 3
 
-// prepare makes the requests of the attempts that are to be sent, without their heads, and
-// puts the request of each attempt into its effects: the attempt forgets it when it is
-// delivered. The caller holds the runner's lock; once it is released any goroutine may cancel
-// them.
+// prepare creates a request, without its head, for each Send effect. It also
+// copies the request pointer into each Send and Cancel effect, because delivery
+// clears the pointer in the attempt. The caller holds the runner's lock. Once
+// the lock is released, any goroutine may cancel the requests.
 func (r *Runner) prepare(out []core.Effect) {
 	var room []sending
 	var votes []voting
@@ -122,7 +122,7 @@ func (s *sending) send() {
 		return
 	}
 	ch, table := s.req.Channel()
-	if ch == 0 { // it is answered already, or waits for a channel
+	if ch == 0 { // the request is already answered, or is waiting for a channel
 		return
 	}
 	var others int64
@@ -144,10 +144,11 @@ func (s *sending) head() []byte {
 	return b
 }
 
-// Receive delivers the answer. The mesh calls it, and does not read the body any more.
+// Receive delivers the response. The mesh calls it after it has stopped reading
+// the request body.
 func (s *sending) Receive(reply *mesh.Reply, err error) {
 	d := txn.Delivery{Fate: txn.Answered}
-	var memory *buffer.Buffer // of the body
+	var memory *buffer.Buffer // backs the response body
 	if err == nil {
 		d.Body, memory = reply.Body, reply.Memory
 		d.Msg, err = s.decode(reply)
@@ -156,22 +157,23 @@ func (s *sending) Receive(reply *mesh.Reply, err error) {
 		d = failure(err, s.req.Sent())
 	}
 	if a := s.attempt; !a.Relay.IsZero() {
-		relayed := d // only this copy takes memory
+		relayed := d // only this copy escapes to the heap
 		s.runner.cfg.Paths.Delivered(a.Relay, a.Peer, &relayed)
 		d = relayed
 	}
 	s.deliver(&d, memory)
 }
 
-// deliver gives the machine the fate of the attempt, once, and the operation the memory of
-// its body. It may be called twice: an attempt that is canceled before it is sent may find
-// no link when it is sent.
+// deliver reports the outcome of the attempt to the state machine and hands the
+// response buffer to the operation. Only the first call counts. A second call
+// can happen when an attempt is canceled before it is sent and the send then
+// finds no link.
 func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 	if !s.ended.CompareAndSwap(false, true) {
 		memory.Free()
 		return
 	}
-	s.attempt.Op.Ref.(*Running).Bodies.keep(memory) // the operation holds them: it is not idle yet
+	s.attempt.Op.Ref.(*Running).Bodies.keep(memory) // safe: the operation is not idle yet, so it holds a reference
 	if s.body != nil {
 		s.body.explain(d)
 		s.body.end()
@@ -179,14 +181,15 @@ func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 	r := s.runner
 	r.noteDelivery(s.attempt, d.Err)
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
-		s.attempt.Ref = nil // a put that waits for one replica keeps the attempts at the others
+		s.attempt.Ref = nil // free the request: a put that waits for one replica keeps its other attempts alive
 		return r.machine.Delivered(out, now, s.attempt, d)
 	})
 }
 
-// failure returns the fate of an attempt that ended with an error; sent reports
-// whether a channel had accepted it. An answer that was damaged, or for which there
-// was no memory, is lost: the request may have been applied.
+// failure returns the outcome of an attempt that ended with an error. sent
+// reports whether a channel had accepted the request. A response that was
+// damaged, or dropped for lack of memory, counts as lost, because the request
+// may have been applied.
 func failure(err error, sent bool) txn.Delivery {
 	d := txn.Delivery{Fate: txn.Refused, Err: err}
 	var said *mesh.PeerError
@@ -201,8 +204,8 @@ func failure(err error, sent bool) txn.Delivery {
 	return d
 }
 
-// decode decodes an answer and verifies its content. What it returns does not refer to
-// the head, which is the mesh's.
+// decode decodes a response and verifies its content. The result does not alias
+// the head, which belongs to the mesh.
 func (s *sending) decode(r *mesh.Reply) (codec.Message, error) {
 	switch s.attempt.Method {
 	case wire.MethodQuery:

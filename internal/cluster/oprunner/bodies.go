@@ -7,18 +7,20 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// Bodies owns the bodies of the replies to operations, long ones of which are in reused
-// buffers. As a [Payload] it has a reference count: a caller holds a reference while it
-// reads what an operation has brought, the operation from [Runner.Run] until it is idle.
-// The last release frees the buffers, so nothing may refer to the bodies then. Without it
-// they are garbage. The zero value is ready for use, and so is one that was released.
+// Bodies owns the response bodies of operations. Large bodies live in pooled
+// buffers. Like [Payload], Bodies is reference counted: the caller holds a
+// reference while it reads the results, and the operation holds one from
+// [Runner.Run] until it is idle. The last release frees the buffers, so the
+// bodies must not be used afterwards. If the last release never happens, the
+// garbage collector reclaims them. The zero value is ready for use, and a
+// released Bodies can be reused.
 //
-// A nil Bodies is fine: then bodies are never in reused buffers.
+// A nil *Bodies is valid. With it, bodies never use pooled buffers.
 type Bodies struct {
 	mu sync.Mutex
 
-	// Guarded by mu, together: a reader that repeats its question may hold them again
-	// while the last release is under way.
+	// mu guards both fields together, because a reader that repeats its request may
+	// take a new reference during the last release.
 	holders int
 	buffers []*buffer.Buffer
 }

@@ -1,21 +1,22 @@
-// Package oprunner is the shell of [core.Machine]: it runs the operations of a
-// process over the mesh.
+// Package oprunner runs the operations of a process over the mesh. It performs
+// the I/O for the pure state machine [core.Machine].
 //
-// It owns the machine, the alarm that ticks it, the payloads of operations while they
-// may be sent ([Payload]), and the limits of pending operations and payloads. [Layouts]
-// finds the owners of an object, [Paths] sends an attempt by its path.
+// A [Runner] owns the state machine, its timer, the payloads that may still be
+// sent ([Payload]), and the limits on pending operations and payload bytes. It
+// uses [Layouts] to find the owners of an object and [Paths] to send attempts.
 //
 // # Goroutines
 //
-// It starts none. Events arrive on the goroutine of a caller (Run, giveUp), of the mesh
-// (an answer, a link that comes up or is lost), of membership (a layout) or of the
-// alarm. The goroutine of an event carries out its effects. So the Done of an operation
-// is called on any of these, under no lock, and must be quick.
+// The package starts no goroutines. Events arrive on the goroutine of a caller
+// (Run, giveUp), the mesh (a response or link change), membership (a new
+// layout) or the timer. The goroutine that delivers an event also executes its
+// effects. [Op.Done] can therefore run on any of these goroutines. It runs with
+// no lock held and must return quickly.
 //
 // # Locks
 //
-// [Runner.mu] guards the machine. Under it the runner finds paths and reads the
-// progress of bodies: the locks of paths, of membership and of the mesh come after it.
-// The locks of alarm and Payload are taken alone. Answers are decoded and hashed
-// outside of all locks.
+// [Runner.mu] guards the state machine. The runner finds paths and reads
+// transfer progress while it holds that lock, so the locks of pathfinder,
+// membership and the mesh come after it. The locks of alarm and Payload are
+// taken alone. Responses are decoded and hashed with no lock held.
 package oprunner

@@ -30,8 +30,9 @@ func (l *limits) init(ops int, held int64) {
 	l.ops, l.held = semaphore.NewWeighted(int64(ops)), semaphore.NewWeighted(held)
 }
 
-// Admit makes room for an operation that holds bytes of payload, or fails with Busy.
-// The caller must call release once, when the operation has ended.
+// Admit reserves capacity for an operation with the given payload size, or
+// fails with Busy. The caller must call release once, after the operation has
+// ended.
 func (r *Runner) Admit(bytes int64) (release func(), err error) {
 	if err := r.limits.take(bytes); err != nil {
 		return nil, err
@@ -39,8 +40,8 @@ func (r *Runner) Admit(bytes int64) (release func(), err error) {
 	return func() { r.limits.give(bytes) }, nil
 }
 
-// AdmitPayload makes room as Admit does and makes p, which must be zero, the payload of a
-// record that contains its bytes. The last release of p gives the room back.
+// AdmitPayload reserves capacity like Admit and initializes p, which must be
+// zero, as an in-memory payload. The last release of p returns the capacity.
 func (r *Runner) AdmitPayload(p *Payload, bytes int64) error {
 	if err := r.limits.take(bytes); err != nil {
 		return err

@@ -11,26 +11,27 @@ import (
 	"github.com/foci-store/foci/internal/core/txn"
 )
 
-// Payload is the content of one record while it may be sent. It has a reference count:
-// its maker holds a reference until [Payload.Release], the operation that sends it from
-// [Runner.Run] until the operation is idle. The last release frees it.
+// Payload holds the content of a record for as long as it may be sent. It is
+// reference counted: the creator holds a reference until [Payload.Release], and
+// the operation holds one from [Runner.Run] until it is idle. The last release
+// frees the payload.
 //
-// Its bytes are in the record, or are read for each attempt: then the record has no
-// payload.
+// The bytes are either stored in the record, or read from an [io.ReaderAt] for
+// each attempt. In the second case the record's own payload is empty.
 type Payload struct {
 	size    int64
 	holders atomic.Int32
-	reads   atomic.Int32 // attempts that may still read it
-	again   bool         // it is read for each attempt
+	reads   atomic.Int32 // attempts that may still read the payload
+	again   bool         // the payload is reread for each attempt
 
-	limits   *limits        // that have admitted the operation; nil: the maker knows of none
-	admitted int64          // bytes
-	memory   *buffer.Buffer // of the bytes in the record; nil: the collector's
+	limits   *limits        // the limits that admitted the operation; may be nil
+	admitted int64          // bytes reserved in limits
+	memory   *buffer.Buffer // backs the record's bytes; nil if they are garbage collected
 	summed   []byte         // the bytes in the record, if sums is set
 	sums     []uint32
 
 	mu    sync.RWMutex // held for reading while r is read
-	r     io.ReaderAt  // guarded by mu; nil: detached, released, or in the record
+	r     io.ReaderAt  // guarded by mu; nil if detached, released, or stored in the record
 	freed []func()     // guarded by mu; called by the last release
 }
 
@@ -50,7 +51,8 @@ func RereadPayload(r io.ReaderAt, size int64, free func()) *Payload {
 	return p
 }
 
-// Reread makes a new payload one that is read for each attempt: see [RereadPayload].
+// Reread sets up a new payload to be read from r for each attempt. See
+// [RereadPayload].
 func (p *Payload) Reread(r io.ReaderAt, size int64) { p.r, p.size, p.again = r, size, true }
 
 func (p *Payload) hold() { p.holders.Add(1) }
@@ -58,12 +60,13 @@ func (p *Payload) hold() { p.holders.Add(1) }
 // expect announces an attempt that has not begun, so that Detach keeps a copy for it.
 func (p *Payload) expect() { p.reads.Add(1) }
 
-// Own makes the last release free the memory that the record's bytes are in. The maker
-// calls it before the payload is sent.
+// Own makes the last release free the buffer that holds the record's bytes. The
+// creator calls Own before the payload is sent.
 func (p *Payload) Own(memory *buffer.Buffer) { p.memory = memory }
 
-// Summed gives the payload the checksums of its blocks, so that no replica's request computes them
-// again: see [mesh.Request.Sums]. The maker calls it before the payload is sent.
+// Summed attaches the block checksums of b, so that replica requests need not
+// recompute them (see [mesh.Request.Sums]). The creator calls Summed before the
+// payload is sent.
 func (p *Payload) Summed(b []byte, sums []uint32) { p.summed, p.sums = b, sums }
 
 // sumsOf returns the checksums of a request's body, if it is the payload and they are known.
@@ -92,8 +95,9 @@ func (p *Payload) Release() {
 	}
 }
 
-// Detach ends the reads of r. If an attempt has not read all of it yet, Detach copies
-// the payload into memory, where it stays until the last release, if keep makes room.
+// Detach stops all reads from the underlying reader. If an attempt has not
+// finished reading and keep grants the memory, Detach first copies the payload.
+// The copy lives until the last release.
 func (p *Payload) Detach(keep func(bytes int64) (free func(), err error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,7 +108,7 @@ func (p *Payload) Detach(keep func(bytes int64) (free func(), err error)) {
 	}
 	free, err := keep(p.size)
 	if err != nil {
-		return // the attempts that still read it fail
+		return // attempts that are still reading will fail
 	}
 	v := buffer.New(int(p.size))
 	if n, _ := r.ReadAt(v.B, 0); n < len(v.B) {
@@ -174,8 +178,8 @@ func (g *reading) end() {
 	}
 }
 
-// explain corrects the fate of an attempt whose payload could not be read. It was
-// never sent whole, so the replica has not stored it.
+// explain corrects the outcome of an attempt whose payload could not be read.
+// The payload was never sent completely, so the replica has not stored it.
 func (g *reading) explain(d *txn.Delivery) {
 	if d.Err == nil {
 		return

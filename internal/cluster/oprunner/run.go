@@ -16,27 +16,27 @@ import (
 
 // Op describes an operation to run.
 type Op struct {
-	ID       foci.ID // its owners are the replicas
+	ID       foci.ID // selects the replicas
 	Bucket   string
-	Scope    wire.Scope // what the id is made of; a member may leave it out
-	Object   foci.Name  // instead of Scope, of an object
+	Scope    wire.Scope // the name that ID is derived from; a member may omit it
+	Object   foci.Name  // an alternative to Scope for objects
 	Class    foci.Class
 	Deadline time.Duration // on the clock of Config.Now
 	Trace    foci.TraceID  // 0 = a new one
-	Among    []foci.Group  // the only groups to ask; nil: all of the bucket
-	Stall    time.Duration // a leg without an answer for this long is stalled; 0 = Config.Stall
-	Resends  int           // of a stalled leg; 0 = Config.Resends, < 0 = none
+	Among    []foci.Group  // the only groups to contact; nil = all groups of the bucket
+	Stall    time.Duration // time without a response after which a replica request stalls; 0 = Config.Stall
+	Resends  int           // maximum resends of a stalled replica request; 0 = Config.Resends, < 0 = none
 	// Timeout ends an operation with a long payload when it makes no progress.
 	Timeout core.ProgressTimeout
-	// Payload is that of the operation's record. The operation holds it until it is
-	// idle. It may be nil.
+	// Payload is the content of the operation's record, or nil. The operation holds
+	// a reference until it is idle.
 	Payload *Payload
-	// Bodies owns the bodies of the replies. The operation holds it until it is idle. If
-	// it is nil the collector owns them.
+	// Bodies owns the response bodies. The operation holds a reference until it is
+	// idle. If Bodies is nil, the bodies are garbage collected.
 	Bodies *Bodies
-	// Done is called exactly once, when the result is known. Legs may still be open
-	// then: those of a write go on for a while, unless their node is unreachable,
-	// and hold its payload.
+	// Done is called exactly once, when the result is known. Replica requests may
+	// still be in flight: a write keeps sending to reachable nodes for a while, and
+	// holds its payload until then.
 	Done func()
 	// Owner is called instead of Done, if it is not nil.
 	Owner Owner
@@ -44,7 +44,7 @@ type Op struct {
 	ended chan struct{} // gets a signal instead of Done: see Runner.Wait
 }
 
-// Owner is called as [Op.Done] is. It takes no memory for a function.
+// Owner is an alternative to [Op.Done] that avoids allocating a closure.
 type Owner interface{ Ended() }
 
 // Running is an operation that was started.
@@ -91,8 +91,9 @@ func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 // waits are pooled, as every get takes one. Each carries one signal to one waiter.
 var waits = sync.Pool{New: func() any { return make(chan struct{}, 1) }}
 
-// Wait runs an operation without Done and waits for its end. When ctx ends first, the
-// operation is given up and its result says what is known.
+// Wait runs an operation and blocks until it ends; op.Done is not called. If
+// ctx ends first, Wait abandons the operation, and its result reflects what is
+// known so far.
 func (r *Runner) Wait(ctx context.Context, m quorum.Machine, op Op) {
 	ended := waits.Get().(chan struct{})
 	op.ended = ended
@@ -130,15 +131,15 @@ func (o *Running) release() {
 	o.Bodies.Release()
 }
 
-// Ask sends one question to the replica that is its target. done is called once, with
-// the answer.
+// Ask sends one request to the replica that the message targets. done is called
+// once with the response.
 func (r *Runner) Ask(m codec.Message, class foci.Class, deadline time.Duration, done func(quorum.Answer)) (giveUp func()) {
 	t := m.(interface{ Aim() *wire.Target }).Aim()
 	q := quorum.NewSingle(t.Group, m)
 	return r.Run(q, Op{Class: class, Deadline: deadline, Trace: t.Trace, Done: func() { done(q.Result()) }})
 }
 
-// Call is Ask that waits for the answer, or for the end of ctx.
+// Call is like Ask, but blocks until the response arrives or ctx ends.
 func (r *Runner) Call(ctx context.Context, m codec.Message, class foci.Class, deadline time.Duration) quorum.Answer {
 	done := make(chan quorum.Answer, 1)
 	giveUp := r.Ask(m, class, deadline, func(a quorum.Answer) { done <- a })

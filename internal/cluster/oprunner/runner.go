@@ -18,11 +18,11 @@ import (
 
 // Paths carries attempts.
 type Paths interface {
-	// Send gives a request to the link that the path of an attempt begins with, or
-	// to this process itself. It returns as [mesh.Link.Send] does.
+	// Send passes a request to the first link on the attempt's path, or serves it
+	// locally. It returns the same errors as [mesh.Link.Send].
 	Send(a *core.Attempt, q *mesh.Request) error
-	// Delivered records the fate of an attempt sent through a relay. It corrects the
-	// fate in d if the error is the relay's own.
+	// Delivered records the outcome of an attempt sent through a relay. It corrects
+	// the outcome in d if the error came from the relay itself.
 	Delivered(relay, node foci.NodeID, d *txn.Delivery)
 	// WhyDown returns why no channel to a node is open; nil if one is open or the
 	// reason is unknown.
@@ -38,8 +38,9 @@ type Layouts interface {
 	Route(t txn.Target, class foci.Class) (txn.Path, error)
 	// Nearest returns the groups of an object, nearest first.
 	Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group
-	// Need calls tell once with a layout of at least an epoch, unless none is adopted
-	// before until, on the clock of Config.Now.
+	// Need calls tell once with a layout of at least the given epoch. It does not
+	// call tell if no such layout is adopted before until, a time on the clock of
+	// Config.Now.
 	Need(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot))
 }
 
@@ -50,10 +51,10 @@ type Config struct {
 	Traces  *status.Traces
 	Now     func() time.Duration // the clock of deadlines
 
-	Stall   time.Duration // a leg without an answer for this long is stalled; 0 = 2 s
-	Resends int           // of a stalled leg; 0 = 5
-	MaxOps  int           // maximum of running operations; 0 = 65,536
-	MaxHeld int64         // maximum of payload bytes that they hold; 0 = 256 MiB
+	Stall   time.Duration // time without a response after which a replica request stalls; 0 = 2 s
+	Resends int           // maximum resends of a stalled replica request; 0 = 5
+	MaxOps  int           // maximum number of running operations; 0 = 65,536
+	MaxHeld int64         // maximum payload bytes held by running operations; 0 = 256 MiB
 	Linger  time.Duration // see [core.Config]
 }
 
@@ -62,7 +63,7 @@ type Runner struct {
 	cfg    Config
 	alarm  *alarm
 	limits limits
-	quiet  chan struct{} // signals, once closing, that no operation lingers
+	quiet  chan struct{} // signals during shutdown that no operation lingers
 
 	mu lockorder.Mutex[lockorder.Operations]
 
@@ -71,12 +72,13 @@ type Runner struct {
 	closing bool
 }
 
-// New makes a runner for which every node is down.
+// New returns a runner that initially treats every node as down.
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, quiet: make(chan struct{}, 1)}
 	r.limits.init(cfg.MaxOps, cfg.MaxHeld)
 	r.machine = core.New(core.Config{
-		// Admit limits operations before they begin; so legs have no limits.
+		// Admit limits operations before they start, so the limits on replica requests
+		// are set out of reach.
 		Txn:    txn.Config{Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, MaxLegs: 1 << 20, MaxBytes: 1 << 40},
 		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.legEnded,
 	})
@@ -84,11 +86,11 @@ func New(cfg Config) *Runner {
 	return r
 }
 
-// shortVote is the most content of an answer by which a node's distance is judged.
+// shortVote is the largest response body that is used as a latency sample.
 const shortVote = 64 << 10
 
-// legEnded observes how fast a node has answered a query. With long content the answer takes
-// as long as that, wherever the node is.
+// legEnded records the latency of a query. Large responses are skipped, because
+// their transfer time hides the distance to the node.
 func (r *Runner) legEnded(asked codec.Message, o txn.Outcome) {
 	if _, query := asked.(*wire.Query); query && o.Err == nil && len(o.Body) <= shortVote {
 		r.cfg.Paths.Observe(o.Peer, o.Took)
@@ -138,13 +140,13 @@ func (r *Runner) carryOut(e *core.Effect) {
 	case core.Idle:
 		e.Op.Ref.(*Running).release()
 	case core.NeedLayout:
-		o, until := e.Op, e.Until // e is used again
+		o, until := e.Op, e.Until // copy, because e is reused
 		r.cfg.Layouts.Need(e.Epoch, until, func(s *layout.Snapshot) { r.replan(o, until, s) })
 	}
 }
 
-// replan passes the layout that an operation needs. While its bucket is being created, that is
-// a later one.
+// replan gives an operation the layout that it was waiting for. If the bucket
+// is still being created in that layout, replan waits for the next layout.
 func (r *Runner) replan(o *core.Operation, until time.Duration, s *layout.Snapshot) {
 	run := o.Ref.(*Running)
 	groups := run.Among
@@ -171,8 +173,8 @@ func (r *Runner) tick() {
 	})
 }
 
-// PeerUp observes that a channel to a node is open. Legs that wait for the node, or for
-// a path, are sent.
+// PeerUp records that a channel to a node is open, and sends the replica
+// requests that were waiting for that node or for a path.
 func (r *Runner) PeerUp(node foci.NodeID) {
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
 		return r.machine.RouteChanged(r.machine.PeerUp(out, now, node), now)
@@ -184,13 +186,13 @@ func (r *Runner) PeerDown(node foci.NodeID) {
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect { return r.machine.PeerDown(out, now, node) })
 }
 
-// RouteChanged makes legs that wait for a path find one again.
+// RouteChanged retries path selection for replica requests that have no path.
 func (r *Runner) RouteChanged() {
 	r.step(r.machine.RouteChanged)
 }
 
-// Linger waits for a limited time for the legs of answered operations, and for the
-// hints that replace legs without an answer.
+// Linger waits a limited time for the replica requests of finished operations,
+// and for the hints that replace unanswered requests.
 func (r *Runner) Linger() {
 	patience := r.cfg.Linger
 	if patience == 0 {
@@ -211,7 +213,7 @@ func (r *Runner) Linger() {
 			return
 		}
 		select {
-		case <-r.quiet: // check again: other operations may linger since
+		case <-r.quiet: // check again: more operations may have started to linger
 		case <-end.C:
 			return
 		}

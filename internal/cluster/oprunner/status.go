@@ -6,10 +6,10 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// maxShown bounds the pending legs in a status.
+// maxShown is the maximum number of pending replica requests in a status.
 const maxShown = 1000
 
-// Status describes this process's pending legs, the oldest first.
+// Status describes the pending replica requests of this process, oldest first.
 func (r *Runner) Status() status.Txns {
 	r.mu.Lock()
 	s := status.Txns{Counters: r.machine.Counters(), Bytes: r.machine.Bytes()}

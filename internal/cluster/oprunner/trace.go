@@ -7,11 +7,11 @@ import (
 	core "github.com/foci-store/foci/internal/core/operation"
 )
 
-// newTrace draws a trace id that does not ask for its steps to be noted.
+// newTrace returns a random trace ID with step recording turned off.
 func newTrace() foci.TraceID { return foci.TraceID(rand.Uint64() &^ 1) }
 
-// noted reports whether the steps of an attempt are noted: if its trace asks for it, or
-// if it is a resend.
+// noted reports whether the steps of an attempt are recorded. They are recorded
+// for resends and for traces that request it.
 func noted(a *core.Attempt) bool { return a.Op.Trace.Noted() || a.Number > 1 }
 
 func (r *Runner) noteAttempt(a *core.Attempt) {

@@ -1,10 +1,11 @@
-// Package pathfinder is the shell of [core.Machine]: it owns the set of links of this
-// process, chooses the path of each request, sends it, and relays requests of other
-// processes. Package operation sends through it; package membership reports links.
+// Package pathfinder chooses the path of each request, sends the request, and
+// relays requests for other processes. It owns the set of links and performs
+// the I/O for the pure state machine [core.Machine]. Package oprunner sends
+// through it, and package membership adds and removes links.
 //
-// It starts no goroutine. [Paths.mu] guards the machine and changes of the map of
-// links; the map itself is read without a lock, as every message needs it. The lock
-// of operations is taken before mu, as they find paths while they hold it; that of
-// membership after mu, as [Membership] is asked for tables. Rerouted is called
-// without mu.
+// The package starts no goroutines. [Paths.mu] guards the state machine and
+// updates to the link map. Every message reads that map, so reads take no lock.
+// The lock order is the runner's lock, then mu, then the membership lock: the
+// runner finds paths under its lock, and path selection asks [Membership] for
+// route tables. Config.Rerouted is called without mu.
 package pathfinder

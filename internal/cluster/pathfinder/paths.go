@@ -15,14 +15,14 @@ import (
 
 // Membership knows where nodes are.
 type Membership interface {
-	// Tables lists the route tables in which a node has addresses: those of its
-	// route, or of the layout when no route is known.
+	// Tables lists the route tables in which a node has addresses. It uses the
+	// node's route, or the layout if no route is known.
 	Tables(node foci.NodeID) []foci.Table
 	// OwnTables lists the tables that this process uses, best first.
 	OwnTables() []foci.Table
 }
 
-// Config is what Paths needs of the process. All but Self is required.
+// Config configures Paths. All fields except Self are required.
 type Config struct {
 	Self foci.NodeID // zero: a transport client
 
@@ -30,7 +30,7 @@ type Config struct {
 	Now        func() time.Duration
 	// Local serves a request of this process to itself.
 	Local func(*mesh.Request) error
-	// Rerouted is called when requests without a path should find one again.
+	// Rerouted is called when requests without a path should retry path selection.
 	Rerouted func()
 	// Note records a step of a traced request.
 	Note func(id foci.TraceID, format string, args ...any)
@@ -40,7 +40,7 @@ type Config struct {
 // concurrent use.
 type Paths struct {
 	cfg   Config
-	links atomic.Pointer[map[foci.NodeID]*mesh.Link] // replaced whole, under mu
+	links atomic.Pointer[map[foci.NodeID]*mesh.Link] // copied on write, under mu
 
 	mu      lockorder.Mutex[lockorder.Paths]
 	machine *core.Machine // guarded by mu
@@ -57,7 +57,7 @@ func New(cfg Config) *Paths {
 	return p
 }
 
-// network is what the machine asks for.
+// network gives the state machine access to route tables and link statistics.
 type network struct {
 	Membership
 	paths *Paths
@@ -99,7 +99,8 @@ func (p *Paths) Observe(node foci.NodeID, took time.Duration) {
 	p.machine.Observe(node, took, p.cfg.Now())
 }
 
-// IsUp reports whether requests to a node leave at once, without a relay.
+// IsUp reports whether requests to a node can be sent immediately, without a
+// relay.
 func (p *Paths) IsUp(node foci.NodeID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,8 +132,8 @@ func (p *Paths) Down(node foci.NodeID) {
 	}
 }
 
-// RoutesChanged observes that routes or the layout changed. Requests without a path
-// find one again.
+// RoutesChanged records that routes or the layout changed. Requests without a
+// path retry path selection.
 func (p *Paths) RoutesChanged() {
 	p.mu.Lock()
 	p.machine.Changed()
@@ -140,8 +141,8 @@ func (p *Paths) RoutesChanged() {
 	p.cfg.Rerouted()
 }
 
-// ReachableAgain observes a report that a node is reachable again. Requests that wait
-// for a relay to it find one again.
+// ReachableAgain records a report that a node has recovered. Requests that are
+// waiting for a relay to that node retry path selection.
 func (p *Paths) ReachableAgain(node foci.NodeID) {
 	p.mu.Lock()
 	again := p.machine.Reachable(node)
@@ -168,8 +169,8 @@ func (p *Paths) Relayed(relay, node foci.NodeID, err error) core.Verdict {
 	return v
 }
 
-// Delivered records the fate of an attempt sent through a relay. It corrects the fate
-// if the error is the relay's own.
+// Delivered records the outcome of an attempt sent through a relay. It corrects
+// the outcome if the error came from the relay itself.
 func (p *Paths) Delivered(relay, node foci.NodeID, d *txn.Delivery) {
 	v := p.Relayed(relay, node, d.Err)
 	if !v.ByRelay {

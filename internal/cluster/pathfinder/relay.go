@@ -6,8 +6,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Forward relays a request of a peer to the node that it names, over a channel of this
-// process; without one it fails the request. It never uses a second relay.
+// Forward relays a peer's request to the node that the request names. It fails
+// the request if this process has no channel to that node, and never uses a
+// second relay.
 func (p *Paths) Forward(in *mesh.Incoming, f *wire.Forward) {
 	switch {
 	case !wire.Relayable(f.Method, f.Class):

@@ -8,9 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// relayed returns what a relay sends to the target of a request: the request and its
-// asker. It is the bare request, which has the relay's rights, if the asker is a member,
-// if peers are not authenticated, or if the target speaks protocol 1, which has no
+// relayed returns the message that a relay sends to the target: the request,
+// wrapped with the identity of the requester. The request is sent unwrapped,
+// and so runs with the relay's rights, if the requester is a member, if peers
+// are not authenticated, or if the target speaks protocol 1, which has no
 // rights.
 func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, []byte) {
 	who := &in.From
@@ -21,10 +22,11 @@ func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, 
 	return wire.MethodRelayed, m.Append(make([]byte, 0, len(f.Head)+256))
 }
 
-// Unwrap turns a relayed request into the request of its asker: with the principal and
-// rights of the asker, not of the relay, and charged to the asker. Only members may
-// relay, and an asker that certs deny is denied, even if the relay does not deny it.
-// Unwrap reports whether it succeeded; else it has failed the request.
+// Unwrap restores the original request from a relayed one. The request runs
+// with the principal and rights of the requester, not the relay, and is charged
+// to the requester. Only members may relay. A requester that certs denies is
+// rejected even if the relay accepted it. If Unwrap returns false, it has
+// already failed the request.
 func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	var m wire.Relayed
 	switch err := codec.Unmarshal(in.Head, &m); {

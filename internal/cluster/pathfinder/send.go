@@ -12,8 +12,8 @@ import (
 // ErrNoLink is the error of a request to a node without a link.
 var ErrNoLink = foci.Errorf(foci.NoRoute, "no channel to the node")
 
-// Send gives a request to the link that the path of an attempt begins with, or to
-// this process itself. It returns as [mesh.Link.Send] does.
+// Send passes a request to the first link on the attempt's path, or serves it
+// locally. It returns the same errors as [mesh.Link.Send].
 func (p *Paths) Send(a *operation.Attempt, q *mesh.Request) error {
 	first := a.Peer
 	switch {
@@ -39,7 +39,7 @@ func (p *Paths) Call(ctx context.Context, node foci.NodeID, class foci.Class, me
 		l := p.Link(node)
 		switch {
 		case l != nil:
-			return l.Call(ctx, class, method, head, nil) // its error says why it is down
+			return l.Call(ctx, class, method, head, nil) // if the link is down, the error says why
 		case err == nil:
 			err = ErrNoLink
 		}

@@ -27,20 +27,21 @@ func (p *Peer) Ask(ctx context.Context, node foci.NodeID, what string, v any) er
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := p.ask(ctx, node, wire.MethodStatus, &wire.Ask{What: what}, v)
-	if foci.KindOf(err) == foci.NoRoute { // a relay does not reach it, either: why this process does not says more
+	if foci.KindOf(err) == foci.NoRoute { // no relay reaches the node either; the direct link's error is more useful
 		err = cmp.Or(p.paths.WhyDown(node), err)
 	}
 	return p.Layout().NameNodesIn(err)
 }
 
-// A request that a node is too busy for is sent again after busyPause, for up to busyFor: else
-// an administrator could do nothing while the same principal reads much.
+// A request that fails with Busy is retried every busyPause for up to busyFor.
+// Without the retry, heavy reads by the same principal would lock out an
+// administrator.
 const (
 	busyPause = 50 * time.Millisecond
 	busyFor   = 3 * time.Second
 )
 
-// ask decodes a reply's body, which is JSON.
+// ask sends a request to a node and decodes the JSON response body into v.
 func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec.Message, v any) error {
 	call := func() (*mesh.Reply, error) { return p.paths.Call(ctx, node, foci.State, m, q.Append(nil)) }
 	r, err := call()
@@ -60,7 +61,8 @@ func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec
 	return nil
 }
 
-// ChangeLayout has a node change the layout, or only say what that would move.
+// ChangeLayout asks a node to change the layout. If plan is set, the node only
+// reports which data the change would move.
 func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.ChangeRequest, plan bool) (*status.Change, error) {
 	text, err := json.Marshal(q)
 	switch {
@@ -74,14 +76,15 @@ func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.Cha
 	return s, p.Layout().NameNodesIn(err)
 }
 
-// Answered reports whether an error is the answer of a node, not one of the path to it.
+// Answered reports whether err came from a remote node rather than from the
+// transport.
 func Answered(err error) bool {
 	var answered *mesh.PeerError
 	return errors.As(err, &answered)
 }
 
-// StaleEpoch is the epoch of the node that refused a request because it was of an
-// older layout; 0 if err is another error.
+// StaleEpoch returns the epoch of the node that rejected a request for using an
+// older layout. It returns 0 for any other error.
 func StaleEpoch(err error) foci.Epoch {
 	var answered *mesh.PeerError
 	if errors.As(err, &answered) && foci.KindOf(err) == foci.StaleLayout {

@@ -16,43 +16,46 @@ import (
 
 // Config describes a process in the mesh.
 type Config struct {
-	Mesh      mesh.Config     // without OnPeer, Logger and, for a member, Handler
-	Addresses []route.Address // that this node advertises; none for a transport client
+	Mesh      mesh.Config     // New sets OnPeer, OnListen, Logger and, for a member, a nil Handler
+	Addresses []route.Address // advertised addresses; none for a transport client
 	Seeds     []route.Remote  // peers to contact first
 	// Remembered are peers known from the last run, dialled while no link is up.
 	Remembered []route.Remote
 	// Remember is called from time to time with the known peers, if they have changed;
 	// never concurrently. nil = peers are not remembered.
 	Remember func([]route.Remote)
-	Stay     bool        // keep links to the seeds only, not to every known node
-	Tables   foci.Tables // to use, ranked; none = those of Addresses, or those in which Seeds answer, in their order
+	Stay     bool        // link only to the seeds, not to every known node
+	Tables   foci.Tables // ranked route tables; default: the tables of Addresses, or else those in which Seeds respond, in seed order
 
 	Layout *layout.Holder // may hold a layout already; required
 	// Adopted is called with each newer layout before it is used, so that a node can
 	// persist it; if it fails, the layout is not used.
 	Adopted func(*layout.Snapshot) error
-	// Changed is called once the process works by another layout; nil: nothing is.
+	// Changed is called after the process has switched to a new layout. It may be
+	// nil.
 	Changed func()
 	// Met is called when a link comes up. It must be quick. It may be nil.
 	Met func(foci.NodeID)
 	// Handlers serve the methods of a replica; nil = the process stores nothing.
 	// Requests may arrive before New returns.
 	Handlers []serve.Handler
-	// Apart runs the handler of a slow method on a goroutine of its own, or fails the
-	// request; nil = on the goroutine that reads the channel.
+	// Apart runs the handler of a slow method on a separate goroutine, or fails the
+	// request. If Apart is nil, slow handlers run on the goroutine that reads the
+	// channel.
 	Apart func(*mesh.Incoming, func(*mesh.Incoming))
-	// Describe adds what the process stores to its status; nil = nothing.
+	// Describe adds storage details to the status of the process. It may be nil.
 	Describe func(*status.Node)
-	// Task is that of [status.Source] for what the process stores; nil = it stores nothing.
+	// Task implements the Task method of [status.Source]. It is nil if the process
+	// stores nothing.
 	Task func(name string, start bool) (any, error)
-	// Traces records the steps of traces; nil = a new one.
+	// Traces records trace steps. If it is nil, New creates a recorder.
 	Traces *status.Traces
 
-	Stall   time.Duration // a leg without an answer for this long is stalled; 0 = 2 s
-	Resends int           // of a stalled leg; 0 = 5
-	MaxOps  int           // maximum of running operations; 0 = 65,536
-	MaxHeld int64         // maximum of payload bytes that they hold; 0 = 256 MiB
-	Linger  time.Duration // how long legs go on after their caller is answered; 0 = 2 s
+	Stall   time.Duration // time without a response after which a replica request stalls; 0 = 2 s
+	Resends int           // maximum resends of a stalled replica request; 0 = 5
+	MaxOps  int           // maximum number of running operations; 0 = 65,536
+	MaxHeld int64         // maximum payload bytes held by running operations; 0 = 256 MiB
+	Linger  time.Duration // how long replica requests continue after the caller has its result; 0 = 2 s
 
 	Logger *slog.Logger // nil = silent
 }
@@ -67,8 +70,9 @@ func (c *Config) membership() membership.Config {
 	}
 }
 
-// rankTables completes the tables that each class prefers by those of this process, in
-// their order: every class then returns to its best table after a failure.
+// rankTables appends the route tables of this process, in order, to the
+// preferences of each class. With a complete ranking, every class returns to
+// its best table after a failure.
 func rankTables(classes *[foci.NumClasses]mesh.ClassConfig, own foci.Tables) {
 	for class := range classes {
 		ranked := slices.Clone(classes[class].Tables)

@@ -9,11 +9,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// confirm goes on with a repair of two groups of which one refuses what it lacks, as it has
-// promised to take nothing as old. It compares all groups of the object: if enough hold that,
-// it is taken all the same. If they do not, or not all can be reached, the content is
-// confirmed by a compare-and-set. It may leave out the group that refuses: then done hears
-// Outbid, and a later repair of the two will do.
+// confirm continues a two-group repair after one group rejected a missing
+// record because it had promised not to accept versions that old.
+//
+//  1. Compare all groups of the object. If enough groups hold the record, the
+//     rejecting group accepts it despite its promise.
+//  2. If too few hold it, or some are unreachable, confirm the content with a
+//     compare-and-set.
+//
+// The compare-and-set may complete without the rejecting group. In that case
+// done receives Outbid, and a later repair of the two groups finishes the job.
 func (r *repair) confirm() {
 	y := quorum.NewAny(r.config(), wire.Fetch{ID: r.id, Limit: 1})
 	r.p.Run(y, oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among, Done: func() {
@@ -26,7 +31,8 @@ func (r *repair) confirm() {
 	}})
 }
 
-// compareAll compares all groups of the object, for half of the time that is left.
+// compareAll compares all groups of the object, using at most half of the
+// remaining time.
 func (r *repair) compareAll(n foci.Name) {
 	now := r.p.Now()
 	op := oprunner.Op{ID: r.id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: now + (r.deadline-now)/2}
@@ -52,7 +58,7 @@ func (r *repair) agree(n foci.Name) {
 		r.finish(err)
 		return
 	}
-	cfg.Plan.Ask(r.among) // the one that refuses gets what the others have only if it takes part
+	cfg.Plan.Ask(r.among) // the rejecting group receives the content only if it takes part
 	c := paxos.New(cfg, paxos.Change{Record: record.Record{ID: r.id, Name: n}})
 	r.p.Run(c, oprunner.Op{ID: r.id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: r.deadline, Done: func() {
 		if _, err := c.Result(); err != nil {

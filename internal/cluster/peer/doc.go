@@ -1,27 +1,28 @@
-// Package peer is one process in the mesh. It wires the packages below and is the only
-// one that clients and nodes import:
+// Package peer represents one process in the mesh. Clients and nodes create a
+// [Peer], which connects four packages:
 //
-//   - operation runs operations and resends their requests to replicas.
-//   - path chooses the link or relay of each request.
-//   - membership discovers other members, and keeps their routes and the layout up to
-//     date.
+//   - oprunner runs operations and resends their replica requests.
+//   - pathfinder chooses the link or relay for each request.
+//   - membership discovers members and keeps routes and the layout up to date.
 //   - renewal renews the certificate.
 //
-// These packages do not import one another. Each declares small interfaces for what it
-// needs of the others, and [Peer] connects them. A put goes through [Peer.Run] to
-// operation, which asks the planner for the owners' nodes and passes attempts to path,
-// which sends them by its links.
+// These packages do not import one another. Each declares small interfaces for
+// what it needs from the others. For example, a put goes through [Peer.Run] to
+// oprunner, which asks the planner for the owning nodes and passes each attempt
+// to pathfinder, which sends it over a link.
 //
 // # Goroutines
 //
-// This package starts one, which renews the certificate; see membership for its own.
-// The mesh calls handlers, the Done of requests and onPeer on its goroutines.
-// Operations have none: one alarm wakes them all.
+// This package starts one goroutine, which renews the certificate. Package
+// membership documents its own goroutines. The mesh calls handlers, request
+// callbacks and onPeer on mesh goroutines. Operations have no goroutines; a
+// single timer wakes them all.
 //
 // # Locks
 //
-// This package has none. Package lockorder defines the order of those of the packages
-// below, and checks it in tests under the race detector: adoption of a layout, watches,
-// operations, paths, members, then leaf locks. The mesh's locks come last: it calls
-// none of these packages while it holds one.
+// The only lock in this package is prober.mu, a leaf lock. Package lockorder
+// defines the order of the other locks and checks it in tests under the race
+// detector: layout adoption, watches, operations, paths, members, then leaf
+// locks. Mesh locks come last, because the mesh never calls these packages
+// while it holds a lock.
 package peer

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// handlers returns the handlers of all methods: those of Config.Handlers, and those
-// that every member has, even if it stores nothing.
+// handlers returns the handler table: Config.Handlers plus the handlers that
+// every member has, even a member that stores nothing.
 func (p *Peer) handlers() (*serve.Handlers, error) {
 	own := p.cfg.Handlers
 	if own == nil {

@@ -21,7 +21,7 @@ type (
 	ProgressTimeout = core.ProgressTimeout
 	// Running is an operation that was started.
 	Running = oprunner.Running
-	// Payload is the content of one record while it may be sent.
+	// Payload holds the content of a record for as long as it may be sent.
 	Payload = oprunner.Payload
 	// Bodies owns the bodies of the replies to operations.
 	Bodies = oprunner.Bodies
@@ -52,10 +52,10 @@ func (p *Peer) AdmitPayload(of *Payload, bytes int64) error { return p.ops.Admit
 // Admit makes room for an operation: see [oprunner.Runner.Admit].
 func (p *Peer) Admit(bytes int64) (release func(), err error) { return p.ops.Admit(bytes) }
 
-// Inquire sends a version query to the owner of an id; the transaction machine resends
-// it after stalls and lost channels. done is called once: with the answer, with an
-// error after patience, or at once if there is neither a channel nor a relay to the
-// owner. Inquire does not wait.
+// Inquire sends a version query to the owner of an ID and returns without
+// waiting. The query is resent after stalls and lost channels. done is called
+// once: with the response, with an error after the timeout, or immediately if
+// no channel or relay leads to the owner.
 func (p *Peer) Inquire(q *wire.Query, class foci.Class, patience time.Duration, done func(quorum.Answer)) {
 	if s := p.Layout(); s != nil {
 		_, node, _ := s.Owner(q.Group, q.ID)
@@ -74,7 +74,7 @@ func (p *Peer) Call(ctx context.Context, m codec.Message, class foci.Class, dead
 	return a.Msg, a.Body, p.named(a.Node, a.Err)
 }
 
-// named adds the node's name to the error of a leg, beside its id.
+// named adds the node's name next to its ID in the error of a replica request.
 func (p *Peer) named(node foci.NodeID, err error) error {
 	e, ok := err.(*foci.Error)
 	l := p.Layout()

@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/probe"
 )
 
-// prober probes paths, once for all who ask meanwhile.
+// prober lets concurrent callers of ProbePaths share one probe.
 type prober struct {
 	mu  sync.Mutex
-	now *probing // under way; nil: none is. Guarded by mu
+	now *probing // the running probe, or nil; guarded by mu
 }
 
 type probing struct {
@@ -21,8 +21,8 @@ type probing struct {
 	paths status.Paths
 }
 
-// ProbePaths tests the addresses of the other nodes in the tables that this process uses. It
-// takes seconds when one does not answer.
+// ProbePaths tests the addresses of the other nodes in the route tables that
+// this process uses. It takes seconds if an address does not respond.
 func (p *Peer) ProbePaths() status.Paths {
 	t := &p.prober
 	t.mu.Lock()

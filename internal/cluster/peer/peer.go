@@ -21,9 +21,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// redialPause is the longest pause between dials of an unreachable node by a transport
-// client. A node that is reachable again dials the members; no node dials a client,
-// whose operations wait meanwhile.
+// redialPause is the longest backoff of a transport client that redials an
+// unreachable node. It is short because a recovered node dials members but
+// never clients, and the client's operations wait until it redials.
 const redialPause = 2 * time.Second
 
 // Peer is this process in the mesh.
@@ -41,7 +41,7 @@ type Peer struct {
 	renewal *renewal.Renewal
 	traces  *status.Traces
 	prober  prober
-	names   func(foci.NodeID) string // nodeName: every operation takes it
+	names   func(foci.NodeID) string // the method value nodeName, cached because every operation uses it
 
 	reachable reachable
 	*membership.Members
@@ -55,7 +55,7 @@ func New(cfg Config) (*Peer, error) {
 	if cfg.Mesh.Now == nil {
 		cfg.Mesh.Now = func() int64 { return time.Now().UnixNano() }
 	}
-	var err error // bound here, as routes are signed before there is a mesh
+	var err error // bind the credentials here, because routes are signed before the mesh exists
 	if cfg.Mesh.Auth, err = cfg.Mesh.Auth.For(cfg.Mesh.Cluster, cfg.Mesh.Node, cfg.Mesh.Role); err != nil {
 		return nil, err
 	}
@@ -127,7 +127,8 @@ func (p *Peer) meshConfig() (mc mesh.Config, err error) {
 	return mc, err
 }
 
-// prefer has every class use the tables in this order, after those of its own.
+// prefer makes every class use the given tables in order, after the tables
+// configured for that class.
 func (p *Peer) prefer(tables []foci.Table) {
 	classes := p.cfg.Mesh.Classes
 	rankTables(&classes, foci.TablesInOrder(tables...))
@@ -138,8 +139,8 @@ func (p *Peer) prefer(tables []foci.Table) {
 	p.mesh.Prefer(ranked)
 }
 
-// Close waits a limited time for the legs of answered operations, ends all operations
-// and closes all channels. It may be called twice.
+// Close waits a limited time for the replica requests of finished operations,
+// then ends all operations and closes all channels. It may be called twice.
 func (p *Peer) Close() error {
 	if p.ctx.Err() == nil {
 		p.ops.Linger()
@@ -160,10 +161,10 @@ func (p *Peer) Close() error {
 // Now is the clock of deadlines: time since the process began.
 func (p *Peer) Now() time.Duration { return time.Since(p.began) }
 
-// Holder holds the layout by which this process works.
+// Holder returns the holder of the current layout.
 func (p *Peer) Holder() *layout.Holder { return p.cfg.Layout }
 
-// Paths returns the paths to all nodes, and the links that they begin with.
+// Paths returns the path finder, which also owns the set of links.
 func (p *Peer) Paths() *pathfinder.Paths { return p.paths }
 
 // onPeer passes the start or loss of a link to the parts. The mesh calls it, one call

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/core/txn"
 )
 
-// Config returns the configuration of an operation on a bucket: by the present layout,
-// with the nearest groups first.
+// Config returns the configuration for an operation on a bucket. It uses the
+// current layout and lists the nearest groups first.
 func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	l := p.Layout()
 	if l == nil {
@@ -63,8 +63,9 @@ func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity u
 	return votersFirst(l, id, replicas, groups[:0]), hedge
 }
 
-// votersFirst appends the groups of the replicas, those last that do not vote yet: an operation
-// would wait for the hedging delay when it asked one of them.
+// votersFirst appends the groups of the replicas to groups. Replicas that are
+// out of quorum come last, because an operation that queried one would have to
+// wait for the hedging delay.
 func votersFirst(l *layout.Snapshot, id foci.ID, replicas []path.Replica, groups []foci.Group) []foci.Group {
 	for _, merging := range [...]bool{false, true} {
 		for i := range replicas {
@@ -89,8 +90,8 @@ func nonce() uint64 {
 // planner plans operations by the layout.
 type planner struct{ *Peer }
 
-// Route finds the node of a leg's target, and the path to it; it is called under the
-// lock of operations.
+// Route finds the node that a replica request targets, and the path to that
+// node. It is called with the runner's lock held.
 func (p planner) Route(t txn.Target, class foci.Class) (txn.Path, error) {
 	l := p.Layout()
 	if l == nil {

@@ -9,27 +9,28 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// reachable logs which peers are unreachable, and when they are reachable again. onPeer
-// alone uses it, so it needs no lock.
+// reachable logs when peers become unreachable and when they recover. Only
+// onPeer uses it, so it needs no lock.
 type reachable struct {
 	log   *slog.Logger
 	peers map[foci.NodeID]sighting
 }
 
-// sighting is when a peer became reachable, or unreachable.
+// sighting records the last change in a peer's reachability.
 type sighting struct {
 	up    bool
-	lost  bool // it was reachable before
+	lost  bool // the peer is down but was reachable earlier
 	since time.Time
 }
 
-// maxSightings bounds the peers that are remembered: those that never return would stay.
+// maxSightings bounds the map of peers. Without a bound, peers that never
+// return would accumulate.
 const maxSightings = 4096
 
 func (r *reachable) observe(e *mesh.PeerEvent, name string) {
 	last, known := r.peers[e.Peer.Node]
 	if e.Up == last.up && known || !e.Up && e.State != link.Down {
-		return // nothing new, or a suspicion
+		return // no change, or the link is only suspected to be down
 	}
 	switch since := time.Since(last.since).Round(time.Millisecond); {
 	case e.Up && last.lost:
@@ -39,7 +40,7 @@ func (r *reachable) observe(e *mesh.PeerEvent, name string) {
 	case e.Up:
 	case known:
 		r.log.Warn("peer unreachable", "peer", name, "err", e.Err)
-	default: // at the start others may be starting, too
+	default: // at startup, other nodes may still be starting too
 		r.log.Info("peer not reached yet", "peer", name, "err", e.Err)
 	}
 	if r.peers == nil || len(r.peers) == maxSightings {

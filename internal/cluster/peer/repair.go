@@ -19,18 +19,22 @@ import (
 // caller will repeat a failed repair.
 const repairRestarts = 2
 
-// Repair makes two groups hold the same current content of one object, and the same
-// voids of its history from a version on, by a read of these groups alone with read repair:
-// both vote, and the records that one lacks are written to it. Two groups need not be a
-// quorum, so the result of the read is not used. done is called once, with the work that was done.
-// Outbid says that a quorum agrees, and one of these two still refuses what it lacks. With the same
-// group twice its content is confirmed by a compare-and-set.
+// Repair makes two groups agree on the current content of an object, and on the
+// voids in its history starting at version from. It runs a read with read
+// repair against just these groups: both report their state, and each receives
+// the records that it lacks. Two groups need not form a quorum, so the result
+// of the read is discarded.
+//
+// done is called once with the work performed. An Outbid error means that a
+// quorum agrees, but one of the two groups still rejects a record that it
+// lacks. If both arguments name the same group, Repair confirms the content
+// with a compare-and-set.
 func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, patience time.Duration, done func(quorum.Effort, error)) {
 	r := &repair{p: p, id: id, from: from, among: []foci.Group{one, other}, deadline: p.Now() + patience, done: done}
 	switch {
 	case p.Layout() == nil:
 		r.finish(membership.NoLayout())
-	case one == other: // what it took over is in doubt
+	case one == other: // the content that the group took over is in doubt
 		r.among = r.among[:1]
 		r.confirm()
 	default:
@@ -51,7 +55,7 @@ type repair struct {
 	from     foci.Version
 	among    []foci.Group
 	deadline time.Duration
-	effort   quorum.Effort // of all its operations
+	effort   quorum.Effort // summed over all operations of the repair
 	done     func(quorum.Effort, error)
 }
 
@@ -81,11 +85,12 @@ func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
 	r.p.Run(m, op)
 }
 
-// copyHedge is when the next group is asked for a record, if the last one is late.
+// copyHedge is how long Copy waits for a group before it also asks the next
+// group.
 const copyHedge = 5 * time.Second
 
-// Copy fetches one transaction of an object from another group than own. done is called
-// once.
+// Copy fetches one transaction of an object from any group except own. done is
+// called once.
 func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, patience time.Duration, done func(*record.Record, error)) {
 	l := p.Layout()
 	if l == nil {
@@ -124,7 +129,7 @@ func (p *Peer) GroupReachable(g foci.Group) bool {
 	return l != nil && slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && p.paths.IsUp(b.Node) })
 }
 
-// Exists reads whether there is an object.
+// Exists reports whether an object exists, using a quorum read.
 func (p *Peer) Exists(ctx context.Context, n foci.Name, patience time.Duration) (bool, error) {
 	id := foci.ObjectID(n)
 	cfg, err := p.Config(n.Bucket, id, foci.Quorum, p.Now()+patience)
@@ -137,7 +142,8 @@ func (p *Peer) Exists(ctx context.Context, n foci.Name, patience time.Duration) 
 	return found.Vote.Exists(), err
 }
 
-// StoreChunk stores a chunk, which has its version, in the groups of its bucket.
+// StoreChunk stores a chunk in the groups of its bucket. The chunk must already
+// have a version.
 func (p *Peer) StoreChunk(ctx context.Context, chunk *record.Record, patience time.Duration) error {
 	var place record.ChunkMeta
 	if err := codec.Unmarshal(chunk.Meta, &place); err != nil {

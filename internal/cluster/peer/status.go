@@ -30,11 +30,12 @@ func (p *Peer) Status() status.Node {
 	return s
 }
 
-// servedByClass sums requests up by class; pings are no requests.
+// servedByClass sums request statistics by class. Pings do not count as
+// requests.
 func servedByClass(all []mesh.ServedStats) (sums []status.Served) {
 	for i := range all {
 		one := &all[i]
-		if n := len(sums); n == 0 || sums[n-1].Class != one.Class { // they are in the order of classes
+		if n := len(sums); n == 0 || sums[n-1].Class != one.Class { // the input is sorted by class
 			sums = append(sums, status.Served{Class: one.Class})
 		}
 		sum := &sums[len(sums)-1]
@@ -51,7 +52,7 @@ func servedByClass(all []mesh.ServedStats) (sums []status.Served) {
 // Mesh describes this process's links and channels.
 func (p *Peer) Mesh() mesh.Stats { return p.mesh.Stats() }
 
-// Txns describes this process's pending legs, the oldest first.
+// Txns describes the pending replica requests of this process, oldest first.
 func (p *Peer) Txns() status.Txns {
 	s := p.ops.Status()
 	now := p.Status()
@@ -65,7 +66,8 @@ func (p *Peer) Txns() status.Txns {
 // Trace returns the steps of an operation that this process has recorded.
 func (p *Peer) Trace(id foci.TraceID) []status.Step { return p.traces.Of(id) }
 
-// Task describes a background task of what this process stores, and starts it.
+// Task describes a background storage task. If start is set, Task starts it
+// first.
 func (p *Peer) Task(name string, start bool) (any, error) {
 	if p.cfg.Task == nil {
 		return nil, foci.Errorf(foci.NotFound, "this process stores nothing")
@@ -73,7 +75,7 @@ func (p *Peer) Task(name string, start bool) (any, error) {
 	return p.cfg.Task(name, start)
 }
 
-// MaxRemembered is the most addresses that are remembered from run to run.
+// MaxRemembered is the maximum number of addresses saved across restarts.
 const MaxRemembered = membership.MaxRemembered
 
 type (
