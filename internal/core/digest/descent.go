@@ -151,7 +151,7 @@ func (d *Descent) Next() *Question {
 	return &Question{From: d.level, To: min(d.level+step, d.depth), Cells: d.cells}
 }
 
-// Observe takes the answers to a question, and the depth of the shallower tree. Answers of
+// Observe takes the responses to a question, and the depth of the shallower tree. Answers of
 // another length fail with Protocol.
 func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) error {
 	width := q.To - q.From

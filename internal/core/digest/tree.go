@@ -14,7 +14,7 @@ const (
 	perLeaf = 16 // objects, at the depth that DepthFor returns
 )
 
-// DepthFor returns the depth of a tree for so many objects.
+// DepthFor returns the depth of a tree for the given number of objects.
 func DepthFor(objects uint64) int {
 	if objects <= perLeaf<<MinDepth {
 		return MinDepth

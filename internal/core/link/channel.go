@@ -15,9 +15,9 @@ var (
 	ErrStale = foci.Errorf(foci.Unreachable, "an earlier incarnation of the peer answered")
 )
 
-// Opened observes that a channel is open: the result of an attempt to dial, or
-// (attempt 0) of a dial outside of the machine. On an error the shell closes the
-// channel; nothing was sent on it.
+// Opened records that a channel is open. attempt identifies the Dial effect, and is 0 for a
+// channel dialled outside the machine. If Opened returns an error, the shell must close the
+// channel, which has carried no requests.
 func (m *Machine) Opened(out []Effect, now time.Duration, where Slot, attempt uint64, conn Conn, inc foci.Incarnation, addr route.Address) ([]Effect, error) {
 	s := m.at(where)
 	if m.removed || s == nil {
@@ -75,7 +75,7 @@ func (m *Machine) reset(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// Lost observes that a channel has closed. It is dialled again at once; a loss
+// Lost records that a channel has closed. It is dialled again at once; a loss
 // right after the handshake counts as a failed dial. The shell then gives the
 // channel's unanswered requests to Move.
 func (m *Machine) Lost(out []Effect, now time.Duration, conn Conn, why error) []Effect {
@@ -113,7 +113,7 @@ func (m *Machine) drop(out []Effect, now time.Duration, where Slot, s *slot, why
 	return out
 }
 
-// Draining observes that the peer accepts no new requests on a channel and will
+// Draining records that the peer accepts no new requests on a channel and will
 // close it. A peer that shuts down drains all its channels.
 func (m *Machine) Draining(out []Effect, now time.Duration, conn Conn) []Effect {
 	_, s := m.find(conn)
@@ -129,7 +129,7 @@ func (m *Machine) Draining(out []Effect, now time.Duration, conn Conn) []Effect 
 	return m.dial(out, now)
 }
 
-// Doomed observes that a channel accepts no requests because it has closed. Lost
+// Doomed records that a channel accepts no requests because it has closed. Lost
 // follows.
 func (m *Machine) Doomed(conn Conn) {
 	if _, s := m.find(conn); s != nil {

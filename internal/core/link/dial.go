@@ -50,7 +50,7 @@ func (m *Machine) Member(out []Effect, now time.Duration) []Effect {
 	return m.dial(out, now)
 }
 
-// Inbound observes that the peer opened a channel to this process (+1), or that
+// Inbound records that the peer opened a channel to this process (+1), or that
 // one was lost (-1). A peer that dials is alive: the next dial is at once.
 func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect {
 	m.inbound = max(0, m.inbound+change)
@@ -63,7 +63,7 @@ func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect 
 // superseded is the age at which a dial in progress may be abandoned for a new one.
 const superseded = 200 * time.Millisecond
 
-// Revive observes that the peer is alive: the next dial is at once. A dial under way
+// Revive records that the peer is alive: the next dial is at once. A dial in progress
 // may still fail, and counts as the first failure then.
 func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	m.addrs.Backoffs(func(b *path.Backoff) { b.RetryAt, b.Failures = min(b.RetryAt, now), min(b.Failures, 1) })
@@ -89,8 +89,8 @@ func (m *Machine) candidate(where Slot, s *slot) bool {
 	return m.failures == 0 && len(m.waiting[where.Class]) > 0
 }
 
-// nextDial is the time from which a slot that should be dialled may be; false if there
-// is none.
+// nextDial returns the earliest time at which a slot that needs a channel may be dialled, or
+// false if there is no such slot.
 func (m *Machine) nextDial() (at time.Duration, ok bool) {
 	if m.removed {
 		return 0, false
@@ -144,7 +144,7 @@ func (m *Machine) choose(where Slot, now time.Duration) (route.Address, bool) {
 	return m.addrs.Choose(where.Class, where.Index, now)
 }
 
-// Undialled observes that a dial failed.
+// Undialled records that a dial failed.
 func (m *Machine) Undialled(out []Effect, now time.Duration, where Slot, attempt uint64, err error) []Effect {
 	s := m.at(where)
 	if s == nil || s.dialing != attempt || m.removed {

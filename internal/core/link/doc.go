@@ -19,9 +19,9 @@
 // sibling, or to the channel that is dialled in its place. Nothing is resumed:
 // messages are idempotent, so moving a request is sending it again.
 //
-// When a class should take another route table ([path.Addresses.Better]), a channel by that
-// table is dialled for each of its slots. The old channel is retired: it gets no new
-// requests, and is closed when those on it have ended.
+// When a class should move to another route table ([path.Addresses.Better]), a new channel is
+// dialled in that table for each of its slots. The old channel is retired: it gets no new
+// requests, and is closed when its requests have finished.
 //
 // A peer is up while a channel to it is open. When the last one is lost the peer
 // is suspect and dialled on each of its tables; if these dials fail it is down,

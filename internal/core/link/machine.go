@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Config describes a link. The origin of times is that of the events' clock.
+// Config describes a link.
 type Config struct {
 	Node     foci.NodeID          // the peer, for errors
 	Channels [foci.NumClasses]int // channels per class, at least 1; for pings, per table
@@ -131,7 +131,7 @@ type Machine struct {
 	failures    int           // failed dials in a row
 	lastErr     error         // of the last lost channel or failed dial
 	still       int           // beats without a byte from the peer
-	quiet       int           // the last ones of these, with a ping unanswered
+	quiet       int           // how many of those beats had a ping outstanding
 	beatAt      time.Duration // the last beat
 	inbound     int           // channels that the peer has opened to this process
 	member      bool          // ping and state channels are kept open
@@ -139,7 +139,7 @@ type Machine struct {
 	removed     bool
 }
 
-// New makes a link without addresses.
+// New returns a link without addresses.
 func New(cfg Config) *Machine {
 	if cfg.MaxMoves == 0 {
 		cfg.MaxMoves = 8
@@ -173,14 +173,14 @@ func New(cfg Config) *Machine {
 	return m
 }
 
-// Prefer replaces the tables that each class prefers. It adds no channels: a class uses as
-// many tables together as before, at most.
+// Prefer replaces the table preferences of each class. It adds no slots, so a class cannot use
+// more tables together than it had slots for.
 func (m *Machine) Prefer(tables path.Classes) {
 	m.cfg.Tables = tables
 	m.addrs.Prefer(tables)
 }
 
-// Tick runs what is due.
+// Tick runs the timers that are due.
 func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	if m.removed {
 		return out

@@ -11,7 +11,7 @@ import (
 // slot is the place of one channel.
 type slot struct {
 	conn        Conn   // the open channel; 0: none
-	dialing     uint64 // the attempt under way; 0: none
+	dialing     uint64 // the attempt in progress; 0: none
 	dialledAt   time.Duration
 	dialled     route.Address // by the last attempt
 	addr        route.Address // of the channel
@@ -99,8 +99,8 @@ func (m *Machine) pings() int { return max(1, m.addrs.Tables()) * m.cfg.Channels
 // tableOf is the place of a ping slot's table.
 func (m *Machine) tableOf(where Slot) int { return where.Index / m.cfg.Channels[foci.Ping] }
 
-// PingSlot is the first slot for pings by the table of an address that was dialled outside
-// of the machine. The table may be a new one.
+// PingSlot returns the first ping slot for the table of an address that was dialled outside the
+// machine. It adds the table if it is new.
 func (m *Machine) PingSlot(addr route.Address) Slot {
 	m.addrs.Opened(addr)
 	m.addPings()

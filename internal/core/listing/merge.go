@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Page is the answer of one backend of a group, validated by [Check].
+// Page is the response of one backend of a group, validated by [Check].
 type Page struct {
 	Group foci.Group
 	*wire.ListReply

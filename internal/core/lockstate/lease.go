@@ -29,7 +29,7 @@ type Lease struct {
 // Begin returns the lease of a new session. sent is when the request that stored it was sent.
 func Begin(ttl, sent time.Duration) Lease { return Lease{TTL: ttl, good: sent} }
 
-// Renewed notes that a renewal sent at a time has succeeded.
+// Renewed records that a renewal sent at a time has succeeded.
 func (l *Lease) Renewed(sent time.Duration) { l.good = max(l.good, sent) }
 
 // End returns when the owner must stop using its locks: 0.8 TTL after it sent its last

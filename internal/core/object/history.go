@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// MaxHistory is the most transactions of an object that a [History] takes.
+// MaxHistory is the maximum number of transactions in a [History].
 const MaxHistory = 1 << 18
 
 // Voids holds the records of an object's log that remove (void) individual versions.
@@ -76,7 +76,8 @@ type History struct {
 	ballots ballots
 }
 
-// Add adds the next newer transaction; meta is as in [Voids.Add], or its beginning if it is a ballot.
+// Add appends the log's next transaction, in ascending order. meta is the record's metadata or
+// a prefix of it, and is read only for voids and ballots.
 func (h *History) Add(e *record.Entry, meta []byte) error {
 	invariant.Check(len(h.all) == 0 || h.all[len(h.all)-1].Version.Less(e.Version), "a history is in order")
 	if len(h.all) == MaxHistory {
@@ -173,7 +174,7 @@ func (h *History) Plan(v foci.Version) (p Voiding, err error) {
 		p.Op = record.OpVoid
 		return p, nil
 	}
-	p.Void.Above = true // appends that arrive late, too
+	p.Void.Above = true // also void appends that arrive late
 	for i := at; i < len(h.all); i++ {
 		if h.all[i].Op != record.OpVoid {
 			p.Taken = append(p.Taken, h.all[i].Version)

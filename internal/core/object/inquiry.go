@@ -14,7 +14,7 @@ import (
 type Inquiry struct {
 	at     int64 // time of the record's version
 	owners int   // number of owners asked
-	open   int   // owners without an answer
+	open   int   // owners without a response
 	silent int   // owners that could not be asked
 	held   int64 // the evidence
 	found  bool
@@ -38,7 +38,7 @@ func (q *Inquiry) Answer(seen *foci.Version) {
 }
 
 // Done reports whether the inquiry has ended: with the first evidence, or with
-// the last answer.
+// the last response.
 func (q *Inquiry) Done() bool { return q.found || q.open <= 0 }
 
 // Result returns the timestamp that justifies the record. Call it once Done reports true. If

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Log holds one object's transactions in memory, in version order, and its vote.
+// Log holds one object's transactions in memory, in version order, and its replica state.
 type Log struct {
 	entries []record.Record
 	vote    record.Vote

@@ -24,19 +24,20 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Admit fails unless a replica may store the record of a request: its time must be
-// plausible, and above the GC watermark of its range. newest is the object's newest
-// version in the replica's log, watermark the replica's for that range, now its clock.
-// newest and watermark are evidence for the record's time, besides the evidence in the
-// request (see [version.Accept]); the Seen of the sender is not. The caller must not
-// let newest and watermark change until the record is in the log.
+// Admit checks whether a replica may store the record in s. The record's timestamp must be
+// plausible, and above the garbage collection watermark of its range. newest is the object's
+// newest version in the replica's log, and now is the replica's clock. The caller must keep
+// newest and watermark unchanged until the record is in the log.
 //
-// A repair may be at or below the watermark: the watermark is that of a whole range,
-// and the replica may have missed this object. But then the sender must have seen the
-// same watermark: if objects were destroyed since, this may be one of them.
+// A timestamp ahead of the clock needs evidence (see [version.Accept]). newest, watermark and
+// the request's Evidence count as evidence. The sender's Seen does not.
 //
-// Chunks have no order and no tombstones, so the watermark does not apply to them.
-// Their times are checked like all others.
+// A repair may be at or below the watermark, because the watermark covers a whole range and the
+// replica may have missed this object. The sender must then have seen the same watermark.
+// Otherwise more objects have been destroyed since, and this could be one of them.
+//
+// Chunks have no order and no tombstones, so the watermark does not apply to them. Their
+// timestamps are checked like any other.
 func Admit(s *wire.Store, newest foci.Version, watermark record.Watermark, now int64) error {
 	v := s.Record.Version
 	chunk := s.Record.Op == record.OpChunk
@@ -73,9 +74,9 @@ func Fits(v *record.Vote, e *record.Entry) error {
 	return nil
 }
 
-// Applied returns the vote after e, which must be new. newer yields the entries of the
-// object that are newer than e, in any order; Applied uses it only when e becomes the
-// base below newer appends.
+// Applied returns the replica state after adding the new entry e. newer yields the object's
+// entries that are newer than e, in any order. It is used only when e becomes the base below
+// newer appends.
 func Applied(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) record.Vote {
 	switch {
 	case e.Version.Less(v.Base):

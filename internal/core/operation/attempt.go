@@ -112,7 +112,7 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, a *Attempt, d *txn.
 	if !a.canceled || d.Fate == txn.Answered || foci.KindOf(d.Err) != foci.Canceled {
 		m.work = m.txns.Delivered(m.work, m.now, l.id, a.Number, d)
 		if m.closing && l.op.answered {
-			m.settle(l.op, false) // the leg may have learnt that its node is unreachable
+			m.settle(l.op, false) // the request may have learnt that its node is unreachable
 		}
 		m.drain()
 	}

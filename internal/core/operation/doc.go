@@ -21,7 +21,7 @@
 // # Events
 //
 //	Start            an operation begins
-//	Sent, Delivered  the channel of an attempt, and its fate
+//	Sent, Delivered  the channel of an attempt, and its outcome
 //	Progress         the bytes of a long attempt that were transferred
 //	PeerUp, PeerDown, RouteChanged
 //	Replan           the layout that an operation needed
@@ -31,10 +31,10 @@
 // # Effects
 //
 //	Send        send a request; exactly one Delivered follows, after which its body is not read
-//	Cancel      the answer to an attempt is not needed; its Delivered may say Canceled
+//	Cancel      the response to an attempt is not needed; its Delivered may say Canceled
 //	Answer      call the caller of an operation back; exactly one for each operation
-//	Idle        an operation has no open attempt and leg: its payload may be freed; its last effect
-//	NeedLayout  an operation rests until Replan gives it a layout of at least this epoch
+//	Idle        an operation has no open attempt and request: its payload may be freed; its last effect
+//	NeedLayout  an operation waits until Replan gives it a layout of at least this epoch
 //
 // # Timeouts
 //

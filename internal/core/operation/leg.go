@@ -105,7 +105,7 @@ func (l *leg) rereads() bool {
 	return ok && s.Record.Payload == nil && l.op.Reread > 0
 }
 
-// ended passes the outcome of a leg to the quorum machine.
+// ended passes the outcome of a request to the quorum machine.
 func (m *Machine) ended(l *leg, o *txn.Outcome) {
 	l.op.forget(l) // otherwise its payload would stay in memory as long as the operation
 	for _, a := range l.open {

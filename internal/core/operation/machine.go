@@ -12,7 +12,7 @@ import (
 
 // Config holds a machine's limits, defaults and callbacks.
 type Config struct {
-	Txn txn.Config // how legs find their replicas, and are resent
+	Txn txn.Config // how requests find their replicas, and are resent
 	// Linger is how long replica requests continue after the caller has its result, so that a
 	// slow replica also gets the record. A request whose body is making progress gets up to 15
 	// times as long. After that, a hint is stored for the replica. 0 = 2 s.
@@ -24,7 +24,7 @@ type Config struct {
 	// was not called. It returns 0 if there is none. It is called under the shell's lock, and
 	// may be nil.
 	Channel func(a *Attempt) txn.Channel
-	// Ended is called with the outcome of each leg, under the shell's lock. It may
+	// Ended is called with the outcome of each request, under the shell's lock. It may
 	// be nil.
 	Ended func(asked codec.Message, o txn.Outcome)
 	// ForgetAttempts is a mutant of the simulator: only the last attempt counts.
@@ -77,10 +77,10 @@ type Machine struct {
 	long      watch
 	work      []txn.Effect // effects of the transaction machine; work[next:] is unhandled
 	next      int
-	out       []Effect // of the present event
+	out       []Effect // of the current event
 }
 
-// New makes a machine. Every peer is down until PeerUp.
+// New returns a machine. Every peer is down until PeerUp.
 func New(cfg Config) *Machine {
 	if cfg.Linger == 0 {
 		cfg.Linger = DefaultLinger
@@ -107,7 +107,7 @@ func (m *Machine) leave() []Effect {
 // drain handles the transaction machine's effects, including any that handling produces.
 func (m *Machine) drain() {
 	for m.next < len(m.work) {
-		e := m.work[m.next] // a copy: work grows
+		e := m.work[m.next] // copy it, because handling may grow m.work
 		m.next++
 		if l := e.Ref.(*leg); e.Do == txn.Finish {
 			m.ended(l, &e.Outcome)
@@ -119,21 +119,21 @@ func (m *Machine) drain() {
 	m.work, m.next = m.work[:0], 0
 }
 
-// PeerUp observes that a channel to a node is open: legs that wait for it are sent.
+// PeerUp records that a channel to a node is open: requests that wait for it are sent.
 func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.enter(out, now)
 	m.work = m.txns.PeerUp(m.work, m.now, node)
 	return m.leave()
 }
 
-// PeerDown observes that no channel to a node is open.
+// PeerDown records that no channel to a node is open.
 func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.enter(out, now)
 	m.work = m.txns.PeerDown(m.work, m.now, node)
 	return m.leave()
 }
 
-// RouteChanged observes that [txn.Config] Route may now return other paths.
+// RouteChanged records that [txn.Config] Route may now return other paths.
 func (m *Machine) RouteChanged(out []Effect, now time.Duration) []Effect {
 	m.enter(out, now)
 	m.work = m.txns.RouteChanged(m.work, m.now)
@@ -171,7 +171,7 @@ func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	m.closed = true
 	m.work = m.txns.Close(m.work, m.now)
 	m.drain()
-	for _, o := range m.wakes.due(never) { // an operation that waits for a layout has no leg
+	for _, o := range m.wakes.due(never) { // an operation that waits for a layout has no request
 		m.giveUp(o)
 	}
 	return m.leave()
@@ -192,10 +192,10 @@ func (m *Machine) Lingering() int { return m.lingering }
 // Counters returns the counters of the transaction machine.
 func (m *Machine) Counters() txn.Counters { return m.txns.Counters() }
 
-// Bytes is the number of payload bytes of pending legs that are in memory.
+// Bytes is the number of payload bytes of pending requests that are in memory.
 func (m *Machine) Bytes() int64 { return m.txns.Bytes() }
 
-// Pending yields the pending legs with the traces of their operations, in any
+// Pending yields the pending requests with the traces of their operations, in any
 // order. The machine must not be used meanwhile.
 func (m *Machine) Pending(now time.Duration) iter.Seq2[txn.Status, foci.TraceID] {
 	return func(yield func(txn.Status, foci.TraceID) bool) {
@@ -207,7 +207,7 @@ func (m *Machine) Pending(now time.Duration) iter.Seq2[txn.Status, foci.TraceID]
 	}
 }
 
-// explain adds the result of WhyDown to the error of a leg.
+// explain adds the result of WhyDown to the error of a request.
 func (m *Machine) explain(node foci.NodeID, err error) error {
 	e, ok := err.(*foci.Error)
 	if !ok || m.cfg.WhyDown == nil {

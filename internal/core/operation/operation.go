@@ -19,8 +19,8 @@ type Op struct {
 	Class    foci.Class
 	Deadline time.Duration // on the clock of the events
 	Trace    foci.TraceID
-	Stall    time.Duration // a leg without an answer for this long is stalled; 0 = the machine's
-	Resends  int           // of a stalled leg; 0 = the machine's, < 0 = none
+	Stall    time.Duration // a request without a response for this long is stalled; 0 = the machine's
+	Resends  int           // maximum resends after stalls; 0 = the machine's default, < 0 = none
 	// Reread is the length of a payload that is not in the record: the shell reads
 	// it for each attempt. 0: the payload is in the record.
 	Reread int64
@@ -32,7 +32,7 @@ type Op struct {
 // Operation is a running operation.
 type Operation struct {
 	Op
-	legs     []*leg             // open legs
+	legs     []*leg             // open requests
 	few      [legsPerAlloc]*leg // initial backing array of legs
 	out      int                // attempts that were sent and not delivered
 	answered bool               // the Answer effect was emitted
@@ -107,7 +107,7 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 	}
 }
 
-// giveUp ends an operation whose deadline has passed. It ends the legs first, so
+// giveUp ends an operation whose deadline has passed. It ends the requests first, so
 // that the error contains the outcome of each.
 func (m *Machine) giveUp(o *Operation) {
 	if o.answered {
@@ -117,7 +117,7 @@ func (m *Machine) giveUp(o *Operation) {
 	m.event(o, o.Quorum.Wake(math.MaxInt64))
 }
 
-// expire ends the open legs of an operation. The quorum machine gets the outcomes.
+// expire ends the open requests of an operation. The quorum machine gets the outcomes.
 func (m *Machine) expire(o *Operation) {
 	for _, l := range slices.Clone(o.legs) {
 		m.work = m.txns.Expire(m.work, m.now, l.id)
@@ -125,7 +125,7 @@ func (m *Machine) expire(o *Operation) {
 	m.drain()
 }
 
-// woken wakes the quorum machine of an operation, or ends the legs of an answered
+// woken wakes the quorum machine of an operation, or ends the requests of an answered
 // operation.
 func (m *Machine) woken(o *Operation) {
 	if o.answered {
@@ -181,7 +181,7 @@ func (m *Machine) checkIdle(o *Operation) {
 	m.out = append(m.out, Effect{Do: Idle, Op: o})
 }
 
-// forget removes a leg that has ended.
+// forget removes a request that has ended.
 func (o *Operation) forget(l *leg) {
 	last := len(o.legs) - 1
 	if at := slices.Index(o.legs, l); at >= 0 {
@@ -191,7 +191,7 @@ func (o *Operation) forget(l *leg) {
 	}
 }
 
-// Queued reports whether a leg of the operation waits for its turn to be sent, and so
+// Queued reports whether a request of the operation waits for its turn to be sent, and so
 // still needs the payload.
 func (m *Machine) Queued(o *Operation) bool {
 	return slices.ContainsFunc(o.legs, func(l *leg) bool { return m.txns.Queued(l.id) })

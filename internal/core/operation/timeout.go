@@ -31,7 +31,7 @@ const (
 	quickRefusal = 250 * time.Millisecond
 )
 
-// transfers reports whether the leg stores a long payload.
+// transfers reports whether the request stores a long payload.
 func (l *leg) transfers() bool { return l.mutation && l.long }
 
 // end returns when the operation ends if it makes no further progress.

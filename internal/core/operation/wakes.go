@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// never is after all times.
+// never is later than any other time.
 const never = time.Duration(math.MaxInt64)
 
 // wakes holds the operations with a wake time, earliest first.

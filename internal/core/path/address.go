@@ -85,7 +85,7 @@ func (a *Addresses) find(addr route.Address) *address {
 	return nil
 }
 
-// Opened observes that a dial of an address opened a channel. An address that is not
+// Opened records that a dial of an address opened a channel. An address that is not
 // in the list is inserted first, so that the other channels are dialled there too.
 func (a *Addresses) Opened(addr route.Address) {
 	a.proven = addr
@@ -199,7 +199,7 @@ func (a *Addresses) Better(class foci.Class, n int, present foci.Table, now time
 	return best.Address, true
 }
 
-// Hangs reports whether a dial under way for a class should be given up, because its
+// Hangs reports whether a dial in progress for a class should be given up, because its
 // table is silent and the class has a healthy one.
 func (a *Addresses) Hangs(class foci.Class, dialled route.Address, now time.Duration) bool {
 	v := a.find(dialled)

@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// Path is how requests reach a node. Which route table they take to its first node is
-// decided for each channel: see [Addresses].
+// Path describes how requests reach a node. The route table for the first hop is chosen per
+// channel: see [Addresses].
 type Path struct {
-	Node  foci.NodeID // that serves the request
+	Node  foci.NodeID // the node that serves the request
 	Relay foci.NodeID // zero: the path is direct
 }
 

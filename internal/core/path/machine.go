@@ -41,7 +41,7 @@ type peer struct {
 	timing
 }
 
-// New makes a machine that knows no peer.
+// New returns a machine that knows no peer.
 func New(cfg Config) *Machine {
 	return &Machine{
 		cfg:   cfg,
@@ -68,17 +68,17 @@ func (m *Machine) peer(node foci.NodeID) *peer {
 	return p
 }
 
-// Linked observes that a link to a node is kept from now on. It is not up yet.
+// Linked records that a link to a node is kept from now on. It is not up yet.
 func (m *Machine) Linked(node foci.NodeID) { m.peer(node).linked = true }
 
-// Unlinked observes that the link to a node was removed.
+// Unlinked records that the link to a node was removed.
 func (m *Machine) Unlinked(node foci.NodeID) {
 	p := m.peer(node)
 	p.linked, p.up = false, false
 	m.changes++
 }
 
-// Up observes that a link has an open channel. The peer may be a new incarnation: its
+// Up records that a link has an open channel. The peer may be a new incarnation: its
 // refusals as a relay are forgotten.
 func (m *Machine) Up(node foci.NodeID) {
 	m.peer(node).up = true
@@ -88,13 +88,13 @@ func (m *Machine) Up(node foci.NodeID) {
 	}
 }
 
-// Down observes that a link has no open channel left, by any table.
+// Down records that a link has no open channel left, by any table.
 func (m *Machine) Down(node foci.NodeID) {
 	m.peer(node).up = false
 	m.changes++
 }
 
-// Changed observes that routes or the layout changed.
+// Changed records that routes or the layout changed.
 func (m *Machine) Changed() { m.changes++ }
 
 // IsUp reports whether requests to a node leave at once, without a relay.

@@ -36,9 +36,9 @@ const (
 
 // timing measures how long a node takes to answer.
 type timing struct {
-	mean     time.Duration // smoothed; 0: no answer yet
+	mean     time.Duration // smoothed; 0: no response yet
 	p95      time.Duration // the 95th percentile
-	answered time.Duration // time of the last answer
+	answered time.Duration // time of the last response
 }
 
 // Observe records how long a node took to answer a query.
@@ -62,7 +62,7 @@ func (t *timing) observe(took, now time.Duration) {
 	}
 }
 
-// estimate predicts the mean and the 95th percentile of the answering time of a node
+// estimate predicts the mean and the 95th percentile of the response time of a node
 // whose pings take rtt. The excess over rtt decays with time, so that a node that was
 // slow is tried again.
 func (t *timing) estimate(rtt, now time.Duration) (mean, p95 time.Duration) {
@@ -83,7 +83,7 @@ type Replica struct {
 // ranked is a replica with its distance.
 type ranked struct {
 	Replica
-	step     int           // of distance
+	step     int           // distance, in steps
 	late     time.Duration // the 95th percentile
 	affinity uint64        // of the object: see [Machine.affinity]
 }
@@ -139,7 +139,7 @@ func rotate(list []ranked, n int) {
 }
 
 // distance returns the distance of a node in steps, and the 95th percentile of its
-// answering time.
+// response time.
 func (m *Machine) distance(node foci.NodeID, now time.Duration) (step int, late time.Duration) {
 	first, beyond := node, 0
 	if !m.IsUp(node) {

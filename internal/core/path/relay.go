@@ -50,7 +50,7 @@ type resting struct {
 	probing bool          // the probe is in flight
 }
 
-// target returns the present choice of a relay for a node, renewed if it has expired.
+// target returns the current choice of a relay for a node, renewed if it has expired.
 func (m *Machine) target(node foci.NodeID, now time.Duration) *target {
 	t := m.targets[node]
 	if t == nil {
@@ -122,8 +122,8 @@ func shareTable(a, b []foci.Table) bool {
 	return slices.ContainsFunc(a, func(t foci.Table) bool { return slices.Contains(b, t) })
 }
 
-// use counts a request that takes the relay. The first after a rest is the probe:
-// no other request follows until it is answered, or a further Rest has passed.
+// use counts a request sent through the relay. The first request after a backoff is the probe.
+// No other request follows until the probe gets a response or another Rest has passed.
 func (t *target) use(now time.Duration) {
 	t.uses++
 	if r := t.resting[t.relay]; r != nil && !mutant.On(mutant.ManyProbes) {
@@ -164,7 +164,7 @@ func (t *target) refused(relay foci.NodeID, now time.Duration) {
 	r.next = min(2*r.next, MaxRest)
 }
 
-// Reachable observes a report that a node is reachable again: relays that refused
+// Reachable records a report that a node is reachable again: relays that refused
 // requests for it may be used again. It reports whether there were any.
 func (m *Machine) Reachable(node foci.NodeID) bool {
 	t := m.targets[node]

@@ -49,7 +49,7 @@ func (a *Addresses) Carried(id foci.Table, bytes int64, in, now time.Duration) {
 // Lane is one of the tables that a class uses together.
 type Lane struct {
 	Table foci.Table
-	Rate  float64 // bytes a second; 0: unknown
+	Rate  float64 // bytes per second; 0: unknown
 }
 
 // Lanes returns the tables among open that should receive a class's requests, with their

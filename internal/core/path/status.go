@@ -16,7 +16,7 @@ type TableStatus struct {
 	Why   string        `json:"why,omitempty"` // the reason, if the table is not healthy
 	RTT   time.Duration `json:"rtt_ns"`        // smoothed
 	Loss  float64       `json:"loss"`          // share of the last pings that were answered late or not at all, as when packets are lost
-	Heard time.Duration `json:"heard_ns"`      // since the last answer; 0: none
+	Heard time.Duration `json:"heard_ns"`      // since the last response; 0: none
 }
 
 // Status is the health of the peer's tables.

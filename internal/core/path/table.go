@@ -32,9 +32,9 @@ type table struct {
 	failed  bool          // the table failed and has not been healthy for long enough since
 	why     string        // the reason for the failure
 	rtt     time.Duration // of pings, smoothed; 0: none was answered
-	heard   time.Duration // time of the last answer
-	loss    float64       // share of late pings, smoothed over about eight
-	slow    float64       // share of slow pings, smoothed over about thirty
+	heard   time.Duration // time of the last response
+	loss    float64       // fraction of late pings, averaged over about 8 pings
+	slow    float64       // fraction of slow pings, averaged over about 32 pings
 	rate    rate
 	Backoff
 }
@@ -89,7 +89,7 @@ func (a *Addresses) addTable(id foci.Table) {
 // more.
 func (a *Addresses) Tables() int { return len(a.tables) }
 
-// Table returns a table by its place, and whether the peer has an address in it.
+// Table returns the table at index i, and whether the peer has an address in it.
 func (a *Addresses) Table(i int) (id foci.Table, present bool) {
 	if i >= len(a.tables) {
 		return 0, false
@@ -97,7 +97,7 @@ func (a *Addresses) Table(i int) (id foci.Table, present bool) {
 	return a.tables[i].id, a.tables[i].present
 }
 
-// Place is the place of a table; 0 if it is unknown.
+// Place returns the index of a table, or 0 if the table is unknown.
 func (a *Addresses) Place(id foci.Table) int { return max(0, a.place(id)) }
 
 // Backoff returns a table's dial backoff, for the caller to update.
@@ -115,7 +115,7 @@ func (a *Addresses) Backoffs(f func(*Backoff)) {
 	}
 }
 
-// Pinging observes whether a ping channel of the table is open.
+// Pinging records whether a ping channel of the table is open.
 func (a *Addresses) Pinging(id foci.Table, open bool, now time.Duration) {
 	t := a.table(id)
 	switch {
@@ -167,7 +167,7 @@ func (a *Addresses) drops(t *table) bool {
 	})
 }
 
-// Silent observes that nothing comes back by a table.
+// Silent records that nothing is received over a table, and marks the table as failed.
 func (a *Addresses) Silent(id foci.Table, now time.Duration) {
 	if t := a.table(id); t != nil {
 		t.up, t.since, t.failed, t.why = false, now, true, "pings were not answered"
@@ -198,7 +198,7 @@ func (a *Addresses) returned(t *table, now time.Duration) bool {
 	return t.up && (now-t.since >= a.back || mutant.On(mutant.HastyReturn))
 }
 
-// health is what the choice of a table depends on; lower is better.
+// health ranks addresses for dialling. Lower is better.
 type health uint8
 
 const (

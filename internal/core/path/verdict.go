@@ -39,13 +39,14 @@ func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.D
 type works uint8
 
 const (
-	nothing works = iota // it is busy, or its answer was lost
+	nothing works = iota // it is busy, or its response was lost
 	relays               // it has a channel to the node
 	refuses              // it has none, or does not relay for this process
 )
 
-// classify interprets the errors of relayed requests. An error of the node behind the relay
-// is the answer. An error of the relay itself concerns the path: another relay may work.
+// classify interprets the error of a relayed request. An error from the destination is the
+// request's result. An error from the relay itself concerns only the path, so another relay may
+// work.
 func classify(relay, author foci.NodeID, err error) (Verdict, works) {
 	v := Verdict{Err: err, ByRelay: err != nil && author == relay}
 	switch {

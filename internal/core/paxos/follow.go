@@ -15,7 +15,7 @@ const maxAge = 5 * time.Second
 
 // Last is the state that a change hands to the same caller's next change.
 type Last struct {
-	// Promises are what a quorum is known to have below Ballot. Nil: nothing is known.
+	// Promises describe what a quorum is known to hold below Ballot, or are nil.
 	Promises []quorum.Promise
 	Began    time.Duration // when the change was sent, or a later one that was refused
 	Lost     bool          // the change was refused, so other clients are changing the object too

@@ -41,14 +41,14 @@ type Proposer struct {
 	limit     uint32           // of entries in a promise
 	outbid    int              // number of times the proposer was outbid
 	rests     int              // how often it let others go first
-	promises  []quorum.Promise // of the ballot, once it is judged
+	promises  []quorum.Promise // the promises for the current ballot
 	sent      []foci.Version
 	last      Last
 	following bool                            // the next record needs no promises
 	known     map[foci.Group]record.Watermark // watermarks reported with earlier promises
 
 	union   *union
-	version foci.Version // the answer
+	version foci.Version // the response
 	err     error
 }
 
@@ -67,7 +67,7 @@ func Level(l foci.Level) foci.Level {
 	return foci.Quorum
 }
 
-// New makes the machine. Its phases need the groups that [Level] says.
+// New returns the machine. Its phases need the groups that [Level] says.
 func New(cfg quorum.Config, c Change) *Proposer {
 	cfg.Level = Level(cfg.Level)
 	p := &Proposer{cfg: cfg, change: c, limit: firstLimit, known: map[foci.Group]record.Watermark{}}
@@ -102,8 +102,8 @@ func (p *Proposer) Replan(now time.Duration, plan quorum.Plan) quorum.Out {
 // object was not as the condition says; [Proposer.Found] says what it was.
 func (p *Proposer) Result() (foci.Version, error) { return p.version, p.err }
 
-// Found identifies the content that did not meet the condition, and reports whether there
-// was any.
+// Found returns the identity of the content that failed the condition, and whether the object
+// exists.
 func (p *Proposer) Found() (s record.State, exists bool) {
 	return *p.union.state(), p.union.vote.Exists()
 }
@@ -154,7 +154,7 @@ func (p *Proposer) mayInclude(refused foci.Version) bool {
 	return p.change.Record.Op == 0 && p.outbid == 0 && !refused.IsZero() && refused.Time < p.cfg.Clock()+int64(foci.MaxClockAhead)/2
 }
 
-// askClocks gets the time of the replicas, as the caller's own is too far ahead.
+// askClocks reads the replicas' clocks, after they refused the caller's time as too far ahead.
 func (p *Proposer) askClocks(now time.Duration) quorum.Out {
 	s := quorum.NewStamp(p.cfg, p.change.Record.ID)
 	return p.Begin(now, s, func(now time.Duration) quorum.Out {
@@ -249,7 +249,7 @@ func (p *Proposer) isUnderWay(votes []quorum.Promise) bool {
 	return time.Duration(p.cfg.Clock()-newest.Time).Abs() < courtesy
 }
 
-// promised goes on with the promises of a quorum.
+// promised continues once a quorum has promised the ballot.
 func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum.Out {
 	u, err := join(promises, &p.cfg)
 	if err != nil {

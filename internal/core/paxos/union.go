@@ -71,7 +71,7 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 	return u, u.count(&promises[0].Vote, base)
 }
 
-// count makes the vote of the union, and reads the lineage of its base.
+// count computes the union's replica state, and decodes the lineage of its base.
 func (u *union) count(first *record.Vote, base foci.Version) (err error) {
 	if u.agreed {
 		u.vote = *first
@@ -156,5 +156,5 @@ func (u *union) next(unlisted bool) record.Lineage {
 	return l
 }
 
-// isBlind reports whether a plain transaction takes effect whatever the object was.
+// isBlind reports whether op is a blind write, which does not depend on the previous content.
 func isBlind(op record.Op) bool { return op == record.OpPut || op == record.OpRemove }

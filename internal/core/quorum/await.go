@@ -20,7 +20,7 @@ type Await struct {
 	news  foci.Version
 }
 
-// NewAwait makes the machine. Each replica waits for at most wait.
+// NewAwait returns the machine. Each replica waits for at most wait.
 func NewAwait(cfg Config, id foci.ID, after foci.Version, wait time.Duration) *Await {
 	return &Await{op: op{cfg: cfg}, id: id, after: after, wait: wait}
 }

@@ -40,7 +40,7 @@ func (r *Read) expects() bool {
 	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.order[0]) && !mutant.On(mutant.ArrivingIsLate)
 }
 
-// asking reports whether a group has not answered in the present phase.
+// asking reports whether a group has not answered in the current phase.
 func (o *op) asking(g foci.Group) bool {
 	for i := range o.legs {
 		if l := &o.legs[i]; l.group == g && l.phase == o.phase && !l.ended {
@@ -77,7 +77,7 @@ func (r *Read) wakeContent(now time.Duration) {
 	}
 }
 
-// Arriving reports that a part of an answer has arrived since the last event. The shell calls
+// Arriving reports that a part of a response has arrived since the last event. The shell calls
 // it before Wake.
 func (r *Read) Arriving(now time.Duration) {
 	if c := &r.content; c.waits && now >= c.until && c.spared < maxContentExtensions {

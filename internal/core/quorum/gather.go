@@ -21,7 +21,7 @@ type Gather struct {
 	err     error
 }
 
-// NewGather makes the machine. The parts are in order.
+// NewGather returns the machine. The parts are in order.
 func NewGather(cfg Config, id foci.ID, parts []record.Entry, holders map[foci.Version][]foci.Group) *Gather {
 	return &Gather{cfg: cfg, id: id, parts: parts, holders: holders}
 }
@@ -41,7 +41,7 @@ func (g *Gather) Replan(now time.Duration, p Plan) Out {
 // before the one that failed. The error is NotFound if no group has that record any more.
 func (g *Gather) Result() ([]record.Record, error) { return g.recs, g.err }
 
-// fetch fetches the next parts, as many as one answer has.
+// fetch fetches the next parts, as many as one response has.
 func (g *Gather) fetch(now time.Duration) Out {
 	if len(g.recs) == len(g.parts) {
 		return g.End()
@@ -88,7 +88,7 @@ func (g *Gather) take(m *wire.FetchReply, body []byte) error {
 			if len(g.recs) == had {
 				return err
 			}
-			break // its metadata is not in this answer
+			break // its metadata is not in this response
 		}
 		g.recs, body = append(g.recs, rec), body[e.Bytes:]
 	}

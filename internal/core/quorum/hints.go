@@ -38,7 +38,7 @@ func (h *hints) next(o *op, id foci.ID, k *hinting) {
 	h.asked[leg] = k
 }
 
-// answer ends a leg and reports whether the hint is kept; if not, it asks the next
+// answer ends a request and reports whether the hint is kept; if not, it asks the next
 // holder.
 func (h *hints) answer(o *op, id foci.ID, leg Leg, a *Answer) (kept bool) {
 	k := h.asked[leg]

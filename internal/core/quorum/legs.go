@@ -16,15 +16,15 @@ type asked struct {
 	group foci.Group
 	phase int
 	ended bool
-	node  foci.NodeID // that ended it
+	node  foci.NodeID // the node that responded or was tried last
 }
 
 // op is the state common to all operations: their requests, deadline and result.
 type op struct {
 	cfg      Config
 	legs     []asked
-	fewLegs  [usualLegs]asked // memory of legs, while they are few
-	fewAsks  [usualGroups]Ask // memory of out.Asks
+	fewLegs  [usualLegs]asked // initial backing array of legs
+	fewAsks  [usualGroups]Ask // initial backing array of out.Asks
 	phase    int              // responses from earlier phases are ignored
 	awaiting foci.Epoch
 	done     bool
@@ -40,7 +40,7 @@ const (
 	usualLegs   = 5
 )
 
-// ask adds a leg of the present phase.
+// ask adds a request of the current phase.
 func (o *op) ask(g foci.Group, m codec.Message) Leg {
 	if o.legs == nil {
 		o.legs = o.fewLegs[:0]
@@ -65,7 +65,7 @@ func (o *op) observe(leg Leg, a *Answer) (foci.Group, bool) {
 	return l.group, l.phase == o.phase
 }
 
-// silent are the groups that have not answered in the present phase.
+// silent are the groups that have not answered in the current phase.
 func (o *op) silent() []foci.Group {
 	var gs []foci.Group
 	for _, l := range o.legs {
@@ -76,7 +76,7 @@ func (o *op) silent() []foci.Group {
 	return gs
 }
 
-// begin starts a phase; answers of earlier phases do not count in it.
+// begin starts a phase; responses of earlier phases do not count in it.
 func (o *op) begin() {
 	o.phase++
 	o.failed = nil
@@ -136,12 +136,12 @@ func (o *op) take() Out {
 	return out
 }
 
-// Idle reports whether the operation has ended and no leg is open.
+// Idle reports whether the operation has ended and no request is open.
 func (o *op) Idle() bool {
 	return o.done && !slices.ContainsFunc(o.legs, func(l asked) bool { return !l.ended })
 }
 
-// fail records the failure of a leg.
+// fail records the failure of a request.
 func (o *op) fail(g foci.Group, a *Answer, err error) {
 	o.failed = append(o.failed, foci.Replica{Group: g, Node: a.Node, Err: err})
 }
@@ -161,7 +161,7 @@ func (o *op) why(k foci.Kind, msg, fix string) error {
 
 func isDenied(err error) bool { return err != nil && foci.KindOf(err) == foci.Denied }
 
-// replicas are the outcomes of the present phase at the groups of the plan.
+// replicas are the outcomes of the current phase at the groups of the plan.
 func (o *op) replicas() foci.Replicas {
 	var all foci.Replicas
 	for _, g := range o.cfg.Plan.Groups {

@@ -16,7 +16,7 @@ type Pager struct {
 	reading bool    // the first page is being read again
 }
 
-// Next makes the machine of the next page. cfg is as for a survey of one page.
+// Next returns the machine for the next page. cfg is as for a survey of one page.
 func (p *Pager) Next(cfg Config, id foci.ID) *Survey {
 	if p.firsts != nil {
 		cfg.Plan.Groups, cfg.Level = p.Groups(), foci.All
@@ -24,7 +24,7 @@ func (p *Pager) Next(cfg Config, id foci.ID) *Survey {
 	return NewSurvey(cfg, id, p.from)
 }
 
-// Groups are those that the next page is asked of; nil: all.
+// Groups returns the groups that must serve the next page, or nil if any may.
 func (p *Pager) Groups() (all []foci.Group) {
 	for _, f := range p.firsts {
 		all = append(all, f.group)

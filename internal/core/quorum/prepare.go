@@ -34,7 +34,7 @@ type Promise struct {
 	*wire.PrepareReply
 }
 
-// NewPrepare makes the machine; m is without its target.
+// NewPrepare returns the machine; m is without its target.
 func NewPrepare(cfg Config, m wire.Prepare) *Prepare { return &Prepare{op: op{cfg: cfg}, msg: m} }
 
 // Start implements [Machine].

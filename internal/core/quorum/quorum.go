@@ -62,11 +62,11 @@ type Machine interface {
 	Wake(now time.Duration) Out
 	// Replan takes the newer layout that Out.Layout asked for.
 	Replan(now time.Duration, p Plan) Out
-	// Idle reports whether the caller has been answered and no leg is open.
+	// Idle reports whether the caller has been answered and no request is open.
 	Idle() bool
 }
 
-// Plan is the part of the layout that an operation works by.
+// Plan is the part of the layout that an operation needs.
 type Plan struct {
 	Epoch  foci.Epoch
 	Groups []foci.Group // of the bucket, nearest first
@@ -89,12 +89,12 @@ func (p *Plan) Ask(first []foci.Group) {
 type Config struct {
 	Plan     Plan
 	Level    foci.Level    // how many responses and acknowledgements are required
-	Hedge    time.Duration // how long a group is waited for before one more is asked; 0 asks all at once
+	Hedge    time.Duration // wait for a group before trying one more; 0 = try all at once
 	Deadline time.Duration // on the clock of the events; the operation ends then at the latest
 	Restarts int           // limit on a read's restarts after a failed write-back; 0 = 64
 	Clock    func() int64  // the caller's wall clock, nanoseconds since 1970
 	Nonce    func() uint64 // fresh randomness for versions, never 0
-	Owners   int           // groups of the bucket, if the plan has fewer; 0: it has all
+	Owners   int           // number of the bucket's groups if Plan omits some; else 0
 
 	// LeastAwaited is the smallest content, in bytes, that a read keeps waiting for when it
 	// has its quorum but the group sending the content is slow. 0 = 16 KiB.
@@ -106,10 +106,10 @@ type Config struct {
 // Out holds the actions that the caller must take after an event.
 type Out struct {
 	Asks []Ask
-	// Layout, when not 0, asks for a layout of at least this epoch; the
-	// operation rests until Replan.
+	// Layout, if not 0, requests a layout with at least this epoch. The operation is suspended
+	// until Replan.
 	Layout foci.Epoch
-	// Done is true once, when the caller is to be answered.
+	// Done is set exactly once, when the result is ready.
 	Done bool
 	// Wake is when to call Wake; 0: never.
 	Wake time.Duration

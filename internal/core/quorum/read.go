@@ -52,7 +52,7 @@ type Found struct {
 	Payload []byte
 }
 
-// Effort is the work of comparing logs, also of comparisons that have failed.
+// Effort counts the work of comparing logs, including failed comparisons.
 type Effort struct {
 	Compared int // transactions
 	Copied   int // of them, to a replica that lacked them
@@ -64,13 +64,13 @@ func (e *Effort) Add(more Effort) {
 	e.Copied += more.Copied
 }
 
-// NewRead makes the machine of one read of one object. Content of at most
-// inline bytes comes with the answer when that costs no further round trip.
+// NewRead returns the machine for one read of one object. Content of at most
+// inline bytes comes with the response when that costs no further round trip.
 func NewRead(cfg Config, id foci.ID, inline uint32) *Read {
 	return newRead(cfg, versionQuery{id: id, inline: inline, intent: wire.ForRead})
 }
 
-// NewStat is NewRead for the metadata, which comes with the answer when that costs no
+// NewStat is NewRead for the metadata, which comes with the response when that costs no
 // further round trip.
 func NewStat(cfg Config, id foci.ID) *Read {
 	// An older replica that ignores the purpose field treats this as a read.
@@ -219,7 +219,7 @@ func outbid() error {
 	return foci.Errorf(foci.Outbid, "a compare-and-set has begun, and the groups do not agree on what was before it")
 }
 
-// agreed reports whether the votes need no write-back.
+// agreed reports whether the replica states are equal, so that no write-back is needed.
 func (r *Read) agreed() bool {
 	first := &r.query.votes[0].reply.Vote
 	for i := range r.query.votes {
@@ -293,7 +293,7 @@ func (r *Read) wait(now time.Duration) {
 	r.patience = now + max(patienceHedges*r.cfg.Hedge, leastPatience)<<min(r.restarts, 6)
 }
 
-// impatient reports whether another group can be asked instead of a silent voter.
+// impatient reports whether another group could replace a silent replica.
 func (r *Read) impatient() bool {
 	return r.remoteRepair != nil || len(r.reconcile.voters) < len(r.cfg.Plan.Groups)
 }

@@ -37,11 +37,11 @@ type reconcile struct {
 type voter struct {
 	group     foci.Group
 	watermark record.Watermark
-	current   bool // it voted for the newest base
+	current   bool // the replica reported the newest base
 	settled   bool // its watermark was known before this version query was sent
 	inherited bool // see [wire.Promises]
 	page      []wire.FetchedEntry
-	more      bool         // the log goes on behind page
+	more      bool         // the log continues after page
 	next      foci.Version // where the next page begins
 	waiting   bool         // for a page
 }
@@ -52,7 +52,7 @@ type transfer struct {
 	from  foci.Group
 	held  bool  // see [wire.Store]
 	to    []int // voters that lack it
-	open  int   // stores under way
+	open  int   // stores in progress
 }
 
 // repairTask is the purpose of a request: fetching a page of a log, fetching a record to copy, or
@@ -259,7 +259,7 @@ func (r *reconcile) answer(o *op, g foci.Group, leg Leg, a *Answer) (bool, error
 	return done, err
 }
 
-// run processes the answer to an errand.
+// run handles the response to a repair task.
 func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	fetched, isFetch := a.Msg.(*wire.FetchReply)
 	stored, isStore := a.Msg.(*wire.StoreReply)

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Single sends one request to one replica and returns its answer. There is no quorum,
+// Single sends one request to one replica and returns its response. There is no quorum,
 // and the caller handles StaleLayout.
 type Single struct {
 	msg    codec.Message
@@ -16,7 +16,7 @@ type Single struct {
 	done   bool
 }
 
-// NewSingle makes the machine. The request already has its target.
+// NewSingle returns the machine. The request already has its target.
 func NewSingle(g foci.Group, m codec.Message) *Single { return &Single{msg: m, group: g} }
 
 // Start implements [Machine].
@@ -33,7 +33,7 @@ func (s *Single) Answer(_ time.Duration, _ Leg, a Answer) Out {
 	return Out{Done: true}
 }
 
-// Wake does nothing: the leg has its own deadline.
+// Wake does nothing: the request has its own deadline.
 func (s *Single) Wake(time.Duration) Out { return Out{} }
 
 // Replan does nothing: the request names its layout.

@@ -71,5 +71,5 @@ func (s *Stages) Wake(now time.Duration) Out { return s.pass(now, s.stage.Wake(n
 // Replan switches to a newer layout.
 func (s *Stages) Replan(now time.Duration, p Plan) Out { return s.pass(now, s.stage.Replan(now, p)) }
 
-// Idle reports whether the operation has ended and no leg is open.
+// Idle reports whether the operation has ended and no request is open.
 func (s *Stages) Idle() bool { return s.over && !slices.Contains(s.ended, false) }

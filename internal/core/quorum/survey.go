@@ -50,7 +50,7 @@ type SurveyedEntry struct {
 	Holders []foci.Group
 }
 
-// NewSurvey makes the machine of the page that begins at a version.
+// NewSurvey returns the machine for the page that begins at a version.
 func NewSurvey(cfg Config, id foci.ID, from foci.Version) *Survey {
 	return &Survey{op: op{cfg: cfg}, id: id, from: from}
 }

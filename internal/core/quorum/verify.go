@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Verify validates the answer to a fetch: it must fit the request, and payloads must
+// Verify validates the response to a fetch: it must fit the request, and payloads must
 // match their hashes. If it fails, another group is asked. Verify hashes the body, so the
 // shell calls it before the machine's event and outside of its locks.
 func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {

@@ -26,7 +26,7 @@ func (v *vote) whole(object *record.Vote) bool {
 		e.Hash == record.ContentHash(e.Op, e.Manifest, v.reply.Meta, v.body)
 }
 
-// describes reports whether the answer carries the metadata of the object: that of its
+// describes reports whether the response carries the metadata of the object: that of its
 // base.
 func (v *vote) describes(object *record.Vote) bool {
 	e := &v.reply.Entry
@@ -78,7 +78,7 @@ func (q *versionQuery) askNext(o *op) {
 	q.unused = q.unused[1:]
 	m.ID, m.Epoch, m.Group, m.For = q.id, o.cfg.Plan.Epoch, q.order[q.asked], q.intent
 	if m.For == wire.ForStat && q.asked > 0 {
-		m.For = wire.ForRead // one answer with the metadata will do
+		m.For = wire.ForRead // one response with the metadata will do
 	}
 	switch {
 	case q.asked == 0:
@@ -116,7 +116,7 @@ func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer)
 	return false, nil
 }
 
-// voted reports whether a group's vote counts already.
+// voted reports whether a group's response has already been counted.
 func (q *versionQuery) voted(g foci.Group) bool {
 	return slices.ContainsFunc(q.votes, func(v vote) bool { return v.group == g })
 }
@@ -134,8 +134,8 @@ func (q *versionQuery) wake(o *op, now time.Duration) {
 	}
 }
 
-// next is when to wake the phase; 0 while the operation rests, and when all groups were
-// asked.
+// next returns the time of the next hedge, or 0 if the operation is suspended or every group
+// has been queried.
 func (q *versionQuery) next(o *op) time.Duration {
 	if o.awaiting != 0 || q.asked >= len(q.order) {
 		return 0

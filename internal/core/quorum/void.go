@@ -92,7 +92,7 @@ func (v *Void) Stored() *record.Record {
 	return &v.write.rec
 }
 
-// resolved goes on when the current content is known, and a quorum holds it.
+// resolved continues once the current content is known and a quorum holds it.
 func (v *Void) resolved(now time.Duration) Out {
 	if _, err := v.read.Result(); err != nil {
 		return v.finish(err)
@@ -163,7 +163,7 @@ func (v *Void) fetch(now time.Duration) Out {
 		recs, err := g.Result()
 		switch {
 		case err != nil && foci.KindOf(err) == foci.NotFound:
-			return v.finish(lost(parts[len(recs)].Version)) // since its log was read
+			return v.finish(lost(parts[len(recs)].Version)) // reclaimed after the log was read
 		case err != nil:
 			return v.finish(err)
 		}
@@ -171,7 +171,7 @@ func (v *Void) fetch(now time.Duration) Out {
 	})
 }
 
-// Reclaimed is the error for a version in history that is not kept any more, so that a
+// Reclaimed returns the error for a version that is older than the retained history, so that
 // part of its content may be gone.
 func Reclaimed(v foci.Version) error {
 	return &foci.Error{

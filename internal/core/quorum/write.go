@@ -32,7 +32,7 @@ type Write struct {
 	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the others; else 0
 	room    room
 
-	// Memory of the first store phase.
+	// Inline storage for the first store phase.
 	acked  [usualGroups]foci.Group
 	stores [usualGroups]wire.Store
 }
@@ -63,7 +63,7 @@ func NewChunk(cfg Config, rec record.Record) *Write {
 	return w
 }
 
-// NewRepeat makes the machine that resends a transaction of unknown outcome, with the
+// NewRepeat returns the machine that resends a transaction of unknown outcome, with the
 // same version, so that it is not applied twice. If the repeat fails, earlier attempts
 // may still have been applied.
 func NewRepeat(cfg Config, rec record.Record) *Write { return NewChunk(cfg, rec) }
@@ -123,7 +123,7 @@ func (w *Write) Wake(now time.Duration) Out {
 }
 
 // Replan switches to a newer layout: the phase starts again, with the same version and without
-// the earlier votes.
+// the earlier responses.
 func (w *Write) Replan(now time.Duration, p Plan) Out {
 	if w.replan(p) {
 		switch {
@@ -144,7 +144,7 @@ func (w *Write) Result() (foci.Version, error) { return w.rec.Version, w.err }
 // stores the record again if necessary.
 func (w *Write) Outbid() bool { return w.outbid != 0 && w.err != nil }
 
-// Version is the version as soon as it is fixed; zero before.
+// Version returns the transaction's version, or zero if it has not been chosen yet.
 func (w *Write) Version() foci.Version { return w.rec.Version }
 
 func (w *Write) output() Out {
@@ -269,7 +269,8 @@ func (w *Write) checkAcks() {
 		w.finish(nil)
 	case s.acks+left >= w.cfg.needs():
 	case s.acks == 0 && s.unknown == 0 && left > 0 && (w.outbid == 0 || w.follows):
-		// So far the record is certainly not stored: wait for certainty.
+		// No group has stored the record so far. Wait for the remaining groups, so that the
+		// failure can be reported as certain.
 	default:
 		w.failStore()
 	}

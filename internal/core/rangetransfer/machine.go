@@ -28,7 +28,7 @@ type Config struct {
 	// content is lost.
 	Pieces   []ring.Piece
 	Sets     [][]foci.Group // the groups of each kind of bucket that contain Group
-	Switched bool           // the backend owns the pieces already: it merges; else it copies
+	Switched bool           // the backend owns the fragments already: it merges; else it copies
 	Accepted bool           // the loss of data held only by lost owners is accepted
 	// Parts is the approximate number of parts to cut the fragments into. An interrupted pull
 	// loses its progress on the parts that it covers. If Parts is 0, fragments are not cut and
@@ -45,7 +45,7 @@ type Do uint8
 const (
 	Wait   Do = iota // for Step.After, then ask again
 	Pull             // bring Step.Arcs from Step.From, then call Pulled
-	Switch           // propose that the backend owns the pieces
+	Switch           // propose that the backend owns the fragments
 	Finish           // make what was brought durable, then propose that the move is done
 )
 
@@ -63,8 +63,8 @@ type Machine struct {
 	cfg          Config
 	fragments    []fragment
 	sources      []source
-	pulling      Step          // under way; Do is Wait if there is none
-	covers       []int         // the pieces of pulling
+	pulling      Step          // in progress; Do is Wait if there is none
+	covers       []int         // the fragments of pulling
 	since        time.Duration // when it began
 	partsPerPull int           // maximum number of parts in one pull
 	moved        int           // objects brought
@@ -75,7 +75,7 @@ type Machine struct {
 	ready        bool          // the last pass brought little
 }
 
-// fragment is a piece, or a part of one, with the sources that have it.
+// fragment is a fragment, or a part of one, with the sources that have it.
 type fragment struct {
 	arcs    []ring.Arc
 	sources []int
@@ -90,7 +90,7 @@ type source struct {
 	err      error
 }
 
-// New makes the machine of a move. It begins at once, at time 0.
+// New returns the machine for a move. It begins at once, at time 0.
 func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg, partsPerPull: 1}
 	index := map[ring.Member]int{}
@@ -225,7 +225,7 @@ func (m *Machine) prefer(a, b int, gives []int) bool {
 	return gives[a] > gives[b]
 }
 
-// pull begins to pull the next pieces for which a source helps.
+// pull begins to pull the next fragments for which a source helps.
 func (m *Machine) pull(now time.Duration, from int) Step {
 	m.covers, m.since = m.covers[:0], now
 	var arcs []ring.Arc

@@ -51,7 +51,7 @@ func (m *Machine) lacks(p *fragment, set []foci.Group) int {
 	return n - pulled
 }
 
-// helps reports whether a piece needs its source k.
+// helps reports whether a fragment needs its source k.
 func (m *Machine) helps(p *fragment, k int) bool {
 	g := m.sources[p.sources[k]].Group
 	return !p.pulled[k] && slices.ContainsFunc(m.cfg.Sets, func(set []foci.Group) bool {

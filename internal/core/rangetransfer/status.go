@@ -18,7 +18,7 @@ type Status struct {
 // Owner is the progress with one old owner.
 type Owner struct {
 	ring.Member
-	Pieces  int   // that it has, or parts of pieces
+	Pieces  int   // that it has, or parts of fragments
 	Through int   // of them pulled: since the switch, or in this pass of copying
 	Err     error // of the last pull; nil: it succeeded, or there was none
 }

@@ -70,8 +70,8 @@ type Handover struct {
 	Old, New int // indexes into the group
 }
 
-// Handovers returns the ranges that have other owners in after than in before, in
-// ascending order of From. Both are the same backends of one group, with other points.
+// Handovers returns the token ranges whose owner differs between before and after, in ascending
+// order of From. Both slices must list the same backends of one group.
 func Handovers(before, after []Backend) ([]Handover, error) {
 	old, err := marksOf(before)
 	if err != nil {

@@ -92,7 +92,7 @@ func placeInitial(group []Backend, weights uint64, all int) {
 		}
 		k := pointCount(b.Weight, weights, len(group), all)
 		if len(group) == 1 {
-			k = max(k, 2) // the width of one arc around the whole ring does not fit
+			k = max(k, 2) // a single range around the whole ring would overflow a uint64
 		}
 		width[i], _ = bits.Div64(uint64(b.Weight), 0, weights*uint64(k))
 		for j := range k {

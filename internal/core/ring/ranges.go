@@ -14,7 +14,7 @@ func (r Range) Contains(prefix uint64) bool {
 	return r.From == r.To || prefix-r.From < r.To-r.From
 }
 
-// Fraction is the part of the ring that the range covers, above 0 to 1.
+// Fraction returns the fraction of the ring that the range covers, in (0, 1].
 func (r Range) Fraction() float64 { return arcLength(r.From, r.To) / ringSize }
 
 // Arcs returns the range as one arc, or as two if it wraps; in ascending order.

@@ -210,8 +210,8 @@ func (r *Ring) Shares(g foci.Group) iter.Seq2[Owner, float64] {
 	}
 }
 
-// arcLength is the number of prefixes from a point to the next. A single point is
-// its own next one: then it is the whole ring.
+// arcLength returns the number of prefixes from one point to the next. Equal points span the
+// whole ring.
 func arcLength(from, to uint64) float64 {
 	if from == to {
 		return math.Exp2(64)

@@ -35,7 +35,8 @@ func share(group []Backend, owned []float64, maxDonors int) []float64 {
 			others = append(others, i)
 		}
 	}
-	// load is above 0 for the others that are to lose (or gain, if something is left over).
+	// load is positive for a backend that should shrink, or that should grow if there is a
+	// surplus.
 	sign := math.Copysign(1, missing)
 	load := func(i int) float64 { return sign * (owned[i]/due[i] - 1) }
 	slices.SortStableFunc(others, func(a, b int) int { return cmp.Compare(load(b), load(a)) })

@@ -83,7 +83,7 @@ func (r *Ring) Owns(m Member, of Range) bool {
 	return true
 }
 
-// Outside returns the ids that are in none of some arcs, in ascending order.
+// Outside returns the token ranges that arcs does not cover, in ascending order.
 func Outside(arcs []Arc) (left []Arc) {
 	arcs = slices.SortedFunc(slices.Values(arcs), func(a, b Arc) int { return cmp.Compare(a.First, b.First) })
 	next := uint64(0) // the first prefix that is in no arc so far
@@ -136,8 +136,8 @@ func (c *circle) appendOwned(all []Arc, b foci.BackendID, within Arc) []Arc {
 	}
 }
 
-// end is the last prefix of the arc that begins at point i and holds first. The arc that
-// wraps ends at the top of the ring if first is above its point.
+// end returns the last prefix of the token range that starts at point i and contains first. The
+// range that wraps around is cut at the top of the ring.
 func (c *circle) end(i int, first uint64) uint64 {
 	switch {
 	case first < c.points[0]: // of the arc that wraps

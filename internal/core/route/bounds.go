@@ -18,8 +18,8 @@ const MaxAhead = 24 * time.Hour
 // thousand times a second reaches it after 34 years; each start counts from 1.
 const MaxCounter = 1 << 40
 
-// Latest is the highest incarnation that a process accepts at now, in nanoseconds
-// since 1970.
+// Latest returns the highest incarnation that a process accepts at time now. now is in
+// nanoseconds since 1970.
 func Latest(now int64) foci.Incarnation {
 	return foci.Incarnation(max(now, 0)/int64(time.Millisecond)) + foci.Incarnation(MaxAhead/time.Millisecond)
 }

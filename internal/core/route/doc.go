@@ -1,9 +1,9 @@
 // Package route defines the address syntax and keeps the table of every node's addresses.
 //
-// An address has two forms: its text, in configurations, in layouts and on the
-// wire, and the parsed [Address], everywhere else. It carries the number of a
-// logical route table: addresses with the same number can reach one another. Tables
-// are sparse: a node may have an address in table 0 only, another one in 0 and 2.
+// An address has a text form, used in configurations, layouts and on the wire, and a parsed
+// form, [Address]. Each address carries the number of a logical route table. Addresses with the
+// same number can reach one another. Tables are sparse: one node may have an address only in
+// table 0, and another in tables 0 and 2.
 //
 // A node's entry in [Routes] is versioned by (incarnation, counter). Only the node itself
 // writes its entry. A newer entry replaces an older one entirely, whichever peer sends it.

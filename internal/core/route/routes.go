@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Routes is the route table of one process: the entries of all known nodes, at most
-// [foci.MaxNodes]. It is a machine: not safe for concurrent use.
+// Routes is a process's route table. It holds the entries of up to [foci.MaxNodes] nodes, and
+// is not safe for concurrent use.
 type Routes struct {
 	self  wire.Route                        // zero Node: a transport client, which no node dials
 	sign  func(*wire.Route) wire.RouteProof // nil: entries have no proofs
@@ -158,7 +158,7 @@ func (r *Routes) Addrs(id foci.NodeID) []Address {
 	return nil
 }
 
-// Reach lists the addresses of a node in some tables, in the order of the tables.
+// Reach lists the addresses of a node in the given tables, in the order of the tables.
 // It fails with NoRoute when there is none.
 func (r *Routes) Reach(id foci.NodeID, tables []foci.Table) ([]Address, error) {
 	n := r.nodes[id]

@@ -31,11 +31,11 @@ type seed struct {
 	reached bool // it has answered, in table
 	table   foci.Table
 	err     error         // of the last dial
-	pause   time.Duration // after the next failure, about
+	pause   time.Duration // average delay after the next failure
 }
 
-// Add adds a seed and returns its number. A spare one is remembered from the
-// last run: after the first dial it is dialled only while no link is up.
+// Add adds a seed and returns its index. A spare seed is one remembered from the previous run.
+// After its first dial, it is dialled only while no link is up.
 func (s *Seeds) Add(r Remote, spare bool) int {
 	s.all = append(s.all, seed{remote: r, spare: spare, pause: minSeedPause})
 	return len(s.all) - 1
@@ -101,9 +101,9 @@ func (s *Seeds) Hopeless() error {
 	}
 	all := errors.Join(errs...)
 	switch {
-	case otherProtocol == len(s.all) && !mutant.On(mutant.ProtocolAsUnreachable): // each says which versions it speaks
+	case otherProtocol == len(s.all) && !mutant.On(mutant.ProtocolAsUnreachable): // each error lists the supported versions
 		return &foci.Error{Kind: foci.Protocol, Msg: "no node speaks a protocol that this process speaks", Err: all}
-	case denied > 0: // each says what to do
+	case denied > 0: // each error has its own remedy
 		return &foci.Error{Kind: foci.Denied, Msg: "every node refuses this process", Err: all}
 	}
 	return &foci.Error{Kind: foci.Unreachable, Msg: "no node is reachable", Err: all, Fix: "name other nodes with --remote"}

@@ -24,8 +24,8 @@ const MaxTells = 4
 type Spread struct {
 	up    []foci.NodeID
 	at    map[foci.NodeID]int         // where each of them is in up
-	self  bool                        // our own entry is to be told to every peer
-	fresh []foci.NodeID               // peers that came up and have not been told our own entry
+	self  bool                        // this node's entry must be sent to every peer
+	fresh []foci.NodeID               // new peers that have not been sent this node's entry
 	news  map[foci.NodeID]foci.NodeID // nodes whose entries must be forwarded, mapped to the sender
 
 	leaving  bool                // send to every peer, ignoring MaxTells
@@ -77,13 +77,13 @@ func (s *Spread) Learned(from foci.NodeID, c *Changes) bool {
 	return s.Waiting()
 }
 
-// Moved notes that our own entry has changed.
+// Moved records that our own entry has changed.
 func (s *Spread) Moved() { s.self = true }
 
 // Leave records that this node's entry announces its departure, which is its last message.
 func (s *Spread) Leave() { s.self, s.leaving = true, true }
 
-// Finished notes that a message of Flush was answered, was lost or could not be
+// Finished records that a message of Flush was answered, was lost or could not be
 // sent.
 func (s *Spread) Finished(to foci.NodeID) {
 	if s.underway[to]--; s.underway[to] <= 0 {
@@ -140,7 +140,7 @@ func (s *Spread) start(to foci.NodeID) {
 // some returns up to Fanout random peers, excluding about and from.
 func (s *Spread) some(about, from foci.NodeID, random func(n int) int) []foci.NodeID {
 	var out []foci.NodeID
-	for range 4 * Fanout { // some draws hit what is not wanted
+	for range 4 * Fanout { // allow for draws that hit an excluded peer
 		if len(s.up) == 0 || len(out) == Fanout {
 			break
 		}

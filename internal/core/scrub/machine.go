@@ -13,7 +13,7 @@ const (
 	AssumedRate  = 100 << 20           // bytes per second assumed for a disk that could not be measured
 
 	ready     = 0.9       // fraction of the period in which a pass should finish
-	leastPace = 256 << 10 // bytes a second, if the limit allows: a small log is read at once
+	leastPace = 256 << 10 // bytes per second, if the limit allows: a small log is read at once
 
 	look     = 20 * time.Millisecond // how often a waiting step checks for regular work
 	patience = time.Second           // longest time that a step yields to regular work
@@ -23,7 +23,7 @@ const (
 // Config sets the period and rate limit of a scrub.
 type Config struct {
 	Every time.Duration // from pass to pass; 0: DefaultEvery; negative: only when asked for
-	Rate  int64         // limit in bytes a second; 0: Share of what was measured
+	Rate  int64         // limit in bytes per second; 0: Share of what was measured
 }
 
 // Do is the kind of a [Step].
@@ -47,7 +47,7 @@ type Step struct {
 type Machine struct {
 	cfg      Config
 	state    State
-	measured int64         // bytes a second; 0: not yet
+	measured int64         // bytes per second; 0: not yet
 	rest     time.Duration // no step before this time
 	rested   time.Duration // length of the pause after the last step
 	waited   time.Duration // time spent yielding to regular work since that step
@@ -68,7 +68,7 @@ func New(cfg Config, s State, first time.Duration) *Machine {
 // State returns the state.
 func (m *Machine) State() State { return m.state }
 
-// Measured tells how many bytes a second the disk reads.
+// Measured tells how many bytes per second the disk reads.
 func (m *Machine) Measured(rate int64) { m.measured = rate }
 
 // SetRate changes Rate of the configuration.
@@ -84,7 +84,7 @@ func (m *Machine) Ask() {
 // Asked reports whether a pass was asked for and has not ended.
 func (m *Machine) Asked() bool { return m.wanted || m.state.Phase != Idle && m.state.Asked }
 
-// Limit is the most bytes a second that may be read.
+// Limit is the most bytes per second that may be read.
 func (m *Machine) Limit() int64 {
 	switch {
 	case m.cfg.Rate > 0:
@@ -95,7 +95,7 @@ func (m *Machine) Limit() int64 {
 	return Share * AssumedRate
 }
 
-// NextPass is when the next pass begins by itself; 0: it does not, or one is under way.
+// NextPass is when the next pass begins by itself; 0: it does not, or one is in progress.
 func (m *Machine) NextPass() time.Duration {
 	switch {
 	case m.state.Phase != Idle || m.cfg.Every < 0:
@@ -106,14 +106,14 @@ func (m *Machine) NextPass() time.Duration {
 	return m.state.Began + m.cfg.Every
 }
 
-// Late reports that the pass under way will not be done in its period, because of the
+// Late reports that the pass in progress will not be done in its period, because of the
 // limit.
 func (m *Machine) Late(now time.Duration) bool {
 	return m.state.Phase != Idle && !m.state.Asked && m.cfg.Every > 0 &&
 		(m.needed(now) > float64(m.Limit()) || now > m.state.Began+m.cfg.Every)
 }
 
-// needed is how many bytes a second have to be read for the pass to be done in time.
+// needed is how many bytes per second have to be read for the pass to be done in time.
 func (m *Machine) needed(now time.Duration) float64 {
 	left := m.state.Began + time.Duration(ready*float64(m.cfg.Every)) - now
 	if m.cfg.Every < 0 || m.state.Asked {

@@ -37,7 +37,7 @@ type Cursor struct {
 
 // State is the part of a scrub that survives a restart.
 type State struct {
-	Pass    uint64 // number of the pass under way or, between two, of the last one; 0: there was none
+	Pass    uint64 // number of the pass in progress or, between two, of the last one; 0: there was none
 	Phase   Phase
 	Asked   bool          // the pass was requested, and runs at the rate limit
 	Began   time.Duration // since 1970; when the pass began

@@ -49,7 +49,7 @@ type Part struct {
 	open int64 // limit on the pool's total use, up to which this peer may take more
 }
 
-// New makes a pool.
+// New returns a pool.
 func New(limit int64) *Pool { return &Pool{limit: limit, parts: map[Who]*Part{}} }
 
 // Join returns a peer's part, creating it if needed. The part stays in the pool until every

@@ -12,7 +12,7 @@ import (
 // Attempt is one entry of a [History].
 type Attempt struct {
 	Number uint32
-	At     time.Duration // after the leg was submitted
+	At     time.Duration // after the request was submitted
 	Peer   foci.NodeID
 	Relay  foci.NodeID
 	Table  foci.Table // route table used, if Sent
@@ -146,7 +146,7 @@ func (m *Machine) history(l *attemptLog, last error) *History {
 	for n := uint32(1); n <= l.n; n++ {
 		e := l.entry(n)
 		if e == nil {
-			n = l.n - lastKept // the next one is the first of those kept last
+			n = l.n - lastKept // skip the omitted attempts
 			continue
 		}
 		h.Attempts = append(h.Attempts, Attempt{

@@ -104,7 +104,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 //	Busy                  resent after RetryAfter, or after a growing delay; costs no resend
 //	Closed                the channel was lost: resent at once by another one; costs no resend
 //	Unreachable, NoRoute  no channel to the peer, or from the relay: waits; costs no resend
-//	any other             the replica's answer, which finishes the leg
+//	any other             the replica's response, which finishes the request
 //
 // Only the newest attempt decides; failures of older ones are only recorded.
 func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) []Effect {
@@ -142,7 +142,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	return m.refused(out, p, d)
 }
 
-// Cancel ends a leg whose caller gave up.
+// Cancel ends a request whose caller gave up.
 func (m *Machine) Cancel(out []Effect, now time.Duration, id LegID) []Effect {
 	m.advance(now)
 	if p := m.find(id); p != nil {
@@ -151,7 +151,7 @@ func (m *Machine) Cancel(out []Effect, now time.Duration, id LegID) []Effect {
 	return out
 }
 
-// Expire ends a leg as if its deadline had passed.
+// Expire ends a request as if its deadline had passed.
 func (m *Machine) Expire(out []Effect, now time.Duration, id LegID) []Effect {
 	m.advance(now)
 	if p := m.find(id); p != nil {
@@ -160,7 +160,7 @@ func (m *Machine) Expire(out []Effect, now time.Duration, id LegID) []Effect {
 	return out
 }
 
-// Close ends every leg, in the order of submission; Submit fails from now on.
+// Close ends every request, in the order of submission; Submit fails from now on.
 func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	m.advance(now)
 	m.closed = true

@@ -26,7 +26,7 @@ func (m *Machine) finish(out []Effect, p *pending, o Outcome) []Effect {
 	return out
 }
 
-// fail ends a leg with an error of a kind; last is the last error reported, or nil.
+// fail ends a request with an error of a kind; last is the last error reported, or nil.
 func (m *Machine) fail(out []Effect, p *pending, kind foci.Kind, last error) []Effect {
 	e := &foci.Error{Kind: kind, Err: m.history(&p.log, last)}
 	if p.peer != noPeer {
@@ -43,7 +43,7 @@ func (m *Machine) fail(out []Effect, p *pending, kind foci.Kind, last error) []E
 	return m.finish(out, p, Outcome{Err: e})
 }
 
-// refused ends a leg with its replica's error.
+// refused ends a request with its replica's error.
 func (m *Machine) refused(out []Effect, p *pending, d *Delivery) []Effect {
 	out = m.fail(out, p, foci.KindOf(d.Err), d.Err)
 	out[len(out)-1].Outcome.Epoch = d.Epoch
@@ -68,7 +68,7 @@ func (m *Machine) explain(p *pending, kind foci.Kind) (msg, fix string) {
 	return fmt.Sprintf("ended after %v", took), ""
 }
 
-// expire ends a leg whose deadline has passed.
+// expire ends a request whose deadline has passed.
 func (m *Machine) expire(out []Effect, p *pending) []Effect {
 	m.stats.Expired++
 	if p.mayApply() {
@@ -76,7 +76,7 @@ func (m *Machine) expire(out []Effect, p *pending) []Effect {
 	}
 	switch {
 	case p.waiting() || p.state == storing:
-		// A query that got no answer, or a mutation that no channel took.
+		// A query that got no response, or a mutation that no channel took.
 		if p.mutation {
 			return m.fail(out, p, foci.Busy, nil)
 		}
@@ -87,7 +87,7 @@ func (m *Machine) expire(out []Effect, p *pending) []Effect {
 	return m.fail(out, p, p.cause, nil)
 }
 
-// abandon ends a leg whose caller no longer waits.
+// abandon ends a request whose caller no longer waits.
 func (m *Machine) abandon(out []Effect, p *pending, kind foci.Kind, why string) []Effect {
 	if p.mayApply() {
 		return m.fail(out, p, foci.OutcomeUnknown, foci.Errorf(foci.OutcomeUnknown, "%s before the answer came: it may have been applied, or may still be", why))

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Target is the destination of a leg: a backend, or the owner of an id in a group.
+// Target is the destination of a request: a backend, or the owner of an id in a group.
 type Target struct {
 	Group   foci.Group
 	Backend foci.BackendID // zero: the owner of the id
@@ -69,8 +69,8 @@ type Action uint8
 // The actions.
 const (
 	Transmit Action = iota + 1 // send the request to Peer, through Relay
-	Ask                        // send Have to Peer, through Relay; the answer is a *wire.HaveReply
-	Finish                     // call the leg's caller back; exactly one for each leg
+	Ask                        // send Have to Peer, through Relay; the response is a *wire.HaveReply
+	Finish                     // call the request's caller back; exactly one for each request
 )
 
 // Effect is an action for the shell to carry out. Effects of different requests are
@@ -93,7 +93,7 @@ type Outcome struct {
 	Body     []byte        // the response body
 	Stored   bool          // a Have response confirmed the record, which counts as an acknowledgement
 	Err      error         // nil: success; else a *foci.Error whose cause is a *History
-	Epoch    foci.Epoch    // of the layout of a replica that refused with StaleLayout
+	Epoch    foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
 	MayApply bool          // with Err: the mutation may have been, or may still be, applied
 	Peer     foci.NodeID
 	Attempts int

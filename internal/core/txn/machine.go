@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// Machine holds the pending legs of one process. It is not safe for concurrent
+// Machine holds the pending requests of one process. It is not safe for concurrent
 // use. Methods that take a slice of effects append to it and return it.
 //
 // Times are durations on one monotonic clock of the shell.
@@ -24,8 +24,8 @@ type Machine struct {
 	generation uint64
 	vacant     []uint32   // indices of free slots
 	spare      []*pending // finished requests, kept for reuse
-	timers     []*pending // heap by due; holds every pending leg
-	peers      []*peer    // peers[noPeer] is where legs without a path wait
+	timers     []*pending // heap by due; holds every pending request
+	peers      []*peer    // peers[noPeer] is where requests without a path wait
 	index      map[foci.NodeID]uint16
 	down       int        // peers that are not up
 	scratch    []*pending // temporary storage within one call
@@ -93,7 +93,7 @@ func (m *Machine) admit(leg *Leg) error {
 	return nil
 }
 
-// accept gives the leg its slot, counter and timer.
+// accept gives the request its slot, counter and timer.
 func (m *Machine) accept(leg *Leg) *pending {
 	var p *pending
 	if n := len(m.spare); n > 0 {
@@ -133,7 +133,7 @@ func (m *Machine) accept(leg *Leg) *pending {
 	return p
 }
 
-// find is the pending leg of an id, or nil.
+// find is the pending request of an id, or nil.
 func (m *Machine) find(id LegID) *pending {
 	at := id & slotMask
 	if uint64(at) >= uint64(len(m.slots)) || m.slots[at].generation != uint64(id>>slotBits) {
@@ -142,7 +142,7 @@ func (m *Machine) find(id LegID) *pending {
 	return m.slots[at].leg
 }
 
-// free frees the slot of a leg.
+// free frees the slot of a request.
 func (m *Machine) free(p *pending) {
 	m.remove(p)
 	m.unlink(p)
@@ -178,14 +178,14 @@ func (m *Machine) idle() {
 // advance sets the time, which never goes back.
 func (m *Machine) advance(now time.Duration) { m.now = max(m.now, now) }
 
-// Parked reports whether a leg waits for its peer, or for a path.
+// Parked reports whether a request waits for its peer, or for a path.
 func (m *Machine) Parked(id LegID) bool {
 	p := m.find(id)
 	return p != nil && p.lacksPath()
 }
 
-// Len is the number of pending legs.
+// Len is the number of pending requests.
 func (m *Machine) Len() int { return m.count }
 
-// Bytes is the payload of the pending legs that is held in memory.
+// Bytes is the payload of the pending requests that is held in memory.
 func (m *Machine) Bytes() int64 { return m.bytes }

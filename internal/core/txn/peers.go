@@ -8,15 +8,15 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// noPeer is the index in peers of the list of legs without a path.
+// noPeer is the index in peers of the list of requests without a path.
 const noPeer = 0
 
 const (
 	maxPeers  = 1<<16 - 1
-	idlePeers = 64 // peers that are not up and still remembered when nothing is pending
+	idlePeers = 64 // unreachable peers that may be remembered while the machine is idle
 )
 
-// peer is the first node of the paths of legs: a replica or a relay.
+// peer is the first node of the paths of requests: a replica or a relay.
 type peer struct {
 	id   foci.NodeID
 	up   bool
@@ -44,7 +44,7 @@ func (m *Machine) intern(id foci.NodeID) (uint16, bool) {
 	return at, true
 }
 
-// forgetPeers drops the peers that are not up and have no legs.
+// forgetPeers drops the peers that are not up and have no requests.
 func (m *Machine) forgetPeers() {
 	if m.down <= idlePeers {
 		return
@@ -63,7 +63,7 @@ func (m *Machine) forgetPeers() {
 	}
 }
 
-// assign moves a leg to the list of the first node of its path.
+// assign moves a request to the list of the first node of its path.
 func (m *Machine) assign(p *pending, first uint16) {
 	if p.first == first && (p.prev != nil || m.peers[first].legs == p) {
 		return
@@ -91,7 +91,7 @@ func (m *Machine) unlink(p *pending) {
 	m.relieve(p)
 }
 
-// scouts reports whether a leg is, or now becomes, the scout of the peer it waits for.
+// scouts reports whether a request is, or now becomes, the scout of the peer it waits for.
 func (m *Machine) scouts(p *pending, at uint16) bool {
 	q := m.peers[at]
 	if s := q.scout; s == nil || s == p || s.state != backoff {
@@ -100,7 +100,7 @@ func (m *Machine) scouts(p *pending, at uint16) bool {
 	return q.scout == p
 }
 
-// relieve makes another leg the scout when the present scout ends or is routed.
+// relieve makes another request the scout when the current scout ends or is routed.
 func (m *Machine) relieve(p *pending) {
 	q := m.peers[p.first]
 	if q.scout != p {
@@ -131,7 +131,7 @@ func sortBySubmission(legs []*pending) {
 	slices.SortFunc(legs, func(a, b *pending) int { return cmp.Compare(a.seq, b.seq) })
 }
 
-// PeerUp reports that a peer is reachable. All legs that wait for it are sent at once, in
+// PeerUp reports that a peer is reachable. All requests that wait for it are sent at once, in
 // the order of submission.
 func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.advance(now)
@@ -151,7 +151,7 @@ func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Ef
 	return out
 }
 
-// PeerDown reports that no channel to a peer is left. Its legs are routed again: they
+// PeerDown reports that no channel to a peer is left. Its requests are routed again: they
 // take another path, or wait for the peer, which costs no resends.
 func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.advance(now)
@@ -173,7 +173,7 @@ func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []
 	return out
 }
 
-// RouteChanged reports that the router may return other paths. Legs that wait for a path
+// RouteChanged reports that the router may return other paths. Requests that wait for a path
 // are routed again.
 func (m *Machine) RouteChanged(out []Effect, now time.Duration) []Effect {
 	m.advance(now)

@@ -6,13 +6,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// state is the state of a pending leg.
+// state is the state of a pending request.
 type state uint8
 
 const (
 	parked   state = iota // no path now: waits for its peer, for routes or for its deadline
-	inFlight              // transmitted, no answer yet
-	asking                // Have was sent, no answer yet
+	inFlight              // transmitted, no response yet
+	asking                // Have was sent, no response yet
 	storing               // Have said that the replica is storing it
 	backoff               // will be sent again when its timer says so
 	queued                // waits for its turn in a send window
@@ -33,7 +33,7 @@ type pending struct {
 	due        time.Duration // when its timer fires
 	moved      time.Duration // see Machine.LastProgress
 	size       int64
-	channel    Channel  // of the last attempt that a channel took
+	channel    Channel  // the channel of the last attempt that was sent
 	prev, next *pending // links in the request list of peers[first]
 	sent       uint64   // bit n-1: attempt n was sent with the full request
 	undone     uint64   // bit n-1: attempt n certainly changed nothing
@@ -52,8 +52,8 @@ type pending struct {
 	grown      uint8 // how often its stall time has doubled
 	refunds    uint8 // resends refunded because the replica was storing
 	setbacks   uint8 // failed attempts: see maxSetbacks
-	shrinks    uint8 // shrinks is the value of window.shrinks when the leg was last sent.
-	advanced   bool  // bytes of the present attempt have moved
+	shrinks    uint8 // shrinks is the value of window.shrinks when the request was last sent.
+	advanced   bool  // bytes of the current attempt have moved
 	mutation   bool
 	reread     bool // its payload is not in memory
 	canAsk     bool
@@ -88,10 +88,10 @@ func (p *pending) held() int64 {
 	return p.size
 }
 
-// waiting reports whether an answer to the last attempt is awaited.
+// waiting reports whether a response to the last attempt is awaited.
 func (p *pending) waiting() bool { return p.state == inFlight || p.state == asking }
 
-// lacksPath reports whether the leg waits for a path, not for its timer.
+// lacksPath reports whether the request waits for a path, not for its timer.
 func (p *pending) lacksPath() bool {
 	return p.state == parked || p.state == backoff && p.cause != foci.Busy
 }

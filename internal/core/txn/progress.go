@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxSetbacks is how many attempts of a leg may fail before its progress stops counting.
+	// maxSetbacks is how many attempts of a request may fail before its progress stops counting.
 	// Without this bound a body that is sent and refused over and over would never time out.
 	maxSetbacks = 4
 
@@ -17,8 +17,8 @@ const (
 	regrowth = 8
 )
 
-// Advanced reports that the replica has taken more bytes of a leg's long payload. The
-// legs that are queued behind it make progress, too.
+// Advanced reports that the replica has taken more bytes of a request's long payload. The
+// requests that are queued behind it make progress, too.
 func (m *Machine) Advanced(now time.Duration, id LegID) {
 	m.advance(now)
 	if p := m.find(id); p != nil && p.setbacks <= maxSetbacks {
@@ -27,9 +27,9 @@ func (m *Machine) Advanced(now time.Duration, id LegID) {
 	}
 }
 
-// LastProgress returns when a leg with a long payload last made progress, or 0 if it has made none.
-// A leg makes progress when the replica takes its bytes. While the leg waits for its turn at a
-// reachable peer, the progress of other legs in its window counts too.
+// LastProgress returns when a request with a long payload last made progress, or 0 if it has made none.
+// A request makes progress when the replica takes its bytes. While the request waits for its turn at a
+// reachable peer, the progress of other requests in its window counts too.
 func (m *Machine) LastProgress(id LegID) time.Duration {
 	p := m.find(id)
 	if p == nil {
@@ -42,7 +42,7 @@ func (m *Machine) LastProgress(id LegID) time.Duration {
 	return p.moved
 }
 
-// acknowledged records that the replica has stored the payload of a leg.
+// acknowledged records that the replica has stored the payload of a request.
 func (m *Machine) acknowledged(p *pending) {
 	if p.size > longPayload {
 		w := m.windowOf(p)
@@ -60,7 +60,7 @@ func (p *pending) setBack(overload wire.Overload) {
 	p.advanced = false
 }
 
-// overloaded halves the window of a leg that an overloaded peer has refused. If several legs that
+// overloaded halves the window of a request that an overloaded peer has refused. If several requests that
 // were in flight together are refused, the window is halved only once.
 func (m *Machine) overloaded(p *pending, overload wire.Overload) {
 	w := m.windowOf(p)

@@ -53,8 +53,8 @@ func (m *Machine) noPath(out []Effect, p *pending, path Path, err error) []Effec
 	return m.fail(out, p, p.cause, err)
 }
 
-// awaitRoute parks a leg whose peer is unreachable. If the router gave a time after which
-// there may be another path, one waiting leg asks the router again then.
+// awaitRoute parks a request whose peer is unreachable. If the router gave a time after which
+// there may be another path, one waiting request asks the router again then.
 func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, after time.Duration) []Effect {
 	p.cause = foci.Unreachable
 	to, ok := m.intern(path.Peer)
@@ -74,7 +74,7 @@ func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, after time.Dur
 	return m.retryLater(out, p, 0)
 }
 
-// dispatch sends a leg along a path, or parks it while the first node of the path is
+// dispatch sends a request along a path, or parks it while the first node of the path is
 // unreachable.
 func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effect {
 	to, ok := m.intern(path.Peer)
@@ -132,14 +132,14 @@ func (m *Machine) park(p *pending, at uint16) {
 	m.schedule(p, p.deadline)
 }
 
-// retryLater takes a leg out of its send window and delays it.
+// retryLater takes a request out of its send window and delays it.
 func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Effect {
 	m.leaveWindow(p)
 	m.backOff(p, after)
 	return out
 }
 
-// backOff delays a leg by an exponential backoff with jitter. The delay is at least after, which is
+// backOff delays a request by an exponential backoff with jitter. The delay is at least after, which is
 // capped at maxRetryAfter.
 func (m *Machine) backOff(p *pending, after time.Duration) {
 	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)

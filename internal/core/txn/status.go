@@ -27,7 +27,7 @@ type Counters struct {
 // Counters returns the counters.
 func (m *Machine) Counters() Counters { return m.stats }
 
-// Status describes one pending leg.
+// Status describes one pending request.
 type Status struct {
 	Leg      LegID         `json:"leg"`
 	Peer     foci.NodeID   `json:"peer"`
@@ -43,7 +43,7 @@ type Status struct {
 	Ref      any           `json:"-"`
 }
 
-// Pending yields the pending legs, in no order. The machine must not be used
+// Pending yields the pending requests, in no order. The machine must not be used
 // meanwhile.
 func (m *Machine) Pending(now time.Duration) iter.Seq[Status] {
 	return func(yield func(Status) bool) {

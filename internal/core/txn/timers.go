@@ -15,7 +15,7 @@ func (m *Machine) NextWake() (time.Duration, bool) {
 	return m.timers[0].due, true
 }
 
-// push gives a leg its timer.
+// push gives a request its timer.
 func (m *Machine) push(p *pending, due time.Duration) {
 	p.due = due
 	p.heapAt = int32(len(m.timers))
@@ -23,13 +23,13 @@ func (m *Machine) push(p *pending, due time.Duration) {
 	m.up(int(p.heapAt))
 }
 
-// schedule moves a leg's timer, never beyond its deadline.
+// schedule moves a request's timer, never beyond its deadline.
 func (m *Machine) schedule(p *pending, due time.Duration) {
 	p.due = min(due, p.deadline)
 	m.fix(int(p.heapAt))
 }
 
-// remove takes a leg's timer away.
+// remove takes a request's timer away.
 func (m *Machine) remove(p *pending) {
 	at, end := int(p.heapAt), len(m.timers)-1
 	last := m.timers[end]
@@ -52,7 +52,7 @@ func (m *Machine) fix(at int) {
 	}
 }
 
-// up lifts the leg at a place while it is due before its parent.
+// up moves the entry at index at toward the root while it is due before its parent.
 func (m *Machine) up(at int) bool {
 	p, from := m.timers[at], at
 	for at > 0 {
@@ -67,7 +67,7 @@ func (m *Machine) up(at int) bool {
 	return at != from
 }
 
-// sink lowers the leg at a place while a child is due before it.
+// sink moves the entry at index at down while a child is due before it.
 func (m *Machine) sink(at int) {
 	p := m.timers[at]
 	for {

@@ -14,11 +14,11 @@ import (
 // sender, where they cost the peer nothing. The window shrinks when the peer reports overload:
 // see progress.go.
 type window struct {
-	used    int64         // bytes of the legs that have room
-	queue   []*pending    // legs that wait for room, oldest first
+	used    int64         // bytes of the requests that have room
+	queue   []*pending    // requests that wait for room, oldest first
 	cut     int64         // bytes by which the window is smaller than Config.Window
 	shrinks uint8         // how often it has shrunk, modulo 256
-	moved   time.Duration // when a leg last made progress
+	moved   time.Duration // when a request last made progress
 }
 
 // room records whether a request holds, or waits for, space in the window of its replica's
@@ -48,9 +48,9 @@ func (m *Machine) fits(w *window, p *pending) bool {
 	return w.used == 0 || w.used+p.size <= m.cfg.Window-w.cut
 }
 
-// keepsRoom reports whether a leg that already has room in the window may be sent in that room. A
-// queued leg always may. A leg that an overloaded peer refused may only if it still fits the
-// shrunken window.
+// keepsRoom reports whether a request may keep the window space that it holds. A queued request
+// always may. A request that an overloaded peer refused may only if it still fits the shrunken
+// window.
 func (m *Machine) keepsRoom(p *pending) bool {
 	if p.state != backoff {
 		return p.state == queued
@@ -59,7 +59,7 @@ func (m *Machine) keepsRoom(p *pending) bool {
 	return w.used == p.size || w.used <= m.cfg.Window-w.cut
 }
 
-// enterWindow reports whether a leg may be sent now. If not, the leg is queued, and only
+// enterWindow reports whether a request may be sent now. If not, the request is queued, and only
 // its deadline runs.
 func (m *Machine) enterWindow(p *pending) bool {
 	invariant.Check(p.room != awaitsRoom, "a leg is not routed while it is queued")
@@ -68,7 +68,7 @@ func (m *Machine) enterWindow(p *pending) bool {
 	}
 	w := m.windowOf(p)
 	at := len(w.queue)
-	for at > 0 && w.queue[at-1].seq > p.seq { // a leg that is resent keeps its place
+	for at > 0 && w.queue[at-1].seq > p.seq { // a request that is resent keeps its place
 		at--
 	}
 	if at == 0 && m.fits(w, p) {
@@ -81,8 +81,8 @@ func (m *Machine) enterWindow(p *pending) bool {
 	return false
 }
 
-// leaveWindow gives back the room of a leg, or its place in the queue. Legs that fit now
-// get their room, and the next Tick sends them.
+// leaveWindow releases a request's window space or queue position. Queued requests that fit get
+// their space, and the next Tick sends them.
 func (m *Machine) leaveWindow(p *pending) {
 	if p.room == noRoom {
 		return
@@ -103,7 +103,7 @@ func (m *Machine) leaveWindow(p *pending) {
 	}
 }
 
-// give reserves room in the window for a leg.
+// give reserves room in the window for a request.
 func (w *window) give(p *pending) {
 	w.used += p.size
 	p.room = hasRoom
@@ -119,13 +119,13 @@ func (w *window) remove(at int) {
 	}
 }
 
-// Queued reports whether a leg waits for its turn in a send window.
+// Queued reports whether a request waits for its turn in a send window.
 func (m *Machine) Queued(id LegID) bool {
 	p := m.find(id)
 	return p != nil && p.state == queued
 }
 
-// Behind reports whether a leg is queued behind at least two windows of payload.
+// Behind reports whether a request is queued behind at least two windows of payload.
 func (m *Machine) Behind(id LegID) bool {
 	p := m.find(id)
 	if p == nil || p.room != awaitsRoom {

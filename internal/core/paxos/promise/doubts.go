@@ -38,7 +38,7 @@ func join(all []wire.Doubt, most int) []wire.Doubt {
 	return joinWithin(all, gaps[len(all)-most-1])
 }
 
-// joinWithin joins doubts that are at most so far from one another.
+// joinWithin merges sorted doubts that are at most gap apart.
 func joinWithin(all []wire.Doubt, gap uint64) []wire.Doubt {
 	joined := all[:0]
 	for _, d := range all {
@@ -116,7 +116,7 @@ func reached(ahead map[foci.ID]Ahead, low foci.Version, doubts []wire.Doubt) []w
 	return join(doubts, wire.MaxDoubts)
 }
 
-// contains reports whether an id is in some arcs, which ascend.
+// contains reports whether an id is in the given ranges, which ascend.
 func contains(arcs []wire.Arc, id foci.ID) bool {
 	i, found := slices.BinarySearchFunc(arcs, id.Prefix(), func(a wire.Arc, p uint64) int { return cmp.Compare(a.Last, p) })
 	return found || i < len(arcs) && arcs[i].First <= id.Prefix()

@@ -15,8 +15,8 @@ import (
 // Config configures a [Table].
 type Config struct {
 	Limit int           // promises in memory, divided among principals as package share does; 0: 64 Ki
-	Keep  time.Duration // a promise younger than this is not forgotten for others; 0: 2 s
-	Step  time.Duration // by which the mark is ahead when it is raised; 0: 2 s
+	Keep  time.Duration // minimum age of a promise before it may be evicted; 0: 2 s
+	Step  time.Duration // headroom added when the mark is raised; 0: 2 s
 }
 
 const (
@@ -93,7 +93,7 @@ type promised struct {
 	by     *share.Part
 }
 
-// New makes the table of a backend that starts.
+// New returns the table for a starting backend.
 func New(cfg Config, d Durable) *Table {
 	if cfg.Limit == 0 {
 		cfg.Limit = usualLimit
@@ -111,7 +111,7 @@ func New(cfg Config, d Durable) *Table {
 	return t
 }
 
-// lastOf is the last version of a time.
+// lastOf returns the highest version with timestamp t.
 func lastOf(t int64) foci.Version { return foci.Version{Time: t, Nonce: ^uint64(0)} }
 
 // Of returns the ballot promised for an object. Older records are refused.
