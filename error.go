@@ -77,7 +77,7 @@ type Error struct {
 	Kind       Kind
 	Op         string        // the operation: "put", "dial", …; may be empty
 	Where      string        // the object, peer, address or file concerned; may be empty
-	Msg        string        // what is wrong
+	Msg        string        // the description of the problem
 	Fix        string        // the remedy; may be empty
 	RetryAfter time.Duration // for Busy: the delay before a retry; 0: none
 	Err        error         // the cause; may be nil

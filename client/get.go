@@ -282,7 +282,8 @@ func (s *Session) asOf(ctx context.Context, n foci.Name, now quorum.Found, at fo
 	if was.Vote, err = log.Result(); err != nil {
 		return was, err
 	}
-	// Read repair does not restore old versions: any group may be the one that has it.
+	// Read repair does not restore old versions, so any group may be the only one that has this
+	// version.
 	was.Holders = s.client.layout.Load().GroupsOf(n.Bucket)
 	return was, nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Op is what a transaction did to its object.
+// Op is the type of a transaction in an object's history.
 type Op uint8
 
 // The operations. Every operation except OpAppend and OpVoid replaces all earlier transactions.

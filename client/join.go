@@ -29,7 +29,7 @@ type Member struct {
 // Address is one address of a member.
 type Address struct {
 	Addr   string // host:port:family-table
-	Listen string // IP:port to bind; empty: that of Addr
+	Listen string // IP:port to bind; defaults to the address in Addr
 }
 
 // Join makes this process a node client: a member of the mesh that stores nothing.

@@ -54,10 +54,10 @@ type ChannelStatus struct {
 	Local    string        `json:"local,omitempty"` // the local address
 	Age      time.Duration `json:"age_ns"`
 	RTT      time.Duration `json:"rtt_ns"`     // smoothed; only the dialing side measures round-trip times
-	RTTp50   time.Duration `json:"rtt_p50_ns"` // of the last 64 pings
+	RTTp50   time.Duration `json:"rtt_p50_ns"` // median of the last 64 pings
 	RTTp99   time.Duration `json:"rtt_p99_ns"`
 	Queued   int           `json:"queued"`       // messages not yet written
-	QueuedB  int64         `json:"queued_bytes"` // of messages not yet written
+	QueuedB  int64         `json:"queued_bytes"` // bytes of messages not yet written
 	InFlight int           `json:"in_flight"`    // requests whose replies are not complete
 	Bytes    int64         `json:"in_flight_bytes"`
 	Sent     int64         `json:"sent"`
@@ -85,19 +85,19 @@ type Peer struct {
 
 // RelayStatus counts the requests that a process relays.
 type RelayStatus struct {
-	Now    int64 `json:"now"`        // in flight
-	Held   int64 `json:"held_bytes"` // reserved for those in flight
+	Now    int64 `json:"now"`        // requests in flight
+	Held   int64 `json:"held_bytes"` // bytes reserved for requests in flight
 	Done   int64 `json:"done"`
 	Failed int64 `json:"failed"`
-	Bytes  int64 `json:"bytes"` // of requests and replies
+	Bytes  int64 `json:"bytes"` // bytes of requests and replies
 }
 
 // SharesStatus are the limits of a process that it divides among principals.
 type SharesStatus struct {
 	Conns      ShareStatus `json:"connections"`
 	Requests   ShareStatus `json:"requests"`
-	Bytes      ShareStatus `json:"bytes"`       // of requests being served
-	Replies    ShareStatus `json:"reply_bytes"` // in memory
+	Bytes      ShareStatus `json:"bytes"`       // bytes of requests being served
+	Replies    ShareStatus `json:"reply_bytes"` // bytes of replies in memory
 	Relays     ShareStatus `json:"relays"`      // relayed requests
 	RelayBytes ShareStatus `json:"relay_bytes"` // reserved for relayed requests
 }

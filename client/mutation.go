@@ -254,7 +254,7 @@ func (m *mutation) machine(cfg quorum.Config) writing {
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
 	case m.when != (paxos.Condition{}):
 		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.when, Last: m.s.client.casCache.take(m.rec.ID), Asked: m.asked})
-	case !m.rec.Version.IsZero(): // it was sent before, and its outcome was unknown
+	case !m.rec.Version.IsZero(): // This repeats a transaction whose outcome is unknown.
 		return quorum.NewRepeat(cfg, m.rec)
 	}
 	return quorum.NewWrite(cfg, m.rec)
@@ -285,7 +285,7 @@ func (m *mutation) Ended() {
 		m.s.client.casCache.note(m.rec.ID, p.Last())
 	}
 	m.complete(Result{Version: v, Size: int64(m.rec.Size), unsent: err != nil && conditional && p.Untouched()}, err)
-	if !starting { // else the caller of start releases the turn
+	if !starting { // Otherwise the caller of start releases the turn.
 		m.s.turns.release(m.rec.Name)
 	}
 }
@@ -302,7 +302,7 @@ func (m *mutation) end(r Result, err error) {
 }
 
 func (m *mutation) complete(r Result, err error) {
-	if m.future.payload != nil { // it was admitted
+	if m.future.payload != nil { // The payload was admitted.
 		m.payload.Detach(m.s.client.peer.Admit)
 	}
 	m.future.complete(r, about(m.verb, m.rec.Name, err))

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 )
 
-// OpenOptions choose what to open; the zero value is the newest content.
+// OpenOptions select the version to open. The zero value selects the newest content.
 type OpenOptions struct {
 	Version foci.Version // content as of this version; zero: the newest
 }

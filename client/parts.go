@@ -207,7 +207,8 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 	return res, about("complete", u.name, err)
 }
 
-// record is the transaction that completes the upload: the one already sent, if any.
+// record returns the transaction that completes the upload. If a transaction was already sent,
+// record returns that same transaction.
 func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*record.Record, error) {
 	if u.head != nil {
 		return u.head, nil

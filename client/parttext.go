@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// partText is what the text of a part encodes.
+// partText holds the fields of a part's text form.
 type partText struct {
 	number   uint32
 	object   foci.ID

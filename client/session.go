@@ -22,9 +22,9 @@ type AskMode uint8
 
 // The modes.
 const (
-	// AskNearest asks only as many of the nearest groups as are needed, and another
-	// one when one fails or is late (hedging). With three groups it saves a third of
-	// the requests.
+	// AskNearest asks only as many of the nearest groups as are needed. It asks a further group
+	// when a group fails or is slow (hedging). With three groups this saves a third of the
+	// requests.
 	AskNearest AskMode = iota + 1
 	// AskAll asks all groups at once: latency is lower when a node becomes slow.
 	AskAll
@@ -43,16 +43,16 @@ type SessionOptions struct {
 	Read foci.Level
 	// Ask says which groups are asked first. Default: AskNearest.
 	Ask AskMode
-	// Timeout limits one operation, and each chunk of large content. Off: only the
-	// context limits it. Progress does not extend a timeout that is set here.
-	// Default: Config.Timeout.
+	// Timeout limits one operation, and each chunk of large content. With Off, only the context
+	// limits the operation. Progress does not extend a timeout that is set here. The default is
+	// Config.Timeout.
 	Timeout time.Duration
-	// Stall is the time without an answer after which a request is resent, by another
-	// channel or relay if there is one. Less than 1 ms counts as 1 ms; a negative
-	// value inherits. To disable resending, set Resends to Off. Default: Config.Stall.
+	// Stall is how long to wait for a response before resending a request, over another channel or
+	// relay if possible. Values below 1 ms count as 1 ms, and a negative value inherits. To disable
+	// resends, set Resends to Off. The default is Config.Stall.
 	Stall time.Duration
-	// Resends is how often one stalled request is resent before its replica counts as
-	// failed. Off: never. Default: Config.Resends.
+	// Resends is how many times a stalled request is resent before its replica counts as failed.
+	// Off disables resends. The default is Config.Resends.
 	Resends int
 }
 
@@ -143,8 +143,8 @@ func (s *Session) op(id foci.ID, scope wire.Scope, bucket string, class foci.Cla
 	return peer.Op{ID: id, Scope: scope, Bucket: bucket, Class: class, Deadline: deadline, Stall: s.opts.Stall, Resends: s.opts.Resends}
 }
 
-// run runs an operation and waits for its answer. When ctx ends first, the operation is
-// given up and its result says what is known.
+// run runs an operation and waits for its result. If ctx ends first, run cancels the operation, and
+// the state machine's result reflects the responses received so far.
 func (s *Session) run(ctx context.Context, m quorum.Machine, op peer.Op) {
 	op.Trace = traceOf(ctx)
 	s.client.peer.RunAndWait(ctx, m, op)

@@ -64,7 +64,7 @@ func (r *Reader) unchanged() (paxos.Condition, error) {
 // changes.
 var s3ContentFields = []string{"size", "md5", "checksum", "sum", "etag", "parts", "upload", "version", "written", "written_for", "long_key"}
 
-// inherited is the metadata that new content takes over from the old one.
+// inherited returns the metadata that an update carries over to the new content.
 func inherited(meta []byte) []byte {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(meta, &fields) != nil || fields["md5"] == nil && fields["etag"] == nil {
@@ -92,7 +92,7 @@ const (
 	maxAge = 5 * time.Second
 )
 
-// bytes is what the snapshot takes in memory.
+// bytes estimates the memory that the snapshot uses.
 func (s *snapshot) bytes() int { return 512 + len(s.content) + len(s.info.Meta) }
 
 // take returns the snapshot of an object, or nil.

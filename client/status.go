@@ -72,7 +72,7 @@ type BackendReport struct {
 	Dir      string         `json:"dir"`
 	Records  uint64         `json:"records"`        // transactions, of objects and chunks
 	Objects  uint64         `json:"objects"`        // objects and chunks that have at least one transaction
-	Bytes    uint64         `json:"bytes"`          // of the payloads of objects and chunks
+	Bytes    uint64         `json:"bytes"`          // payload bytes of objects and chunks
 	Segments int            `json:"segments"`       // files of the log
 	Queued   int            `json:"queued"`         // records that wait for their fsync
 	Hints    int            `json:"hints"`          // pending hints (hinted handoff): pairs of object and group
@@ -115,7 +115,7 @@ type ScrubReport struct {
 	Error   string         `json:"error,omitempty"` // why the backend is not scrubbed; otherwise empty
 
 	Pass    uint64    `json:"pass"`              // number of the pass under way, or of the last one; 0: there was none
-	Phase   string    `json:"phase"`             // idle, log or index: what is read now
+	Phase   string    `json:"phase"`             // idle, or the structure being read: log or index
 	Asked   bool      `json:"asked"`             // a requested pass has not finished
 	Began   time.Time `json:"began,omitzero"`    // start of the pass
 	Ended   time.Time `json:"ended,omitzero"`    // end of the last complete pass; zero if there was none
@@ -136,7 +136,7 @@ type ScrubReport struct {
 type BadRecord struct {
 	Segment uint64    `json:"segment"`
 	Offset  uint32    `json:"offset"`            // 0: the whole segment
-	ID      string    `json:"id,omitempty"`      // of the object or chunk; empty: unknown
+	ID      string    `json:"id,omitempty"`      // ID of the object or chunk; empty: unknown
 	Version string    `json:"version,omitempty"` // empty: unknown
 	Seen    time.Time `json:"seen"`              // when it was first found
 }

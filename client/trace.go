@@ -62,8 +62,8 @@ func (c *Client) Trace(ctx context.Context, id foci.TraceID) ([]TraceStep, error
 // TxnStatus has the pending transactions and the transaction counters of a process.
 type TxnStatus struct {
 	Counters TxnCounters  `json:"counters"`
-	Pending  []PendingTxn `json:"pending"` // the oldest ones
-	More     int          `json:"more"`    // pending ones that are not shown
+	Pending  []PendingTxn `json:"pending"` // the oldest pending requests
+	More     int          `json:"more"`    // number of pending requests that Pending omits
 	Bytes    int64        `json:"bytes"`   // payload bytes held by pending transactions
 	Hints    int          `json:"hints"`   // pending hints of a node (hinted handoff)
 
@@ -74,7 +74,7 @@ type TxnStatus struct {
 type TxnCounters struct {
 	Submitted   uint64 `json:"submitted"`
 	Refused     uint64 `json:"refused"`     // because too many were pending
-	Transmitted uint64 `json:"transmitted"` // requests, the resent ones included
+	Transmitted uint64 `json:"transmitted"` // requests sent, including resends
 	Asked       uint64 `json:"asked"`       // queries that check whether a body has arrived before it is resent
 	Resent      uint64 `json:"resent"`      // attempts after the first
 	Stalls      uint64 `json:"stalls"`
@@ -84,7 +84,7 @@ type TxnCounters struct {
 	Done        uint64 `json:"done"`
 	Failed      uint64 `json:"failed"`
 	Expired     uint64 `json:"expired"` // failures that were caused by the deadline
-	Late        uint64 `json:"late"`    // answers after the end of their transaction
+	Late        uint64 `json:"late"`    // responses that arrived after their transaction ended
 }
 
 // PendingTxn is a pending request from a transaction or query to one replica. Leg identifies that
@@ -94,7 +94,7 @@ type PendingTxn struct {
 	Peer     foci.NodeID   `json:"peer"`
 	Via      foci.NodeID   `json:"via"` // zero: the path is direct
 	Class    foci.Class    `json:"class"`
-	Table    foci.Table    `json:"table"` // of the last attempt that was sent
+	Table    foci.Table    `json:"table"` // route table of the last attempt
 	State    string        `json:"state"`
 	Mutation bool          `json:"mutation"`
 	Size     int64         `json:"size"`

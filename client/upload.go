@@ -336,8 +336,8 @@ func (u *chunkWriter) giveUp() {
 	}
 }
 
-// noHead makes a chunk's error that of the upload. A chunk without a head is
-// invisible, so an unknown outcome of the chunk is a certain failure of the upload.
+// noHead converts a chunk's error to the upload's error. A chunk without a head record is
+// invisible, so the upload has certainly failed even if the chunk's outcome is unknown.
 func noHead(index uint32, err error) error {
 	e := &foci.Error{Kind: foci.KindOf(err), Err: err}
 	e.Msg = fmt.Sprintf("chunk %d was not stored, the object is unchanged", index)

@@ -90,9 +90,9 @@ func (s *Session) Err() error {
 	return context.Cause(s.ended)
 }
 
-// Close ends the session and removes its object, so that waiters can take over its locks without
-// waiting for the TTL. If the removal fails, the locks are released after the TTL. To release locks
-// in a specific order, unlock them before Close.
+// Close ends the session and removes its object. Waiters take over the session's locks the next
+// time they check the session, or after the TTL if the removal fails. To hand a lock over without
+// that delay, unlock it before Close.
 func (s *Session) Close(ctx context.Context) error {
 	s.end(errClosed)
 	<-s.idle
@@ -143,7 +143,8 @@ func (s *Session) run() {
 	}
 }
 
-// look reads the sessions of some entries, and returns those that have ended.
+// look reads the sessions of the given entries, and reports for each session whether it has
+// expired.
 func (s *Session) look(ctx context.Context, lookout *lockstate.Lookout, of []lockstate.Entry) (map[string]bool, error) {
 	lookout.Keep(of)
 	ended := map[string]bool{}

@@ -43,7 +43,7 @@ func Watch(ctx context.Context, s *client.Session, n foci.Name) iter.Seq2[Change
 					return
 				}
 			}
-			if err != nil { // too few replicas answer: ask again
+			if err != nil { // Too few replicas respond. Retry.
 				select {
 				case <-time.After(minCheckInterval):
 				case <-ctx.Done():

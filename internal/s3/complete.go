@@ -34,7 +34,7 @@ func (c *call) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	in, err := c.plain() // the checksum in the headers is that of the object
+	in, err := c.plain() // The checksum in the headers describes the object, not the body.
 	if err != nil {
 		return err
 	}

@@ -202,7 +202,7 @@ func (s *Server) setting(ctx context.Context, d *document, bucket string) (any, 
 		}
 		v, err := read(bucket, text)
 		if err != nil {
-			return nil, s3err.Internal.Because(err) // it was checked before it was stored
+			return nil, s3err.Internal.Because(err) // The text was validated before it was stored.
 		}
 		return v, nil
 	})

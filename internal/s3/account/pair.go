@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Pair is what a client signs its requests with.
+// Pair is the key pair with which a client signs its requests.
 type Pair struct {
 	AccessKey string `json:"access_key"`
 	SecretKey string `json:"secret_key"`

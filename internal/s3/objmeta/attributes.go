@@ -44,7 +44,7 @@ type Attributes struct {
 type Content struct {
 	Size      *int64             `json:"size,omitempty"`     // length of the content that these fields describe; nil if written by an older release
 	MD5       []byte             `json:"md5,omitempty"`      // not set for multipart objects
-	Algorithm checksum.Algorithm `json:"checksum,omitempty"` // of Sum
+	Algorithm checksum.Algorithm `json:"checksum,omitempty"` // the algorithm of Sum
 	Sum       string             `json:"sum,omitempty"`      // checksum of the content or, with the suffix "-N", of the parts' checksums
 	Joined    string             `json:"etag,omitempty"`     // ETag of a multipart object
 	Parts     string             `json:"parts,omitempty"`    // sizes of the parts; see Sizes
@@ -71,7 +71,7 @@ func Of(info *client.Info) *Attributes {
 	return a
 }
 
-// OfItem is Of for what a listing has found.
+// OfItem is like [Of] for an item of a listing.
 func OfItem(item *client.Item) *Attributes {
 	return Of(&client.Info{Size: item.Size, Appends: item.Appends, Meta: item.Meta})
 }

@@ -35,7 +35,7 @@ func Judge(h http.Header, prefix string, info *client.Info, a *Attributes) error
 	return s3err.NotModified
 }
 
-// names reports whether a list of ETags has this one, or is "*".
+// names reports whether a comma-separated list of ETags contains etag or "*".
 func names(list, etag string) bool {
 	for one := range strings.SplitSeq(list, ",") {
 		one = strings.Trim(strings.TrimPrefix(strings.TrimSpace(one), "W/"), `"`)

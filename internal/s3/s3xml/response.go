@@ -74,7 +74,7 @@ type Listing struct {
 	Delimiter             string `xml:",omitempty"`
 	EncodingType          string `xml:",omitempty"`
 	IsTruncated           bool
-	Contents              []byte `xml:",innerxml"` // by [Object.Write]
+	Contents              []byte `xml:",innerxml"` // elements encoded by [Object.Write]
 	CommonPrefixes        []Prefix
 }
 

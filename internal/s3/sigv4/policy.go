@@ -66,7 +66,7 @@ func ParsePolicy(fields map[string]string, bucket string, now time.Time) (*Polic
 	return p, nil
 }
 
-// claim reads who has signed the policy.
+// claim parses the credential and signature fields of the form.
 func (p *Policy) claim() error {
 	algorithm, credential, date := p.fields["x-amz-algorithm"], p.fields["x-amz-credential"], p.fields["x-amz-date"]
 	p.Claim = &Claim{time: date, signature: p.fields["x-amz-signature"]}

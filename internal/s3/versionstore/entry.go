@@ -158,7 +158,7 @@ func (s Store) list(ctx context.Context, bucket, prefix, records, after string) 
 	}
 }
 
-// Find returns an earlier version of an object; nil if there is no such one.
+// Find returns the noncurrent version with the given ID, or nil if there is none.
 func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Entry, error) {
 	v, err := foci.ParseVersion(id)
 	if err == nil {
