@@ -16,12 +16,16 @@ import (
 func backendCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backend",
-		Short: "Add, remove and weigh the directories that store objects",
-		Long: `A backend is one directory on one disk of a node. It belongs to a group, and stores a share of its objects
-in proportion to its weight. Backends are named by the beginning of their id.
+		Short: "Add, remove and reweight the directories that store objects",
+		Long: `A backend is one directory on one disk of a node. Each backend belongs to a group and stores a share
+of that group's objects, in proportion to its weight. To name a backend, give any unique prefix of
+its ID.
 
+  # List the backends
   foci backend ls
+  # Add a disk on node n2 to group 2, and wait until its data has arrived
   foci backend add n2 --group 2 --dir /disk2/foci --wait
+  # Preview the removal of a backend
   foci backend remove 3f1c --dry-run`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -40,10 +44,13 @@ type backendStatus struct {
 func backendList(a *app) *cobra.Command {
 	return a.ask(&cobra.Command{
 		Use:   "ls",
-		Short: "List the backends, what they store, and whether they serve",
-		Long: `List the backends of the layout, their share of their group's objects, and what they store.
+		Short: "List the backends with their state and usage",
+		Long: `List the backends in the layout, with each backend's state, its share of its group, and the number
+of objects and bytes that it stores.
 
+  # Print a table
   foci backend ls
+  # Print one JSON object per backend
   foci backend ls --json`,
 	}, func(ctx context.Context, cl *client.Client) error {
 		l, err := cl.Layout(ctx)
@@ -101,11 +108,15 @@ func backendAdd(a *app) *cobra.Command {
 	b, group, weight := client.NewBackend{}, uint32(0), weightFlag(0)
 	c := a.change(&cobra.Command{
 		Use:   "add NODE --group G",
-		Short: "Add a backend to a node: it takes over a part of its group",
-		Long: `Add a backend to a node, which must run. The backend takes over a part of what its group stores.
-Without --dir it gets a free [[backend]] of the node's foci.toml or, if there is none at all, a directory in the node's own.
+		Short: "Add a backend to a running node",
+		Long: `Add a backend to a running node. The new backend takes over a share of its group's objects.
 
+Without --dir, the backend uses an unused [[backend]] entry in the node's foci.toml. If that file
+has no [[backend]] entries, the backend is created inside the node's directory.
+
+  # Add a disk on node n2 to group 2
   foci backend add n2 --group 2 --dir /disk2/foci
+  # Give the disk twice the default weight, and wait until its data has arrived
   foci backend add n2 --group 2 --dir /disk2/foci --weight 200 --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
@@ -119,8 +130,8 @@ Without --dir it gets a free [[backend]] of the node's foci.toml or, if there is
 		b.Node, b.Group, b.Weight = n.ID, foci.Group(group), uint32(weight)
 		return &request{LayoutChange: client.LayoutChange{AddBackends: []client.NewBackend{b}}}, nil
 	})
-	c.Flags().Uint32Var(&group, "group", 0, "group whose objects it stores a part of")
-	c.Flags().StringVar(&b.Dir, "dir", "", "its directory on the node, empty or not there yet")
+	c.Flags().Uint32Var(&group, "group", 0, "group that the backend joins")
+	c.Flags().StringVar(&b.Dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
 	c.Flags().Var(&weight, "weight", weightHelp)
 	return c
 }
@@ -149,7 +160,7 @@ func (w *weightFlag) Set(s string) error {
 // Type names the flag's value in help texts.
 func (*weightFlag) Type() string { return "weight" }
 
-const weightHelp = "its share of the group is in proportion to this (default 100)"
+const weightHelp = "relative weight, which sets the backend's share of its group (default 100)"
 
 // changeBackend makes a command that changes one backend.
 func (a *app) changeBackend(c *cobra.Command, ask func(b *client.LayoutBackend, q *request, args []string) error) *cobra.Command {
@@ -166,11 +177,14 @@ func (a *app) changeBackend(c *cobra.Command, ask func(b *client.LayoutBackend, 
 func backendRemove(a *app) *cobra.Command {
 	return a.changeBackend(&cobra.Command{
 		Use:   "remove ID",
-		Short: "Have the others of its group take over what a backend stores, and remove it",
-		Long: `Have the other backends of its group take over what a backend stores, and remove it. Its disk may have failed:
-then the objects come from the other groups. When foci layout show does not list it any more its directory can be deleted.
+		Short: "Move a backend's objects to the rest of its group, then remove it",
+		Long: `Move a backend's objects to the other backends of its group, then remove the backend. If its disk
+has failed, the objects are copied from the other groups. You can delete the backend's directory
+once foci layout show stops listing it.
 
+  # Preview what would move
   foci backend remove 3f1c --dry-run
+  # Remove the backend without a prompt, and wait until it is gone
   foci backend remove 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *request, _ []string) error {
@@ -182,9 +196,11 @@ then the objects come from the other groups. When foci layout show does not list
 func backendWeight(a *app) *cobra.Command {
 	return a.changeBackend(&cobra.Command{
 		Use:   "weight ID WEIGHT",
-		Short: "Change how much of its group a backend stores",
-		Long: `Change the weight of a backend. Each stores a part of its group's objects that is in proportion to its weight.
+		Short: "Change a backend's share of its group",
+		Long: `Change the weight of a backend. Each backend stores a share of its group's objects in proportion to
+its weight.
 
+  # Set half the default weight, and wait until the objects have moved
   foci backend weight 3f1c 50 --wait`,
 		Args: usageArgs(cobra.ExactArgs(2)),
 	}, func(b *client.LayoutBackend, q *request, args []string) error {
@@ -200,10 +216,12 @@ func backendWeight(a *app) *cobra.Command {
 func backendIDs(a *app) *cobra.Command {
 	return a.changeBackend(&cobra.Command{
 		Use:   "ids ID",
-		Short: "Give a backend other places on the ring: it stores other objects of its group",
-		Long: `Draw the ids of a backend anew: its places on the ring, which say what objects of its group it stores. That helps when
-some large or popular objects happen to be on one disk. Its share stays the same.
+		Short: "Move a backend to new random positions on the ring",
+		Long: `Give a backend new random IDs. The IDs are the backend's positions on the ring, which determine
+which of its group's objects it stores. Use this command when several large or popular objects
+happen to be on one disk. The backend's share stays the same.
 
+  # Preview what would move
   foci backend ids 3f1c --dry-run`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *request, _ []string) error {
@@ -215,10 +233,13 @@ some large or popular objects happen to be on one disk. Its share stays the same
 func backendCancel(a *app) *cobra.Command {
 	return a.changeBackend(&cobra.Command{
 		Use:   "cancel ID",
-		Short: "End the move to a backend, while it copies",
-		Long: `End the move to a backend, and the others of the same change in its group, while they copy: the former
-owners keep what was to move. A backend that is merging already goes on. A new one is removed again.
+		Short: "Cancel a move to a backend that is still copying",
+		Long: `Cancel the move to a backend, together with the other moves that the same change started in its
+group. The previous owners keep the objects, and a newly added backend is removed again.
 
+Only moves in the copying state can be canceled. A backend that is already merging continues.
+
+  # Cancel the move to backend 3f1c
   foci backend cancel 3f1c`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *request, _ []string) error {
@@ -230,16 +251,21 @@ owners keep what was to move. A backend that is merging already goes on. A new o
 func backendLost(a *app) *cobra.Command {
 	return a.changeBackend(&cobra.Command{
 		Use:   "lost ID",
-		Short: "Say that a backend will never return, so that others do not wait for it",
-		Long: `Say that a backend will never return, while others take over from it: its node has burned, say. They own its
-part at once, and fill themselves from the other groups. If buckets have only this one group, what the others
-had not copied yet is gone: foci layout show tells how much they have.
+		Short: "Declare a backend permanently lost, so that moves stop waiting for it",
+		Long: `Declare that a backend will never return, for example because its machine was destroyed. The
+backends that are taking over from it own its token ranges immediately, and copy the objects from
+the other groups. If a bucket is stored only in this group, its objects that have not been copied
+yet are lost. foci layout show reports how many objects have been copied.
 
-Have others take over first, with foci backend remove or foci node remove. Do not say this of a backend that is
-merely cut off: clients on its side could go on to write there, and lose that.
+Start the takeover first, with foci backend remove or foci node remove. Do not use this command on a
+backend that is only cut off by a network partition: clients on that side could keep writing to the
+backend, and those writes would be lost.
 
+  # Start the takeover
   foci backend remove 3f1c --yes
+  # Preview the effect
   foci backend lost 3f1c --dry-run
+  # Declare the backend lost, and wait until the takeover has finished
   foci backend lost 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *request, _ []string) error {
@@ -254,15 +280,21 @@ func backendRefill(a *app) *cobra.Command {
 	accept := false
 	c := a.changeBackend(&cobra.Command{
 		Use:   "refill ID",
-		Short: "Fill a backend whose directory was lost from the other groups",
-		Long: `Fill a backend whose directory was lost from the other groups. Mount the new disk, which is empty, where the
-lost one was, start the node, and say this. If the old disk is still there, mount that instead.
+		Short: "Rebuild a backend from the other groups after its disk was replaced",
+		Long: `Rebuild a backend whose directory was lost, by copying its objects from the other groups. Mount the
+new, empty disk at the old path, start the node, and run this command. If you still have the old
+disk, mount that disk instead.
 
-If buckets have only this one group, what was stored there is gone. With --accept-loss the backend begins
-again without it. If so many groups have lost their directories that the others are no majority, the filling
-does not end before each of them is refilled with --accept-loss, also if it is being filled already.
+If a bucket is stored only in this group, its objects on this backend are lost. Pass --accept-loss
+to restart the backend without them.
 
+If so many groups have lost their directories that the remaining groups are not a majority, the
+refill cannot finish until you run this command with --accept-loss for each lost backend. That
+includes backends that are already being refilled.
+
+  # Preview what would be copied
   foci backend refill 3f1c --dry-run
+  # Refill the backend without a prompt, and wait until it is complete
   foci backend refill 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *request, _ []string) error {
@@ -273,6 +305,6 @@ does not end before each of them is refilled with --accept-loss, also if it is b
 		}
 		return nil
 	})
-	c.Flags().BoolVar(&accept, "accept-loss", false, "give up what no other group has")
+	c.Flags().BoolVar(&accept, "accept-loss", false, "accept the loss of objects that no other group has")
 	return c
 }

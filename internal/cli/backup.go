@@ -28,17 +28,22 @@ func backupCommand(a *app) *cobra.Command {
 	var verify bool
 	c := &cobra.Command{
 		Use:   "backup DIR",
-		Short: "Save all that the cluster stores to files in a folder",
-		Long: `Save every object with its versions, appends and metadata to files in DIR, which is made if it is not
-there. What was acknowledged before the command began is in the backup; the cluster stays in use. It reads
-from so many groups that nothing is missed, so a minority of them may be down.
+		Short: "Back up the whole cluster to a local directory",
+		Long: `Save every object, with its versions, appends and metadata, to files in DIR. DIR is created if
+necessary. The cluster stays in service, and the backup contains every write that was acknowledged
+before the command started. A minority of the groups may be down, because the command reads from
+enough groups to see every such write.
 
-The backup is whole when DIR has manifest.json. If the command is interrupted before, run it again: it
-verifies and keeps the files that are whole, and reads the rest. It needs the credential of an
-administrator: admin.credential of foci init. docs/operations/backup.md has more.
+The backup is complete once DIR contains manifest.json. If the command is interrupted, run it again:
+it verifies and keeps the complete files, and fetches the rest.
 
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+See docs/operations/backup.md for details.
+
+  # Create a backup
   foci backup /mnt/backup/2026-07-01
-  foci backup --verify /mnt/backup/2026-07-01     # read the backup and verify it; needs no cluster`,
+  # Verify a backup, which needs no cluster
+  foci backup --verify /mnt/backup/2026-07-01`,
 		Args: directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
 			if verify {
@@ -51,7 +56,7 @@ administrator: admin.credential of foci init. docs/operations/backup.md has more
 			}))
 		},
 	}
-	c.Flags().BoolVar(&verify, "verify", false, "only read the backup that is in DIR, and verify it")
+	c.Flags().BoolVar(&verify, "verify", false, "verify the backup in DIR instead of creating one")
 	f.add(a, c)
 	return c
 }
@@ -61,14 +66,17 @@ func restoreCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Load a backup into a new, empty cluster",
-		Long: `Load the backup in DIR into a cluster that was newly founded: every object with the versions, appends
-and metadata that it had, byte for byte. The cluster may have other nodes and groups than the one that was
-saved. A cluster that has an object, or had one, is refused. Nothing else may write to it meanwhile.
+		Long: `Load the backup in DIR into a newly created cluster. Every object is restored byte for byte, with
+its versions, appends and metadata. The new cluster may have different nodes and groups than the
+original. The command refuses a cluster that contains or has ever contained an object. Nothing else
+may write to the cluster during the restore.
 
-The whole backup is verified first, and of a damaged one nothing is stored. If the command is interrupted,
-run it again: it goes on where it was. It needs the credential of an administrator: admin.credential of
-foci init.
+The whole backup is verified first, and nothing is stored if it is damaged. If the command is
+interrupted, run it again to resume.
 
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+
+  # Restore a backup
   foci restore /mnt/backup/2026-07-01`,
 		Args: directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -82,7 +90,7 @@ foci init.
 }
 
 func (f *backupFlags) add(a *app, c *cobra.Command) {
-	c.Flags().IntVar(&f.parallel, "parallel", 4, "how many files at a time; each takes up to 40 MiB of memory")
+	c.Flags().IntVar(&f.parallel, "parallel", 4, "number of files to process concurrently; each uses up to 40 MiB of memory")
 	f.remoteFlags.add(a, c)
 }
 

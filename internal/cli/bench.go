@@ -33,9 +33,9 @@ type limitFlags struct {
 
 func (l *limitFlags) add(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&l.dir, "dir", ".", "directory on the disk whose limit is measured; best the cluster's")
-	f.IntVar(&l.files, "files", 0, "how many files are written at once for that limit; 0 = one for each replica if all nodes are here, else 1")
-	f.DurationVar(&l.time, "limit-time", l.time, "how long each limit is measured, before and after each load; 0 = not at all")
+	f.StringVar(&l.dir, "dir", ".", "directory in which to measure the disk limit, ideally on the cluster's disk")
+	f.IntVar(&l.files, "files", 0, "number of files written concurrently for the disk limit; 0 means one per replica if all nodes are on this machine, otherwise 1")
+	f.DurationVar(&l.time, "limit-time", l.time, "time spent measuring each limit, before and after each load; 0 skips the limits")
 }
 
 func (l *limitFlags) validate() error {
@@ -53,23 +53,27 @@ func benchCommand(a *app) *cobra.Command {
 	b := benchFlags{size: 1 << 10, remote: remoteFlags{each: true}, limits: limitFlags{time: time.Second}}
 	c := &cobra.Command{
 		Use:   "bench put|get|mixed|append",
-		Short: "Measure the cluster, and the machine's own limits beside it",
-		Long: `Measure operations on the cluster: how many a second, how long each took, and the processor time of
-this command and of all nodes for each. The objects stay in bucket foci-bench. What is measured
-by gets was read once before, and comes from memory.
+		Short: "Benchmark the cluster and compare it with the machine's limits",
+		Long: `Benchmark operations on the cluster. The result shows throughput, latency, and the CPU time per
+operation of this command and of all nodes. The objects are left in the bucket foci-bench. Gets read
+objects that have been read once before, so they are served from memory.
 
-Before and after the load it measures what the machine can do at best with the same bytes and callers,
-and prints the mean of both, and the ratio of the load to it:
+Before and after the load, the command measures the machine's own limits with the same size and
+concurrency. It prints the mean of the two measurements, and the load as a fraction of that mean:
 
-  limit:disk  appending to bare files in --dir, synced in groups; the rate is that of one file. Replicas on one
-              machine write a log each, so as many files are written at once as --files says: unless given,
-              one for each replica when all nodes are on this machine, else one. Give 1 where each node
-              has a disk of its own
-  limit:net   echoing over one bare TCP connection
-  limit:tcp   sending one way over it; for 64KiB and more
+  limit:disk  appends to plain files in --dir, with batched syncs; the rate is per file
+  limit:net   echo over one plain TCP connection
+  limit:tcp   one-way transfer over that connection, for sizes of 64KiB and more
 
+Replicas that share a machine each write their own log, so limit:disk writes --files files
+concurrently. The default is one file per replica if all nodes are on this machine, and otherwise
+one file. Pass --files 1 if each node has its own disk.
+
+  # Measure small puts
   foci bench put --size 1KiB --count 20000 --concurrency 64
+  # Measure a mix of large puts and gets, and print JSON
   foci bench mixed --size 4MiB --count 500 --concurrency 8 --json
+  # Run the standard set of loads
   foci bench all`,
 		Args:      usageArgs(cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs)),
 		ValidArgs: bench.Modes,
@@ -81,9 +85,9 @@ and prints the mean of both, and the ratio of the load to it:
 		},
 	}
 	f := c.Flags()
-	f.Var(&b.size, "size", "bytes of each object, or of each append")
-	f.Int64Var(&b.count, "count", 10000, "how many operations")
-	f.IntVar(&b.concurrency, "concurrency", 64, "how many at a time")
+	f.Var(&b.size, "size", "size of each object or append")
+	f.Int64Var(&b.count, "count", 10000, "number of operations")
+	f.IntVar(&b.concurrency, "concurrency", 64, "number of concurrent operations")
 	b.limits.add(c)
 	b.remote.add(a, c)
 	b.remote.addLevels(c, true)
@@ -163,11 +167,13 @@ func benchMeshCommand(a *app) *cobra.Command {
 	var each time.Duration
 	c := &cobra.Command{
 		Use:   "mesh",
-		Short: "Measure the mesh itself, on this machine alone",
-		Long: `Measure links between two ends in this process, over TCP sockets on loopback: small requests, long
-bodies, pings beside long bodies, and the loss of a connection under load. What the machine can do
-without the mesh is measured in the same run and printed as the limit. No cluster is needed.
+		Short: "Benchmark the mesh transport on this machine, without a cluster",
+		Long: `Benchmark a link between two endpoints in this process, over loopback TCP. The benchmark covers
+small requests, large bodies, ping latency during large transfers, and the loss of a connection
+under load. The machine's performance without the mesh is measured in the same run and printed as
+the limit. No cluster is needed.
 
+  # Measure each row for five seconds, and print JSON
   foci bench mesh --time 5s --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -181,7 +187,7 @@ without the mesh is measured in the same run and printed as the limit. No cluste
 			return a.print(rows, func() error { return a.printMeshBench(rows) })
 		},
 	}
-	c.Flags().DurationVar(&each, "time", 2*time.Second, "how long each row is measured")
+	c.Flags().DurationVar(&each, "time", 2*time.Second, "time spent measuring each row")
 	return c
 }
 
@@ -191,10 +197,12 @@ func benchListCommand(a *app) *cobra.Command {
 	var concurrency int
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "Measure listings: keys a second, pages, common prefixes",
-		Long: `Put empty objects into 1,000 folders of bucket foci-bench, where they stay, and list them: all keys
-with sizes and hashes, pages of 1,000 keys, and the 1,000 folders.
+		Short: "Benchmark listing of keys, pages and common prefixes",
+		Long: `Put empty objects into 1,000 folders of the bucket foci-bench, then measure three listings: all keys
+with their sizes and hashes, pages of 1,000 keys, and the 1,000 folders. The objects are left in the
+bucket.
 
+  # Measure listings of 100,000 objects, and print JSON
   foci bench list --count 100000 --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -215,8 +223,8 @@ with sizes and hashes, pages of 1,000 keys, and the 1,000 folders.
 			})
 		},
 	}
-	c.Flags().Int64Var(&count, "count", 100_000, "how many objects")
-	c.Flags().IntVar(&concurrency, "concurrency", 64, "how many puts at a time")
+	c.Flags().Int64Var(&count, "count", 100_000, "number of objects")
+	c.Flags().IntVar(&concurrency, "concurrency", 64, "number of concurrent puts")
 	remote.add(a, c)
 	remote.addLevels(c, true)
 	return c

@@ -23,18 +23,25 @@ func benchAllCommand(a *app) *cobra.Command {
 	o := bench.AllOptions{}
 	c := &cobra.Command{
 		Use:   "all",
-		Short: "Measure puts and gets of several sizes, one table",
-		Long: `Put, then get: objects of 1 KiB by 64 callers at a time, of 64 KiB by 16, of 4 MiB by 4 and by 64. Each row has
-the rate, latencies, the processor time for each operation of this command and of all nodes, the memory of the
-largest node after it, and the ratio to the limit of the machine that was measured around it: for puts the disk,
-for gets of up to 64 KiB an echo over TCP, for longer ones TCP one way. foci help bench tells more.
+		Short: "Benchmark puts and gets of several sizes, and print one table",
+		Long: `Measure puts and then gets under four loads: 1 KiB objects with 64 concurrent callers, 64 KiB with
+16, 4 MiB with 4, and 4 MiB with 64.
 
-Each row has a number of operations, unless --time or --count end it sooner. One run takes one to two minutes. It
-stores 2.5 GiB for each replica and removes the objects again; the nodes give the space back by themselves some
-minutes later. If it is interrupted, objects stay in bucket foci-bench.
+Each row shows throughput, latency, the CPU time per operation of this command and of all nodes, and
+the highest memory use of any node after the load. RATIO compares the throughput with a limit of the
+machine that is measured before and after the load. That limit is the disk for puts, a TCP echo for
+gets of up to 64 KiB, and one-way TCP for larger gets. foci help bench describes the limits.
 
+Each row runs a fixed number of operations, unless --time or --count stops it sooner. One run takes
+one to two minutes. It stores 2.5 GiB per replica and then removes the objects, and the nodes
+reclaim the space a few minutes later. An interrupted run leaves its objects in the bucket
+foci-bench.
+
+  # Run every load once
   foci bench all
+  # Print the medians of five runs as JSON
   foci bench all --runs 5 --json
+  # Run a quick check without measuring the machine's limits
   foci bench all --count 100 --limit-time 0`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -46,9 +53,9 @@ minutes later. If it is interrupted, objects stay in bucket foci-bench.
 		},
 	}
 	f := c.Flags()
-	f.IntVar(&o.Runs, "runs", 1, "how often all is measured; the figures are medians")
-	f.DurationVar(&o.Time, "time", 8*time.Second, "how long each row is measured at most")
-	f.Int64Var(&o.Count, "count", 0, "operations of each row at most; 0 = as many as it has")
+	f.IntVar(&o.Runs, "runs", 1, "number of runs; the reported figures are medians")
+	f.DurationVar(&o.Time, "time", 8*time.Second, "maximum time for each row")
+	f.Int64Var(&o.Count, "count", 0, "maximum number of operations for each row; 0 uses the row's default")
 	limits.add(c)
 	remote.add(a, c)
 	remote.addLevels(c, true)

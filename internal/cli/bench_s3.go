@@ -16,21 +16,30 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-const benchS3Help = `Put and get objects of 1 KiB, 64 KiB and 4 MiB, by the Go client and by S3 in turn. Each row has both rates, S3's by the Go
-client's, and the processor time that an operation takes more by S3: of this command and of all nodes together.
+const benchS3Help = `Put and get objects of 1 KiB, 64 KiB and 4 MiB, alternating between the Go client and S3. Each row
+shows both rates, the ratio of the S3 rate to the Go client's, and the extra CPU time per S3
+operation, summed over this command and all nodes.
 
-The key pair is that of $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, as foci up prints them. It may write bucket foci-bench, from
-which the objects are removed again.
+The S3 key pair is read from $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, which foci up prints.
+The key pair needs write access to the bucket foci-bench. The objects are removed afterwards.
 
-With --list it measures listings instead: all keys with their ETags, page by page, and 1,000 common prefixes. The objects stay for the
-next run. With --large it measures one object that is put in parts and got as a whole.
+With --list, the command measures listings instead: all keys with their ETags, page by page, and
+1,000 common prefixes. These objects are kept for the next run.
 
-With --put it measures only S3 puts of one size, and retries a put that gets SlowDown. Use it to test the gateway under overload.
+With --large, it uploads one object in parts and downloads it whole.
 
+With --put, it measures only S3 puts of one size, and retries a put that gets SlowDown. Use this
+mode to test the gateway under overload.
+
+  # Compare S3 with the Go client
   foci bench s3
+  # Measure listings of a million keys
   foci bench s3 --list 1000000 --concurrency 64
+  # Measure one large multipart upload and its download
   foci bench s3 --large 5GiB
+  # Overload the gateway with puts
   foci bench s3 --put 16MiB --concurrency 128
+  # Report the medians of five runs against a remote gateway
   foci bench s3 --runs 5 --endpoint http://10.0.0.17:9000`
 
 func benchS3Command(a *app) *cobra.Command {
@@ -40,7 +49,7 @@ func benchS3Command(a *app) *cobra.Command {
 	var large, put settings.Size
 	c := &cobra.Command{
 		Use:   "s3",
-		Short: "Measure puts and gets by S3 beside those by the Go client",
+		Short: "Compare the performance of S3 and the Go client",
 		Long:  benchS3Help,
 		Args:  usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -69,12 +78,12 @@ func benchS3Command(a *app) *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&o.Endpoint, "endpoint", "", "URL of a node that serves S3 (default $AWS_ENDPOINT_URL, else http://127.0.0.1:9000)")
-	f.IntVar(&o.Callers, "concurrency", 16, "how many operations at a time")
-	f.IntVar(&o.Runs, "runs", 1, "how often all is measured; the figures are medians")
-	f.DurationVar(&o.Time, "time", 8*time.Second, "how long each load is measured at most")
-	f.Int64Var(&o.Count, "count", 0, "operations of each load at most; 0 = as many as it has")
-	f.Int64Var(&keys, "list", 0, "list so many keys instead")
-	f.Var(&large, "large", "put and get one object of so many bytes instead")
+	f.IntVar(&o.Callers, "concurrency", 16, "number of concurrent operations")
+	f.IntVar(&o.Runs, "runs", 1, "number of runs; the reported figures are medians")
+	f.DurationVar(&o.Time, "time", 8*time.Second, "maximum time for each load")
+	f.Int64Var(&o.Count, "count", 0, "maximum number of operations for each load; 0 uses the load's default")
+	f.Int64Var(&keys, "list", 0, "measure listings of this many keys")
+	f.Var(&large, "large", "measure the upload and download of one object of this size")
 	f.Var(&put, "put", "measure only S3 puts of this size")
 	c.MarkFlagsMutuallyExclusive("list", "large", "put")
 	remote.add(a, c)

@@ -20,11 +20,14 @@ func bucketCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bucket",
 		Short: "Create, list and remove buckets",
-		Long: `A bucket comes into being with its first object, on the default groups of the layout. Only a bucket that
-is to be on other groups, or to keep more or less history than others, is created first.
+		Long: `A bucket is created automatically by its first object, on the layout's default groups. You need to
+create a bucket explicitly only to choose its groups or its history retention.
 
+  # Create a bucket with a single replica, in group 1
   foci bucket create scratch --groups 1
+  # List the buckets
   foci bucket ls
+  # Show a bucket's settings and size
   foci bucket stat scratch`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -44,16 +47,19 @@ func bucketCreate(a *app) *cobra.Command {
 	wait := true
 	c := &cobra.Command{
 		Use:   "create BUCKET",
-		Short: "Create a bucket on groups of its own, or with a history of its own",
-		Long: `Create a bucket. Each of its groups has a replica of every object. What --groups, --versions and --age say
-stays so while there is anything in the bucket. --versions and --age take the place of [retention] in the foci.toml of the nodes.
+		Short: "Create a bucket with its own groups or history retention",
+		Long: `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
+--age override [retention] in the nodes' foci.toml. The groups and the retention cannot change while
+the bucket contains anything.
 
-A bucket that has objects is not created. If objects were removed from it, that is remembered for a day: until then,
-too, it cannot get other groups or another history.
+The command fails if the bucket already has objects. Removals are remembered for a day, so a bucket
+that you have emptied cannot get different groups or retention until that day has passed.
 
-It needs the credential of an administrator: admin.credential of foci init.
+This command needs an administrator credential, such as the admin.credential that foci init creates.
 
+  # Create a bucket with a single replica, in group 1
   foci bucket create scratch --groups 1
+  # Keep three replicas, ten earlier versions, and at least 30 days of history
   foci bucket create papers --groups 1,2,3 --versions 10 --age 720h`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}
@@ -79,11 +85,11 @@ It needs the credential of an administrator: admin.credential of foci init.
 		})
 	}
 	f := c.Flags()
-	f.UintSliceVar(&groups, "groups", nil, "groups that store it, like 1,2,3 (default: those of the layout)")
-	f.IntVar(&keep.Versions, "versions", 0, "earlier versions of each object that are kept")
-	f.DurationVar(&keep.Age, "age", defaultAge, "how long what was replaced is kept at least")
-	f.BoolVar(&wait, "wait", true, "wait until it can be used; false: return when its creation has begun")
-	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether it can be created")
+	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
+	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
+	f.DurationVar(&keep.Age, "age", defaultAge, "minimum time to keep a version after it is replaced")
+	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
 	r.add(a, c)
 	return c
 }
@@ -133,9 +139,12 @@ func bucketList(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the buckets and their groups",
-		Long: `List the buckets that have objects or were created, with the groups that store them and what history they keep.
+		Long: `List the buckets that have objects or were created explicitly, with their groups and history
+retention.
 
+  # Print a table
   foci bucket ls
+  # Print one JSON object per bucket
   foci bucket ls --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -199,9 +208,10 @@ func bucketStat(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stat BUCKET",
 		Short: "Print a bucket's groups, and count its objects",
-		Long: `Print the groups of a bucket, what history it keeps, and how many objects it has, with how many bytes of
-content. They are counted by listing them all, which takes as long as foci ls -r does.
+		Long: `Print a bucket's groups, history retention, number of objects and total content size. The command
+lists every object to count them, so it takes as long as foci ls -r.
 
+  # Print the figures as JSON
   foci bucket stat photos --json`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -257,14 +267,16 @@ func bucketRemove(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rm BUCKET",
 		Short: "Remove an empty bucket and its S3 settings, or cancel its creation",
-		Long: `Remove a bucket that has no objects, S3 versions or delete markers. Its policy, ACL and other S3 settings are removed
-too, and its open multipart uploads are aborted. If the command is interrupted, run it again.
+		Long: `Remove a bucket that has no objects, S3 versions or delete markers. Its policy, ACL and other S3
+settings are removed too, and its open multipart uploads are aborted. If the command is interrupted,
+run it again.
 
-The name keeps its groups: an object that is put later creates the bucket again on them. If the bucket is still being
-created, the creation is canceled.
+The bucket's name stays assigned to its groups, so a later put recreates the bucket on the same
+groups. If the bucket is still being created, the creation is canceled.
 
-It needs the credential of an administrator.
+This command needs an administrator credential, such as the admin.credential that foci init creates.
 
+  # Remove the empty bucket scratch
   foci bucket rm scratch`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -280,7 +292,7 @@ It needs the credential of an administrator.
 			})
 		},
 	}
-	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only check whether it can be removed")
+	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be removed")
 	r.add(a, c)
 	return c
 }

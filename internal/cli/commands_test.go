@@ -21,12 +21,10 @@ func TestCommandsPage(t *testing.T) {
 	const path = "../../docs/reference/commands.md"
 	all := documented(rootCommand(&app{}))
 	var b strings.Builder
-	b.WriteString("# Commands\n\nWhat `foci help COMMAND` prints, on one page; the [flags of most commands](#flags-of-most-commands) stand once. `go test ./internal/cli -run CommandsPage -update` writes it.\n`foci completion --help` says how your shell completes commands, buckets and keys.\n\n| command | what it does |\n|---|---|\n")
-	for _, c := range all {
-		fmt.Fprintf(&b, "| [%s](#%s) | %s |\n", c.CommandPath(), strings.ReplaceAll(c.CommandPath(), " ", "-"), c.Short)
-	}
+	b.WriteString(commandsIntro)
+	writeIndex(&b, all[0])
 	common := shared(all)
-	fmt.Fprintf(&b, "\n## Flags of most commands\n\n```\n%s```\n", common.FlagUsagesWrapped(helpWidth))
+	fmt.Fprintf(&b, "\n## Flags of most commands\n\nThese flags are not repeated under each command.\n\n```\n%s```\n", common.FlagUsagesWrapped(helpWidth))
 	for _, c := range all {
 		own := pflag.NewFlagSet("", pflag.ContinueOnError)
 		c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
@@ -47,6 +45,26 @@ func TestCommandsPage(t *testing.T) {
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != b.String() {
 		t.Errorf("docs/reference/commands.md is out of date (%v): go test ./internal/cli -run CommandsPage -update", err)
+	}
+}
+
+const commandsIntro = "# Commands\n\n" +
+	"This page collects the output of `foci help COMMAND`. The [flags of most commands](#flags-of-most-commands) are listed once.\n" +
+	"To set up shell completion for commands, buckets and keys, see `foci completion --help`.\n\n" +
+	"The page is generated. Update it with `go test ./internal/cli -run CommandsPage -update`.\n"
+
+// writeIndex writes a table of links for each group of commands.
+func writeIndex(b *strings.Builder, root *cobra.Command) {
+	for _, group := range append(root.Groups(), &cobra.Group{}) {
+		fmt.Fprintf(b, "\n## %s\n\n| command | what it does |\n|---|---|\n", cmp.Or(group.ID, "Other commands"))
+		for _, top := range root.Commands() {
+			if top.GroupID != group.ID || !top.IsAvailableCommand() {
+				continue
+			}
+			for _, c := range documented(top) {
+				fmt.Fprintf(b, "| [%s](#%s) | %s |\n", c.CommandPath(), strings.ReplaceAll(c.CommandPath(), " ", "-"), c.Short)
+			}
+		}
 	}
 }
 

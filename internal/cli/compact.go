@@ -22,26 +22,35 @@ func compactCommand(a *app) *cobra.Command {
 	var s compactFlags
 	c := &cobra.Command{
 		Use:   "compact",
-		Short: "Have all nodes give back the space of what was overwritten or removed",
-		Long: `Have every node compact the segments of its log now: what counts of a segment with enough garbage is
-written again at the end of the log, and the segment is removed. Nodes do that by themselves; [retention]
-and [compaction] of their foci.toml say how much of what was replaced they keep, and how fast they copy. Content
-is never touched. Segments of which something cannot be read are left as they are; foci scrub shows the
-records. LOG is what the segments take, LIVE what of it is content; the other numbers count since the
-start of the node. It needs the credential of an administrator: admin.credential of foci init; --status
-does not. The exit status is 1 if a node gives no report, or does not compact.
+		Short: "Reclaim the disk space of overwritten and removed data",
+		Long: `Ask every node to compact its log now. For each segment with enough garbage, the node copies the
+live records to the end of the log and deletes the segment. Compaction never changes the content of
+an object. A segment with unreadable records is left in place, and foci scrub lists those records.
 
+Nodes also compact automatically. In foci.toml, [retention] sets how much history they keep, and
+[compaction] sets how fast they copy.
+
+LOG is the total size of the segments, and LIVE is the live content in them. The other counters
+start when the node starts. The exit status is 1 if a node does not report or does not compact.
+
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+With --status, an ordinary credential is enough.
+
+  # Start compaction on all nodes
   foci compact
-  foci compact --status       # ask for nothing
-  foci compact --wait         # until it is done
+  # Show the current state without starting anything
+  foci compact --status
+  # Start compaction and wait until it finishes
+  foci compact --wait
+  # Start compaction on all nodes, and print only the report of n2 as JSON
   foci compact --node n2 --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return a.compact(ctx, cl, &s) })
 		},
 	}
-	c.Flags().StringVar(&s.node, "node", "", "show only the node with this name; all are asked")
-	s.addTask(a, c, "only show how it is", "show it until it is done")
+	c.Flags().StringVar(&s.node, "node", "", "show only this node's report; all nodes still receive the request")
+	s.addTask(a, c, "show the current state without starting compaction", "wait until compaction finishes")
 	return c
 }
 

@@ -16,10 +16,10 @@ type conditionFlags struct {
 // add adds the flags; change is what the command does, for their help.
 func (f *conditionFlags) add(c *cobra.Command, change string, absent bool) {
 	if absent {
-		c.Flags().BoolVar(&f.absent, "if-absent", false, change+" only if there is no such object")
+		c.Flags().BoolVar(&f.absent, "if-absent", false, change+" only if the object does not exist")
 	}
-	c.Flags().StringVar(&f.version, "if-version", "", change+" only if the object is of this version")
-	c.Flags().StringVar(&f.fence, "fence", "", change+" only if the object has seen no greater token of this lock, LOCK:TOKEN")
+	c.Flags().StringVar(&f.version, "if-version", "", change+" only if this is the object's current version")
+	c.Flags().StringVar(&f.fence, "fence", "", change+" only if the object has not seen a newer token of this lock, given as LOCK:TOKEN")
 }
 
 func (f *conditionFlags) parse(c *cobra.Command) (when client.Condition, err error) {

@@ -14,14 +14,20 @@ import (
 func contextCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "context",
-		Short: "Name the clusters that you use, and select one",
-		Long: `A context is a cluster by name: nodes to contact, a credential, route tables. Commands use the selected one,
-or that of --context or $FOCI_CONTEXT. foci up makes one for its cluster and selects it. Contexts are
-in foci/contexts.json of your configuration directory. Commands keep the addresses of other nodes there that they
-have met, and try those, too, when the named ones are down.
+		Short: "Save connection settings for clusters, and switch between them",
+		Long: `A context is a named set of connection settings for a cluster: the nodes to contact, a credential
+and route tables. Commands use the selected context, unless --context or $FOCI_CONTEXT names
+another. foci up creates and selects a context for its cluster.
 
+Contexts are stored in foci/contexts.json in your configuration directory. Commands also save the
+addresses of the other nodes that they discover there, and try those addresses when the configured
+nodes are down.
+
+  # Add a context named prod
   foci context add prod -R 10.0.0.17 -R 10.0.0.18 --credential client.credential
+  # Select it
   foci context use prod
+  # List the contexts
   foci context ls`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -34,7 +40,7 @@ func contextAdd(a *app) *cobra.Command {
 	var n contexts.Context
 	c := &cobra.Command{
 		Use:   "add NAME -R NODE",
-		Short: "Add a context, or replace it, and select it",
+		Short: "Add or replace a context, and select it",
 		Args:  usageArgs(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			n.Name = args[0]
@@ -58,10 +64,10 @@ func contextAdd(a *app) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringArrayVarP(&n.Remotes, "remote", "R", nil, "node to contact, host:port or srv:name; repeatable, best first")
-	f.StringVar(&n.Cluster, "cluster", "", "name of the cluster; nodes of any other refuse")
-	f.StringVar(&n.Tables, "tables", "", "route tables to use, best first")
-	f.StringVar(&n.Credential, "credential", "", "file with the credential of this client")
+	f.StringArrayVarP(&n.Remotes, "remote", "R", nil, "node to contact, as host:port or srv:name; repeat in order of preference")
+	f.StringVar(&n.Cluster, "cluster", "", "expected cluster name; nodes of other clusters reject the connection")
+	f.StringVar(&n.Tables, "tables", "", "route tables to use, in order of preference")
+	f.StringVar(&n.Credential, "credential", "", "credential file of this client")
 	return c
 }
 
@@ -93,7 +99,7 @@ func contextList(a *app) *cobra.Command {
 func contextShow(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:               "show [NAME]",
-		Short:             "Print the selected context, or another one, as JSON",
+		Short:             "Print the named or selected context as JSON",
 		Args:              usageArgs(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: completeContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -132,7 +138,7 @@ func contextUse(a *app) *cobra.Command {
 func contextRemove(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:               "rm NAME",
-		Short:             "Remove a context; the cluster stays as it is",
+		Short:             "Remove a context without affecting its cluster",
 		Args:              usageArgs(cobra.ExactArgs(1)),
 		ValidArgsFunction: completeContexts,
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -26,20 +26,27 @@ func cpCommand(a *app) *cobra.Command {
 	var d description
 	c := &cobra.Command{
 		Use:   "cp [-r] SRC DST",
-		Short: "Copy files into the store, out of it or within it, whole folders with -r",
-		Long: `Copy between this machine and the store, or from one place of the store to another. foci://bucket/key is
-in the store, and any other URL, such as s3://, is refused. Everything else is a local path; - is standard input or output. With -r all files below SRC are copied, and keep
-their paths below DST.
+		Short: "Copy files or folders to, from or within the store",
+		Long: `Copy between this machine and the store, or within the store. Write a location in the store as
+foci://bucket/key. Other URLs, such as s3://, are rejected. A single - means standard input or
+output, and anything else is a local path. With -r, every file below SRC is copied to the same
+relative path below DST.
 
-SRC itself may be a symbolic link to a file or folder: it is followed. Below SRC, links, pipes and
-devices are skipped and counted. A prefix without keys is not found (exit status 3). A key that would
-leave the target folder, or that is no file name, is an error; other files are still copied, and the
-exit status is 1 at the end. Files appear under their names only when they are whole.
+If SRC itself is a symbolic link, the link is followed. Links, pipes and devices below SRC are
+skipped and counted. A downloaded file appears under its name only once it is complete.
 
+The exit status is 3 if a prefix has no keys. A key that would escape the target folder, or that is
+not a valid file name, is an error. The other files are still copied, and the exit status is 1.
+
+  # Upload one file
   foci cp report.pdf foci://docs/
+  # Upload a folder
   foci cp -r ~/pictures foci://pictures/2026
+  # Download everything below a prefix
   foci cp -r foci://pictures/2026 /tmp/pictures
+  # Upload a folder and set metadata on every object
   foci cp -r site foci://www --meta release=7
+  # Upload standard input
   tar c . | foci cp - foci://backup/monday.tar`,
 		Args:              usageArgs(cobra.ExactArgs(2)),
 		ValidArgsFunction: r.completePlaces,

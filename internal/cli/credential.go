@@ -20,41 +20,47 @@ func credentialCommand(a *app) *cobra.Command {
 	var f credentialFlags
 	c := &cobra.Command{
 		Use:   "credential NAME",
-		Short: "Make the credential of another client or node",
-		Long: `Make the credential of a client of that name: a certificate, signed with the cluster key or by the
-authority that foci init --tls made. Nodes accept it without being told of it. It never makes a member.
-It is valid for 90 days; the commands and the Go client renew it in its file while they are connected.
+		Short: "Create a credential for a client or node",
+		Long: `Create a credential for the client NAME. A credential is a certificate, signed with the cluster key
+or by the certificate authority (CA) from foci init --tls. Nodes accept it without further
+configuration, but a client credential cannot join the cluster as a member. It is valid for 90 days.
+The commands and the Go client renew the file while they are connected.
 
+--rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
+OPS is r, w or rw. The right admin allows cluster administration.
+
+  # Sign a credential with the cluster key
   foci credential backup --key cluster.key --out backup.credential
+  # Sign a credential with the CA
   foci credential backup --ca ca.pem --ca-key ca.key --out backup.credential
+  # Limit a client to two buckets
   foci credential reader --key cluster.key --rights "photos=r,music=rw" --out reader.credential
 
-With --s3, print the key pair with which an S3 client of that name signs its requests. It does not expire;
-to withdraw it list client/NAME in the nodes' deny files, or replace the cluster key:
+With --s3, the command prints an S3 key pair for NAME. The key pair does not expire. To revoke it,
+add client/NAME to the nodes' deny files, or replace the cluster key.
 
+  # Print an S3 key pair
   foci credential alice --key cluster.key --s3
+  # Print an S3 key pair that can only read one bucket
   foci credential reader --key cluster.key --s3 --rights photos=r
 
---rights are the client's rights: *=OPS on all buckets, BUCKET=OPS on one, with OPS r, w or rw, and
-admin to administer the cluster.
+With --node ID, the command writes a node's certificate and private key to NAME.pem and NAME.key in
+the directory --out. The layout and foci nodes show node IDs. A member that is not in the layout
+(foci serve --role client) takes its ID from its certificate, so use --node new to generate an ID
+for it.
 
-With --node, make the certificate and the private key of a node, in NAME.pem and NAME.key of
-the directory --out:
-
-  foci credential d --node 5f0c… --ca ca.pem --ca-key ca.key --out home
-
-The node's id is in the layout and in foci nodes. A member that is in no layout (foci serve --role client)
-takes its id from the certificate: --node new draws one.`,
+  # Create the certificate of node d
+  foci credential d --node 5f0c… --ca ca.pem --ca-key ca.key --out home`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error { return f.run(a, args[0]) },
 	}
 	s := c.Flags()
 	s.StringVar(&f.key, "key", "", "file with the cluster key")
-	s.StringVar(&f.ca, "ca", "", "file with the authority's certificate")
-	s.StringVar(&f.caKey, "ca-key", "", "file with the authority's private key")
+	s.StringVar(&f.ca, "ca", "", "file with the CA certificate")
+	s.StringVar(&f.caKey, "ca-key", "", "file with the CA private key")
 	s.StringVar(&f.rights, "rights", rights.Data().String(), "rights of the client")
-	s.StringVar(&f.node, "node", "", "id of the node that the certificate is for, or new")
-	s.StringVarP(&f.out, "out", "o", "", "write to this file, which must not exist (default: standard output); with --node a directory (default: this one)")
+	s.StringVar(&f.node, "node", "", "create a certificate for the node with this ID; \"new\" generates an ID")
+	s.StringVarP(&f.out, "out", "o", "", "output file, which must not exist (default: standard output); with --node, the output directory (default: the current directory)")
 	s.BoolVar(&f.s3, "s3", false, "print the key pair of an S3 client")
 	return c
 }

@@ -16,28 +16,31 @@ import (
 func doctorCommand(a *app) *cobra.Command {
 	return a.ask(&cobra.Command{
 		Use:   "doctor",
-		Short: "Find what is wrong with nodes and networks, and what to do about it",
-		Long: `Ask every node how it is, have this client and every node try all addresses of the nodes in the route tables
-that it uses, and say what is wrong and what to do:
+		Short: "Diagnose problems with nodes and networks, and suggest fixes",
+		Long: `Check the health of every node and the network paths between nodes. This client and every node try
+all node addresses in the route tables that they use. Each finding comes with a suggested fix, and
+has one of these kinds:
 
-  silent node         a node does not answer by any of its addresses
-  unanswered address  a node advertises an address where nothing answers, or another node does
-  large packets       large packets are lost in a table, small ones are not: the MTU is wrong
-  unreachable node    no client of a table can reach a node, not through a relay either
-  lone table          one node alone has an address in a table
+  silent node         a node does not respond at any of its addresses
+  unanswered address  nothing responds at an advertised address, or a different node does
+  large packets       a table loses large packets but not small ones, so the MTU is wrong
+  unreachable node    clients in a table cannot reach a node, even through a relay
+  lone table          only one node has an address in a table
   class table         a class prefers tables in which a node has no address
-  clock               the clock of a node differs from the others by a second or more
-  layout              a node works by an old layout, or the layout cannot be changed
-  disk                a disk is full or nearly so, is hung, has failed, or has returned wrong bytes
-  certificate         the certificate of a node ends within 14 days
-  deny list           the deny file of a node cannot be read, has an invalid line, or is missing
-  open files          a node may open too few files and connections
+  clock               a node's clock differs from the others by a second or more
+  layout              a node uses an outdated layout, or the layout cannot be changed
+  disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
+  certificate         a node's certificate expires within 14 days
+  deny list           a node's deny file is missing or unreadable, or has an invalid line
+  open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
   versions            nodes run different versions
 
-The exit status is 1 when something was found.
+The exit status is 1 if there are any findings.
 
+  # Check the cluster
   foci doctor
+  # Print one JSON object per finding
   foci doctor --json`,
 	}, a.doctor)
 }

@@ -21,13 +21,16 @@ func duCommand(a *app) *cobra.Command {
 	r := remoteFlags{each: true}
 	c := &cobra.Command{
 		Use:   "du BUCKET[/PREFIX]",
-		Short: "Count the objects below a prefix, and their bytes, by folder",
-		Long: `Count the objects below PREFIX and their bytes, for each folder and object directly below it, and in all. That is their
-content: on the disks each replica takes as much, and what was replaced or removed lately takes space, too.
+		Short: "Show the number and size of objects below a prefix, by folder",
+		Long: `Show the number and size of objects for each folder and object directly below PREFIX, followed by
+the total. Sizes count current content once. Disk usage is higher, because each replica stores a
+copy and recently replaced or removed content also takes space.
 
-The exit status is 3 if there is none.
+The exit status is 3 if no object matches.
 
+  # Summarize a bucket
   foci du pictures
+  # Summarize one prefix as JSON
   foci du pictures/2026/ --json`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {

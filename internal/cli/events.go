@@ -19,13 +19,19 @@ func eventsCommand(a *app) *cobra.Command {
 	var follow bool
 	c := &cobra.Command{
 		Use:   "events",
-		Short: "Show what has changed on the nodes: peers, disks, layout, roles, certificates",
-		Long: `Show the last changes of the state of all nodes, the oldest first: peers that were unreachable and
-returned, disks that filled up or failed, new layouts, starts, ends and votes of nodes, and certificates. A node
-remembers some 500 since its start; its log has them, too. The times are those of the nodes' clocks.
+		Short: "Show recent events on all nodes",
+		Long: `Show recent state changes on all nodes, oldest first. Events include peers that became unreachable
+or recovered, full or failed disks, new layouts, certificate changes, and nodes that start, stop, or
+leave or rejoin the quorum.
 
+Each node keeps about 500 events in memory, and also writes them to its log. Timestamps come from
+each node's own clock.
+
+  # Show recent events
   foci events
-  foci events --follow        # and go on until Ctrl-C
+  # Keep printing new events until Ctrl-C
+  foci events --follow
+  # Print one JSON object per event
   foci events --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -38,7 +44,7 @@ remembers some 500 since its start; its log has them, too. The times are those o
 		},
 	}
 	r.add(a, c)
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on with new events until interrupted")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new events until interrupted")
 	return c
 }
 

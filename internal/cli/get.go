@@ -20,14 +20,18 @@ func getCommand(a *app) *cobra.Command {
 	var span byteRange
 	c := &cobra.Command{
 		Use:   "get KEY",
-		Short: "Read an object, or a part of it, to standard output or a file",
-		Long: `Read the object KEY, which is bucket/key, to standard output, or with -o to a file, which
-appears under its name only when it is whole.
+		Short: "Download an object to standard output or a file",
+		Long: `Write the object KEY (bucket/key) to standard output, or with -o to a file. The file appears under
+its name only once it is complete.
 
+  # Print an object
   foci get docs/hello.txt
+  # Download an object to a file
   foci get backup/monday.tar -o monday.tar
+  # Read the first 512 bytes
   foci get backup/monday.tar --range 0-511 | xxd
-  foci get docs/hello.txt --version 01k9...   # as foci history prints them`,
+  # Read an earlier version, as listed by foci history
+  foci get docs/hello.txt --version 01k9...`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := parseName(args[0])
@@ -53,8 +57,8 @@ appears under its name only when it is whole.
 		},
 	}
 	c.Flags().StringVarP(&out, "out", "o", "", "file to write; - is standard output")
-	c.Flags().StringVar(&version, "version", "", "the content as of this version, instead of the latest")
-	c.Flags().Var(&span, "range", "bytes to read, counted from 0, both included; 100- reads to the end")
+	c.Flags().StringVar(&version, "version", "", "read this version instead of the latest")
+	c.Flags().Var(&span, "range", "inclusive byte range to read, counted from 0; 100- reads from byte 100 to the end")
 	r.add(a, c)
 	r.addLevels(c, false)
 	return c

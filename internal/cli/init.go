@@ -16,14 +16,16 @@ func initCommand(a *app) *cobra.Command {
 	var i initFlags
 	c := &cobra.Command{
 		Use:   "init --nodes FILE --out FILE",
-		Short: "Make the first layout of a cluster of several hosts, and its keys and credentials",
-		Long: `Make the first layout of a cluster from a file that lists its nodes. Run it once: a second run
-makes another cluster with other identities.
+		Short: "Create the layout, keys and credentials for a new cluster",
+		Long: `Create the first layout of a cluster from a file that lists its nodes. Run this command only once: a
+second run creates a different cluster with new identities.
 
+  # Create the layout, the cluster key and client credentials in home/
   foci init --nodes nodes.toml --out home/layout.json
+  # Also create a certificate authority (CA) and node certificates
   foci init --nodes nodes.toml --out home/layout.json --tls
 
-nodes.toml:
+nodes.toml looks like this:
 
   cluster = "home"
   [[node]]
@@ -36,24 +38,28 @@ nodes.toml:
   [[node]]
   …
 
-Beside the layout it writes cluster.key, which every node needs (key in foci.toml), and for clients
-(--credential or FOCI_CREDENTIAL) client.credential, which may read and write, and admin.credential, which
-may also administer. With --tls it also writes an authority of its own, ca.pem and ca.key, which signs in
-place of the key, and a certificate and a private key for each node ([tls] in foci.toml). It prints what to
-copy where. Without --out it prints the layout and writes nothing.
+The command writes these files next to the layout, and prints where to copy each one:
 
-Then, on the host of each node, with layout.json and cluster.key in /srv/foci:
+  cluster.key        needed by every node (key in foci.toml)
+  client.credential  lets a client read and write (--credential or $FOCI_CREDENTIAL)
+  admin.credential   also lets a client administer the cluster
 
+With --tls, it also writes ca.pem and ca.key, a CA that signs certificates in place of the cluster
+key, and a certificate and private key for each node ([tls] in foci.toml). Without --out, it prints
+the layout and writes no files.
+
+  # Start each node, after copying layout.json and cluster.key to /srv/foci on its host
   foci serve --cluster home --name a --dir /srv/foci --key /srv/foci/cluster.key
 
-foci credential makes further credentials. foci up makes a key and credentials by itself.`,
+Use foci credential to create more credentials. A local cluster does not need this command, because
+foci up creates its own key and credentials.`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error { return i.run(a) },
 	}
 	f := c.Flags()
 	f.StringVar(&i.nodes, "nodes", "", "file that lists the nodes; - reads standard input")
-	f.StringVarP(&i.out, "out", "o", "", "write the layout to this file, and keys beside it; none of them may exist (default: the layout to standard output, no keys)")
-	f.BoolVar(&i.tls, "tls", false, "make certificates for mutual TLS too")
+	f.StringVarP(&i.out, "out", "o", "", "write the layout to this file and the keys next to it; none of the files may exist (default: print the layout and create no keys)")
+	f.BoolVar(&i.tls, "tls", false, "also create certificates for mutual TLS")
 	return c
 }
 

@@ -17,13 +17,17 @@ import (
 func layoutCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "layout",
-		Short: "Show who stores what, and what moves",
-		Long: `The layout says which backend of which node stores what. foci backend and foci node change it while the
-cluster runs.
+		Short: "Inspect, export or recover the cluster layout",
+		Long: `The layout lists the cluster's nodes and backends, and determines which backend stores which
+objects. Use foci backend and foci node to change the layout while the cluster runs.
 
+  # Show the layout and the moves in progress
   foci layout show
+  # List recent changes
   foci layout history
+  # Save a copy of the layout
   foci layout export > layout.json
+  # Preview a recovery after most keepers were lost
   foci layout recover --dry-run`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -35,12 +39,17 @@ cluster runs.
 func layoutShow(a *app) *cobra.Command {
 	return a.ask(&cobra.Command{
 		Use:   "show",
-		Short: "Show the layout: keepers, nodes, backends, and what moves",
-		Long: `Show the keepers, which are the nodes that decide on changes of the layout, by majority; the nodes; the
-backends, with the share of their group's objects that they store; and what moves. A backend that takes
-objects over is copying first; then it is merging: it has taken their place, and does not vote before it has all.
+		Short: "Show the keepers, nodes, backends and moves in progress",
+		Long: `Show the keepers, the nodes, the backends with their share of their group, and the moves in
+progress. Keepers are the nodes that agree on layout changes by majority.
 
+A backend that takes over objects passes through two states. While it is copying, the previous
+owners still own the objects. While it is merging, it owns the objects, but does not count toward a
+quorum until it has all of them.
+
+  # Print tables
   foci layout show
+  # Print the layout as JSON
   foci layout show --json`,
 	}, func(ctx context.Context, cl *client.Client) error {
 		l, err := cl.Layout(ctx)
@@ -85,9 +94,11 @@ func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStat
 func layoutExport(a *app) *cobra.Command {
 	return a.ask(&cobra.Command{
 		Use:   "export",
-		Short: "Print the layout as nodes keep it in layout.json",
-		Long: `Print the layout as nodes keep it in layout.json: for a backup, or for a node that has lost it.
+		Short: "Print the layout in the format of layout.json",
+		Long: `Print the layout in the format of a node's layout.json. Use the output as a backup, or to restore
+the file on a node that has lost it.
 
+  # Save the layout to a file
   foci layout export > layout.json`,
 	}, func(ctx context.Context, cl *client.Client) error {
 		l, err := cl.Layout(ctx)

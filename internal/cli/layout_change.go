@@ -34,8 +34,8 @@ func (a *app) change(c *cobra.Command, ask func(ctx context.Context, cl *client.
 	s := changeFlags{remoteFlags: remoteFlags{each: true}}
 	c.Long += `
 
-Objects move by themselves, and can be read and written meanwhile. It needs the credential of an
-administrator: admin.credential of foci init.`
+Objects move in the background, and stay readable and writable while they move. This command needs
+an administrator credential, such as the admin.credential that foci init creates.`
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return s.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			l, err := s.layout(ctx, cl)
@@ -51,9 +51,9 @@ administrator: admin.credential of foci init.`
 		})
 	}
 	f := c.Flags()
-	f.BoolVar(&s.dry, "dry-run", false, "only show what would move")
-	f.BoolVar(&s.yes, "yes", false, "do not ask before something is removed")
-	f.BoolVar(&s.wait, "wait", false, "wait until all that moves has moved")
+	f.BoolVar(&s.dry, "dry-run", false, "show what would move, and change nothing")
+	f.BoolVar(&s.yes, "yes", false, "skip the confirmation prompt")
+	f.BoolVar(&s.wait, "wait", false, "wait until all objects have moved")
 	s.add(a, c)
 	return c
 }

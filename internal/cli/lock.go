@@ -23,16 +23,21 @@ func lockCommand(a *app) *cobra.Command {
 	l := locking{app: a}
 	c := &cobra.Command{
 		Use:   "lock NAME -- COMMAND…",
-		Short: "Run a command while a lock is held",
-		Long: `Wait for the lock NAME, which is bucket/key, run a command while it is held, and exit with the status
-of the command. Its environment has FOCI_FENCE=NAME:TOKEN. Those that wait are served in order.
+		Short: "Run a command while holding a distributed lock",
+		Long: `Acquire the lock NAME (bucket/key), run COMMAND while holding it, and exit with COMMAND's status.
+Waiters acquire the lock in order. COMMAND receives a fencing token in its environment, as
+FOCI_FENCE=NAME:TOKEN.
 
-If this process is killed or stopped, or reaches too few nodes, others take the lock over after --ttl. The command is
-then ended, but it may go on for a moment, or on a machine that was asleep. What it stores with --fence is safe:
-after another holder has stored an object, the older token is refused.
+If this process is killed or suspended, or cannot reach enough nodes, another process can take the
+lock after --ttl. COMMAND is then terminated, but it may keep running briefly, for example on a
+machine that wakes from sleep. Pass the token to --fence to make writes safe: once a newer holder
+has written an object, the object rejects the older token.
 
+  # Run a job on one machine at a time
   foci lock jobs/nightly -- ./report.sh
-  foci lock jobs/nightly --wait 0s -- ./report.sh         # exit with 1 if another one runs
+  # Exit with status 1 instead of waiting if the lock is held
+  foci lock jobs/nightly --wait 0s -- ./report.sh
+  # Protect a write with the fencing token
   foci lock jobs/nightly -- sh -c 'date | foci put --fence "$FOCI_FENCE" reports/last'`,
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
@@ -50,8 +55,8 @@ after another holder has stored an object, the older token is refused.
 		},
 	}
 	r.add(a, c)
-	c.Flags().DurationVar(&l.ttl, "ttl", 10*time.Second, "others take the lock over when this process was not heard of for so long, 1s to 1h")
-	c.Flags().DurationVar(&l.wait, "wait", 0, "how long to wait for the lock (default: as long as it takes)")
+	c.Flags().DurationVar(&l.ttl, "ttl", 10*time.Second, "time without a heartbeat from this process after which another can take the lock, 1s to 1h")
+	c.Flags().DurationVar(&l.wait, "wait", 0, "maximum time to wait for the lock (default: no limit)")
 	return c
 }
 

@@ -30,15 +30,17 @@ func lsCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ls [BUCKET[/PREFIX]]",
 		Short: "List the keys of a bucket, in order",
-		Long: `List the keys of a bucket that begin with PREFIX, in order. Keys that share the part up
-to the next slash are shown as one folder; -r shows every key. It sees every write that was done before it began.
-Without a bucket it lists the buckets, as foci bucket ls does.
+		Long: `List the keys that start with PREFIX, in order. Keys that are equal up to the next slash are shown
+as one folder, unless you pass -r. The listing includes every write that completed before it
+started. Without a bucket, the command lists the buckets, like foci bucket ls.
 
-A key with control characters, such as a line feed or an escape, is shown quoted,
-also in a pipe, so that a line is always one key. Scripts take --json, which carries keys as they are. The exit status is 3 if
-there is none.
+A key that contains control characters, such as a newline, is quoted even when the output is a pipe,
+so each line is exactly one key. In scripts, use --json, which prints keys unchanged. The exit
+status is 3 if no key matches.
 
+  # List the top level of a bucket
   foci ls docs
+  # List every key below a prefix as JSON
   foci ls -r pictures/2026/ --json`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -59,9 +61,9 @@ there is none.
 			return r.session(c.Context(), a, func(s *client.Session) error { return a.list(c.Context(), s, bucket, o) })
 		},
 	}
-	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "show every key, not only up to the next slash")
+	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "list every key instead of grouping keys into folders")
 	c.Flags().StringVar(&after, "after", "", "begin after this key")
-	c.Flags().IntVar(&limit, "limit", 0, "show at most so many; 0 = all")
+	c.Flags().IntVar(&limit, "limit", 0, "maximum number of entries to list; 0 means no limit")
 	r.add(a, c)
 	r.addLevels(c, false)
 	return c

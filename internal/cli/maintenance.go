@@ -21,7 +21,7 @@ type taskFlags struct {
 // addTask adds the flags to a command; the texts are the help of --status and --wait.
 func (s *taskFlags) addTask(a *app, c *cobra.Command, show, wait string) {
 	c.Flags().BoolVar(&s.show, "status", false, show)
-	c.Flags().BoolVar(&s.wait, "wait", false, wait+"; --timeout bounds each question to the nodes")
+	c.Flags().BoolVar(&s.wait, "wait", false, wait+"; --timeout applies to each request to the nodes")
 	s.add(a, c)
 }
 

@@ -14,8 +14,9 @@ func manCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "man DIR",
 		Short: "Write a man page for each command into a directory",
-		Long: `Write a man page for each command into a directory, as packages do when they are built.
+		Long: `Write a man page for each command into a directory. Package builds use this command.
 
+  # Install the man pages
   foci man /usr/local/share/man/man1`,
 		Hidden: true,
 		Args:   directoryArg,
@@ -54,7 +55,9 @@ func manPage(c *cobra.Command, name string) string {
 	}
 	section("SYNOPSIS", c.UseLine())
 	section("DESCRIPTION", flowed(c.Long, helpWidth))
-	section("OPTIONS", c.NonInheritedFlags().FlagUsagesWrapped(helpWidth))
+	own, connection := splitFlags(c)
+	section("OPTIONS", own.FlagUsagesWrapped(helpWidth))
+	section("CONNECTION OPTIONS", connection.FlagUsagesWrapped(helpWidth))
 	section("OPTIONS OF ALL COMMANDS", c.InheritedFlags().FlagUsagesWrapped(helpWidth))
 	var see []string
 	if c.HasParent() {

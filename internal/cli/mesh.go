@@ -21,19 +21,27 @@ func meshCommand(a *app) *cobra.Command {
 	c := a.ask(&cobra.Command{
 		Use:   "mesh",
 		Short: "Show the links between processes and their channels",
-		Long: `Show, for every node and for this client, its links: one line for each channel that is open or
-being opened, with its class, its table, both addresses, the median and the 99th of 100 of its last
-64 pings, what is queued and in flight (messages, and bytes where there are any), how many requests
-were sent again elsewhere when it was lost, and of a channel that is not open when and why the one before it
-ended or could not be opened.
+		Long: `Show the links of every node and of this client, with one line for each channel that is open or
+opening. Each line shows the channel's class, route table and both addresses, and these figures:
 
-A channel shows the state of its link if that is not up: suspect and down mean that the peer is
-unreachable, one-way that only the peer has channels to this process; requests then use a relay.
-Below are the sums of relayed requests, and with --limits the use of each node's limits, with the five principals
-that hold the most (- is all unauthenticated peers): one may hold an eighth.
+  P50, P99           median and 99th percentile of the last 64 pings
+  QUEUED, IN-FLIGHT  number of messages, followed by their size if it is not zero
+  MOVED              requests that were resent on another channel when this one was lost
+  LAST-CLOSE         for a channel that is not open, when and why it last closed or failed to open
 
+If a link is not up, its state is shown with each channel. The states suspect and down mean that the
+peer is unreachable. The state one-way means that only the peer could open channels, so requests use
+a relay.
+
+A second table totals the relayed requests. With --limits, a third table shows the usage of each
+node's resource limits and the five principals that use the most. One principal may use an eighth of
+a limit. The principal - stands for all unauthenticated peers.
+
+  # Show all links
   foci mesh
+  # Show the links of node n2 that are down
   foci mesh --node n2 --state down
+  # Print one JSON object per process
   foci mesh --json`,
 	}, func(ctx context.Context, c *client.Client) error {
 		if f.class != "" && new(foci.Class).UnmarshalText([]byte(f.class)) != nil {
@@ -48,7 +56,7 @@ that hold the most (- is all unauthenticated peers): one may hold an eighth.
 	c.Flags().StringVar(&f.node, "node", "", "only links of this node, in either direction")
 	c.Flags().StringVar(&f.class, "class", "", "only channels of this class: ping, state, reg, bulk or recovery")
 	c.Flags().StringVar(&f.state, "state", "", "only links or channels in this state, like open, opening, down or one-way")
-	c.Flags().BoolVar(&limits, "limits", false, "show the use of each node's limits, too")
+	c.Flags().BoolVar(&limits, "limits", false, "also show the usage of each node's resource limits")
 	return c
 }
 

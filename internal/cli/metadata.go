@@ -18,8 +18,8 @@ type description struct {
 }
 
 func (d *description) add(c *cobra.Command) {
-	c.Flags().StringVar(&d.contentType, "content-type", "", "media type of the content, like text/html; S3 clients see it")
-	c.Flags().StringArrayVar(&d.pairs, "meta", nil, "metadata of the object, NAME=VALUE; repeatable; S3 clients see x-amz-meta-NAME")
+	c.Flags().StringVar(&d.contentType, "content-type", "", "media type of the content, such as text/html; S3 clients see it as Content-Type")
+	c.Flags().StringArrayVar(&d.pairs, "meta", nil, "user metadata as NAME=VALUE, which S3 clients see as x-amz-meta-NAME; repeatable")
 }
 
 // maxMetadata is how many bytes of names and values S3 clients accept.

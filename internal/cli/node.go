@@ -16,11 +16,15 @@ import (
 func nodeCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "node",
-		Short: "Add nodes to the cluster, empty and remove them",
-		Long: `A node that foci serve runs with a --seed of the cluster is a member of it. foci node add lets it store objects.
+		Short: "Add, drain and remove nodes",
+		Long: `A node joins the cluster when you start it with foci serve --seed. It stores no objects until you
+add it to the layout with foci node add.
 
+  # Add a running node, with a backend in group 1
   foci node add 10.0.0.20 --name d --group 1
+  # Move all objects off node d
   foci node drain d
+  # Remove node d, and wait until it has left the layout
   foci node remove d --wait`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -33,17 +37,14 @@ func nodeAdd(a *app) *cobra.Command {
 	name, dir, group, weight := "", "", uint32(0), weightFlag(0)
 	c := a.change(&cobra.Command{
 		Use:   "add ADDRESS|ID",
-		Short: "Add a node that runs to the layout, with a backend",
-		Long: `Add a node that runs to the layout, and with --group a backend of it, which takes over a part of that group.
-Start the node on its machine first, with the cluster's key and the address of any other node:
+		Short: "Add a running node to the layout",
+		Long: `Add a running node to the layout. With --group, the node also gets a backend, which takes over a
+share of that group. Without --group, the node stores nothing until you run foci backend add.
 
+  # First start the node on its machine, with the cluster key and the address of any other node
   foci serve --cluster home --key cluster.key --dir /srv/foci --addr 10.0.0.20:1025:2-0 --seed 10.0.0.17:1025:2
-
-Then, anywhere:
-
-  foci node add 10.0.0.20 --name d --group 1 --wait
-
-Without --group it stores nothing before foci backend add.`,
+  # Then add it from any machine
+  foci node add 10.0.0.20 --name d --group 1 --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
 		r, err := newcomer(ctx, cl, l, args[0])
@@ -67,9 +68,9 @@ Without --group it stores nothing before foci backend add.`,
 		return q, nil
 	})
 	f := c.Flags()
-	f.StringVar(&name, "name", "", "what the node is called (default node- and the beginning of its id)")
-	f.Uint32Var(&group, "group", 0, "add a backend of this group too")
-	f.StringVar(&dir, "dir", "", "directory of that backend on the node, empty or not there yet")
+	f.StringVar(&name, "name", "", "name of the node (default: node- followed by the start of its ID)")
+	f.Uint32Var(&group, "group", 0, "also add a backend in this group")
+	f.StringVar(&dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
 	f.Var(&weight, "weight", weightHelp)
 	return c
 }
@@ -145,11 +146,14 @@ func cutLast(s, sep string) (before, after string, found bool) {
 func nodeDrain(a *app) *cobra.Command {
 	return a.changeNode(&cobra.Command{
 		Use:   "drain NODE",
-		Short: "Move all that a node stores away, and keep the node",
-		Long: `Have other nodes take over all that a node stores. Its backends are removed; the node stays in the
-layout. Each of its groups needs a backend on another node, which foci backend add gives it.
+		Short: "Move all objects off a node, but keep it in the layout",
+		Long: `Move all of a node's objects to other nodes and remove its backends. The node stays in the layout.
+Each of the node's groups must have a backend on another node; add one with foci backend add if
+necessary.
 
+  # Preview what would move
   foci node drain d --dry-run
+  # Drain the node without a prompt, and wait until it is empty
   foci node drain d --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(l *client.LayoutStatus, n *client.LayoutNode, q *request) error {
@@ -169,12 +173,15 @@ layout. Each of its groups needs a backend on another node, which foci backend a
 func nodeRemove(a *app) *cobra.Command {
 	return a.changeNode(&cobra.Command{
 		Use:   "remove NODE",
-		Short: "Move all that a node stores away, and remove the node",
-		Long: `Have other nodes take over all that a node stores, and remove it from the layout. It may be down for ever: then the
-objects come from the other groups. Each of its groups needs a backend on another node, which foci backend add
-gives it. When foci layout show does not list the node any more it can be stopped.
+		Short: "Move all objects off a node, then remove it from the layout",
+		Long: `Move all of a node's objects to other nodes, then remove the node from the layout. If the node is
+permanently down, the objects are copied from the other groups. Each of the node's groups must have
+a backend on another node; add one with foci backend add if necessary. You can stop the node once
+foci layout show stops listing it.
 
+  # Preview what would move
   foci node remove d --dry-run
+  # Remove the node without a prompt, and wait until it is gone
   foci node remove d --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(_ *client.LayoutStatus, n *client.LayoutNode, q *request) error {

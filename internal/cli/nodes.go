@@ -36,17 +36,24 @@ func (a *app) ask(c *cobra.Command, do func(context.Context, *client.Client) err
 func nodesCommand(a *app) *cobra.Command {
 	return a.ask(&cobra.Command{
 		Use:   "nodes",
-		Short: "List the nodes, their roles and groups, and whether they answer",
-		Long: `List the nodes with their roles, groups and addresses, and the state of those that answer:
-what they store, what is free on the fullest of their disks, the versions of their binary and of the protocol,
-like 1-2, for an upgrade node by node, how many requests for objects they have served since their start, the time
-within which 99 of 100 were answered, and the epoch of their layout. Of a node that does not answer it says for how
-long, and why. A node that is filling takes over objects from others, as foci layout show tells.
+		Short: "List the nodes with their roles, groups and health",
+		Long: `List the nodes with their roles, groups, addresses and state. For a node that does not respond, the
+state says why and for how long. A node in the state filling is taking over objects from other
+nodes; foci layout show has the details. Responding nodes also report:
 
-Below the nodes of the layout are members that store nothing: those with the role client, such as S3 gateways, and
-nodes that are not added yet. The exit status is 1 when a node of the layout does not answer.
+  OBJECTS, DATA  number and size of the stored objects
+  FREE           free space on the node's fullest disk
+  VERSION        binary version and supported protocol versions, such as 1-2, for rolling upgrades
+  SERVED, P99    object requests served since the node started, and their 99th percentile latency
+  EPOCH          epoch of the node's layout
 
+Members that store nothing are listed last. These are members with the role client, such as S3
+gateways, and nodes that have not been added yet. The exit status is 1 if a node in the layout does
+not respond.
+
+  # Print a table
   foci nodes
+  # Print one JSON object per node
   foci nodes --json`,
 	}, a.nodes)
 }

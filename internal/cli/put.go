@@ -17,20 +17,25 @@ func putCommand(a *app) *cobra.Command {
 	var d description
 	c := &cobra.Command{
 		Use:   "put KEY [FILE|-]",
-		Short: "Store a file, or standard input, as an object",
-		Long: `Store a file, or standard input, as the object KEY, which is bucket/key, and print its
-version. The object's earlier content is replaced, and stays in its history. A bucket comes into
-being with its first object.
+		Short: "Upload a file or standard input as an object",
+		Long: `Store a file or standard input as the object KEY (bucket/key), and print the new version. Any
+previous content is replaced, but stays in the object's history. The bucket is created
+automatically.
 
-With --if-absent or --if-version the object is stored only if there is none, or if it is still of the
-version that foci stat prints. Of several that try at once one succeeds; the others change nothing,
-and exit with status 1.
+With --if-absent, the put succeeds only if the object does not exist. With --if-version, it succeeds
+only if the object still has that version, which foci stat prints. If several such puts race, one
+succeeds, and the others change nothing and exit with status 1.
 
-With --fence the object is stored only if it has seen no greater token of that lock: see foci lock.
+With --fence, the put succeeds only if the object has not seen a newer token of that lock. See foci
+lock.
 
+  # Upload a file
   foci put docs/hello.txt hello.txt
+  # Upload standard input
   tar c . | foci put backup/monday.tar
+  # Set the content type and user metadata
   foci put www/index.html index.html --content-type text/html --meta author=ada
+  # Create an object only if it does not exist
   foci put --if-absent jobs/nightly/owner host.txt`,
 		Args:              usageArgs(cobra.RangeArgs(1, 2)),
 		ValidArgsFunction: r.completeInput,
@@ -49,7 +54,7 @@ With --fence the object is stored only if it has seen no greater token of that l
 			})
 		},
 	}
-	when.add(c, "store it", true)
+	when.add(c, "write", true)
 	d.add(c)
 	r.add(a, c)
 	r.addLevels(c, true)
@@ -61,15 +66,18 @@ func appendCommand(a *app) *cobra.Command {
 	var when conditionFlags
 	c := &cobra.Command{
 		Use:   "append KEY [FILE|-]",
-		Short: "Add a file, or standard input, to the end of an object",
-		Long: `Add a file, or standard input, to the end of the object KEY, which is bucket/key, and print
-the version of the addition. An object that does not exist starts from empty. Concurrent
-appends are neither lost nor doubled; two that overlap in time may be in either order.
+		Short: "Append a file or standard input to an object",
+		Long: `Append a file or standard input to the object KEY (bucket/key), and print the version of the append.
+A missing object is created. Concurrent appends are never lost or duplicated, but appends that
+overlap in time may be applied in either order.
 
-With --fence it adds only as foci put does. With --if-absent or --if-version it adds only if there is no such object, or if that is still of the version
-that foci stat prints. The whole content then becomes one record, of at most 4 MiB, with the printed version.
+--fence, --if-absent and --if-version make the append conditional, as they do for foci put. A
+conditional append rewrites the whole content as one record with the printed version, so the content
+can be at most 4 MiB.
 
+  # Append standard input
   date | foci append logs/days.txt
+  # Append a file
   foci append logs/2026.log today.log`,
 		Args:              usageArgs(cobra.RangeArgs(1, 2)),
 		ValidArgsFunction: r.completeInput,
@@ -83,7 +91,7 @@ that foci stat prints. The whole content then becomes one record, of at most 4 M
 			})
 		},
 	}
-	when.add(c, "add", true)
+	when.add(c, "append", true)
 	r.add(a, c)
 	r.addLevels(c, true)
 	return c

@@ -18,11 +18,14 @@ func commandLine() string { return "foci " + strings.Join(os.Args[1:], " ") }
 func layoutHistory(a *app) *cobra.Command {
 	return a.ask(&cobra.Command{
 		Use:   "history",
-		Short: "List the last changes of the layout, and who made them",
-		Long: `List the last 50 changes of the layout, with the commands that made them. Steps of moves are not listed.
-LINEAGE is how often the keepers had been recovered before.
+		Short: "List recent layout changes and the commands that made them",
+		Long: `List the last 50 layout changes and the commands that made them. The intermediate steps of moves are
+not listed. LINEAGE is the number of times that foci layout recover had replaced the keepers before
+the change.
 
+  # Print a table
   foci layout history
+  # Print one JSON object per change
   foci layout history --json`,
 	}, func(ctx context.Context, cl *client.Client) error {
 		l, err := cl.Layout(ctx)
@@ -51,18 +54,22 @@ func layoutRecover(a *app) *cobra.Command {
 	var from string
 	c := &cobra.Command{
 		Use:   "recover",
-		Short: "Let other nodes decide on the layout, after most keepers were lost for ever",
-		Long: `Let nodes that are up decide on the layout, after a majority of the keepers was lost for ever. They begin
-with the layout that the nodes work by now. Objects are not affected. While a majority of the
-keepers answers it is refused.
+		Short: "Appoint new keepers after most keepers were permanently lost",
+		Long: `Appoint running nodes as keepers after a majority of the keepers was permanently lost. Keepers are
+the nodes that agree on layout changes. The new keepers start from the layout that the nodes
+currently use, and objects are not affected. The command fails while a majority of the keepers still
+responds.
 
-Do it only if the lost keepers do not come back with their directories: a change that only they knew of is
-forgotten. One that comes back all the same takes the new layout if it knows of no such change;
-else it does not vote, and foci nodes says so.
+Use this command only if the lost keepers will not return with their directories, because any change
+that only they knew about is discarded. If a lost keeper returns anyway and knows of no such change,
+it adopts the new layout. Otherwise it stays out of quorum, and foci nodes reports it as not voting.
 
-If nodes do not agree on the layout, it names them; --from says whose is to hold.
+If the nodes disagree about the layout, the command lists them. Use --from to choose which node's
+layout to keep.
 
+  # Preview the recovery
   foci layout recover --dry-run
+  # Appoint the new keepers
   foci layout recover`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -84,9 +91,9 @@ If nodes do not agree on the layout, it names them; --from says whose is to hold
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&from, "from", "", "the node whose layout is to hold, if nodes do not agree")
-	f.BoolVar(&s.dry, "dry-run", false, "only show what it would do")
-	f.BoolVar(&s.yes, "yes", false, "do not ask")
+	f.StringVar(&from, "from", "", "node whose layout to keep if the nodes disagree")
+	f.BoolVar(&s.dry, "dry-run", false, "show what would happen, and change nothing")
+	f.BoolVar(&s.yes, "yes", false, "skip the confirmation prompt")
 	s.add(a, c)
 	return c
 }

@@ -62,22 +62,22 @@ const defaultTimeout = 30 * time.Second
 func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	r.app, c.RunE = a, r.command(a, c.RunE)
 	f := c.Flags()
-	f.StringArrayVarP(&r.remotes, "remote", "R", nil, "node to contact, host:port or srv:name; repeatable (default $FOCI_REMOTE, else those of the context)")
-	f.StringVar(&r.context, "context", "", "the cluster by its name in foci context ls (default $FOCI_CONTEXT, else the selected one)")
+	f.StringArrayVarP(&r.remotes, "remote", "R", nil, "node to contact, as host:port or srv:name; repeatable (default: $FOCI_REMOTE, or the context's nodes)")
+	f.StringVar(&r.context, "context", "", "context to use, as listed by foci context ls (default: $FOCI_CONTEXT, or the selected context)")
 	_ = c.RegisterFlagCompletionFunc("context", func(c *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
 		return completeContexts(c, nil, begun)
 	}) // it fails for an unknown flag only
-	f.StringVar(&r.tables, "tables", "", "route tables to use, best first, like 2,0: the next one serves while one fails; 0+1,2: long transfers use 0 and 1 together (default that of the context, else those in which the named nodes answer, in their order)")
-	f.StringVar(&r.cluster, "cluster", "", "name of the cluster; nodes of any other refuse (default $FOCI_CLUSTER, else that of the context)")
-	f.StringVar(&r.credential, "credential", "", "file with the credential of this client, as foci init makes it (default $FOCI_CREDENTIAL, else that of the context)")
-	f.BoolVar(&r.sniff, "sniff", true, "use all nodes of the cluster; false: use only those of --remote, which relay to the others")
-	timeout := "how long the command may take, its input included; unless given, each operation may take"
+	f.StringVar(&r.tables, "tables", "", "route tables in order of preference: 2,0 fails over from table 2 to table 0, and 0+1,2 spreads large transfers over 0 and 1 (default: the context's tables, or the tables in which the contacted nodes respond, in their order)")
+	f.StringVar(&r.cluster, "cluster", "", "expected cluster name; nodes of other clusters reject the connection (default: $FOCI_CLUSTER, or the context's cluster)")
+	f.StringVar(&r.credential, "credential", "", "credential file of this client, from foci init or foci credential (default: $FOCI_CREDENTIAL, or the context's credential)")
+	f.BoolVar(&r.sniff, "sniff", true, "discover and connect to all nodes; with --sniff=false, connect only to the --remote nodes, which relay to the others")
+	timeout := "time limit for the whole command, including reading its input; the default applies to each operation instead"
 	if r.each {
-		timeout = "how long each operation may take"
+		timeout = "time limit for each operation"
 	}
 	f.DurationVar(&r.timeout, "timeout", defaultTimeout, timeout)
-	f.DurationVar(&r.stall, "stall", defaultStall, "a request without an answer for this long is sent again, then after twice as long, up to 8 times")
-	f.IntVar(&r.resends, "resends", defaultResends, "how often a request without an answer is sent again before it fails; 0 = never")
+	f.DurationVar(&r.stall, "stall", defaultStall, "time to wait for a response before resending a request; the wait doubles with each resend, up to 8 times this value")
+	f.IntVar(&r.resends, "resends", defaultResends, "number of times to resend a request that gets no response; 0 disables resends")
 }
 
 // command wraps what a command runs. A given --timeout bounds the whole command with
@@ -119,11 +119,11 @@ func (r *remoteFlags) afterTimeout() time.Duration {
 // addLevels adds the flags of commands that read or write objects.
 func (r *remoteFlags) addLevels(c *cobra.Command, writes bool) {
 	if writes {
-		c.Flags().Var(&r.ack, "ack", "groups that must have stored a write before it is done: one, quorum or all")
+		c.Flags().Var(&r.ack, "ack", "how many groups must store a write before it succeeds: one, quorum or all")
 	}
-	c.Flags().Var(&r.read, "read", "groups that must have voted before a read is answered: one, quorum or all")
-	c.Flags().StringVar(&r.ask, "ask", "nearest", "which groups are asked first: nearest, and one more when one is late; or all at once")
-	c.Flags().BoolVar(&r.traced, "trace", false, "show every step that the operation took, on all nodes")
+	c.Flags().Var(&r.read, "read", "how many groups must respond before a read returns: one, quorum or all")
+	c.Flags().StringVar(&r.ask, "ask", "nearest", "which groups to contact first: \"nearest\" contacts as few as needed and adds one if a group is slow or fails; \"all\" contacts every group at once")
+	c.Flags().BoolVar(&r.traced, "trace", false, "print every step of the operation on all nodes")
 	if c.ValidArgsFunction == nil && len(c.ValidArgs) == 0 {
 		c.ValidArgsFunction = r.completeKeys
 	}

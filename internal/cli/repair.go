@@ -12,13 +12,17 @@ import (
 func repairCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "repair",
-		Short: "Compare the replicas of all groups, and repair what differs",
-		Long: `Nodes compare what they store with the other groups by themselves, every minute or as [repair] of
-their foci.toml says, and repair what differs: what a replica has missed and no hint was kept for. Bad
-records that foci scrub shows are replaced by those of another group. The cost follows the differences,
-not the number of objects.
+		Short: "Compare replicas across groups and repair differences",
+		Long: `Each node regularly compares its objects with the other groups and repairs any differences. This
+recovers writes that a replica missed and for which no hint was kept. Repair also replaces the bad
+records that foci scrub finds with copies from another group.
 
+The comparison runs every minute, or as set by [repair] in foci.toml. Its cost depends on the number
+of differences, not on the number of objects.
+
+  # Show the latest results
   foci repair status
+  # Repair now, and wait until it finishes
   foci repair run --wait`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -31,14 +35,21 @@ func repairStatus(a *app) *cobra.Command {
 	s := taskFlags{show: true}
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show how the replicas of all groups compare",
-		Long: `Show each pair of backends that have objects in common: when they were last compared, and when they
-last had the same objects; how many objects differed in the last comparison, which repairs them; and how many were
-repaired since the start of the node. Below are the backends that take over a part of their group, which foci layout
-show --json has too. The exit status is 1 if some could not
-be compared or repaired, or a node gives no report.
+		Short: "Show the results of the latest replica comparisons",
+		Long: `Show one row for each pair of backends that have objects in common:
 
+  COMPARED  when the pair was last compared
+  EQUAL     when the pair was last in sync
+  DIFFER    objects that differed in the last comparison, which also repairs them
+  REPAIRED  objects repaired since the node started
+
+A second table lists the backends that are taking over part of their group. For that table as JSON,
+use foci layout show --json. The exit status is 1 if a pair could not be compared or repaired, or if
+a node does not report.
+
+  # Print tables
   foci repair status
+  # Print one JSON object per node
   foci repair status --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -53,20 +64,23 @@ func repairRun(a *app) *cobra.Command {
 	var s taskFlags
 	c := &cobra.Command{
 		Use:   "run",
-		Short: "Have all nodes compare their replicas now, and repair what differs",
-		Long: `Have every node compare what it stores with the other groups now, and repair what still differs after
-five seconds. The nodes go on when the command has ended. It needs the credential of an administrator:
-admin.credential of foci init.
+		Short: "Compare and repair replicas on all nodes now",
+		Long: `Ask every node to compare its objects with the other groups now, and to repair the objects that
+still differ five seconds later. The repair continues after this command exits.
 
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+
+  # Start a repair
   foci repair run
-  foci repair run --wait      # until the replicas are compared, and what differed is repaired`,
+  # Start a repair and wait until it finishes
+  foci repair run --wait`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return a.repair(ctx, cl, &s) })
 		},
 	}
 	s.add(a, c)
-	c.Flags().BoolVar(&s.wait, "wait", false, "wait until it is done; --timeout bounds each question to the nodes")
+	c.Flags().BoolVar(&s.wait, "wait", false, "wait until the repair finishes; --timeout applies to each request to the nodes")
 	return c
 }
 

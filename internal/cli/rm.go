@@ -30,21 +30,26 @@ func rmCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rm KEY…",
 		Short: "Remove objects, or one version of an object",
-		Long: `Remove the objects KEY…, each bucket/key, and print the versions of the removals. Removing an object
-that does not exist prints a warning and is no error. Patterns such as *.css are not expanded. The content stays in the object's history for as long as it is kept.
+		Long: `Remove each object KEY (bucket/key), and print the version of each removal. The content stays in the
+object's history until its retention ends. Removing a missing object prints a warning but is not an
+error. Patterns such as *.css are not expanded.
 
-With --version it takes that version of one object away, and the others stay. If it is the current one the
-content before it becomes current, or the object is removed when there is none. A put takes the appends
-above it along. To take a version away twice is no error.
+With --version, only that version of one object is removed. If it was the current version, the
+previous content becomes current, or the object is removed if there is none. Removing a put also
+removes the appends that build on it. Removing a version twice is not an error.
 
-With --if-version it removes one object only if that is still of the version that foci stat prints. With --fence
-it does so only if the object has seen no greater token of that lock: see foci lock.
+With --if-version, one object is removed only if it still has that version, which foci stat prints.
+With --fence, it is removed only if it has not seen a newer token of that lock. See foci lock.
 
-With -r it removes all objects below each KEY, which is then BUCKET or bucket/prefix. It counts them, and asks before it removes any.
+With -r, each KEY is a bucket or bucket/prefix. The command counts the objects below it, asks for
+confirmation, and removes them all.
 
+  # Remove two objects
   foci rm docs/hello.txt docs/old.txt
+  # Remove everything below a prefix
   foci rm -r pictures/2026
-  foci rm docs/hello.txt --version 01k9...   # as foci history prints them`,
+  # Remove one version, as listed by foci history
+  foci rm docs/hello.txt --version 01k9...`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			only, err := when.parse(c)
@@ -72,10 +77,10 @@ With -r it removes all objects below each KEY, which is then BUCKET or bucket/pr
 	}
 	r.add(a, c)
 	r.addLevels(c, true)
-	when.add(c, "remove it", false)
-	c.Flags().StringVar(&version, "version", "", "take away this version alone")
+	when.add(c, "remove", false)
+	c.Flags().StringVar(&version, "version", "", "remove only this version of the object")
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove all objects below each KEY")
-	c.Flags().BoolVar(&yes, "yes", false, "with -r: do not ask")
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt of -r")
 	return c
 }
 

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -86,14 +84,18 @@ func rootCommand(a *app) *cobra.Command {
 		Use:   "foci",
 		Short: "A masterless, append-only object store for machines with more than one network",
 		Long: `Foci stores objects named bucket/key on a cluster without a master. Every write is
-a transaction: stored by a quorum of its replicas, or failed with an error that says so.
+a transaction: either a quorum of replicas stores it, or it returns an error.
 
-  foci up                                  three nodes on this machine, for trying out
-  echo hello | foci put docs/hello.txt     store an object
-  foci get docs/hello.txt                  read it back
+  # Run a three-node cluster on this machine
+  foci up
+  # Store an object
+  echo hello | foci put docs/hello.txt
+  # Read it back
+  foci get docs/hello.txt
 
-Exit status: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 outcome unknown. SIGINT and SIGTERM
-end a command within a second, with 130 and 143. Tables fit the terminal, or $COLUMNS characters.`,
+The exit status is 0 on success, 1 on failure, 2 for incorrect usage, 3 if the object was not found,
+and 4 if the outcome is unknown. SIGINT and SIGTERM stop a command within a second, with status 130
+and 143. Tables are fitted to the width of the terminal, or to $COLUMNS.`,
 		Args:              usageArgs(cobra.NoArgs),
 		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: checkPathFlags,
@@ -105,58 +107,42 @@ end a command within a second, with 130 and 143. Tables fit the terminal, or $CO
 	root.SetErr(a.stderr)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usagef("%w; see %s --help", err, c.CommandPath()) })
 	root.PersistentFlags().BoolVar(&a.json, "json", false, "print JSON, one object per line")
-	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "show every attempt behind an error: when, by which path, and what came back")
-	for _, add := range commands {
-		root.AddCommand(add(a))
+	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "on an error, show the time, network path and result of every attempt")
+	for _, group := range commandGroups {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title + ":"})
+		for _, build := range group.commands {
+			c := build(a)
+			c.GroupID = group.title
+			root.AddCommand(c)
+		}
 	}
-	help := root.HelpFunc()
-	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		width := min(cmp.Or(a.width(), helpWidth), helpWidth)
-		c.Long = flowed(c.Long, width)
-		c.SetUsageTemplate(strings.ReplaceAll(c.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width)))
-		help(c, args)
-	})
-	root.InitDefaultHelpCmd()
-	if help, _, err := root.Find([]string{"help"}); err == nil {
-		help.Args = knownCommand
-	}
+	root.AddCommand(versionCommand(a), manCommand(a))
+	a.setUpHelp(root)
 	return root
 }
 
-// knownCommand has foci help fail for what is no command.
-func knownCommand(help *cobra.Command, args []string) error {
-	if c, _, err := help.Root().Find(args); len(args) > 0 && (err != nil || c == help.Root()) {
-		return usagef("unknown command %q%s; see foci help", args[0], meant(help.Root(), args[0]))
-	}
-	return nil
-}
-
-// commands are all commands; the help text sorts them by name.
-var commands = []func(*app) *cobra.Command{
-	initCommand,
-	contextCommand,
-	credentialCommand, userCommand,
-	putCommand,
-	getCommand,
-	appendCommand,
-	statCommand, watchCommand, lockCommand, updateCommand,
-	historyCommand,
-	rmCommand,
-	lsCommand, bucketCommand,
-	cpCommand, mvCommand, syncCommand, duCommand,
-	backupCommand, restoreCommand,
-	benchCommand,
-	nodesCommand, nodeCommand, backendCommand, layoutCommand,
-	routeCommand, doctorCommand,
-	meshCommand, eventsCommand,
-	txnsCommand,
-	traceCommand,
-	scrubCommand, repairCommand,
-	compactCommand,
-	serveCommand,
-	manCommand,
-	upCommand, downCommand,
-	versionCommand,
+// commandGroups lists the commands under their headings in foci help. The help sorts each group
+// by name.
+var commandGroups = []struct {
+	title    string
+	commands []func(*app) *cobra.Command
+}{
+	{"Objects", []func(*app) *cobra.Command{
+		putCommand, getCommand, appendCommand, updateCommand, rmCommand,
+		lsCommand, statCommand, historyCommand, duCommand,
+		cpCommand, mvCommand, syncCommand, watchCommand, lockCommand,
+	}},
+	{"Buckets and users", []func(*app) *cobra.Command{
+		bucketCommand, userCommand, credentialCommand,
+	}},
+	{"Cluster", []func(*app) *cobra.Command{
+		upCommand, downCommand, initCommand, serveCommand, contextCommand,
+		nodesCommand, nodeCommand, backendCommand, layoutCommand,
+		backupCommand, restoreCommand, scrubCommand, repairCommand, compactCommand,
+	}},
+	{"Diagnostics", []func(*app) *cobra.Command{
+		doctorCommand, eventsCommand, routeCommand, meshCommand, txnsCommand, traceCommand, benchCommand,
+	}},
 }
 
 // buildInfo says which source this binary was made from.
@@ -172,9 +158,10 @@ type buildInfo struct {
 func versionCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print which source this binary was built from, and the protocol versions that it speaks",
-		Long: `Print which source this binary was built from, and the protocol versions that it speaks.
+		Short: "Print the version of this binary and its supported protocol versions",
+		Long: `Print the version and source revision of this binary, and the protocol versions that it supports.
 
+  # Print the versions as JSON
   foci version --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {

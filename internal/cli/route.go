@@ -24,25 +24,32 @@ func routeCommand(a *app) *cobra.Command {
 	f := routeFlags{table: -1}
 	c := a.ask(&cobra.Command{
 		Use:   "route",
-		Short: "Show the paths to the nodes, and which of them each class takes",
-		Long: `Show every member's addresses with their route tables, as far as this client knows them, and the health
-of its path by each: the round trip of pings, and the share that was answered late or not at all. Addresses
-with the same table number can reach one another. * marks the paths that this client keeps; a node that has
-none is reached through another: "relay n2". TOLD-BY is the node that told the address (- = the layout).
+		Short: "Show the network paths to each node and the path that each class uses",
+		Long: `Show the addresses and route tables of every member that this client knows. Addresses with the same
+table number can reach one another.
 
-Below is the table that each class takes to each node now, and why. A class takes the first of its tables that is
-healthy. When a path fails it takes the next one, and returns when the path was healthy for 10 s. Classes bulk and recovery use equally good tables, as of
---tables 0+1,2, together.
+  TOLD-BY  the node that reported the address, or - if it came from the layout
+  USED     * for a path that this client maintains, or "relay n2" if the node is reached through n2
+  RTT      round-trip time of pings
+  LOSS     percentage of pings that got a late response or none
 
-With --key it shows the owners of an object in the order in which this client asks them, and the path to each:
-direct, through a relay, or none.
+A second table shows which route table each traffic class currently uses for each node, and why. A
+class uses the first healthy table in its list. When that path fails, the class switches to the next
+table, and it switches back once the path has been healthy for 10 s. The classes bulk and recovery
+use tables of equal rank together, such as 0 and 1 in --tables 0+1,2.
 
+With --key, the command lists the owners of an object in the order in which this client contacts
+them. The path to each owner is direct, relay or none.
+
+  # Show all paths
   foci route
+  # Show only route table 0 and the class bulk
   foci route --table 0 --class bulk
+  # Show how an object is reached when table 2 is preferred
   foci route --key docs/hello.txt --tables 2,0`,
 	}, func(ctx context.Context, cl *client.Client) error { return a.route(ctx, cl, &f) })
-	c.Flags().IntVar(&f.table, "table", f.table, "show addresses and paths of this table only; -1 = all")
-	c.Flags().StringVar(&f.class, "class", "", "show the table of this class only: state, reg, bulk or recovery (default: all; with --key: reg)")
+	c.Flags().IntVar(&f.table, "table", f.table, "show only this route table; -1 shows all")
+	c.Flags().StringVar(&f.class, "class", "", "show only this class: state, reg, bulk or recovery (default: all classes, or reg with --key)")
 	c.Flags().StringVar(&f.key, "key", "", "show the paths to the owners of this object, bucket/key")
 	return c
 }

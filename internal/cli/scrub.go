@@ -18,25 +18,36 @@ func scrubCommand(a *app) *cobra.Command {
 	var s taskFlags
 	c := &cobra.Command{
 		Use:   "scrub",
-		Short: "Have all nodes read and verify all that they store, and show the bad records",
-		Long: `Have every node read all that it stores now and verify it: each record against its checksums, and the
-index against the log. Nodes do that by themselves every 14 days, and slowly; asked for, it still takes
-no more than the rate in [scrub] of their foci.toml, and waits for regular work. It goes on when the
-command has ended, and after a restart of the node. The records that are known to be bad are shown:
-they answer Corrupt, and their other replicas serve in their place. An index that is wrong is rebuilt when its
-node is restarted. It needs the credential of an administrator: admin.credential of foci init; --status
-does not. The exit status is 1 if anything is bad, or a node gives no report or does not scrub.
+		Short: "Verify all stored data and list corrupt records",
+		Long: `Ask every node to read and verify all its data now. A scrub checks each record against its
+checksums, and the index against the log. Nodes also scrub automatically, at a low rate, every 14
+days.
 
+A requested scrub still obeys the rate in the [scrub] section of foci.toml, and yields to regular
+work. It continues after this command exits, and resumes after a node restart.
+
+The command lists the records that are known to be bad. A node returns the error Corrupt for such a
+record, and the other replicas serve it instead. An inconsistent index is rebuilt when you restart
+its node. The exit status is 1 if anything is corrupt, or if a node does not report or does not
+scrub.
+
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+With --status, an ordinary credential is enough.
+
+  # Start a scrub on all nodes
   foci scrub
-  foci scrub --status         # ask for nothing
-  foci scrub --wait           # until it is done
+  # Show progress and bad records without starting a scrub
+  foci scrub --status
+  # Start a scrub and wait until it finishes
+  foci scrub --wait
+  # Print one JSON object per node
   foci scrub --status --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return a.scrub(ctx, cl, &s) })
 		},
 	}
-	s.addTask(a, c, "only show how it is, and the bad records", "wait until it is done")
+	s.addTask(a, c, "show progress and bad records without starting a scrub", "wait until the scrub finishes")
 	return c
 }
 

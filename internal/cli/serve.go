@@ -25,7 +25,7 @@ func serveCommand(a *app) *cobra.Command {
 	var s serveFlags
 	c := &cobra.Command{
 		Use:   "serve",
-		Short: "Run one node until it is told to stop",
+		Short: "Run one node in the foreground",
 		Long:  settings.Help,
 		Args:  usageArgs(cobra.NoArgs),
 
@@ -34,22 +34,22 @@ func serveCommand(a *app) *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&s.config, "config", "", "configuration file (default foci.toml, if there is one)")
-	f.StringArrayVar(&s.addrs, "addr", nil, "address that others dial, host:port:family-table; repeatable")
+	f.StringArrayVar(&s.addrs, "addr", nil, "address at which others reach this node, as host:port:family-table; repeatable")
 	f.StringArrayVar(&s.seeds, "seed", nil, "peer to contact first, host:port or srv:name; repeatable")
-	f.StringVar(&s.name, "name", "", "which node of the layout this is")
-	f.StringVar(&s.dir, "dir", "", "directory of identity and layout")
+	f.StringVar(&s.name, "name", "", "name of this node in the layout")
+	f.StringVar(&s.dir, "dir", "", "directory that holds the node's identity and layout")
 	f.StringVar(&s.cluster, "cluster", "", "name of the cluster (default \""+settings.DefaultCluster+"\")")
-	f.StringVar(&s.role, "role", "", "data, or client for a member that stores nothing")
-	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients need certificates that it has signed")
-	f.BoolVar(&s.insecure, "insecure", false, "listen beyond loopback without key or TLS: every process that reaches the node may read and write everything")
-	f.StringVar(&s.multicast, "multicast", "", "group and port, like 239.17.19.23:1026, on which nodes of one cluster key find each other")
+	f.StringVar(&s.role, "role", "", "role of the node: data, or client for a member that stores nothing")
+	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
+	f.BoolVar(&s.insecure, "insecure", false, "allow non-loopback addresses without a key or TLS; anyone who can reach the node can read and write everything")
+	f.StringVar(&s.multicast, "multicast", "", "multicast group and port, such as 239.17.19.23:1026, for discovering nodes with the same cluster key")
 	f.StringVar(&s.metrics, "metrics", "", "IP:port at which to serve /metrics for Prometheus")
-	f.StringVar(&s.metricsToken, "metrics-token", "", "file with the token that scrapers must send; needed when other machines reach --metrics")
+	f.StringVar(&s.metricsToken, "metrics-token", "", "file with the token that scrapers must send; required unless --metrics is a loopback address")
 	f.StringVar(&s.s3, "s3", "", "IP:port, or :port for all addresses, at which to serve S3 clients")
-	f.StringVar(&s.s3IfFree, "s3-if-free", "", "the same, unless the configuration names another or the port is in use")
+	f.StringVar(&s.s3IfFree, "s3-if-free", "", "like --s3, but ignored if the configuration sets an S3 address or the port is in use")
 	_ = f.MarkHidden("s3-if-free")
 	f.Uint32Var(&s.group, "group", 0, "group of a node with one backend")
-	f.BoolVar(&s.stopAtEOF, "stop-at-eof", false, "stop when standard input ends, as when the parent process has ended")
+	f.BoolVar(&s.stopAtEOF, "stop-at-eof", false, "stop when standard input is closed, for example because the parent process exited")
 	_ = f.MarkHidden("stop-at-eof")
 	return c
 }

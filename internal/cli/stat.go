@@ -31,9 +31,11 @@ func statCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stat KEY",
 		Short: "Print an object's size, version, time and metadata",
-		Long: `Print size, version and time of the object KEY, which is bucket/key, how many appends its content has
-since the put that it begins with (the base), and its metadata, whether foci put or an S3 client gave it.
+		Long: `Print the size, version, modification time and metadata of the object KEY (bucket/key). The metadata
+may come from foci put or from an S3 client. The field base is the version of the put that the
+content starts with, and appends is the number of appends since that put.
 
+  # Print the details as JSON
   foci stat docs/hello.txt --json`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -92,12 +94,18 @@ func historyCommand(a *app) *cobra.Command {
 	var r remoteFlags
 	c := &cobra.Command{
 		Use:   "history KEY",
-		Short: "Print the transactions of an object, oldest first",
-		Long: `Print the transactions of the object KEY, which is bucket/key, oldest first: every put,
-append and remove that is kept. foci get --version reads the content as of one of them; foci rm --version
-takes one away. That shows as void (of an older version), restore (the content before it became current) or
-retract (there was none), with the version that it took away, which shows as gone.
+		Short: "List the versions of an object, oldest first",
+		Long: `List every retained put, append and removal of the object KEY (bucket/key), oldest first. Use foci
+get --version to read the content as of one version, and foci rm --version to remove a version.
 
+A removed version is marked as gone. Its removal has its own entry, which names the removed version
+and is one of:
+
+  void     an older version was removed
+  restore  the current version was removed, and the previous content became current
+  retract  the current version was removed, and there was no previous content
+
+  # List the versions of an object
   foci history docs/hello.txt`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -12,15 +12,19 @@ func syncCommand(a *app) *cobra.Command {
 	o := transfer.Options{Sync: true}
 	c := &cobra.Command{
 		Use:   "sync SRC DST",
-		Short: "Copy what differs between a folder and a prefix, in one direction",
-		Long: `Copy the files below SRC that DST does not have, or has with other content. One of them is foci://bucket/prefix, the
-other a local folder. Content is compared by size and hash; of files over 4 MiB, and of objects with appends, by size and time: they are
-the same if DST is not older.
+		Short: "Copy new and changed files between a folder and a prefix",
+		Long: `Copy the files below SRC that are missing or different in DST. One side is foci://bucket/prefix, and
+the other is a local folder.
 
-With --delete, what is below DST and not below SRC is removed. Nothing is removed after a folder could not be read, or while a
-listing fails. Links and devices are left as they are.
+Files are compared by size and hash. Files over 4 MiB and objects with appends are compared by size
+and time instead: they count as equal if the sizes match and DST is not older.
 
+With --delete, files that exist only in DST are removed. Nothing is removed once a folder cannot be
+read or a listing fails. Links and devices are left untouched.
+
+  # Preview what would be uploaded
   foci sync ~/pictures foci://pictures/2026 --dry-run
+  # Make the prefix mirror the folder
   foci sync ~/pictures foci://pictures/2026 --delete`,
 		Args:              usageArgs(cobra.ExactArgs(2)),
 		ValidArgsFunction: r.completePlaces,
@@ -37,7 +41,7 @@ listing fails. Links and devices are left as they are.
 			})
 		},
 	}
-	c.Flags().BoolVar(&o.Delete, "delete", false, "remove what only DST has")
+	c.Flags().BoolVar(&o.Delete, "delete", false, "remove files and objects that exist only in DST")
 	c.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be copied and removed, and change nothing")
 	addParallel(c, &o.Parallel)
 	r.add(a, c)
@@ -50,12 +54,16 @@ func mvCommand(a *app) *cobra.Command {
 	o := transfer.Options{Move: true}
 	c := &cobra.Command{
 		Use:   "mv [-r] SRC DST",
-		Short: "Give objects other keys",
-		Long: `Give the object SRC the key DST, or with -r all objects below the prefix SRC other keys below DST. The content passes
-through this machine: an object is copied with its metadata, and then removed under its first key. For a moment both are there, and what is
-written to SRC meanwhile may be lost. The history stays with SRC.
+		Short: "Rename an object, or all objects below a prefix",
+		Long: `Rename the object SRC to DST. With -r, move all objects below the prefix SRC to the prefix DST.
 
+A move is not atomic. Each object is copied through this machine with its metadata, and then the
+original is removed. Both keys exist for a moment, and a write to SRC during the move may be lost.
+The history stays with SRC.
+
+  # Rename one object
   foci mv docs/draft.txt docs/final.txt
+  # Move everything below a prefix to another bucket
   foci mv -r pictures/2026 archive/pictures`,
 		Args: usageArgs(cobra.ExactArgs(2)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
@@ -71,7 +79,7 @@ written to SRC meanwhile may be lost. The history stays with SRC.
 			})
 		},
 	}
-	c.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "all objects below SRC")
+	c.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "move all objects below SRC")
 	addParallel(c, &o.Parallel)
 	r.add(a, c)
 	r.addLevels(c, true)
@@ -85,7 +93,7 @@ func remotePlace(s string) string { return transfer.Scheme + withoutScheme(s) }
 const maxParallel = 1024
 
 func addParallel(c *cobra.Command, n *int) {
-	c.Flags().IntVar(n, "parallel", 16, "how many files at a time")
+	c.Flags().IntVar(n, "parallel", 16, "number of files to transfer concurrently")
 }
 
 func checkParallel(n int) error {

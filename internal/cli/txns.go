@@ -22,19 +22,27 @@ func txnsCommand(a *app) *cobra.Command {
 	var every time.Duration
 	c := &cobra.Command{
 		Use:   "txns",
-		Short: "Show pending transactions, how many were resent and stalled, and what nodes serve",
-		Long: `Show, for every node and for this client, the transactions that it has begun itself (a node's are repairs
-and moves): how many are pending, and the results of earlier ones; then, by class, the requests that each node
-has served for others since its start, and the times within which half and 99 of 100 were answered; then the
-pending transactions: node, class, table and state, how many, the oldest one's age, and the most attempts.
-EXPIRED reached their deadline; HINTS are objects that a node remembers because another group may
-have missed a change of them. A parked transaction waits for an unreachable node; it is sent again
-the moment the node is reachable. A queued one waits until the node has answered earlier long ones.
-See docs/concepts/transactions.md.
+		Short: "Show pending transactions, resend counters and request latencies",
+		Long: `Show the transactions of every node and of this client, in up to three tables.
 
+The first table counts the transactions that each process started itself. A node's own transactions
+are repairs and moves. EXPIRED counts transactions that reached their deadline. HINTS counts objects
+that the node tracks because another group may have missed a write to them.
+
+The second table shows, by class, the requests that each node has served since it started, with
+their median and 99th percentile latency.
+
+The third table groups the pending transactions by destination, class, route table and state. It
+shows their number, the age of the oldest, and the highest number of attempts. A parked transaction
+waits for an unreachable node, and is resent as soon as that node is reachable. A queued transaction
+waits until the node has responded to earlier large requests. See docs/concepts/transactions.md.
+
+  # Print the tables once
   foci txns
+  # Print them every five seconds
   foci txns --watch --every 5s
-  foci txns --json            # each pending one by itself, too`,
+  # Print JSON, which also lists each pending transaction
+  foci txns --json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if every < 100*time.Millisecond {
@@ -48,8 +56,8 @@ See docs/concepts/transactions.md.
 			return a.watchTxns(c.Context(), cl, r.each, every, r.timeout)
 		},
 	}
-	c.Flags().BoolVar(&r.each, "watch", false, "show it again and again, until interrupted")
-	c.Flags().DurationVar(&every, "every", 2*time.Second, "with --watch: how often")
+	c.Flags().BoolVar(&r.each, "watch", false, "print the report repeatedly until interrupted")
+	c.Flags().DurationVar(&every, "every", 2*time.Second, "interval between reports with --watch")
 	r.add(a, c)
 	return c
 }
@@ -199,13 +207,16 @@ func traceCommand(a *app) *cobra.Command {
 	var r remoteFlags
 	c := &cobra.Command{
 		Use:   "trace ID",
-		Short: "Show the steps of an operation, as far as nodes remember them",
-		Long: `Show what all nodes have noted of the operation with the trace ID: one line for each step, with its
-time, the process that noted it, and the step. Operations begun with --trace have every step noted,
-others those that were slow or were sent again, with the ID that foci txns shows. Each
-process remembers its last 4,096 steps. Their order is that of the processes' clocks.
+		Short: "Show the recorded steps of an operation across all nodes",
+		Long: `Show the steps that the nodes recorded for the operation with this trace ID. Each line has the time,
+the process and the step. Steps are ordered by the clocks of the processes that recorded them.
 
+An operation started with --trace has every step recorded. For other operations, only slow or resent
+steps are recorded, under the ID that foci txns shows. Each process keeps its last 4,096 steps.
+
+  # Trace a put, which prints its trace ID
   foci put --trace docs/hello.txt hello.txt
+  # Show that trace again
   foci trace 0123456789abcdef`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {

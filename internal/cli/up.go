@@ -28,23 +28,26 @@ func upCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Run a local cluster, one process per node, until Ctrl-C",
-		Long: `Run a cluster on this machine, one process per node, for trying out and for tests.
-The first run makes it; later runs find its data in --dir again. It prints a table of its
-nodes and then ready; with --json one object per line, the last one {"event":"ready",…}.
+		Long: `Run a cluster on this machine for evaluation and testing, with one process per node. The first run
+creates the cluster in --dir, and later runs reuse its data. The command prints a table of the
+nodes, followed by the line "ready". With --json, it prints one object per line, ending with
+{"event":"ready",…}.
 
-The first node also serves S3 clients; the table is followed by the address, a key pair, and the lines that
+The first node also serves S3. The command prints the endpoint, a key pair, and the commands that
 configure aws, rclone and mc.
 
-The first run also makes a cluster key, which signs members and clients: other users of this
-machine are neither. Each run makes new client.credential and admin.credential in --dir, and selects
-this cluster for the commands of this user, as foci context use does: as its administrator. A directory
-that was made without a key, by --insecure or an older version, stays without one.
+The first run also creates a cluster key, so other users of this machine cannot join or access the
+cluster. Every run writes a new client.credential and admin.credential to --dir, and selects a
+context with administrator rights for your later commands. A directory that was created without a
+key, by --insecure or by an older version, stays without one.
 
-A node that dies is reported. It is started again only with --respawn; or by hand with
-foci serve --config DIR/NODE/foci.toml. Ctrl-C stops the nodes in order, within 20 s; a second one
-ends up at once, and its nodes end on their own.
+If a node dies, the command reports it, but restarts it only with --respawn. To restart the node
+yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes down gracefully within
+20 s. A second Ctrl-C exits immediately, and the nodes then stop on their own.
 
+  # Run three nodes
   foci up
+  # Run six nodes in three groups, with their own directory and ports
   foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000`,
 		Args:    usageArgs(cobra.NoArgs),
 		PreRunE: requireServerPlatform,
@@ -57,14 +60,14 @@ ends up at once, and its nodes end on their own.
 		},
 	}
 	f := c.Flags()
-	f.IntVar(&l.Nodes, "nodes", 3, "how many nodes")
-	f.IntVar(&l.Groups, "groups", 3, "how many groups, each one replica of everything; nodes are dealt to them in turn")
-	f.IntVar(&l.Port, "port", 1025, "port of the first node; the next ones follow")
+	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&l.Groups, "groups", 3, "number of groups; each group stores one replica of every object, and nodes are assigned round-robin")
+	f.IntVar(&l.Port, "port", 1025, "port of the first node; the other nodes use the following ports")
 	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
 	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")
-	f.StringVar(&l.S3, "s3", "127.0.0.1:9000", "IP:port at which the first node serves S3 clients, if it is free; \"\" for none")
-	f.BoolVar(&insecure, "insecure", false, "make the cluster without a key: every user of this machine may read and write everything, and join")
-	f.BoolVar(&respawn, "respawn", false, "start a node again when it dies")
+	f.StringVar(&l.S3, "s3", "127.0.0.1:9000", "IP:port at which the first node serves S3, if the port is free; \"\" disables S3")
+	f.BoolVar(&insecure, "insecure", false, "create the cluster without a key; any user of this machine can read, write and join it")
+	f.BoolVar(&respawn, "respawn", false, "restart a node when it dies")
 	return c
 }
 
@@ -72,9 +75,11 @@ func downCommand(a *app) *cobra.Command {
 	dir := ""
 	c := &cobra.Command{
 		Use:   "down",
-		Short: "End a local cluster that runs in another terminal",
-		Long: `End the cluster that foci up runs in --dir, and wait until its nodes have ended. Its data stays: foci up starts it again.
+		Short: "Stop a local cluster that foci up started",
+		Long: `Stop the cluster that foci up is running in --dir, and wait until its nodes have exited. The data is
+kept, and foci up starts the cluster again.
 
+  # Stop the cluster in /tmp/six
   foci down --dir /tmp/six`,
 		Args:    usageArgs(cobra.NoArgs),
 		PreRunE: requireServerPlatform,

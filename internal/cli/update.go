@@ -17,14 +17,17 @@ func updateCommand(a *app) *cobra.Command {
 	r := remoteFlags{each: true}
 	c := &cobra.Command{
 		Use:   "update KEY -- COMMAND…",
-		Short: "Change an object by a command, whoever else changes it",
-		Long: `Run a command that gets the content of the object KEY, which is bucket/key, as standard input, store what it
-writes to standard output in its place, and print the new version. An object that does not exist is empty.
+		Short: "Atomically update an object by piping it through a command",
+		Long: `Pipe the content of the object KEY (bucket/key) through COMMAND, store the output as the new
+content, and print the new version. A missing object is treated as empty. The object keeps its
+metadata, and its content can be at most 4 MiB.
 
-If the object was changed meanwhile nothing is stored, and the command runs again on what is there now. If the command
-fails nothing is stored, and foci exits with its status. The content has at most 4 MiB. Metadata stays.
+If another writer changes the object in the meantime, the output is discarded and COMMAND runs again
+on the new content. If COMMAND fails, nothing is stored, and foci exits with COMMAND's status.
 
+  # Change one field of a JSON document
   foci update config/app.json -- jq '.debug = true'
+  # Increment a counter
   foci update counters/builds -- awk '{ n = $1 } END { print n + 1 }'`,
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 1 || len(args) < 2 {

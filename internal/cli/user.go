@@ -17,15 +17,20 @@ import (
 func userCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "user",
-		Short: "Add, list and remove the users of S3, and change their secrets",
-		Long: `Users of S3 are kept in the cluster. Their access keys are their names. Every node that serves S3 knows within
-a second what is changed here.
+		Short: "Manage S3 users and their secret keys",
+		Long: `S3 users are stored in the cluster. A user's access key is the user's name. Changes reach every S3
+gateway within a second. Secret keys are stored encrypted, and are shown only once, when they are
+created.
 
-The cluster keeps the secrets sealed: they are shown once, when they are made. These commands need the credential of an
-administrator, which foci up makes as admin.credential in its --dir. foci credential --s3 derives key pairs from
-the cluster key, without a record; those of a name that was given to a user are refused.
+These commands need an administrator credential, such as the admin.credential that foci up writes to
+its --dir.
 
+foci credential --s3 is an alternative that derives a key pair from the cluster key and stores
+nothing. A derived key pair is rejected once its name has been given to a user.
+
+  # Add a user
   foci user add alice --credential admin.credential
+  # Rotate the user's secret key
   foci user key alice`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -46,7 +51,7 @@ func userArg(c *cobra.Command, args []string) error {
 type secretFlag struct{ file string }
 
 func (f *secretFlag) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.file, "secret", "", "file with the secret key, - for standard input (default: a new one is drawn)")
+	c.Flags().StringVar(&f.file, "secret", "", "file with the secret key, or - for standard input (default: generate a random key)")
 }
 
 // maxSecretFile bounds what is read of such a file.
@@ -78,16 +83,19 @@ func userAdd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user and print its key pair",
-		Long: `Add a user, and print the key pair with which it signs its requests. The secret is not shown again.
+		Long: `Add an S3 user and print its key pair. The secret key is not shown again.
 
---rights are *=OPS on all buckets and BUCKET=OPS on one, with OPS r, w or rw. With "" the user may do only what the policies
-and ACLs of buckets allow.
+--rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
+OPS is r, w or rw. With --rights "", the user can do only what bucket policies and ACLs allow.
 
-Policies and ACLs identify users by name. A user with the name of a removed user inherits the access that buckets still
-grant to that name, and the command prints a warning.
+Policies and ACLs identify users by name. A user with the name of a removed user inherits the access
+that buckets still grant to that name, and the command prints a warning.
 
+  # Add a user who can read and write all buckets
   foci user add alice
+  # Add a user who can only read two buckets
   foci user add reader --rights photos=r,music=r
+  # Add a user with an existing secret key
   foci user add moved --secret - <former-secret`,
 		Args: userArg,
 	}
@@ -127,11 +135,14 @@ func userKey(a *app) *cobra.Command {
 	only := false
 	c := &cobra.Command{
 		Use:   "key NAME",
-		Short: "Give a user a new secret",
-		Long: `Give a user a new secret, and print the key pair. The secret before it stays valid until the next one is made, so that
-programs can be changed one after the other. With --only it is refused within a second.
+		Short: "Rotate a user's secret key",
+		Long: `Give a user a new secret key, and print the key pair. The previous key stays valid until the next
+rotation, so you can update your programs one at a time. With --only, the previous key stops working
+within a second.
 
+  # Rotate the key, and keep the previous key valid
   foci user key alice
+  # Rotate the key, and revoke the previous key
   foci user key alice --only`,
 		Args: userArg,
 	}
@@ -148,7 +159,7 @@ programs can be changed one after the other. With --only it is refused within a 
 			return a.printPair(pair)
 		})
 	}
-	c.Flags().BoolVar(&only, "only", false, "no other secret stays valid")
+	c.Flags().BoolVar(&only, "only", false, "revoke all previous secret keys")
 	secret.add(c)
 	r.add(a, c)
 	return c
@@ -166,10 +177,13 @@ func userList(a *app) *cobra.Command {
 	var r remoteFlags
 	c := &cobra.Command{
 		Use:   "ls",
-		Short: "List the users of S3",
-		Long: `List the users of S3, their rights, how many secrets of each are valid, and when the newest was made.
+		Short: "List the S3 users",
+		Long: `List the S3 users with their rights, their number of valid secret keys, and the creation time of
+their newest key.
 
+  # Print a table
   foci user ls
+  # Print one JSON object per user
   foci user ls --json`,
 		Args: usageArgs(cobra.NoArgs),
 	}
@@ -207,9 +221,11 @@ func userRemove(a *app) *cobra.Command {
 	var r remoteFlags
 	c := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Remove a user of S3",
-		Long: `Remove a user. Its requests are refused within a second; what it has stored stays.
+		Short: "Remove an S3 user",
+		Long: `Remove an S3 user. The user's requests are rejected within a second. Objects that the user stored
+are kept.
 
+  # Remove the user alice
   foci user rm alice`,
 		Args: userArg,
 	}

@@ -17,11 +17,13 @@ func watchCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch KEY",
 		Short: "Show an object's changes as they happen",
-		Long: `Show the version and size of the object KEY, which is bucket/key, now and after each change. Of changes that
-follow each other quickly only the last may be shown.
+		Long: `Print the current version and size of the object KEY (bucket/key), and print them again after each
+change. If several changes happen in quick succession, only the last may be shown.
 
+  # Follow an object until Ctrl-C
   foci watch config/web
-  foci watch config/web --changes 1 && foci get config/web -o web.conf     # wait for the next change`,
+  # Wait for the next change, then download the object
+  foci watch config/web --changes 1 && foci get config/web -o web.conf`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := parseName(args[0])
@@ -33,7 +35,7 @@ follow each other quickly only the last may be shown.
 	}
 	r.add(a, c)
 	c.ValidArgsFunction = r.completeKeys
-	c.Flags().IntVar(&changes, "changes", 0, "end after so many changes; 0: go on until interrupted")
+	c.Flags().IntVar(&changes, "changes", 0, "exit after this many changes; 0 runs until interrupted")
 	return c
 }
 

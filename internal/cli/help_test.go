@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// helpSection returns the lines of a help text between a heading and the next empty line.
+func helpSection(help, heading string) string {
+	_, rest, _ := strings.Cut(help, "\n"+heading+"\n")
+	section, _, _ := strings.Cut(rest, "\n\n")
+	return section
+}
+
+func TestHelpGroupsCommands(t *testing.T) {
+	help, _ := mustRun(t, "help")
+	listed := map[string][]string{}
+	for _, heading := range []string{"Objects:", "Buckets and users:", "Cluster:", "Diagnostics:", "Additional Commands:"} {
+		for line := range strings.Lines(helpSection(help, heading)) {
+			listed[heading] = append(listed[heading], strings.Fields(line)[0])
+		}
+	}
+	for heading, command := range map[string]string{"Objects:": "put", "Buckets and users:": "user", "Cluster:": "serve", "Diagnostics:": "doctor"} {
+		if !slices.Contains(listed[heading], command) {
+			t.Errorf("%s lists %q, without %s", heading, listed[heading], command)
+		}
+	}
+	if got, want := listed["Additional Commands:"], []string{"completion", "help", "version"}; !slices.Equal(got, want) {
+		t.Errorf("the commands without a group are %q, want %q", got, want)
+	}
+}
+
+func TestHelpListsConnectionFlagsSeparately(t *testing.T) {
+	var defined []string
+	c := &cobra.Command{}
+	new(remoteFlags).add(&app{}, c)
+	c.Flags().VisitAll(func(f *pflag.Flag) { defined = append(defined, f.Name) })
+	if !slices.Equal(defined, connectionFlags) {
+		t.Errorf("remoteFlags defines %q, but connectionFlags is %q", defined, connectionFlags)
+	}
+	for _, tt := range []struct{ command, heading, want, not string }{
+		{"put", "Flags:", "--if-absent", "--remote"},
+		{"put", "Connection Flags:", "--remote", "--if-absent"},
+		{"put", "Global Flags:", "--json", "--remote"},
+		{"bench all", "Connection Flags:", "--timeout", "--runs"},
+		{"serve", "Flags:", "--cluster", "--json"},
+		{"context add", "Flags:", "--remote", "--json"},
+	} {
+		help, _ := mustRun(t, strings.Fields(tt.command+" --help")...)
+		if got := helpSection(help, tt.heading); !strings.Contains(got, tt.want) || strings.Contains(got, tt.not) {
+			t.Errorf("foci %s: want %s but not %s under %s\n%s", tt.command, tt.want, tt.not, tt.heading, help)
+		}
+	}
+}
+
+func TestEveryExampleHasAPurpose(t *testing.T) {
+	example := regexp.MustCompile(`^  (.* \| )?foci `)
+	for _, c := range documented(rootCommand(&app{})) {
+		if c.Name() == "serve" {
+			continue // Package settings owns this help text.
+		}
+		previous := ""
+		for line := range strings.Lines(c.Long) {
+			if example.MatchString(line) && !strings.HasPrefix(previous, "  # ") {
+				t.Errorf("%s: add a comment line that says what this example does: %s", c.CommandPath(), line)
+			}
+			previous = line
+		}
+	}
+}
