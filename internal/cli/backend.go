@@ -34,11 +34,11 @@ its ID.
 	return c
 }
 
-// backendStatus is a backend of the layout, and what its node reports.
+// backendStatus combines a backend's layout entry with its node's report.
 type backendStatus struct {
 	client.LayoutBackend
 	State  string                `json:"state"`
-	Report *client.BackendReport `json:"report,omitempty"` // none: its node does not answer, or does not serve it
+	Report *client.BackendReport `json:"report,omitempty"` // nil if the node is down or does not serve the backend
 }
 
 func backendList(a *app) *cobra.Command {
@@ -136,10 +136,10 @@ has no [[backend]] entries, the backend is created inside the node's directory.
 	return c
 }
 
-// weightFlag is the weight of a backend; 0: none was given.
+// weightFlag is the weight of a backend as a flag. Zero means that the flag was not given.
 type weightFlag uint32
 
-// String is empty without a weight.
+// String returns the weight, or "" if none was given.
 func (w *weightFlag) String() string {
 	if *w == 0 {
 		return ""
@@ -162,7 +162,8 @@ func (*weightFlag) Type() string { return "weight" }
 
 const weightHelp = "relative weight, which sets the backend's share of its group (default 100)"
 
-// changeBackend makes a command that changes one backend.
+// changeBackend makes c a layout change for the backend that its first argument names. ask fills in
+// the request and receives the remaining arguments.
 func (a *app) changeBackend(c *cobra.Command, ask func(b *client.LayoutBackend, q *request, args []string) error) *cobra.Command {
 	return a.change(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
 		b, err := findBackend(l, args[0])

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-// maxBackupParallel bounds --parallel: each range or file in work takes up to 40 MiB.
+// maxBackupParallel bounds --parallel, because each range or file in progress uses up to 40 MiB.
 const maxBackupParallel = 64
 
 // backupFlags are the flags of backup and restore.
@@ -94,7 +94,7 @@ func (f *backupFlags) add(a *app, c *cobra.Command) {
 	f.remoteFlags.add(a, c)
 }
 
-// through is do with a client.
+// through wraps do in a function that connects to the cluster first and disconnects afterwards.
 func (f *backupFlags) through(do func(context.Context, *client.Client, backup.Options) (backup.Report, error)) func(context.Context, backup.Options) (backup.Report, error) {
 	return func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
 		err = f.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
@@ -105,7 +105,8 @@ func (f *backupFlags) through(do func(context.Context, *client.Client, backup.Op
 	}
 }
 
-// backUp runs do, shows its progress, and prints what the backup holds.
+// backUp runs a backup, verification or restore with a progress display, and prints a summary. done
+// is the verb that starts the summary, such as "saved".
 func (a *app) backUp(c *cobra.Command, f *backupFlags, done string, do func(context.Context, backup.Options) (backup.Report, error)) error {
 	if f.parallel < 1 || f.parallel > maxBackupParallel {
 		return usagef("--parallel %d: want 1 to %d", f.parallel, maxBackupParallel)
@@ -131,7 +132,7 @@ func (a *app) backUp(c *cobra.Command, f *backupFlags, done string, do func(cont
 	})
 }
 
-// showBackup shows how far a backup or restore is, if messages go to a terminal.
+// showBackup displays the progress of a backup or restore if standard error is a terminal.
 func (a *app) showBackup(p *backup.Progress) (finish func()) {
 	if !a.onTerminal() {
 		return func() {}

@@ -24,7 +24,7 @@ type benchFlags struct {
 	limits      limitFlags
 }
 
-// limitFlags say how the limits of the machine are measured.
+// limitFlags control how the machine's disk and network limits are measured.
 type limitFlags struct {
 	dir   string
 	files int
@@ -155,7 +155,7 @@ func (a *app) printBench(r *bench.Report) error {
 	return a.table("OP OPS/S MB/S P50µs P99µs P99.9µs MAXµs ERRORS OF-DISK OF-NET OF-TCP CPU-CLIENTµs CPU-NODESµs NODE-MiB", rows)
 }
 
-// known formats a figure; 0 is one that was not measured.
+// known formats a measurement. Zero means "not measured" and is shown as a dash.
 func known(v float64, digits int) string {
 	if v == 0 {
 		return "-"

@@ -114,7 +114,7 @@ func (a *app) printAll(r *bench.AllReport) error {
 	return a.table("OP SIZE CALLERS OPS/S MB/S P50ms P99ms P99/P50 CPU-CLIENTµs CPU-NODESµs NODE-MiB RATIO TO", rows)
 }
 
-// showStep shows on a terminal which step a command is at.
+// showStep displays a command's current step on a terminal. Without a terminal, step is nil.
 func (a *app) showStep() (step func(string), finish func()) {
 	if !a.onTerminal() {
 		return nil, func() {}

@@ -36,7 +36,8 @@ create a bucket explicitly only to choose its groups or its history retention.
 	return c
 }
 
-// defaultAge is --age with --versions alone: readers of what was replaced can finish.
+// defaultAge is the value of --age when only --versions is given. It lets reads of a replaced
+// version finish.
 const defaultAge = time.Minute
 
 func bucketCreate(a *app) *cobra.Command {
@@ -118,7 +119,7 @@ func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, 
 	})
 }
 
-// bucketName reads the name of a bucket, as foci ls does.
+// bucketName parses a bucket name. Like foci ls, it accepts a trailing slash.
 func bucketName(s string) (string, error) {
 	name := strings.TrimSuffix(s, "/")
 	return name, usage(foci.ValidateBucket(name))
@@ -155,7 +156,7 @@ retention.
 	return c
 }
 
-// buckets prints them all.
+// buckets prints all buckets.
 func (a *app) buckets(ctx context.Context, s *client.Session) error {
 	var rows [][]string
 	for b, err := range s.Buckets(ctx) {
@@ -246,7 +247,7 @@ lists every object to count them, so it takes as long as foci ls -r.
 	return c
 }
 
-// count lists a bucket.
+// count lists a bucket and adds up its objects and bytes in info.
 func (a *app) count(ctx context.Context, s *client.Session, info *bucketInfo) error {
 	p := a.counter()
 	defer p.done()

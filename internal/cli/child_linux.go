@@ -2,5 +2,6 @@ package cli
 
 import "syscall"
 
-// endsWithParent has a command told when the process that has started it was killed.
+// endsWithParent returns attributes that make the kernel send SIGTERM to a child process when its
+// parent dies.
 func endsWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} }

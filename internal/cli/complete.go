@@ -11,13 +11,13 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// A shell that completes a key waits so long at most, and shows so many.
+// These constants limit how long shell completion waits, and how many candidates it offers.
 const (
 	completeWithin = 2 * time.Second
 	completeMost   = 100
 )
 
-// completeKeys has the shell complete buckets, and keys up to the next slash.
+// completeKeys completes bucket names, and keys up to the next slash.
 func (r *remoteFlags) completeKeys(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 	r.timeout = completeWithin
 	var found []string

@@ -6,14 +6,15 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// conditionFlags are the flags of a change that is made only if the object is as they say.
+// conditionFlags are the flags that make a write conditional on the object's current state.
 type conditionFlags struct {
 	absent  bool
 	version string
 	fence   string
 }
 
-// add adds the flags; change is what the command does, for their help.
+// add defines the flags on c. change is the verb for their help text, such as "remove". absent
+// selects whether --if-absent is offered.
 func (f *conditionFlags) add(c *cobra.Command, change string, absent bool) {
 	if absent {
 		c.Flags().BoolVar(&f.absent, "if-absent", false, change+" only if the object does not exist")

@@ -159,7 +159,7 @@ func noContext(name string) error {
 	return foci.Errorf(foci.NotFound, "there is no context %q: see foci context ls", foci.Clip(name))
 }
 
-// completeContexts has the shell complete names of contexts.
+// completeContexts completes context names.
 func completeContexts(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 	if all, err := contexts.Load(); err == nil && len(args) == 0 {
 		for _, c := range all.Contexts {

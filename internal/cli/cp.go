@@ -98,7 +98,7 @@ func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte)
 	})
 }
 
-// copy runs the whole command and prints its summary.
+// copy runs a cp, mv or sync and prints its summary.
 func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	var p transfer.Progress
 	if a.onTerminal() {
@@ -119,7 +119,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 		}
 	})
 	finish()
-	if many && ctx.Err() != nil { // in place of an error for each file
+	if many && ctx.Err() != nil { // One message replaces an error for each file.
 		a.message("%v: files that were under way may have been copied or not; run it again for the rest", context.Cause(ctx))
 	}
 	err = a.print(sum, func() error {
@@ -136,10 +136,10 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	case o.Recursive, o.Sync:
 		return errReported
 	}
-	return errors.Join(errReported, first) // one file: its own exit status
+	return errors.Join(errReported, first) // A single file's error determines the exit status.
 }
 
-// copied is the summary of a copy for people.
+// copied formats the summary of a copy.
 func copied(s transfer.Summary) string {
 	synced := ""
 	if s.Same+s.Removed > 0 {
@@ -149,8 +149,8 @@ func copied(s transfer.Summary) string {
 		plural(int(s.Files), "file"), settings.Size(s.Bytes), synced, s.Skipped, plural(int(s.Errors), "error"), s.Took.Seconds(), settings.Size(float64(s.Bytes)/max(s.Took.Seconds(), 1e-3)))
 }
 
-// showCopy reports files that are skipped or fail and, on a terminal, shows how far the copy is
-// below these messages.
+// showCopy returns a callback that reports skipped and failed files. On a terminal, it also
+// displays a progress line below those messages until finish is called.
 func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.Event), finish func()) {
 	var files atomic.Int64
 	began := time.Now()
@@ -186,7 +186,7 @@ func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.E
 	return onFile, finish
 }
 
-// underWay says how far a copy is, how fast, and for how long it will go on if its size is known.
+// underWay formats the bytes copied and the rate. If size is known, it adds the remaining time.
 func underWay(moved, size int64, took time.Duration) string {
 	rate := float64(moved) / max(took.Seconds(), 1e-3)
 	text := fmt.Sprintf("%v, %v/s", settings.Size(moved), settings.Size(rate))

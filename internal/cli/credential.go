@@ -156,7 +156,7 @@ func (f *credentialFlags) forNode(a *app, name string) error {
 	return a.printMade(dir, files)
 }
 
-// id returns the given node id, or a new one.
+// id returns the node ID from --node, or generates an ID for "new".
 func (f *credentialFlags) id() (id foci.NodeID, err error) {
 	if f.node == newNode {
 		u, err := foci.NewUUID(rand.Reader)
@@ -165,7 +165,7 @@ func (f *credentialFlags) id() (id foci.NodeID, err error) {
 	return id, id.UnmarshalText([]byte(f.node))
 }
 
-// newNode asks for a new id.
+// newNode is the value of --node that generates an ID.
 const newNode = "new"
 
 // authority returns the signing authority: the cluster key, or a separate authority.
@@ -180,7 +180,7 @@ func (f *credentialFlags) authority() (*auth.Authority, error) {
 	return key.Authority()
 }
 
-// printMade prints the files made, and which to copy where.
+// printMade lists the files that were created, and where each file is needed.
 func (a *app) printMade(dir string, files []credential.File) error {
 	made := struct {
 		Dir   string            `json:"dir"`

@@ -82,7 +82,7 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 	return nil
 }
 
-// patients are the nodes of the layout, with the tables of the addresses that they tell.
+// patients returns the data nodes to examine, each with the route tables of its addresses.
 func patients(routes []client.Route, l *client.LayoutStatus) []doctor.Node {
 	var all []doctor.Node
 	for i := range routes {

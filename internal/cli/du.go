@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// usedLine is what du prints with --json, for each folder and for all.
+// usedLine is what du prints with --json, for each folder and for the total.
 type usedLine struct {
-	Key     string `json:"key"` // a folder, or an object; "" for all
+	Key     string `json:"key"` // a folder or an object; empty for the total
 	Objects int64  `json:"objects"`
 	Bytes   int64  `json:"bytes"`
 }

@@ -48,7 +48,7 @@ each node's own clock.
 	return c
 }
 
-// eventsEvery is how often nodes are asked for new events.
+// eventsEvery is the interval at which --follow polls the nodes.
 const eventsEvery = time.Second
 
 // nodeEvent is an event with its node.
@@ -101,7 +101,7 @@ func (a *app) events(ctx context.Context, c *client.Client, timeout time.Duratio
 	}
 }
 
-// String is the event as one line.
+// String formats the event as one line.
 func (e *nodeEvent) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %-8s %-5s %-11s %s", e.At.Local().Format("2006-01-02 15:04:05"), e.Node, e.Level, e.Part, e.What)
@@ -111,7 +111,7 @@ func (e *nodeEvent) String() string {
 		}
 	}
 	if err := e.About["err"]; err != "" {
-		b.WriteString(": " + err) // last: it may be long
+		b.WriteString(": " + err) // The error goes last because it may be long.
 	}
 	return b.String()
 }

@@ -83,8 +83,8 @@ type gotFile struct {
 	Size int64  `json:"size"`
 }
 
-// getFile writes to a file beside the target and renames it when it is whole. An
-// existing target that is not a regular file (a pipe, a device) is written directly.
+// getFile downloads to a temporary file next to path, and renames the file once it is complete. If
+// path exists and is not a regular file, such as a pipe or device, getFile writes to it directly.
 func (a *app) getFile(ctx context.Context, s *client.Session, n foci.Name, o client.GetOptions, path string) (err error) {
 	f, commit, err := transfer.Create(path)
 	if err != nil {
@@ -97,12 +97,12 @@ func (a *app) getFile(ctx context.Context, s *client.Session, n foci.Name, o cli
 	return a.print(gotFile{n.String(), path, size}, nil)
 }
 
-// byteRange is the value of --range: bytes first to last, both included,
-// counted from 0; "first-" goes on to the end. It satisfies flag values.
+// byteRange is the value of --range. "first-last" is an inclusive range of bytes counted from 0,
+// and "first-" extends to the end of the object.
 type byteRange struct {
 	set    bool
 	offset int64
-	length int64 // -1 = to the end
+	length int64 // -1 means to the end
 }
 
 func (r *byteRange) String() string {

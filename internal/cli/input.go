@@ -10,20 +10,20 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 )
 
-// readAhead is how many bytes are read at a time of input that may block.
+// readAhead is the size of each read from an input that may block.
 const readAhead = 256 << 10
 
-// interruptible reads input that may block for ever, as a pipe does, and stops waiting
-// when ctx ends. A read in progress then continues until the process exits.
+// interruptible wraps a reader that may block forever, such as a pipe, and stops waiting when ctx
+// is done. The blocked read then stays in its goroutine until the process exits.
 type interruptible struct {
 	ctx  context.Context
 	from io.Reader
 
-	reading bool // a read is under way
+	reading bool // reading reports whether a background read is in progress.
 	done    chan readResult
 	buf     []byte
-	rest    []byte // of buf: read, and not given to the caller yet
-	err     error  // what follows rest
+	rest    []byte // rest is the part of buf that has not been returned yet.
+	err     error  // err is returned once rest is empty.
 }
 
 type readResult struct {
@@ -35,7 +35,7 @@ func newInterruptible(ctx context.Context, from io.Reader) *interruptible {
 	return &interruptible{ctx: ctx, from: from, done: make(chan readResult, 1), buf: make([]byte, readAhead)}
 }
 
-// Read gives what is there, or an error of kind Canceled when ctx has ended.
+// Read returns the available data, or an error of kind Canceled if ctx is done first.
 func (r *interruptible) Read(p []byte) (int, error) {
 	for len(r.rest) == 0 && r.err == nil {
 		if !r.reading {
@@ -59,8 +59,8 @@ func (r *interruptible) Read(p []byte) (int, error) {
 	return 0, r.err
 }
 
-// input opens the file that the arguments name, or standard input. The size is -1 when
-// it is unknown; reading then ends with ctx.
+// input opens the file that args names, or standard input. Unless the input is a regular file, size
+// is -1 and reads are interrupted when ctx is done.
 func (a *app) input(ctx context.Context, args []string) (in io.Reader, size int64, done func(), err error) {
 	in, done = a.stdin, func() {}
 	if len(args) > 0 && args[0] != "-" {
@@ -74,7 +74,7 @@ func (a *app) input(ctx context.Context, args []string) (in io.Reader, size int6
 		if size := regularSize(f); size >= 0 {
 			return f, size, done, nil
 		}
-		done = func() {} // closing it would wait for a read that is under way
+		done = func() {} // Closing the file would block on a read in progress.
 	}
 	return newInterruptible(ctx, in), -1, done, nil
 }
@@ -96,8 +96,8 @@ func (a *app) readText(path string, limit int64) (text []byte, err error) {
 	return text, err
 }
 
-// openInput opens a file that is not a folder. Opening a named pipe waits for its
-// writer, until ctx ends.
+// openInput opens a file for reading and rejects directories. Opening a named pipe blocks until the
+// pipe has a writer or ctx is done.
 func openInput(ctx context.Context, path string) (*os.File, error) {
 	if err := checkLocalPath("FILE", path); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func openInput(ctx context.Context, path string) (*os.File, error) {
 	}
 }
 
-// regularSize is how much is left to read of a regular file, and -1 for others.
+// regularSize returns the number of unread bytes in a regular file, or -1 for any other file.
 func regularSize(f *os.File) int64 {
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() {

@@ -147,13 +147,13 @@ func (a *app) showLayout(l *client.LayoutStatus) error {
 	return a.moves(l.Moves)
 }
 
-// section is a table among others.
+// section is one of several tables in a command's output.
 type section struct {
 	header string
 	rows   [][]string
 }
 
-// tables prints those that have rows, with an empty line between them.
+// tables prints the sections that have rows, separated by empty lines.
 func (a *app) tables(all ...section) error {
 	for i, s := range all {
 		if len(s.rows) == 0 {
@@ -185,13 +185,13 @@ func keeperState(k *client.KeeperStatus) string {
 
 func backendRows(l *client.LayoutStatus) (rows [][]string) {
 	for _, b := range l.Backends {
-		dir := cmp.Or(b.Dir, "unknown") // its node does not answer
+		dir := cmp.Or(b.Dir, "unknown") // The directory is empty if the node did not respond.
 		rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir})
 	}
 	return rows
 }
 
-// moves prints what moves, and what it waits for.
+// moves prints the moves in progress, and the reason for each move that is blocked.
 func (a *app) moves(moves []client.MoveReport) error {
 	var rows [][]string
 	for _, m := range moves {
@@ -208,7 +208,7 @@ func moveState(m *client.MoveReport) string {
 	return "copying"
 }
 
-// complainMove prints what a move waits for.
+// complainMove prints why a move is blocked, if it is.
 func (a *app) complainMove(node string, m *client.MoveReport) {
 	if m.Why != "" {
 		a.message("backend %s of node %s, group %d: waits: %s", m.Backend.Short(), node, m.Group, m.Why)

@@ -23,13 +23,14 @@ type changeFlags struct {
 	dry, yes, wait bool
 }
 
-// request is what such a command asks for.
+// request is a layout change that a command wants to make.
 type request struct {
 	client.LayoutChange
-	ends string // what the change removes or gives up, for the question whether to do it; empty: nothing
+	ends string // ends describes what is removed, for the confirmation prompt. If empty, there is no prompt.
 }
 
-// change makes a command that changes the layout. ask makes the request from the present one.
+// change makes c a command that changes the layout, with the flags --dry-run, --yes and --wait. ask
+// builds the request from the current layout.
 func (a *app) change(c *cobra.Command, ask func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*request, error)) *cobra.Command {
 	s := changeFlags{remoteFlags: remoteFlags{each: true}}
 	c.Long += `
@@ -58,7 +59,7 @@ an administrator credential, such as the admin.credential that foci init creates
 	return c
 }
 
-// withClient calls do with a client.
+// withClient connects to the cluster, calls do, and disconnects.
 func (r *remoteFlags) withClient(ctx context.Context, do func(context.Context, *client.Client) error) error {
 	cl, err := r.dial(ctx)
 	if err != nil {
@@ -68,7 +69,7 @@ func (r *remoteFlags) withClient(ctx context.Context, do func(context.Context, *
 	return do(ctx, cl)
 }
 
-// layout asks for the layout.
+// layout fetches the current layout within --timeout.
 func (r *remoteFlags) layout(ctx context.Context, cl *client.Client) (*client.LayoutStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
@@ -108,7 +109,7 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 	return a.awaitMoves(ctx, cl, s, done, q)
 }
 
-// confirm asks a question on the terminal.
+// confirm prompts on the terminal, and returns an error unless the user answers yes.
 func (a *app) confirm(ctx context.Context, ends string) error {
 	a.message("%s. Go on? [y/N]", ends)
 	answer := make(chan string, 1)
@@ -126,7 +127,8 @@ func (a *app) confirm(ctx context.Context, ends string) error {
 	return foci.Errorf(foci.Canceled, "nothing was changed")
 }
 
-// printPlan prints what a change moves.
+// printPlan prints the transfers of a layout change. moves is the verb phrase for the summary, such
+// as "would move".
 func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, moves string) error {
 	return a.print(p, func() error {
 		if len(p.Transfers) == 0 {
@@ -152,14 +154,15 @@ func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, moves stri
 	})
 }
 
-// A backend takes over about as much in a second while nothing else is known.
+// These constants are the assumed transfer rates of one backend, per second, when there is no
+// running move to measure.
 const (
 	usualBytes   = 32 << 20
 	usualObjects = 2000
 )
 
-// takes estimates how long a plan takes: as long as the backend that gets most. Moves that
-// run say how fast that is.
+// takes estimates the duration of a plan from the backend that receives the most data. If moves are
+// running, it uses the rate of the fastest.
 func takes(l *client.LayoutStatus, p *client.LayoutPlan) time.Duration {
 	objects, bytes := map[foci.BackendID]float64{}, map[foci.BackendID]float64{}
 	for _, t := range p.Transfers {
@@ -212,13 +215,14 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 	}
 }
 
-// passes reports whether an error may be gone soon: a node is being restarted.
+// passes reports whether an error is likely to be transient, as during a node restart.
 func passes(err error) bool {
 	k := foci.KindOf(err)
 	return k == foci.Unreachable || k == foci.Busy || k == foci.NotReady || errors.Is(err, context.DeadlineExceeded)
 }
 
-// pending is the moves of a change that are not done; nil: the change is complete.
+// pending returns the unfinished moves of a change, or nil if the change is complete. The result is
+// empty but not nil if only the removal of a node or backend is outstanding.
 func pending(l *client.LayoutStatus, done *client.LayoutPlan, q *request) []client.MoveReport {
 	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m client.MoveReport) bool {
 		return !slices.ContainsFunc(done.Transfers, func(t client.Transfer) bool { return t.To == m.Backend })
@@ -231,7 +235,7 @@ func pending(l *client.LayoutStatus, done *client.LayoutPlan, q *request) []clie
 	return left
 }
 
-// findNode finds a node of the layout by its name, or by the beginning of its id.
+// findNode finds a node in the layout by its name or by a unique prefix of its ID.
 func findNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
 	var found []*client.LayoutNode
 	for i := range l.Nodes {
@@ -249,7 +253,7 @@ func findNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
 	return nil, unclear("node", text, len(found), "foci layout show lists the nodes; foci node add adds one")
 }
 
-// findBackend finds a backend of the layout by the beginning of its id.
+// findBackend finds a backend in the layout by a unique prefix of its ID.
 func findBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, error) {
 	var found []*client.LayoutBackend
 	for i := range l.Backends {
@@ -263,7 +267,7 @@ func findBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, er
 	return nil, unclear("backend", text, len(found), "foci backend ls lists the backends")
 }
 
-// begins reports whether an id begins with some digits, with or without hyphens.
+// begins reports whether text is a prefix of id, ignoring hyphens and the case of text.
 func begins(id, text string) bool {
 	plain := strings.ReplaceAll(text, "-", "")
 	return plain != "" && strings.HasPrefix(strings.ReplaceAll(id, "-", ""), strings.ToLower(plain))
@@ -277,7 +281,7 @@ func unclear(what, text string, found int, fix string) error {
 	return e
 }
 
-// backendName is a backend for people.
+// backendName formats a backend as its short ID and the name of its node.
 func backendName(l *client.LayoutStatus, id foci.BackendID) string {
 	for i := range l.Backends {
 		if b := &l.Backends[i]; b.ID == id {

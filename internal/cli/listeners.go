@@ -20,17 +20,17 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// faces are the listeners of a node that are not the mesh's.
+// faces holds a node's endpoints outside the mesh: metrics, the S3 gateway and trace export.
 type faces struct {
-	metrics *metrics.Server // nil: none
-	s3      *s3.Server      // nil: none
+	metrics *metrics.Server // nil if metrics are not served
+	s3      *s3.Server      // nil if S3 is not served
 
-	traces *otlp.Exporter // nil: none
+	traces *otlp.Exporter // nil if traces are not exported
 
-	pair *atomic.Pointer[tls.Certificate] // of s3; nil: it has none
+	pair *atomic.Pointer[tls.Certificate] // pair is the gateway's TLS certificate, or nil without HTTPS.
 }
 
-// reload reads the certificate of S3 again.
+// reload rereads the S3 gateway's TLS certificate.
 func (f *faces) reload(c *settings.Node) error {
 	if f.pair == nil || c.S3.Cert == "" {
 		return nil
@@ -58,8 +58,8 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(pem[0], pem[1])
 }
 
-// openFaces opens those of the configuration, and S3 at ifFree if nothing else does and
-// that address is free.
+// openFaces starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
+// ifFree, and continues without S3 if that address is in use.
 func openFaces(c *settings.Node, ifFree string, served *node.Node, token *metrics.Token, log *slog.Logger) (f faces, err error) {
 	n := &measured{Node: served}
 	if c.Metrics != "" {
@@ -90,7 +90,7 @@ func openFaces(c *settings.Node, ifFree string, served *node.Node, token *metric
 	return f, err
 }
 
-// serveS3 serves S3 by the node's own place in the mesh.
+// serveS3 starts the S3 gateway. The gateway sends its requests through the node's own peer.
 func (f *faces) serveS3(c *settings.Node, n *measured, log *slog.Logger) (*s3.Server, error) {
 	keys, err := c.Keys(log)
 	if err != nil {
@@ -121,7 +121,7 @@ func (f *faces) serveS3(c *settings.Node, n *measured, log *slog.Logger) (*s3.Se
 	return s3.Serve(cfg)
 }
 
-// s3Addr is where S3 is served; "" for nowhere.
+// s3Addr returns the gateway's address, or "" if S3 is not served.
 func (f *faces) s3Addr() string {
 	if f.s3 == nil {
 		return ""

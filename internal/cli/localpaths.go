@@ -32,8 +32,8 @@ func directoryArg(c *cobra.Command, args []string) error {
 	return checkLocalPath("DIR", args[0])
 }
 
-// checkLocalPath refuses a URL, which the operating system would take for a relative path.
-// The argument what names the path in the error.
+// checkLocalPath rejects a URL, which the operating system would treat as a relative path. The
+// argument what names the path in the error.
 func checkLocalPath(what, path string) error {
 	if scheme := transfer.SchemeOf(path); scheme != "" {
 		return usagef("%s must be a local path, and %.40s is a URL scheme; if a local folder has that name, put ./ before it", what, scheme)

@@ -60,17 +60,17 @@ has written an object, the object rejects the older token.
 	return c
 }
 
-// locking is one run of foci lock.
+// locking holds the state of one foci lock command.
 type locking struct {
 	*app
 	ttl   time.Duration
 	wait  time.Duration
-	waits bool // without end
+	waits bool // waits reports whether to wait for the lock without a time limit.
 }
 
 const (
-	unlockWithin = 5 * time.Second // then the lock is left to its TTL
-	killAfter    = 5 * time.Second // a command that goes on after the lock was lost
+	unlockWithin = 5 * time.Second // time allowed for unlocking; after that, the lock expires by its TTL
+	killAfter    = 5 * time.Second // time between terminating and killing a command whose lock was lost
 )
 
 func (l *locking) run(ctx context.Context, store *client.Session, name foci.Name, command []string) error {
@@ -85,7 +85,7 @@ func (l *locking) run(ctx context.Context, store *client.Session, name foci.Name
 	defer func() {
 		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockWithin)
 		defer cancel()
-		_ = s.Close(end) // if it fails the session ends after its TTL
+		_ = s.Close(end) // If Close fails, the session expires after its TTL.
 	}()
 	held, err := l.acquire(ctx, s.Mutex(name.Key))
 	if err != nil {
@@ -112,9 +112,10 @@ func (l *locking) acquire(ctx context.Context, m *lock.Mutex) (*lock.Held, error
 	return m.Lock(ctx)
 }
 
-// child runs the command until it ends, and passes signals on to it.
+// child runs the command and forwards signals to it. If the lock is lost, child terminates the
+// command.
 func (l *locking) child(held *lock.Held, path string, command []string) error {
-	l.allow(24 * 365 * time.Hour) // after a signal the command decides when it ends
+	l.allow(24 * 365 * time.Hour) // After a signal, foci waits for the command to exit.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, forwardedSignals...)
 	defer signal.Stop(signals)
@@ -123,7 +124,7 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 	ended, started := make(chan error, 1), make(chan error)
 	var guarded guardedProcess
 	go func() {
-		runtime.LockOSThread() // the command is told when this thread ends, not the process
+		runtime.LockOSThread() // Linux sends the parent-death signal when this thread exits, not the process.
 		var err error
 		guarded, err = startGuarded(cmd)
 		started <- err
@@ -139,9 +140,9 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 	for {
 		select {
 		case s := <-signals:
-			signal.Notify(signals, forwardedSignals...) // main resets them after the first
+			signal.Notify(signals, forwardedSignals...) // start resets the handlers after the first signal.
 			if s != os.Interrupt || !onTerminal() {
-				_ = cmd.Process.Signal(s) // it may have ended
+				_ = cmd.Process.Signal(s) // The process may have exited already.
 			}
 		case <-lost:
 			l.message("the lock is lost, so the command is ended: this process reached too few nodes for %v", l.ttl)
@@ -176,14 +177,16 @@ func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
 	return guarded, nil
 }
 
-// onTerminal reports whether a terminal has sent Ctrl-C to the command as well.
+// onTerminal reports whether standard input looks like a terminal. A terminal sends Ctrl-C to the
+// child as well, so foci must not forward it.
 func onTerminal() bool {
 	in, err := os.Stdin.Stat()
 	null, none := os.Stat(os.DevNull)
 	return err == nil && in.Mode()&os.ModeCharDevice != 0 && (none != nil || !os.SameFile(in, null))
 }
 
-// commandEnded is the exit status of a command that foci has run, if that is not 0.
+// commandEnded is an error that carries the nonzero exit status of a child command. foci exits with
+// the same status.
 type commandEnded int
 
 func (e commandEnded) Error() string {

@@ -15,11 +15,11 @@ import (
 // listLine is what ls prints with --json, one for each key or folder of keys.
 type listLine struct {
 	Key      string     `json:"key"`
-	Folder   bool       `json:"folder,omitempty"` // keys below it are not shown
+	Folder   bool       `json:"folder,omitempty"` // Folder marks a common prefix, whose keys are not listed.
 	Size     int64      `json:"size"`
 	Version  string     `json:"version,omitempty"`
 	Modified *time.Time `json:"modified,omitempty"`
-	Hash     string     `json:"hash,omitempty"` // of content and metadata; none with appends
+	Hash     string     `json:"hash,omitempty"` // Hash covers content and metadata. It is empty if the object has appends.
 }
 
 func lsCommand(a *app) *cobra.Command {
@@ -69,8 +69,8 @@ status is 3 if no key matches.
 	return c
 }
 
-// list prints keys. That there is none is an error, for it is mostly a mistake; but a bucket that
-// was created may be empty, and so may what comes after a key.
+// list prints keys. An empty result is an error, because it usually means a mistyped name. The
+// exceptions are an empty bucket that exists and a listing with --after.
 func (a *app) list(ctx context.Context, s *client.Session, bucket string, o client.ListOptions) error {
 	found := false
 	for item, err := range s.List(ctx, bucket, o) {

@@ -12,20 +12,21 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// taskFlags are the flags of a command that starts a background task of all nodes.
+// taskFlags are the flags of a command that starts a background task, such as a scrub, on all
+// nodes.
 type taskFlags struct {
 	remoteFlags
 	show, wait bool
 }
 
-// addTask adds the flags to a command; the texts are the help of --status and --wait.
+// addTask defines the flags on c. show and wait are the help texts of --status and --wait.
 func (s *taskFlags) addTask(a *app, c *cobra.Command, show, wait string) {
 	c.Flags().BoolVar(&s.show, "status", false, show)
 	c.Flags().BoolVar(&s.wait, "wait", false, wait+"; --timeout applies to each request to the nodes")
 	s.add(a, c)
 }
 
-// withClient calls do with a client.
+// withClient validates the flags, connects to the cluster, and calls do.
 func (s *taskFlags) withClient(c *cobra.Command, do func(context.Context, *client.Client) error) error {
 	if s.show && s.wait {
 		return usagef("--status and --wait exclude one another")
@@ -33,27 +34,27 @@ func (s *taskFlags) withClient(c *cobra.Command, do func(context.Context, *clien
 	return s.remoteFlags.withClient(c.Context(), do)
 }
 
-// taskLook is how often --wait asks.
+// taskLook is the polling interval of --wait.
 const taskLook = 500 * time.Millisecond
 
-// task is a background task of the backends, of which each reports an R.
+// task starts and monitors one kind of background task. R is the type of a backend's report.
 type task[R any] struct {
 	ask func(ctx context.Context, start bool) ([]client.ProcessStatus[[]R], error)
 	run func(*R) taskRun
 }
 
-// taskRun is what a report says about the task that was asked for.
+// taskRun is the part of a backend's report that all kinds of task have in common.
 type taskRun struct {
 	node    foci.NodeID
 	backend foci.BackendID
-	with    foci.BackendID // of another group, if the task is about both
-	asked   bool           // it has not ended
-	ended   time.Time      // when the last one did
-	why     *string        // why the backend does not do it
+	with    foci.BackendID // with is the backend of another group, for a task that involves a pair.
+	asked   bool           // asked reports whether a requested run has yet to finish.
+	ended   time.Time      // ended is when the last run finished.
+	why     *string        // why points to the report's error text, which explain may overwrite.
 }
 
-// once asks all nodes once. A node that does not answer within --timeout is one that
-// gives no report.
+// once requests a report from every node, and also starts the task if start is set. A node that
+// does not respond within --timeout has no report in the result.
 func (t *task[R]) once(ctx context.Context, s *taskFlags, start bool) ([]client.ProcessStatus[[]R], error) {
 	one, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -67,8 +68,9 @@ func (t *task[R]) once(ctx context.Context, s *taskFlags, start bool) ([]client.
 	return all, err
 }
 
-// follow asks as the flags say, with --wait until the task has ended, and returns the
-// last answer. It says why of each backend that has not done what it was asked for.
+// follow starts the task unless --status was given, and returns the nodes' reports. With --wait, it
+// polls until the task has finished, and returns the final reports with an error text for each
+// backend that did not complete the task.
 func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]client.ProcessStatus[[]R], error) {
 	first, err := t.once(ctx, s, !s.show)
 	if err != nil || !s.wait {
@@ -77,7 +79,7 @@ func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]client.ProcessSta
 	last := first
 	for t.runs(last) {
 		select {
-		case <-ctx.Done(): // which the next question says
+		case <-ctx.Done(): // The next call of once returns the error.
 		case <-time.After(taskLook):
 		}
 		if last, err = t.once(ctx, s, false); err != nil {
@@ -88,7 +90,7 @@ func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]client.ProcessSta
 	return last, nil
 }
 
-// runs reports whether a backend has not ended what it was asked for.
+// runs reports whether any backend is still working on the requested task.
 func (t *task[R]) runs(all []client.ProcessStatus[[]R]) bool {
 	for _, r := range t.backends(all) {
 		if r.asked {
@@ -98,8 +100,9 @@ func (t *task[R]) runs(all []client.ProcessStatus[[]R]) bool {
 	return false
 }
 
-// explain says in the last answer why a backend has not done what it was asked for, by
-// the first answer: a node may have been down, or may have been restarted since.
+// explain compares the final reports with the first ones, and records in last why a backend did not
+// complete the task. Its node may have been down when the task started, or may have restarted
+// since.
 func (t *task[R]) explain(first, last []client.ProcessStatus[[]R]) {
 	before, silent := t.backends(first), map[foci.NodeID]string{}
 	for i := range first {
@@ -117,7 +120,8 @@ func (t *task[R]) explain(first, last []client.ProcessStatus[[]R]) {
 	}
 }
 
-// backends are the reports, by backend and the one with which it does the task.
+// backends indexes the reports by backend and, for a task that involves a pair, by the other
+// backend.
 func (t *task[R]) backends(all []client.ProcessStatus[[]R]) map[[2]foci.BackendID]taskRun {
 	runs := map[[2]foci.BackendID]taskRun{}
 	for _, p := range all {
@@ -132,8 +136,7 @@ func (t *task[R]) backends(all []client.ProcessStatus[[]R]) map[[2]foci.BackendI
 	return runs
 }
 
-// undone is an error if some of the nodes gave no report, or some of their backends do
-// not do what they were asked for.
+// undone returns an error if any node did not report, or any backend reported an error.
 func (t *task[R]) undone(all []client.ProcessStatus[[]R]) error {
 	silent, idle := 0, 0
 	for i := range all {
@@ -155,8 +158,8 @@ func (t *task[R]) undone(all []client.ProcessStatus[[]R]) error {
 	return nil
 }
 
-// print prints what all nodes report: as JSON one object for each node, else a table with
-// the row of each report, and why a node gives none.
+// print prints the reports of all nodes. With --json, it prints one object per node. Otherwise it
+// prints a table with one row per report, and a message for each node that did not report.
 func (t *task[R]) print(a *app, all []client.ProcessStatus[[]R], header string, row func(node string, r *R) []string) error {
 	var rows [][]string
 	for i := range all {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// manCommand is hidden: packages call it when they are built.
+// manCommand builds foci man, which is hidden because only package builds use it.
 func manCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "man DIR",
@@ -44,7 +44,8 @@ func documented(c *cobra.Command) []*cobra.Command {
 }
 
 // manPage is the help of a command as a page for man. Lines stay as they are: the help is
-// laid out for a terminal.
+// manPage formats the help of a command as a man page. It keeps the line breaks, because the help
+// is already laid out for a terminal.
 func manPage(c *cobra.Command, name string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH %s 1 \"\" \"Foci\" \"Foci\"\n.SH NAME\n%s \\- %s\n", strings.ToUpper(name), name, roff(c.Short))

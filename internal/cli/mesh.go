@@ -99,7 +99,7 @@ func (a *app) mesh(all []client.ProcessStatus[client.MeshStatus], f *meshFilter,
 // meshFilter selects links and channels; empty fields select all.
 type meshFilter struct{ node, class, state string }
 
-// apply drops what is not selected from a report.
+// apply removes the links and channels that the filter does not select from a report.
 func (f *meshFilter) apply(p *client.ProcessStatus[client.MeshStatus], names map[foci.NodeID]string) {
 	if p.Is == nil || *f == (meshFilter{}) {
 		return
@@ -122,13 +122,13 @@ func (f *meshFilter) apply(p *client.ProcessStatus[client.MeshStatus], names map
 	})
 }
 
-// processNames are the processes' names by id, for tables.
+// processNames maps the ID of each process to its name.
 func processNames[T any](all []client.ProcessStatus[T]) map[foci.NodeID]string {
 	names := make(map[foci.NodeID]string, len(all))
 	for _, p := range all {
 		names[p.ID] = p.Name
 	}
-	delete(names, foci.NodeID{}) // that of a transport client, and of no relay
+	delete(names, foci.NodeID{}) // The zero ID means a transport client or "no relay", so it has no name.
 	return names
 }
 
@@ -172,8 +172,8 @@ func meshRows(p *client.ProcessStatus[client.MeshStatus], names map[foci.NodeID]
 	return rows
 }
 
-// forwardRow is the row of the requests that a process has relayed; nil if there are
-// none.
+// forwardRow returns the table row for the requests that a process has relayed, or nil if it has
+// relayed none.
 func forwardRow(p *client.ProcessStatus[client.MeshStatus]) [][]string {
 	if p.Is == nil || p.Is.Forwarded == (client.RelayStatus{}) {
 		return nil
@@ -199,7 +199,7 @@ func channelRow(l *client.LinkStatus, c *client.ChannelStatus) []string {
 		}
 		return formatAge(d)
 	}
-	last := "-" // of one that is open it is history, which --json has
+	last := "-" // For an open channel, the last close is only shown with --json.
 	if c.State != "open" || !l.Up {
 		last = lastClose(c.LastClose, c.LastAt)
 	}
@@ -209,7 +209,7 @@ func channelRow(l *client.LinkStatus, c *client.ChannelStatus) []string {
 	}
 }
 
-// linkState is a word for the state of the peer.
+// linkState returns the state of a link as one word.
 func linkState(l *client.LinkStatus) string {
 	if l.OneWay {
 		return "one-way"
@@ -235,8 +235,8 @@ func lastClose(why string, at time.Time) string {
 
 const sharesHeader = "NODE LIMIT USED OF HELD-BY"
 
-// shareRows are the rows of the limits of a node that are in use, with the largest
-// holder of each.
+// shareRows returns a table row for each of a node's limits that is in use, with the principals
+// that use the most.
 func shareRows(p *client.ProcessStatus[client.MeshStatus]) [][]string {
 	if p.Is == nil {
 		return nil

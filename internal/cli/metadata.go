@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// description is the metadata that put and cp give to objects, as S3 clients know it.
+// description holds the flags that set an object's S3-compatible metadata in put and cp.
 type description struct {
 	contentType string
 	pairs       []string // name=value
@@ -22,10 +22,10 @@ func (d *description) add(c *cobra.Command) {
 	c.Flags().StringArrayVar(&d.pairs, "meta", nil, "user metadata as NAME=VALUE, which S3 clients see as x-amz-meta-NAME; repeatable")
 }
 
-// maxMetadata is how many bytes of names and values S3 clients accept.
+// maxMetadata is the S3 limit on the total size of metadata names and values, in bytes.
 const maxMetadata = 2 << 10
 
-// encode returns the metadata as it is stored; nil if there is none.
+// encode returns the metadata in its stored form, or nil if there is none.
 func (d *description) encode() ([]byte, error) {
 	if d.contentType == "" && len(d.pairs) == 0 {
 		return nil, nil
@@ -37,7 +37,7 @@ func (d *description) encode() ([]byte, error) {
 	size := 0
 	for _, p := range d.pairs {
 		name, value, ok := strings.Cut(p, "=")
-		name = strings.ToLower(name) // names are parts of HTTP headers
+		name = strings.ToLower(name) // Names become HTTP header names, which ignore case.
 		if !ok || name == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_.-") != "" || strings.ContainsFunc(value, unprintable) {
 			return nil, usagef("--meta %.80q: want NAME=VALUE, the name of letters, digits, '.', '_' and '-'", p)
 		}
@@ -70,7 +70,7 @@ func describe(info *client.Info) described {
 	}
 }
 
-// rows are the lines of foci stat, for what is set.
+// rows returns a row of foci stat for each field that is set.
 func (d *described) rows() (rows [][]string) {
 	for _, r := range [][]string{
 		{"content-type", d.ContentType},

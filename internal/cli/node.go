@@ -75,10 +75,10 @@ share of that group. Without --group, the node stores nothing until you run foci
 	return c
 }
 
-// learnWithin is how long a client may take to hear of all members.
+// learnWithin is how long the client waits to discover a new member.
 const learnWithin = 5 * time.Second
 
-// newcomer finds a member that is not in the layout, by its address or the beginning of its id.
+// newcomer finds a member that is not in the layout yet, by its address or a prefix of its ID.
 func newcomer(ctx context.Context, cl *client.Client, l *client.LayoutStatus, text string) (*client.Route, error) {
 	for late := time.Now().Add(learnWithin); ; {
 		var found, others []client.Route
@@ -124,7 +124,8 @@ func unheard(text string, others []client.Route) error {
 	return e
 }
 
-// hasAddress reports whether a node has an address, a host with a port, or a host.
+// hasAddress reports whether text matches one of a node's addresses, in full, as host:port, or as a
+// host.
 func hasAddress(r *client.Route, text string) bool {
 	for _, a := range r.Addrs {
 		hostPort, _, _ := cutLast(a.Addr, ":")
@@ -190,7 +191,8 @@ foci layout show stops listing it.
 	})
 }
 
-// changeNode makes a command that changes one node.
+// changeNode makes c a layout change for the node that its first argument names. ask fills in the
+// request.
 func (a *app) changeNode(c *cobra.Command, ask func(l *client.LayoutStatus, n *client.LayoutNode, q *request) error) *cobra.Command {
 	return a.change(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
 		n, err := findNode(l, args[0])

@@ -15,7 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-// ask makes a command that asks the cluster one question and prints the answer.
+// ask makes c a command without arguments that connects to the cluster and calls do, all within
+// --timeout.
 func (a *app) ask(c *cobra.Command, do func(context.Context, *client.Client) error) *cobra.Command {
 	var r remoteFlags
 	c.Args = usageArgs(cobra.NoArgs)
@@ -94,7 +95,7 @@ func (a *app) nodes(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// worse combines a node's state with that of one more backend.
+// worse returns the more severe of a node's state so far and the state of the backend b.
 func worse(state string, b *client.BackendReport) string {
 	switch {
 	case b.Hung || state == diskHung:
@@ -111,8 +112,8 @@ func worse(state string, b *client.BackendReport) string {
 // diskHung is the state of a node or backend whose disk does not respond.
 const diskHung = "disk hung"
 
-// complain prints why a reachable node does not vote, or a backend of it is not ready
-// or read-only.
+// complain prints a message for each problem that a reachable node reports, such as being out of
+// quorum, a blocked move, or a backend that is not ready, read-only or damaged.
 func (a *app) complain(n *client.NodeStatus) {
 	if n.Node == nil {
 		return
@@ -139,7 +140,8 @@ func (a *app) complain(n *client.NodeStatus) {
 	}
 }
 
-// servedClients are the requests of the classes that carry objects for clients.
+// servedClients returns the number and latencies of the requests that a node has served in the
+// classes reg and bulk, which carry client traffic.
 func servedClients(s *client.NodeReport) (n uint64, took client.Latencies) {
 	for i := range s.Served {
 		if c := &s.Served[i]; c.Class == foci.Reg || c.Class == foci.Bulk {
@@ -168,7 +170,7 @@ func nodeRow(n *client.NodeStatus) []string {
 		state = diskHung
 	}
 	var count, bytes uint64
-	least := uint64(math.MaxUint64) // of its disks: the fullest one stops it
+	least := uint64(math.MaxUint64) // Report the fullest disk, because it is the first to stop writes.
 	for _, b := range s.Backends {
 		count, bytes, least = count+b.Objects, bytes+b.Bytes, min(least, b.Free)
 		state = worse(state, &b)

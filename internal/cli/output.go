@@ -13,7 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// print writes v as one line of JSON with --json, else calls people.
+// print writes v as one line of JSON if --json was given. Otherwise it calls people, which prints
+// the human-readable form.
 func (a *app) print(v any, people func() error) error {
 	if a.json {
 		return writeJSON(a.stdout, v)
@@ -21,13 +22,13 @@ func (a *app) print(v any, people func() error) error {
 	return people()
 }
 
-// failure is how a command with --json says on standard error why it failed.
+// failure is the error that a command writes to standard error with --json.
 type failure struct {
 	Error    string         `json:"error"`
 	Kind     string         `json:"kind"`
 	Status   int            `json:"status"`             // the exit status
-	Replicas []foci.Replica `json:"replicas,omitempty"` // each replica, and what became of the operation there
-	Version  string         `json:"version,omitempty"`  // of what is there, when that does not meet a condition
+	Replicas []foci.Replica `json:"replicas,omitempty"` // the outcome of the operation on each replica
+	Version  string         `json:"version,omitempty"`  // the object's current version, if a condition failed
 }
 
 // failed prints why the command failed.
@@ -46,7 +47,8 @@ func (a *app) failed(err error, status int) {
 	_ = writeJSON(a.stderr, f) // an error here cannot be reported anywhere
 }
 
-// explained is the text of an error; with --verbose every attempt at each replica follows.
+// explained returns the text of an error. With --verbose, it appends the attempts made on each
+// replica.
 func (a *app) explained(err error) string {
 	text := err.Error()
 	if !a.verbose {
@@ -70,7 +72,7 @@ func (a *app) explained(err error) string {
 	return text
 }
 
-// formatTime is how times are shown to people: local, to the second.
+// formatTime formats a time in the local time zone, to the second.
 func formatTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05") }
 
 // formatAge formats a duration for people: 350ms, 12.3s, 4m10s, 26h0m0s.
@@ -93,10 +95,11 @@ const (
 	statusUsage    = 2
 	statusNotFound = 3
 	statusUnknown  = 4
-	statusSignal   = 128 // and the number of the signal that ended the command, as a shell has it
+	statusSignal   = 128 // The signal number is added to this value, as in a shell.
 )
 
-// errReported ends a command that has already printed its errors.
+// errReported makes a command fail without a further message, because the command has already
+// printed its errors.
 var errReported = errors.New("some of it failed")
 
 // usageError is the error of an invalid command line.
@@ -105,7 +108,7 @@ type usageError struct{ err error }
 func (u *usageError) Error() string { return u.err.Error() }
 func (u *usageError) Unwrap() error { return u.err }
 
-// usage marks an error as the caller's wrong usage.
+// usage marks err as a usage error, which has exit status 2. It returns nil for nil.
 func usage(err error) error {
 	if err == nil {
 		return nil
@@ -118,14 +121,14 @@ func usagef(format string, args ...any) error {
 	return usage(foci.Errorf(foci.Invalid, format, args...))
 }
 
-// usageArgs turns what an argument check finds into a usage error.
+// usageArgs wraps an argument check so that its failures are usage errors with a hint.
 func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		err := check(c, args)
 		switch {
 		case err == nil:
 			return nil
-		case strings.Contains(err.Error(), "arg(s)") || !c.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command"): // their number is wrong
+		case strings.Contains(err.Error(), "arg(s)") || !c.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command"): // wrong number of arguments
 			return usagef("%s; want %s; see %s --help", plural(len(args), "argument"), strings.TrimSuffix(c.UseLine(), " [flags]"), c.CommandPath())
 		case c.HasSubCommands():
 			return usagef("%w%s; see %s --help", err, meant(c, args[0]), c.CommandPath())
@@ -134,7 +137,8 @@ func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// otherNames are what other programs call a command.
+// otherNames maps each command to the names that other tools use for it. They are offered as
+// suggestions and are not aliases.
 var otherNames = map[string][]string{
 	"bucket": {"buckets", "mb", "rb"},
 	"cp":     {"copy"},
@@ -151,12 +155,12 @@ var otherNames = map[string][]string{
 	"up":     {"start"},
 }
 
-// meant names the commands that an unknown word may stand for.
+// meant returns a "did you mean" hint for an unknown subcommand of c, or "" if nothing is similar.
 func meant(c *cobra.Command, word string) string {
 	for _, sub := range c.Commands() {
 		sub.SuggestFor = otherNames[sub.Name()]
 	}
-	c.SuggestionsMinimumDistance = max(1, len(word)/3) // letters that differ
+	c.SuggestionsMinimumDistance = max(1, len(word)/3) // maximum edit distance
 	names := slices.Compact(slices.Sorted(slices.Values(c.SuggestionsFor(word))))
 	if len(names) > 0 {
 		return " (did you mean " + strings.Join(names, " or ") + "?)"
@@ -164,7 +168,7 @@ func meant(c *cobra.Command, word string) string {
 	return ""
 }
 
-// plural is a number with what it counts.
+// plural formats a count with its noun, such as "1 file" or "2 files".
 func plural(n int, what string) string {
 	if n == 1 {
 		return "1 " + what

@@ -105,7 +105,8 @@ type written struct {
 	Chunks  int    `json:"chunks"`
 }
 
-// write is what put and append share: the input, its progress, the output.
+// write implements the common part of put and append. It opens the input, calls do with a progress
+// bar, and prints the new version.
 func (a *app) write(c *cobra.Command, r *remoteFlags, args []string, do func(*client.Session, foci.Name, io.Reader, int64) (client.Result, error)) error {
 	name, err := parseName(args[0])
 	if err != nil {

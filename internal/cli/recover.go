@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// commandLine is what the history of the layout says of a change.
+// commandLine returns this process's command line, which the layout history records as the reason
+// for a change.
 func commandLine() string { return "foci " + strings.Join(os.Args[1:], " ") }
 
 func layoutHistory(a *app) *cobra.Command {

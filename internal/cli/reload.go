@@ -13,15 +13,15 @@ import (
 	"github.com/foci-store/foci/internal/node"
 )
 
-// hangups are the SIGHUPs that the process is sent from now on: without it they would end it.
+// hangups subscribes to SIGHUP, which would otherwise terminate the process.
 func hangups() (_ <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGHUP)
 	return c, func() { signal.Stop(c) }
 }
 
-// reload reads the settings again at each SIGHUP, takes over what can change while a node serves,
-// and logs which other ones need a restart.
+// reload rereads the configuration on each SIGHUP. It applies the settings that can change at run
+// time, and logs the changed settings that need a restart.
 func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now settings.Node, n *node.Node, f *faces, log *slog.Logger, levels *event.Filter) {
 	log = event.Of(log, event.Role)
 	for {
@@ -41,7 +41,8 @@ func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now set
 		taken, restart := now.TakeOver(&next)
 		levels.Set(now.Log)
 		n.SetRates(int64(now.Scrub.Rate), int64(now.Repair.Rate), int64(now.Compaction.Rate))
-		// Keys, certificates and the deny list are read again whenever their files change.
+		// Keys, certificates and the deny list need no SIGHUP: they are reloaded whenever their
+		// files change.
 		log := log.With("in_effect", strings.Join(taken, ", "))
 		if len(restart) > 0 {
 			log.Warn("the settings are read again, but some that have changed need a restart", "restart_for", strings.Join(restart, ", "))

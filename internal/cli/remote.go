@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// remoteFlags are the flags that say which cluster a client command uses, and how.
+// remoteFlags holds the connection flags of a client command, and the state derived from them.
 type remoteFlags struct {
 	app *app // set by add
 
@@ -33,32 +33,33 @@ type remoteFlags struct {
 	resends    int
 	ask        string
 	traced     bool
-	trace      foci.TraceID // once the command runs, when traced or a span
-	span       *otlp.Call   // the command in the trace of its caller; nil: it is in none
+	trace      foci.TraceID // trace is set when the command starts, if traced or span is set.
+	span       *otlp.Call   // span is this command's span in its caller's trace, or nil.
 
-	each    bool            // --timeout bounds each of many operations, not the command
-	given   bool            // --timeout was given
-	bounded bool            // --timeout was given, and bounds the command
-	signals context.Context // of the command, without the bound of --timeout
+	each    bool            // each makes --timeout apply to each operation instead of the command.
+	given   bool            // given reports whether --timeout was given.
+	bounded bool            // bounded reports whether --timeout limits the whole command.
+	signals context.Context // signals is the command's context without the --timeout deadline.
 
-	used    contexts.Context // whose nodes are tried; without a name: none
-	nowhere bool             // no node was named: the default is tried
-	damaged error            // why the contexts cannot be read; nil: they can, or are needed
+	used    contexts.Context // used is the context that supplied the nodes. Its name is empty if none did.
+	nowhere bool             // nowhere reports whether defaultRemote is tried because nothing names a node.
+	damaged error            // damaged is an error from reading the contexts that --remote made non-fatal.
 }
 
-// The defaults of --stall and --resends: those of a session.
+// The defaults of --stall and --resends match the client's defaults.
 const (
 	defaultStall   = 2 * time.Second
 	defaultResends = 5
 )
 
-// askModes are the values of --ask; without it a command uses the default mode.
+// askModes maps the values of --ask to modes. The empty string is for commands without that flag.
 var askModes = map[string]client.AskMode{"": 0, "nearest": client.AskNearest, "all": client.AskAll}
 
 // defaultTimeout is a session's deadline for one operation.
 const defaultTimeout = 30 * time.Second
 
-// add gives a client command its flags, and wraps what it runs.
+// add defines the connection flags on c, and wraps c.RunE to enforce --timeout. Set RunE before
+// calling add.
 func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	r.app, c.RunE = a, r.command(a, c.RunE)
 	f := c.Flags()
@@ -66,7 +67,7 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	f.StringVar(&r.context, "context", "", "context to use, as listed by foci context ls (default: $FOCI_CONTEXT, or the selected context)")
 	_ = c.RegisterFlagCompletionFunc("context", func(c *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
 		return completeContexts(c, nil, begun)
-	}) // it fails for an unknown flag only
+	}) // Registration fails only for an unknown flag.
 	f.StringVar(&r.tables, "tables", "", "route tables in order of preference: 2,0 fails over from table 2 to table 0, and 0+1,2 spreads large transfers over 0 and 1 (default: the context's tables, or the tables in which the contacted nodes respond, in their order)")
 	f.StringVar(&r.cluster, "cluster", "", "expected cluster name; nodes of other clusters reject the connection (default: $FOCI_CLUSTER, or the context's cluster)")
 	f.StringVar(&r.credential, "credential", "", "credential file of this client, from foci init or foci credential (default: $FOCI_CREDENTIAL, or the context's credential)")
@@ -80,9 +81,9 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	f.IntVar(&r.resends, "resends", defaultResends, "number of times to resend a request that gets no response; 0 disables resends")
 }
 
-// command wraps what a command runs. A given --timeout bounds the whole command with
-// its input. The default bounds each operation only: slow input, as in
-// tar c . | foci put, must not fail the command.
+// command wraps a command's RunE. An explicit --timeout limits the whole command, including reading
+// its input. The default timeout limits only each operation, so that slow input, as in tar c . |
+// foci put, does not fail the command.
 func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		r.signals = c.Context()
@@ -99,8 +100,8 @@ func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) 
 	}
 }
 
-// operationTimeout returns the client's timeout. Without --timeout it is zero, the client's
-// default, which does not end an upload that makes progress.
+// operationTimeout returns the client's timeout. Without --timeout it returns zero, which selects
+// the client's default. That default never aborts an upload that is making progress.
 func (r *remoteFlags) operationTimeout() time.Duration {
 	if !r.given && r.timeout == defaultTimeout {
 		return 0
@@ -233,7 +234,7 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 	return err
 }
 
-// parseName reads a key on the command line, which may be written as foci cp has it.
+// parseName parses a bucket/key argument, with or without the foci:// prefix.
 func parseName(s string) (foci.Name, error) {
 	n, err := foci.ParseName(withoutScheme(s))
 	return n, usage(err)

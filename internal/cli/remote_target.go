@@ -11,15 +11,16 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// defaultRemote is the first node that foci up starts.
+// defaultRemote is the address of the first node that foci up starts.
 const defaultRemote = "127.0.0.1:1025"
 
-// target is the cluster that a command uses: what the flags say, then the environment, then a
-// context. Nodes that were named are used alone; which context knows them gives the rest.
+// target returns the connection settings for a command. Flags take precedence over the environment,
+// and the environment over the saved context. If nodes are named explicitly, only those nodes are
+// contacted, and a context that knows them supplies the other settings.
 func (r *remoteFlags) target() (contexts.Context, error) {
 	remotes, name := r.remotes, r.context
 	if len(remotes) == 0 && name == "" {
-		// Several remotes may stand in the variable.
+		// FOCI_REMOTE may list several nodes.
 		remotes = strings.FieldsFunc(os.Getenv("FOCI_REMOTE"), func(c rune) bool { return c == ',' || c == ' ' })
 		name = os.Getenv("FOCI_CONTEXT")
 	}
@@ -32,7 +33,7 @@ func (r *remoteFlags) target() (contexts.Context, error) {
 	if err != nil && (len(remotes) == 0 || name != "") {
 		return t, err
 	}
-	r.damaged = err // nodes are named: they may need nothing of the contexts
+	r.damaged = err // With explicit nodes, the command may work without the contexts file.
 	switch {
 	case len(remotes) > 0:
 		t.Remotes, t.Members = remotes, nil
@@ -47,8 +48,9 @@ func (r *remoteFlags) target() (contexts.Context, error) {
 	return t, nil
 }
 
-// contextOf is what the user's contexts say of a cluster: that of a name, or that of remotes, or
-// the selected one.
+// contextOf returns the saved context with the given name, or else the context that knows remotes,
+// or, if there are no remotes, the selected context. If there is no such context and no name was
+// given, it returns one for defaultRemote.
 func contextOf(remotes []string, name string) (contexts.Context, error) {
 	all, err := contexts.Load()
 	if err != nil {
@@ -71,8 +73,9 @@ func contextOf(remotes []string, name string) (contexts.Context, error) {
 	return *c, nil
 }
 
-// met keeps the addresses of the members that a client knows, in the tables that it uses: the
-// next command finds the cluster while the nodes that its context names are down.
+// met saves the addresses of the members that the client has discovered, in the route tables that
+// it uses. Later commands can then reach the cluster even if the context's configured nodes are
+// down.
 func (r *remoteFlags) met(c *client.Client) {
 	if r.used.Name == "" {
 		return
@@ -87,14 +90,14 @@ func (r *remoteFlags) met(c *client.Client) {
 	for _, n := range nodes {
 		for _, a := range n.Addrs {
 			if tables[a.Table] {
-				members = append(members, a.Addr[:strings.LastIndexByte(a.Addr, '-')]) // without the table
+				members = append(members, a.Addr[:strings.LastIndexByte(a.Addr, '-')]) // Strip the table number.
 			}
 		}
 	}
 	if !r.used.Met(members) {
 		return
 	}
-	_ = contexts.Change(func(all *contexts.All) error { // an error: the next command tries the same nodes as this one
+	_ = contexts.Change(func(all *contexts.All) error { // On failure, the next command simply tries the same nodes.
 		if known := all.Named(r.used.Name); known != nil {
 			known.Met(members)
 		}

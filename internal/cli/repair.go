@@ -101,7 +101,7 @@ func (a *app) repair(ctx context.Context, c *client.Client, s *taskFlags) error 
 	return t.undone(all)
 }
 
-// showMoves prints which backends take over a part of their group, if any does.
+// showMoves prints the moves in progress, if there are any.
 func (a *app) showMoves(ctx context.Context, c *client.Client, s *taskFlags) error {
 	l, err := s.layout(ctx, c)
 	if err != nil || len(l.Moves) == 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// removed is what rm prints with --json: the version of what it has stored.
+// removed is what rm prints with --json. Version is the version of the removal itself.
 type removed struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`
@@ -66,7 +66,7 @@ confirmation, and removes them all.
 			for i, arg := range args {
 				var err error
 				if names[i], err = parseName(arg); err != nil {
-					return usagef("%w; -r removes all below a bucket or prefix", err) // before any is removed
+					return usagef("%w; -r removes all below a bucket or prefix", err) // All keys are validated before any is removed.
 				}
 			}
 			if c.Flags().Changed("version") {
@@ -113,8 +113,9 @@ func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, whe
 // warning.
 const probeTimeout = 2 * time.Second
 
-// existenceProbe finds keys without an object. A removal can succeed where a read cannot, with a
-// write-only credential or with --ack one, so the probe gives up after its first failure.
+// existenceProbe checks whether an object exists before it is removed. The probe stops after its
+// first failure, because a removal can succeed where reads cannot: with a write-only credential, or
+// with --ack one.
 type existenceProbe struct{ failed bool }
 
 // missing reports whether the object is known not to exist.
@@ -138,7 +139,8 @@ func patternHint(key string) string {
 	return "; foci does not expand patterns such as *"
 }
 
-// notAFolder refuses a key that ends with a slash and is no object: the caller means what is below.
+// notAFolder rejects a key that ends with a slash and is not an object. The user probably meant the
+// objects below that prefix.
 func notAFolder(ctx context.Context, s *client.Session, n foci.Name) error {
 	if !strings.HasSuffix(n.Key, "/") {
 		return nil
@@ -150,7 +152,7 @@ func notAFolder(ctx context.Context, s *client.Session, n foci.Name) error {
 	return err
 }
 
-// void takes one version of an object away.
+// void removes one version of an object.
 func (a *app) void(ctx context.Context, r *remoteFlags, names []foci.Name, version string) error {
 	if len(names) != 1 {
 		return usagef("--version is of one object: name one KEY")
@@ -241,7 +243,7 @@ func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place
 	})
 }
 
-// counted is a number of objects and their size, for people.
+// counted formats a number of objects and their total size.
 func counted(objects, bytes int64) string {
 	if objects == 1 {
 		return "1 object, " + settings.Size(bytes).String()

@@ -24,20 +24,20 @@ func Main(args []string) int {
 	return start(&app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}, args)
 }
 
-// start executes a command line until it is done, or a signal ends it, and returns the exit status.
+// start runs a command line, cancels it on SIGINT or SIGTERM, and returns the exit status.
 func start(a *app, args []string) int {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		s := <-signals
-		signal.Reset(os.Interrupt, syscall.SIGTERM) // a second one ends the process at once
+		signal.Reset(os.Interrupt, syscall.SIGTERM) // A second signal terminates the process immediately.
 		cancel(interrupted(s.(syscall.Signal)))
 	}()
 	return run(ctx, a, args)
 }
 
-// app is what commands share: where data and messages go.
+// app holds the state that all commands share: the standard streams and the global flags.
 type app struct {
 	ending
 	stdin  io.Reader
@@ -45,10 +45,10 @@ type app struct {
 	stderr io.Writer
 	json   bool // --json: one JSON object per line on stdout
 
-	now func() int64 // clock of a node; nil: the system's. Tests have wrong ones
+	now func() int64 // now is the clock of foci serve. Nil means the system clock; tests skew it.
 
 	verbose bool   // --verbose: show each attempt behind an error
-	leftOut string // columns of the last table for which there was no room
+	leftOut string // leftOut lists the columns that were last reported as dropped from a table.
 
 	knownNodes atomic.Pointer[[]layout.Node] // knownNodes lists the cluster's nodes once the command has connected.
 }
@@ -74,7 +74,7 @@ func run(ctx context.Context, a *app, args []string) int {
 	return status
 }
 
-// interrupted is why the context of a command ends after a signal.
+// interrupted is the cancellation cause of a command's context after a signal.
 type interrupted syscall.Signal
 
 func (i interrupted) Error() string { return syscall.Signal(i).String() + " signal received" }
@@ -145,14 +145,14 @@ var commandGroups = []struct {
 	}},
 }
 
-// buildInfo says which source this binary was made from.
+// buildInfo identifies the source that this binary was built from.
 type buildInfo struct {
 	Version  string `json:"version"`            // Version is the package's version, or else the module's: "(devel)" for a working tree.
-	Revision string `json:"revision,omitempty"` // of the repository
-	Modified bool   `json:"modified,omitempty"` // the working tree differed from it
+	Revision string `json:"revision,omitempty"` // version control revision
+	Modified bool   `json:"modified,omitempty"` // Modified reports whether the working tree had uncommitted changes.
 	Go       string `json:"go"`
 
-	Protocols wire.Protocols `json:"protocols"` // of the wire
+	Protocols wire.Protocols `json:"protocols"` // supported wire protocol versions
 }
 
 func versionCommand(a *app) *cobra.Command {

@@ -15,9 +15,9 @@ import (
 
 // routeFlags choose what foci route shows.
 type routeFlags struct {
-	table int    // -1: all
-	class string // "": all
-	key   string // "": no object
+	table int    // -1 selects all tables
+	class string // empty selects all classes
+	key   string // key selects an object whose owners are shown instead of all nodes.
 }
 
 func routeCommand(a *app) *cobra.Command {
@@ -131,7 +131,7 @@ func (a *app) routes(routes []client.Route, f *routeFlags, class foci.Class) err
 	)
 }
 
-// only returns what keep accepts, in a new slice.
+// only returns a new slice with the elements for which keep returns true.
 func only[T any](all []T, keep func(T) bool) []T {
 	kept := all[:0:0]
 	for _, v := range all {
@@ -142,7 +142,7 @@ func only[T any](all []T, keep func(T) bool) []T {
 	return kept
 }
 
-// pathRows are the rows of a node's addresses.
+// pathRows returns a table row for each address of a node.
 func pathRows(r *client.Route) (rows [][]string) {
 	told := r.ToldBy
 	if told == "" {
@@ -163,7 +163,7 @@ func pathRows(r *client.Route) (rows [][]string) {
 	return rows
 }
 
-// health is the state, the round trip and the loss of a path.
+// health returns the STATE, RTT and LOSS cells for the path through one route table.
 func health(tables []client.TableStatus, table foci.Table) []string {
 	for i := range tables {
 		t := &tables[i]
@@ -182,8 +182,8 @@ func health(tables []client.TableStatus, table foci.Table) []string {
 	return []string{"-", "-", "-"}
 }
 
-// classRows are the tables that classes take to a node: one row for those that take
-// the same for the same reason.
+// classRows returns table rows that show which route table each class uses for a node. Adjacent
+// classes with the same table and reason share a row.
 func classRows(r *client.Route) (rows [][]string) {
 	for i, c := range r.Classes {
 		if last := len(rows) - 1; i > 0 && r.Classes[i-1].Table == c.Table && r.Classes[i-1].Why == c.Why {

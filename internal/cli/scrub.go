@@ -51,7 +51,7 @@ With --status, an ordinary credential is enough.
 	return c
 }
 
-// scrubs is what all nodes report.
+// scrubs holds the scrub reports of all nodes.
 type scrubs = []client.ProcessStatus[[]client.ScrubReport]
 
 func (a *app) scrub(ctx context.Context, c *client.Client, s *taskFlags) error {
@@ -82,7 +82,7 @@ func scrubRun(r *client.ScrubReport) taskRun {
 	return taskRun{backend: r.Backend, asked: r.Asked, ended: r.Ended, why: &r.Error}
 }
 
-// complainScrub prints what is wrong besides single records.
+// complainScrub prints the problems in a report that are not about individual records.
 func (a *app) complainScrub(node string, r *client.ScrubReport) {
 	for _, why := range []string{r.Error, r.IndexWrong} {
 		if why != "" {
@@ -113,7 +113,7 @@ func orDash(t time.Time) string {
 	return formatTime(t)
 }
 
-// shortID is how many digits of an id are shown to people.
+// shortID is the number of digits of an object ID that a table shows.
 const shortID = 16
 
 func badRows(node string, r *client.ScrubReport) (rows [][]string) {
@@ -134,7 +134,7 @@ func badRows(node string, r *client.ScrubReport) (rows [][]string) {
 	return rows
 }
 
-// sound is an error if anything is bad.
+// sound returns an error if any report has a bad record or an inconsistent index.
 func sound(all scrubs) error {
 	bad := uint64(0)
 	for i := range all {

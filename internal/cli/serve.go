@@ -100,7 +100,7 @@ func (s *serveFlags) settings() (settings.Node, error) {
 	return c, c.Complete()
 }
 
-// file reads the configuration file, if there is one or one was named.
+// file reads the file named by --config. Without that flag, it reads foci.toml if that file exists.
 func (s *serveFlags) file() (settings.Node, error) {
 	if s.config != "" {
 		return settings.Read(s.config)
@@ -153,8 +153,8 @@ func (a *app) serve(ctx context.Context, s *serveFlags) error {
 	}
 	go memory.Trim(ctx, log)
 	go s.reload(ctx, hups, c, n, &f, log, levels)
-	// A deadlock in the mesh ends the watchdog's signs of life. Disks are not asked: while
-	// one hangs the others serve.
+	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
+	// check leaves out the disks, because a node with one hung disk still serves from the others.
 	go supervised(ctx, func() { n.Mesh() }, log)
 	event.Of(log, event.Role).Info("started", "version", status.Build())
 	<-ctx.Done()
@@ -162,7 +162,7 @@ func (a *app) serve(ctx context.Context, s *serveFlags) error {
 	return errors.Join(f.Close(), n.Close())
 }
 
-// printServing says that the node serves.
+// printServing announces that the node is ready.
 func (a *app) printServing(st status.Node, s3 string) error {
 	ready := struct {
 		Event string `json:"event"`

@@ -9,22 +9,22 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// How long a process may continue after a signal or its --timeout. After that it exits
-// whatever is still running.
+// These constants limit how long the process may keep running after a signal or after --timeout.
+// When the time is up, the process exits even if work is still in progress.
 const (
-	endWithin   = 700 * time.Millisecond // a command: SIGINT and SIGTERM end it within a second
-	closeWithin = 300 * time.Millisecond // of these: to close connections in order
-	serveWithin = 10 * time.Second       // serve: answers what it serves, and closes its backends
-	upWithin    = 20 * time.Second       // up: its nodes end first; those that do not are killed
+	endWithin   = 700 * time.Millisecond // for ordinary commands, which must exit within a second
+	closeWithin = 300 * time.Millisecond // the part of endWithin for closing connections gracefully
+	serveWithin = 10 * time.Second       // for serve to finish its requests and close its backends
+	upWithin    = 20 * time.Second       // for up to stop its nodes, and kill those that do not exit
 )
 
-// ending makes sure that a command ends once its context has, even one that is
+// ending ensures that a command returns soon after its context is done, even if the command is
 // stuck in a system call.
 type ending struct {
-	abandon chan error // why the command is abandoned; holds the first reason
+	abandon chan error // abandon holds the first reason to stop waiting for the command.
 
 	mu     sync.Mutex    // guards the fields below
-	within time.Duration // after a signal; 0 = endWithin
+	within time.Duration // within is the grace period after a signal. Zero means endWithin.
 }
 
 // allow gives the command more time after a signal.
@@ -44,20 +44,21 @@ func (e *ending) after() time.Duration {
 	return e.within
 }
 
-// follow abandons the command some time after ctx has ended. stop undoes that.
+// follow abandons the command once ctx has been done for the duration that within returns. Calling
+// stop before ctx is done prevents that.
 func (e *ending) follow(ctx context.Context, within func() time.Duration) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
 		time.AfterFunc(within(), func() {
 			select {
 			case e.abandon <- foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx)):
-			default: // there is a reason already
+			default: // An earlier reason takes precedence.
 			}
 		})
 	})
 }
 
-// await runs do and returns its error, or why it was abandoned. An abandoned do still
-// runs: the process is about to exit.
+// await runs do and returns its error. If the command is abandoned first, await returns the reason
+// and leaves do running, because the process is about to exit.
 func (e *ending) await(ctx context.Context, do func() error) error {
 	defer e.follow(ctx, e.after)()
 	done := make(chan error, 1)
@@ -70,7 +71,7 @@ func (e *ending) await(ctx context.Context, do func() error) error {
 	}
 }
 
-// hangUp closes c; when ctx has ended it waits for a short time only.
+// hangUp closes c. Once ctx is done, it waits at most closeWithin for Close to return.
 func hangUp(ctx context.Context, c io.Closer) error {
 	closed := make(chan error, 1)
 	go func() { closed <- c.Close() }()
@@ -87,12 +88,12 @@ func hangUp(ctx context.Context, c io.Closer) error {
 	}
 }
 
-// errTimeout is the cause of a context that --timeout has ended.
+// errTimeout is the cancellation cause when --timeout expires.
 var errTimeout error = timeoutOver{}
 
 type timeoutOver struct{}
 
 func (timeoutOver) Error() string { return "the time of --timeout is over" }
 
-// Is makes it a context.DeadlineExceeded, which clients check for.
+// Is makes the error match context.DeadlineExceeded, which the client checks for.
 func (timeoutOver) Is(target error) bool { return target == context.DeadlineExceeded }

@@ -86,8 +86,8 @@ type historyLine struct {
 	Op      string    `json:"op"`
 	Size    int64     `json:"size"`
 	Time    time.Time `json:"time"`
-	Voids   string    `json:"voids,omitempty"` // the version that it took away
-	Void    bool      `json:"void,omitempty"`  // it was taken away
+	Voids   string    `json:"voids,omitempty"` // Voids is the version that this entry removed.
+	Void    bool      `json:"void,omitempty"`  // Void reports whether this version was removed.
 }
 
 func historyCommand(a *app) *cobra.Command {

@@ -86,7 +86,8 @@ The history stays with SRC.
 	return c
 }
 
-// remotePlace lets a key stand without its scheme where nothing else can.
+// remotePlace adds the foci:// prefix if it is missing. It is for arguments that cannot be local
+// paths.
 func remotePlace(s string) string { return transfer.Scheme + withoutScheme(s) }
 
 // maxParallel bounds --parallel.
@@ -109,7 +110,7 @@ type change struct {
 	Action string `json:"action"` // copy or remove
 }
 
-// planned prints what a copy would do.
+// planned wraps onFile to print each action that a dry run would take.
 func (a *app) planned(onFile func(transfer.Event)) func(transfer.Event) {
 	return func(e transfer.Event) {
 		onFile(e)
@@ -120,6 +121,6 @@ func (a *app) planned(onFile func(transfer.Event)) func(transfer.Event) {
 		if e.Removed {
 			do.Action = "remove"
 		}
-		_ = a.print(do, func() error { return a.line("%-6s %s", do.Action, printable(do.Path)) }) // the summary reports the same error
+		_ = a.print(do, func() error { return a.line("%-6s %s", do.Action, printable(do.Path)) }) // Printing the summary reports the same write error.
 	}
 }

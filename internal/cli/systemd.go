@@ -8,8 +8,9 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// supervised tells systemd, if that has started this process, that the node serves, and then
-// that it is alive, until ctx ends. alive returns as long as it is.
+// supervised notifies systemd that the node is ready, and then sends watchdog keep-alives until ctx
+// is done. It calls alive before each keep-alive, and alive must block if the node is stuck.
+// Without systemd, no notifications are sent.
 func supervised(ctx context.Context, alive func(), log *slog.Logger) {
 	tellSystemd(log, daemon.SdNotifyReady)
 	defer tellSystemd(log, daemon.SdNotifyStopping)

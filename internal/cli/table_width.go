@@ -8,16 +8,17 @@ import (
 	"unicode/utf8"
 )
 
-// minor marks a column in the header of a table: it is left out where there is no room.
+// minor is the header prefix that marks a column as optional. Optional columns are dropped when the
+// table is too wide.
 const minor = "~"
 
 const (
 	gap       = 2  // spaces between columns
-	leastCell = 12 // no column becomes narrower by wrapping
+	leastCell = 12 // minimum width of a wrapped column
 )
 
-// width is how many characters a line of output may have: that of the terminal or, as for
-// ps, of $COLUMNS; 0: any number.
+// width returns the maximum length of an output line: $COLUMNS if it is set, as in ps, or else the
+// width of the terminal. Zero means no limit.
 func (a *app) width() int {
 	if n, err := strconv.Atoi(os.Getenv("COLUMNS")); err == nil && n > 0 {
 		return n
@@ -28,9 +29,9 @@ func (a *app) width() int {
 	return 0
 }
 
-// fit has a table take at most width characters: it leaves out columns that say nothing at all, then
-// minor ones from the right, and then wraps the widest. It returns the names of those that are lacking although
-// they say something. minors has an entry for each column that may be left out, or not.
+// fit shrinks a table to at most width characters. It first drops empty columns, then drops
+// optional columns from the right, and finally wraps the widest columns. minors reports for each
+// column whether it is optional. lacking names the dropped columns that contained information.
 func fit(rows [][]string, minors []bool, width int) (fitted [][]string, lacking []string) {
 	if width == 0 || len(rows) == 0 {
 		return rows, nil
@@ -55,14 +56,15 @@ func fit(rows [][]string, minors []bool, width int) (fitted [][]string, lacking 
 	return wrapped(rows, width), lacking
 }
 
-// says reports whether a column has more than some values.
+// says reports whether a column contains any value other than those in nothing.
 func says(rows [][]string, column int, nothing ...string) bool {
 	return slices.ContainsFunc(rows[1:], func(r []string) bool {
 		return len(r) == len(rows[0]) && !slices.Contains(nothing, r[column])
 	})
 }
 
-// widths are those of the columns. The last cell of a shorter row reaches over all that follow.
+// widths returns the width of each column. The last cell of a short row spans the remaining
+// columns, so it is not counted.
 func widths(rows [][]string) []int {
 	n := 0
 	for _, r := range rows {
@@ -87,7 +89,7 @@ func total(rows [][]string) int {
 	return n
 }
 
-// wrapped continues cells on further lines, until the rows fit.
+// wrapped wraps cells onto further lines until the rows fit in width.
 func wrapped(rows [][]string, width int) [][]string {
 	limits := widths(rows)
 	for over := total(rows) - width; over > 0; {
@@ -101,7 +103,7 @@ func wrapped(rows [][]string, width int) [][]string {
 		if cut <= 0 {
 			break
 		}
-		// Not below the next widest: then that one is cut, too.
+		// Cut only half of the excess, because another column may then be the widest.
 		limits[widest] -= max(1, cut/2)
 		over -= max(1, cut/2)
 	}
@@ -112,7 +114,7 @@ func wrapped(rows [][]string, width int) [][]string {
 	return all
 }
 
-// wrapRow is a row as lines of cells that are within the limits.
+// wrapRow splits one row into several lines, so that each cell fits its column's limit.
 func wrapRow(row []string, limits []int, width int) [][]string {
 	var lines [][]string
 	at := 0
@@ -135,7 +137,7 @@ func wrapRow(row []string, limits []int, width int) [][]string {
 	return lines
 }
 
-// lines are the rows with spaces between their cells.
+// lines renders rows as text with aligned columns.
 func lines(rows [][]string) string {
 	var b strings.Builder
 	w := widths(rows)
@@ -151,7 +153,8 @@ func lines(rows [][]string) string {
 	return b.String()
 }
 
-// wrap cuts a text into lines of at most limit characters, after a space or a sign if one is near.
+// wrap splits s into lines of at most limit characters. It prefers to break after a space, and then
+// after punctuation.
 func wrap(s string, limit int) (lines []string) {
 	for utf8.RuneCountInString(s) > limit {
 		cut := len(string([]rune(s)[:limit]))
@@ -167,10 +170,11 @@ func wrap(s string, limit int) (lines []string) {
 	return append(lines, s)
 }
 
-// helpWidth is how long a line of help is at most: longer ones are hard to read.
+// helpWidth is the maximum length of a line of help. Longer lines are hard to read.
 const helpWidth = 100
 
-// flowed breaks the paragraphs of a text anew. Indented lines are examples and tables: they stay.
+// flowed rewraps the paragraphs of text to width. It leaves indented lines unchanged, because they
+// are examples and tables.
 func flowed(text string, width int) string {
 	var out, paragraph []string
 	end := func() {

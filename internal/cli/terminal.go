@@ -20,18 +20,18 @@ import (
 	"github.com/foci-store/foci/internal/cli/localcluster"
 )
 
-// This file is the only one that writes text for people. Keys, names and error
-// texts come from other machines, and a terminal obeys what is in them: control
-// characters, escape sequences, changes of writing direction. They are shown
-// quoted, as \x1b. The content of an object is not text and goes out as it is.
+// All human-readable output goes through this file. Keys, names and error texts come from other
+// machines, and may contain control characters, escape sequences or text-direction overrides that a
+// terminal would act on. Such characters are escaped, for example as \x1b. Object content is not
+// text and is written unchanged.
 
-// message writes a message for people. Further lines, such as the result of each
-// replica, are indented, so that every message begins with "foci: ".
+// message writes a message to standard error, prefixed with "foci: ". Continuation lines, such as
+// the result of each replica, are indented.
 func (a *app) message(format string, args ...any) {
 	tell(a.stderr, "%s", a.withNodeNames(fmt.Sprintf(format, args...)))
 }
 
-// tell writes one message.
+// tell formats a message like app.message, but writes it to w and does not add node names.
 func tell(w io.Writer, format string, args ...any) {
 	lines := strings.Split(fmt.Sprintf(format, args...), "\n")
 	for i := range lines {
@@ -40,8 +40,8 @@ func tell(w io.Writer, format string, args ...any) {
 	fmt.Fprintf(w, "foci: %s\n", strings.Join(lines, "\n  "))
 }
 
-// childLine writes a line of a node of a local cluster with one write, because several
-// children share standard error.
+// childLine relays a line of output from a node of a local cluster. It uses a single write, because
+// several nodes share standard error.
 func (a *app) childLine(n localcluster.Node, line string) {
 	fmt.Fprintf(a.stderr, "%s: %s\n", n.Name, shown(line))
 }
@@ -73,15 +73,15 @@ func (a *app) columns(rows [][]string, minors ...bool) error {
 	}
 	fitted, lacking := fit(safe, minors, a.width())
 	_, err := io.WriteString(a.stdout, lines(fitted))
-	if text := strings.Join(lacking, ", "); text != "" && text != a.leftOut { // --watch says it once
+	if text := strings.Join(lacking, ", "); text != "" && text != a.leftOut { // With --watch, print the note only once.
 		a.leftOut = text
 		a.message("left out for lack of room: %s", text)
 	}
 	return err
 }
 
-// writeJSON writes v as one line of JSON. Unprintable characters are escaped as \u009b,
-// which means the same to a program.
+// writeJSON writes v as one line of JSON. It escapes unprintable characters, for example as \u009b,
+// which does not change the decoded value.
 func writeJSON(w io.Writer, v any) error {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -91,8 +91,8 @@ func writeJSON(w io.Writer, v any) error {
 	return err
 }
 
-// printable returns a key for people: quoted when it holds unprintable characters, such
-// as a line feed, or looks quoted already. JSON output has keys unchanged.
+// printable returns a key for display. It quotes the key if the key contains unprintable
+// characters, such as a newline, or starts with a quote. JSON output uses keys unchanged.
 func printable(key string) string {
 	if !utf8.ValidString(key) || strings.ContainsFunc(key, unprintable) || strings.HasPrefix(key, `"`) {
 		return strconv.Quote(key)
@@ -113,7 +113,7 @@ func unprintable(r rune) bool { return !unicode.IsPrint(r) }
 // escaped returns text with its unprintable parts replaced.
 func escaped(text []byte, escape func(dst []byte, r rune, part []byte) []byte) []byte {
 	var out []byte
-	kept := 0 // text up to here is in out
+	kept := 0 // text[:kept] has been copied to out.
 	for i := 0; i < len(text); {
 		r, n := utf8.DecodeRune(text[i:])
 		if r == utf8.RuneError && n == 1 || unprintable(r) {
@@ -137,8 +137,8 @@ func textEscape(dst []byte, r rune, part []byte) []byte {
 	return append(dst, quoted[1:len(quoted)-1]...)
 }
 
-// jsonEscape writes a character as JSON does; encoding/json leaves no other
-// bytes than UTF-8.
+// jsonEscape appends the JSON escape of r. It need not handle invalid UTF-8, which encoding/json
+// never produces.
 func jsonEscape(dst []byte, r rune, _ []byte) []byte {
 	if r > 0xffff {
 		r -= 0x10000
@@ -151,19 +151,19 @@ func jsonEscape(dst []byte, r rune, _ []byte) []byte {
 // it would only flicker.
 const quickSize = 8 << 20
 
-// bar is the progress of one transfer; nil shows nothing.
+// bar is the progress bar of one transfer. A nil bar displays nothing.
 type bar struct {
 	all *mpb.Progress
 	one *mpb.Bar
 }
 
-// onTerminal reports whether messages, not JSON, go to a terminal.
+// onTerminal reports whether standard error is a terminal and --json is off.
 func (a *app) onTerminal() bool {
 	f, ok := a.stderr.(*os.File)
 	return ok && !a.json && cwriter.IsTerminal(int(f.Fd()))
 }
 
-// bar shows a transfer of total bytes, -1 when that is unknown.
+// bar starts a progress bar for a transfer of total bytes. total is -1 if the size is unknown.
 func (a *app) bar(name string, total int64) *bar {
 	if !a.onTerminal() || total >= 0 && total < quickSize {
 		return nil
@@ -177,20 +177,20 @@ func (a *app) bar(name string, total int64) *bar {
 	return b
 }
 
-// asksUser reports whether a user can answer a question.
+// asksUser reports whether the command is interactive and can prompt for confirmation.
 func (a *app) asksUser() bool {
 	f, ok := a.stdin.(*os.File)
 	return ok && a.onTerminal() && cwriter.IsTerminal(int(f.Fd()))
 }
 
-// moving is the progress of moves; nil shows nothing.
+// moving is the progress bar of a layout change. A nil moving displays nothing.
 type moving struct {
 	bar
-	total int64 // objects, about
+	total int64 // estimated number of objects to move
 	state atomic.Pointer[string]
 }
 
-// progress shows how many of about total objects have moved.
+// progress starts a progress bar for moving an estimated total number of objects.
 func (a *app) progress(total int64) *moving {
 	if !a.onTerminal() {
 		return nil
@@ -223,7 +223,7 @@ func (m *moving) show(left []client.MoveReport) {
 	m.one.SetCurrent(moved)
 }
 
-// counter shows how many objects were counted; nil shows nothing.
+// counter displays a running count of objects. A nil counter displays nothing.
 type counter struct{ bar }
 
 func (a *app) counter() *counter {
@@ -248,10 +248,10 @@ func (c *counter) done() {
 	}
 }
 
-// slowly is how long a command waits before it says on a terminal what for.
+// slowly is how long a command waits before it explains the delay.
 const slowly = 2 * time.Second
 
-// waiting says on a terminal what a command waits for, unless it ends soon.
+// waiting prints the message what on a terminal, unless ended is called within the delay slowly.
 func (a *app) waiting(what string) (ended func()) {
 	if !a.onTerminal() {
 		return func() {}
@@ -266,7 +266,7 @@ func (m *moving) done() {
 	}
 }
 
-// reader counts what is read.
+// reader wraps r so that reads advance the bar.
 func (b *bar) reader(r io.Reader) io.Reader {
 	if b == nil {
 		return r
@@ -274,7 +274,7 @@ func (b *bar) reader(r io.Reader) io.Reader {
 	return b.one.ProxyReader(r)
 }
 
-// writer counts what is written.
+// writer wraps w so that writes advance the bar.
 func (b *bar) writer(w io.Writer) io.Writer {
 	if b == nil {
 		return w

@@ -15,12 +15,12 @@ import (
 	"github.com/foci-store/foci/internal/node/metrics"
 )
 
-// measured is a node with the calls of its S3 clients, which it counts and, with a collector,
-// traces.
+// measured wraps a node to record metrics for its S3 requests. If a collector is configured, it
+// also exports their traces.
 type measured struct {
 	*node.Node
 	calls  latency.Keyed[metrics.S3Call]
-	traces *otlp.Exporter // nil: none
+	traces *otlp.Exporter // nil if no collector is configured
 }
 
 // S3Calls implements metrics.S3Source.
@@ -28,7 +28,7 @@ func (m *measured) S3Calls() map[metrics.S3Call]latency.Counts { return m.calls.
 
 type parentKey struct{}
 
-// begin gives the operations of a call the trace of its caller.
+// begin attaches the caller's trace to an S3 request that has a sampled traceparent header.
 func (m *measured) begin(r *http.Request) *http.Request {
 	if m.traces == nil {
 		return r
@@ -51,11 +51,11 @@ func (m *measured) answered(ctx context.Context, operation string, status int, b
 	}
 }
 
-// collector is the variable with which programs are told where to send their traces.
+// collector is the standard environment variable for the address of a trace collector.
 const collector = "OTEL_EXPORTER_OTLP_ENDPOINT"
 
-// callersSpan is a command as a part of a trace: a program that has sampled it says so in the
-// environment. nil: none has.
+// callersSpan starts a span for the command in the trace that $TRACEPARENT names. It returns nil
+// unless that trace is sampled and a collector is configured.
 func callersSpan(command string) *otlp.Call {
 	p, err := foci.ParseTraceParent(os.Getenv("TRACEPARENT"))
 	if err != nil || !p.Sampled || os.Getenv(collector) == "" {
@@ -64,12 +64,12 @@ func callersSpan(command string) *otlp.Call {
 	return &otlp.Call{Parent: p, By: "client", Made: true, Name: command, Began: time.Now()}
 }
 
-// sendSpan sends what the command has done, with the steps that nodes have recorded.
+// sendSpan ends the command's span and exports it with the steps that the nodes recorded.
 func (r *remoteFlags) sendSpan(a *app, c *client.Client, result error) {
 	ctx, cancel := context.WithTimeout(r.signals, traceWait)
 	defer cancel()
 	r.span.End(result)
-	steps, _ := c.Trace(ctx, r.trace) // what some nodes do not tell is missing
+	steps, _ := c.Trace(ctx, r.trace) // Steps from nodes that do not respond are left out.
 	if err := otlp.Post(ctx, os.Getenv(collector), r.span, steps); err != nil {
 		a.message("the trace lacks this command: %v", err)
 	}

@@ -130,7 +130,7 @@ func (a *app) txns(all []client.ProcessStatus[client.TxnStatus]) error {
 	return a.table("PROCESS TO ~VIA CLASS ~TABLE STATE COUNT SIZE OLDEST ATTEMPTS TRACE", pending)
 }
 
-// servedRows are the requests that a process has answered to others, by class.
+// servedRows returns a table row for each class of requests that a process has served.
 func servedRows(p *client.ProcessStatus[client.TxnStatus]) (rows [][]string) {
 	for i := range p.Is.Served {
 		s := &p.Is.Served[i]
@@ -141,7 +141,7 @@ func servedRows(p *client.ProcessStatus[client.TxnStatus]) (rows [][]string) {
 	return rows
 }
 
-// within formats a quantile of latencies, which is known as the end of a bucket.
+// within formats a latency quantile. Only the upper bound of its histogram bucket is known.
 func within(l *client.Latencies, q float64) string {
 	switch d := l.Quantile(q); d {
 	case 0:
@@ -153,7 +153,7 @@ func within(l *client.Latencies, q float64) string {
 	}
 }
 
-// flow is what pending transactions are counted by.
+// flow is the key by which pending transactions are grouped.
 type flow struct {
 	to, via foci.NodeID
 	class   foci.Class
@@ -161,14 +161,14 @@ type flow struct {
 	state   string
 }
 
-// flows sums a process's pending transactions up, the oldest first.
+// flows groups the pending transactions of a process into table rows, oldest first.
 func flows(p *client.ProcessStatus[client.TxnStatus], names map[foci.NodeID]string) [][]string {
 	type sum struct {
 		flow
 		count, attempts int
 		size            int64
 		oldest          time.Duration
-		trace           foci.TraceID // of the oldest
+		trace           foci.TraceID // trace of the oldest transaction
 	}
 	sums := map[flow]*sum{}
 	for i := range p.Is.Pending {
@@ -252,17 +252,17 @@ func (a *app) printTrace(ctx context.Context, c *client.Client, id foci.TraceID)
 	return err
 }
 
-// stepLine is a step for people, with the time since the first one.
+// stepLine formats a trace step, with the time elapsed since the first step.
 func stepLine(s *client.TraceStep, first time.Time) string {
 	return fmt.Sprintf("%s %10v  %-8s %s", s.At.Format("15:04:05.000"), s.At.Sub(first).Round(10*time.Microsecond), s.Name, s.What)
 }
 
-// traceWait bounds the collection of the steps of an operation that has ended: an
-// unreachable node must not delay the command.
+// traceWait limits the time spent collecting a finished operation's steps, so that an unreachable
+// node cannot hold up the command.
 const traceWait = 3 * time.Second
 
-// showTrace shows the steps of an operation among the messages, so that the
-// command's output stays what it is.
+// showTrace prints the steps of an operation to standard error, so that standard output is the same
+// with and without --trace.
 func (a *app) showTrace(ctx context.Context, c *client.Client, id foci.TraceID) {
 	ctx, cancel := context.WithTimeout(ctx, traceWait)
 	defer cancel()

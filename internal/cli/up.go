@@ -107,8 +107,8 @@ func (a *app) up(ctx context.Context, l *localcluster.Spec, respawn bool) error 
 	return r.Run(ctx, l)
 }
 
-// serveProcess returns the command that runs this program as foci serve. The first node
-// serves S3 clients at an address.
+// serveProcess returns the command that runs this binary as foci serve for n. The first node also
+// serves S3 at the address s3, if that address is free.
 func serveProcess(n localcluster.Node, s3 string) *exec.Cmd {
 	self, err := os.Executable()
 	if err != nil {
@@ -122,9 +122,9 @@ func serveProcess(n localcluster.Node, s3 string) *exec.Cmd {
 	return cmd
 }
 
-// processors gives a local node half of the machine's processors, unless the
-// environment says otherwise: several nodes share them, and idle threads of one Go
-// process, which spin in search of work, would take them from busy ones of another.
+// processors returns the GOMAXPROCS setting for a local node: the given value, or half of the
+// machine's CPUs. The nodes share the CPUs, and idle Go threads spin while they look for work,
+// which would take CPU time from the busy threads of other nodes.
 func processors(given string) string {
 	if given == "" {
 		given = strconv.Itoa(max(1, runtime.NumCPU()/2))
@@ -132,7 +132,7 @@ func processors(given string) string {
 	return "GOMAXPROCS=" + given
 }
 
-// localConfig is foci.toml of a local node.
+// localConfig returns the foci.toml of a local node.
 func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
 	key := ""
 	if l.Key {
@@ -142,7 +142,7 @@ func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
 		Cluster:   l.Cluster,
 		Key:       key,
 		Name:      n.Name,
-		Log:       event.Levels{Rest: slog.LevelWarn}, // nodes that start one after the other miss each other for a moment
+		Log:       event.Levels{Rest: slog.LevelWarn}, // Nodes start one by one, and would log that their peers are briefly missing.
 		Addresses: []settings.Address{{Addr: n.Addr.String()}},
 		Backends:  []settings.Backend{{Dir: "data", Group: n.Group}},
 	})
@@ -152,8 +152,8 @@ func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
 type readyEvent struct {
 	Event   string              `json:"event"`
 	Nodes   []localcluster.Node `json:"nodes"`
-	Context string              `json:"context,omitempty"` // by which commands know the cluster
-	S3      *s3Access           `json:"s3,omitempty"`      // nil: no node serves S3 clients
+	Context string              `json:"context,omitempty"` // name of the context that was selected
+	S3      *s3Access           `json:"s3,omitempty"`      // nil if no node serves S3
 }
 
 // childEvent is what up prints with --json when a node ends or starts again.
@@ -191,7 +191,7 @@ func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bo
 	})
 }
 
-// printReady prints the nodes and that they serve.
+// printReady prints the node table, the S3 settings and the final "ready" line.
 func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 	switch {
 	case !l.Key:
@@ -221,7 +221,8 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 	})
 }
 
-// nearby is a path as seen from the working directory, if it is below that.
+// nearby returns path relative to the working directory if it is inside that directory, and
+// unchanged otherwise.
 func nearby(path string) string {
 	if here, err := os.Getwd(); err == nil {
 		if rel, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(rel) {

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// s3Access is what an S3 client needs to know of a local cluster.
+// s3Access holds the endpoint and key pair that an S3 client needs for a local cluster.
 type s3Access struct {
 	Endpoint string `json:"endpoint"`
 	account.Pair
@@ -22,7 +22,7 @@ type s3Access struct {
 // localClient is the name of the S3 client of a local cluster.
 const localClient = "foci"
 
-// s3Of is where a local cluster serves S3 clients; nil: nowhere.
+// s3Of returns the S3 settings of a local cluster, or nil if it does not serve S3.
 func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
 	for _, n := range nodes {
 		if n.S3 == "" {
@@ -32,7 +32,7 @@ func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
 		if l.Key {
 			var err error
 			if key, err = auth.LoadKey(files.OS(), filepath.Join(l.Dir, credential.KeyFile)); err != nil {
-				return nil // the nodes, which have read it, go on
+				return nil // The nodes have already loaded the key, so the cluster keeps running.
 			}
 		}
 		pair, err := account.NewPair(key, localClient, rights.Data())
@@ -44,7 +44,8 @@ func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
 	return nil
 }
 
-// printS3 prints how to configure S3 clients, or that the wanted address is not served.
+// printS3 prints how to configure S3 clients. If s is nil, it reports that the address wanted is in
+// use.
 func (a *app) printS3(s *s3Access, wanted string) error {
 	switch {
 	case s == nil && wanted == "":

@@ -61,8 +61,9 @@ on the new content. If COMMAND fails, nothing is stored, and foci exits with COM
 	return c
 }
 
-// filter returns what a command makes of its standard input. Of more than an object may have it returns a part that is
-// too long, too.
+// filter runs command with in as its standard input, and returns its output. If the output exceeds
+// foci.MaxPayload, filter kills the command and returns one byte more than the limit, so that the
+// update is rejected as too large.
 func (a *app) filter(ctx context.Context, command []string, in []byte) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(in), a.stderr, closeWithin

@@ -39,7 +39,7 @@ nothing. A derived key pair is rejected once its name has been given to a user.
 	return c
 }
 
-// userArg wants the name of one user.
+// userArg accepts exactly one argument, a valid user name.
 func userArg(c *cobra.Command, args []string) error {
 	if err := usageArgs(cobra.ExactArgs(1))(c, args); err != nil {
 		return err
@@ -47,17 +47,18 @@ func userArg(c *cobra.Command, args []string) error {
 	return usage(auth.CheckName(args[0]))
 }
 
-// secretFlag is the flag for a secret that the caller brings.
+// secretFlag is the --secret flag, with which the caller supplies a secret key.
 type secretFlag struct{ file string }
 
 func (f *secretFlag) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.file, "secret", "", "file with the secret key, or - for standard input (default: generate a random key)")
 }
 
-// maxSecretFile bounds what is read of such a file.
+// maxSecretFile is the maximum size of the --secret file, in bytes.
 const maxSecretFile = 4 << 10
 
-// read returns the secret. It is never an argument: other users of the machine see those.
+// read returns the secret from the file, or a new random secret. The secret is never passed as an
+// argument, because other users of the machine can see arguments.
 func (f *secretFlag) read(a *app) (string, error) {
 	if f.file == "" {
 		return account.NewSecret(), nil
@@ -169,8 +170,8 @@ within a second.
 type userLine struct {
 	Name    string    `json:"name"`
 	Rights  string    `json:"rights"`
-	Secrets int       `json:"secrets"` // that are valid
-	Renewed time.Time `json:"renewed"` // when the newest was made
+	Secrets int       `json:"secrets"` // number of valid secrets
+	Renewed time.Time `json:"renewed"` // creation time of the newest secret
 }
 
 func userList(a *app) *cobra.Command {

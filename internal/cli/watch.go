@@ -42,7 +42,7 @@ change. If several changes happen in quick succession, only the last may be show
 // watchLine is one state of an object.
 type watchLine struct {
 	Key     string    `json:"key"`
-	At      time.Time `json:"at"` // when this process was told
+	At      time.Time `json:"at"` // when this process learned of the state
 	Version string    `json:"version,omitempty"`
 	Size    int64     `json:"size"`
 	Removed bool      `json:"removed,omitempty"`
