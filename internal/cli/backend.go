@@ -92,7 +92,7 @@ func statusOf(b *client.LayoutBackend, l *client.LayoutStatus, nodes []client.No
 		s.State = "not served"
 		for i := range n.Node.Backends {
 			if r := &n.Node.Backends[i]; r.ID == b.ID {
-				s.Report, s.State = r, worse("up", r)
+				s.Report, s.State = r, worseState("up", r)
 			}
 		}
 	}

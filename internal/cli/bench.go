@@ -137,8 +137,8 @@ func (a *app) printBench(r *bench.Report) error {
 	var rows [][]string
 	for _, o := range r.Results {
 		rows = append(rows, row(o.Op, o.PerSecond, o.Bytes, number(o.P50), number(o.P99), number(o.P999), number(o.Max),
-			strconv.FormatInt(o.Errors, 10), known(o.OfDisk, 3), known(o.OfNet, 3), known(o.OfTCP, 3),
-			known(r.Client, 1), known(r.Nodes, 1), known(float64(r.Resident)/(1<<20), 0)))
+			strconv.FormatInt(o.Errors, 10), formatFigure(o.OfDisk, 3), formatFigure(o.OfNet, 3), formatFigure(o.OfTCP, 3),
+			formatFigure(r.Client, 1), formatFigure(r.Nodes, 1), formatFigure(float64(r.Resident)/(1<<20), 0)))
 		if o.FirstErr != "" {
 			a.message("first error of %s: %s", o.Op, o.FirstErr)
 		}
@@ -155,8 +155,8 @@ func (a *app) printBench(r *bench.Report) error {
 	return a.table("OP OPS/S MB/S P50µs P99µs P99.9µs MAXµs ERRORS OF-DISK OF-NET OF-TCP CPU-CLIENTµs CPU-NODESµs NODE-MiB", rows)
 }
 
-// known formats a measurement. Zero means "not measured" and is shown as a dash.
-func known(v float64, digits int) string {
+// formatFigure formats a measurement. Zero means "not measured" and is shown as a dash.
+func formatFigure(v float64, digits int) string {
 	if v == 0 {
 		return "-"
 	}

@@ -106,9 +106,9 @@ func (a *app) printAll(r *bench.AllReport) error {
 			a.message("first error of %s of %v: %s", w.Op, settings.Size(w.Size), w.FirstErr)
 		}
 		rows = append(rows, []string{
-			w.Op, settings.Size(w.Size).String(), strconv.Itoa(w.Concurrency), known(w.PerSecond, 0), known(w.Bytes/1e6, 1),
-			known(w.P50/1e3, 2), known(w.P99/1e3, 2), known(w.Spread, 1), known(w.Client, 1), known(w.Nodes, 1),
-			known(w.Resident/(1<<20), 0), known(w.Ratio, 2), w.LimitOf,
+			w.Op, settings.Size(w.Size).String(), strconv.Itoa(w.Concurrency), formatFigure(w.PerSecond, 0), formatFigure(w.Bytes/1e6, 1),
+			formatFigure(w.P50/1e3, 2), formatFigure(w.P99/1e3, 2), formatFigure(w.Spread, 1), formatFigure(w.Client, 1), formatFigure(w.Nodes, 1),
+			formatFigure(w.Resident/(1<<20), 0), formatFigure(w.Ratio, 2), w.LimitOf,
 		})
 	}
 	return a.table("OP SIZE CALLERS OPS/S MB/S P50ms P99ms P99/P50 CPU-CLIENTµs CPU-NODESµs NODE-MiB RATIO TO", rows)

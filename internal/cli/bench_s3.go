@@ -100,7 +100,7 @@ func (a *app) benchS3(ctx context.Context, s *client.Session, o *bench.S3Options
 		}
 		return a.print(r, func() error {
 			return a.table("KEYS KEYS/S PAGE-P50ms PAGE-P99ms FOLDERSms NODE-MiB-BEFORE AFTER", [][]string{{
-				strconv.FormatInt(r.Keys, 10), known(r.Walk, 0), known(r.PageP50, 1), known(r.PageP99, 1), known(r.Folders, 1), mib(r.Before), mib(r.After),
+				strconv.FormatInt(r.Keys, 10), formatFigure(r.Walk, 0), formatFigure(r.PageP50, 1), formatFigure(r.PageP99, 1), formatFigure(r.Folders, 1), mib(r.Before), mib(r.After),
 			}})
 		})
 	}
@@ -112,7 +112,7 @@ func (a *app) benchS3(ctx context.Context, s *client.Session, o *bench.S3Options
 		return a.print(r, func() error {
 			var rows [][]string
 			for _, d := range r.Rows {
-				rows = append(rows, []string{d.Op, settings.Size(r.Size).String(), known(d.Client/1e6, 0), known(d.S3/1e6, 0), known(d.Ratio, 2), mib(d.Resident)})
+				rows = append(rows, []string{d.Op, settings.Size(r.Size).String(), formatFigure(d.Client/1e6, 0), formatFigure(d.S3/1e6, 0), formatFigure(d.Ratio, 2), mib(d.Resident)})
 			}
 			return a.table("OP SIZE CLIENT-MB/S S3-MB/S RATIO NODE-MiB", rows)
 		})
@@ -121,7 +121,7 @@ func (a *app) benchS3(ctx context.Context, s *client.Session, o *bench.S3Options
 	if finish(); err != nil {
 		return err
 	}
-	return a.print(r, func() error { return a.printDoors(r.Rows) })
+	return a.print(r, func() error { return a.printS3Comparison(r.Rows) })
 }
 
 func (a *app) benchS3Puts(ctx context.Context, s *client.Session, o *bench.S3Options, size int64) error {
@@ -134,7 +134,7 @@ func (a *app) benchS3Puts(ctx context.Context, s *client.Session, o *bench.S3Opt
 	err = a.print(r, func() error {
 		return a.table("SIZE CONCURRENCY STORED FAILED SLOWDOWNS MB/S P50ms P99ms", [][]string{{
 			settings.Size(size).String(), strconv.Itoa(r.Concurrency), strconv.FormatInt(r.Count, 10), strconv.FormatInt(r.Errors, 10),
-			strconv.FormatInt(r.SlowDowns, 10), known(r.Bytes/1e6, 1), known(r.P50/1e3, 0), known(r.P99/1e3, 0),
+			strconv.FormatInt(r.SlowDowns, 10), formatFigure(r.Bytes/1e6, 1), formatFigure(r.P50/1e3, 0), formatFigure(r.P99/1e3, 0),
 		}})
 	})
 	if err == nil && r.Errors > 0 {
@@ -143,15 +143,15 @@ func (a *app) benchS3Puts(ctx context.Context, s *client.Session, o *bench.S3Opt
 	return err
 }
 
-func mib(bytes uint64) string { return known(float64(bytes)/(1<<20), 0) }
+func mib(bytes uint64) string { return formatFigure(float64(bytes)/(1<<20), 0) }
 
-func (a *app) printDoors(all []bench.Doors) error {
+func (a *app) printS3Comparison(all []bench.Doors) error {
 	var rows [][]string
 	for i := range all {
 		d := &all[i]
 		rows = append(rows, []string{
-			d.Op, settings.Size(d.Size).String(), known(d.Client.PerSecond, 0), known(d.S3.PerSecond, 0), known(d.Ratio, 2),
-			known(d.Client.P50/1e3, 2), known(d.S3.P50/1e3, 2), known(d.Client.CPU, 0), known(d.S3.CPU, 0), known(d.More, 0),
+			d.Op, settings.Size(d.Size).String(), formatFigure(d.Client.PerSecond, 0), formatFigure(d.S3.PerSecond, 0), formatFigure(d.Ratio, 2),
+			formatFigure(d.Client.P50/1e3, 2), formatFigure(d.S3.P50/1e3, 2), formatFigure(d.Client.CPU, 0), formatFigure(d.S3.CPU, 0), formatFigure(d.More, 0),
 		})
 	}
 	return a.table("OP SIZE CLIENT/S S3/S RATIO P50ms S3-P50ms CPUµs S3-CPUµs MOREµs", rows)

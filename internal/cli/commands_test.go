@@ -32,7 +32,7 @@ func TestCommandsPage(t *testing.T) {
 				own.AddFlag(f)
 			}
 		})
-		fmt.Fprintf(&b, "\n## %s\n\n```\n%s\n\n%s", c.CommandPath(), c.UseLine(), strings.TrimSpace(flowed(cmp.Or(c.Long, c.Short+"."), helpWidth))+"\n")
+		fmt.Fprintf(&b, "\n## %s\n\n```\n%s\n\n%s", c.CommandPath(), c.UseLine(), strings.TrimSpace(reflow(cmp.Or(c.Long, c.Short+"."), helpWidth))+"\n")
 		if own.HasAvailableFlags() {
 			b.WriteString("\n" + own.FlagUsagesWrapped(helpWidth))
 		}

@@ -71,7 +71,7 @@ func (a *app) compact(ctx context.Context, c *client.Client, s *compactFlags) er
 	if len(all) == 0 {
 		return foci.Errorf(foci.NotFound, "the layout has no node %.80q", s.node)
 	}
-	return t.undone(all)
+	return t.incompleteError(all)
 }
 
 func (a *app) compactRow(node string, r *client.CompactionReport) []string {

@@ -14,7 +14,7 @@ import (
 // These constants limit how long shell completion waits, and how many candidates it offers.
 const (
 	completeWithin = 2 * time.Second
-	completeMost   = 100
+	maxCompletions = 100
 )
 
 // completeKeys completes bucket names, and keys up to the next slash.
@@ -59,13 +59,13 @@ func keysFrom(ctx context.Context, s *client.Session, typed string) (found []str
 			if err != nil {
 				return nil, err
 			}
-			if strings.HasPrefix(b.Name, bucket) && len(found) < completeMost {
+			if strings.HasPrefix(b.Name, bucket) && len(found) < maxCompletions {
 				found = append(found, scheme+b.Name+"/")
 			}
 		}
 		return found, nil
 	}
-	for item, err := range s.List(ctx, bucket, client.ListOptions{Prefix: key, Delimiter: "/", Limit: completeMost}) {
+	for item, err := range s.List(ctx, bucket, client.ListOptions{Prefix: key, Delimiter: "/", Limit: maxCompletions}) {
 		if err != nil {
 			return nil, err
 		}

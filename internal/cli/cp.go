@@ -160,9 +160,9 @@ func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.E
 		p := mpb.New(mpb.WithOutput(a.stderr))
 		b := p.New(0, mpb.NopStyle(), mpb.PrependDecorators(decor.Any(func(decor.Statistics) string {
 			if !many {
-				return underWay(so.Moved(), so.Size(), time.Since(began))
+				return formatProgress(so.Moved(), so.Size(), time.Since(began))
 			}
-			return plural(int(files.Load()), "file") + ", " + underWay(so.Moved(), 0, time.Since(began))
+			return plural(int(files.Load()), "file") + ", " + formatProgress(so.Moved(), 0, time.Since(began))
 		})))
 		messages, finish = p, func() {
 			b.Abort(true)
@@ -176,9 +176,9 @@ func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.E
 			if !strings.Contains(" "+text, " "+e.Path+": ") {
 				text = e.Path + ": " + text
 			}
-			tell(messages, "%s", text)
+			writeMessage(messages, "%s", text)
 		case e.Skipped != "":
-			tell(messages, "%s: skipped: %s", e.Path, e.Skipped)
+			writeMessage(messages, "%s: skipped: %s", e.Path, e.Skipped)
 		default:
 			files.Add(1)
 		}
@@ -186,8 +186,8 @@ func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.E
 	return onFile, finish
 }
 
-// underWay formats the bytes copied and the rate. If size is known, it adds the remaining time.
-func underWay(moved, size int64, took time.Duration) string {
+// formatProgress formats the bytes copied and the rate. If size is known, it adds the remaining time.
+func formatProgress(moved, size int64, took time.Duration) string {
 	rate := float64(moved) / max(took.Seconds(), 1e-3)
 	text := fmt.Sprintf("%v, %v/s", settings.Size(moved), settings.Size(rate))
 	if size > 0 && moved > 0 {

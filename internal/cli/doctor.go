@@ -63,7 +63,7 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 	if err != nil {
 		return err
 	}
-	found := append(doctor.Examine(patients(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
+	found := append(doctor.Examine(nodesToExamine(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
 	for i := range found {
 		f := &found[i]
 		f.Why = a.withNodeNames(f.Why)
@@ -82,8 +82,8 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 	return nil
 }
 
-// patients returns the data nodes to examine, each with the route tables of its addresses.
-func patients(routes []client.Route, l *client.LayoutStatus) []doctor.Node {
+// nodesToExamine returns the data nodes to examine, each with the route tables of its addresses.
+func nodesToExamine(routes []client.Route, l *client.LayoutStatus) []doctor.Node {
 	var all []doctor.Node
 	for i := range routes {
 		r := &routes[i]

@@ -39,7 +39,7 @@ each node's own clock.
 			if err != nil {
 				return err
 			}
-			defer func() { _ = hangUp(c.Context(), cl) }()
+			defer func() { _ = closeClient(c.Context(), cl) }()
 			return a.events(c.Context(), cl, r.timeout, follow)
 		},
 	}
@@ -83,7 +83,7 @@ func (a *app) events(ctx context.Context, c *client.Client, timeout time.Duratio
 		}
 		slices.SortStableFunc(news, func(x, y nodeEvent) int { return x.At.Compare(y.At) })
 		for i := range news {
-			if err := a.print(&news[i], func() error { return a.line("%s", shown(news[i].String())) }); err != nil {
+			if err := a.print(&news[i], func() error { return a.line("%s", escapeText(news[i].String())) }); err != nil {
 				return err
 			}
 		}

@@ -37,7 +37,7 @@ func (a *app) setUpHelp(root *cobra.Command) {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		width := min(cmp.Or(a.width(), helpWidth), helpWidth)
-		c.Long = flowed(c.Long, width)
+		c.Long = reflow(c.Long, width)
 		c.SetUsageTemplate(usageTemplate(c, width))
 		help(c, args)
 	})
@@ -63,7 +63,7 @@ func usageTemplate(c *cobra.Command, width int) string {
 // knownCommand makes foci help fail if its argument is not a command.
 func knownCommand(help *cobra.Command, args []string) error {
 	if c, _, err := help.Root().Find(args); len(args) > 0 && (err != nil || c == help.Root()) {
-		return usagef("unknown command %q%s; see foci help", args[0], meant(help.Root(), args[0]))
+		return usagef("unknown command %q%s; see foci help", args[0], suggestion(help.Root(), args[0]))
 	}
 	return nil
 }

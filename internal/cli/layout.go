@@ -195,7 +195,7 @@ func backendRows(l *client.LayoutStatus) (rows [][]string) {
 func (a *app) moves(moves []client.MoveReport) error {
 	var rows [][]string
 	for _, m := range moves {
-		a.complainMove(m.Node, &m)
+		a.warnAboutMove(m.Node, &m)
 		rows = append(rows, []string{m.Backend.Short(), m.Node, strconv.Itoa(int(m.Group)), moveState(&m), percent(m.Share), strconv.FormatInt(m.Objects, 10), orDash(m.Began)})
 	}
 	return a.table("TO NODE GROUP STATE SHARE OBJECTS SINCE", rows)
@@ -208,8 +208,8 @@ func moveState(m *client.MoveReport) string {
 	return "copying"
 }
 
-// complainMove prints why a move is blocked, if it is.
-func (a *app) complainMove(node string, m *client.MoveReport) {
+// warnAboutMove prints why a move is blocked, if it is.
+func (a *app) warnAboutMove(node string, m *client.MoveReport) {
 	if m.Why != "" {
 		a.message("backend %s of node %s, group %d: waits: %s", m.Backend.Short(), node, m.Group, m.Why)
 	}

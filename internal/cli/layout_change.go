@@ -65,7 +65,7 @@ func (r *remoteFlags) withClient(ctx context.Context, do func(context.Context, *
 	if err != nil {
 		return err
 	}
-	defer func() { _ = hangUp(ctx, cl) }()
+	defer func() { _ = closeClient(ctx, cl) }()
 	return do(ctx, cl)
 }
 
@@ -89,7 +89,7 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 			return err
 		case s.dry:
 			return a.printPlan(l, plan, "would move")
-		case !a.asksUser():
+		case !a.interactive():
 			return usagef("%s: say --yes to do it, or --dry-run to see what would move", q.ends)
 		}
 		if err := a.printPlan(l, plan, "will move"); err != nil {
@@ -150,7 +150,7 @@ func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, moves stri
 		if err := a.table("GROUP FROM TO SHARE OBJECTS BYTES", rows); err != nil {
 			return err
 		}
-		return a.line("about %d objects, %v, %s; it takes some %s; layout epoch %d", objects, settings.Size(bytes), moves, formatAge(takes(l, p)), p.Epoch)
+		return a.line("about %d objects, %v, %s; it takes some %s; layout epoch %d", objects, settings.Size(bytes), moves, formatAge(estimateDuration(l, p)), p.Epoch)
 	})
 }
 
@@ -161,9 +161,9 @@ const (
 	usualObjects = 2000
 )
 
-// takes estimates the duration of a plan from the backend that receives the most data. If moves are
+// estimateDuration estimates the duration of a plan from the backend that receives the most data. If moves are
 // running, it uses the rate of the fastest.
-func takes(l *client.LayoutStatus, p *client.LayoutPlan) time.Duration {
+func estimateDuration(l *client.LayoutStatus, p *client.LayoutPlan) time.Duration {
 	objects, bytes := map[foci.BackendID]float64{}, map[foci.BackendID]float64{}
 	for _, t := range p.Transfers {
 		objects[t.To] += float64(t.Objects)
@@ -199,7 +199,7 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 		switch {
 		case ctx.Err() != nil:
 			return foci.Errorf(foci.Canceled, "given up: %w; the moves go on: foci layout show shows them", context.Cause(ctx))
-		case err != nil && !passes(err):
+		case err != nil && !isTransient(err):
 			return err
 		case err == nil && l.Epoch >= done.Epoch:
 			left := pending(l, done, q)
@@ -210,13 +210,13 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(taskLook):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// passes reports whether an error is likely to be transient, as during a node restart.
-func passes(err error) bool {
+// isTransient reports whether an error is likely to be transient, as during a node restart.
+func isTransient(err error) bool {
 	k := foci.KindOf(err)
 	return k == foci.Unreachable || k == foci.Busy || k == foci.NotReady || errors.Is(err, context.DeadlineExceeded)
 }
@@ -243,37 +243,37 @@ func findNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
 		if n.Name == text {
 			return n, nil
 		}
-		if begins(n.ID.String(), text) {
+		if hasIDPrefix(n.ID.String(), text) {
 			found = append(found, n)
 		}
 	}
 	if len(found) == 1 {
 		return found[0], nil
 	}
-	return nil, unclear("node", text, len(found), "foci layout show lists the nodes; foci node add adds one")
+	return nil, lookupError("node", text, len(found), "foci layout show lists the nodes; foci node add adds one")
 }
 
 // findBackend finds a backend in the layout by a unique prefix of its ID.
 func findBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, error) {
 	var found []*client.LayoutBackend
 	for i := range l.Backends {
-		if begins(l.Backends[i].ID.String(), text) {
+		if hasIDPrefix(l.Backends[i].ID.String(), text) {
 			found = append(found, &l.Backends[i])
 		}
 	}
 	if len(found) == 1 {
 		return found[0], nil
 	}
-	return nil, unclear("backend", text, len(found), "foci backend ls lists the backends")
+	return nil, lookupError("backend", text, len(found), "foci backend ls lists the backends")
 }
 
-// begins reports whether text is a prefix of id, ignoring hyphens and the case of text.
-func begins(id, text string) bool {
+// hasIDPrefix reports whether text is a prefix of id, ignoring hyphens and the case of text.
+func hasIDPrefix(id, text string) bool {
 	plain := strings.ReplaceAll(text, "-", "")
 	return plain != "" && strings.HasPrefix(strings.ReplaceAll(id, "-", ""), strings.ToLower(plain))
 }
 
-func unclear(what, text string, found int, fix string) error {
+func lookupError(what, text string, found int, fix string) error {
 	e := &foci.Error{Kind: foci.NotFound, Where: what + " " + foci.Clip(text), Msg: "is not in the layout", Fix: fix}
 	if found > 1 {
 		e.Kind, e.Msg, e.Fix = foci.Invalid, fmt.Sprintf("stands for %d of them", found), "write more digits of the id"

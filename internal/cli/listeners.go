@@ -20,8 +20,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// faces holds a node's endpoints outside the mesh: metrics, the S3 gateway and trace export.
-type faces struct {
+// listeners holds a node's endpoints outside the mesh: metrics, the S3 gateway and trace export.
+type listeners struct {
 	metrics *metrics.Server // nil if metrics are not served
 	s3      *s3.Server      // nil if S3 is not served
 
@@ -31,7 +31,7 @@ type faces struct {
 }
 
 // reload rereads the S3 gateway's TLS certificate.
-func (f *faces) reload(c *settings.Node) error {
+func (f *listeners) reload(c *settings.Node) error {
 	if f.pair == nil || c.S3.Cert == "" {
 		return nil
 	}
@@ -58,10 +58,10 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(pem[0], pem[1])
 }
 
-// openFaces starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
+// openListeners starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
 // ifFree, and continues without S3 if that address is in use.
-func openFaces(c *settings.Node, ifFree string, served *node.Node, token *metrics.Token, log *slog.Logger) (f faces, err error) {
-	n := &measured{Node: served}
+func openListeners(c *settings.Node, ifFree string, served *node.Node, token *metrics.Token, log *slog.Logger) (f listeners, err error) {
+	n := &instrumentedNode{Node: served}
 	if c.Metrics != "" {
 		var also []func(*http.ServeMux, *metrics.Token)
 		if c.Profiles {
@@ -91,7 +91,7 @@ func openFaces(c *settings.Node, ifFree string, served *node.Node, token *metric
 }
 
 // serveS3 starts the S3 gateway. The gateway sends its requests through the node's own peer.
-func (f *faces) serveS3(c *settings.Node, n *measured, log *slog.Logger) (*s3.Server, error) {
+func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Logger) (*s3.Server, error) {
 	keys, err := c.Keys(log)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (f *faces) serveS3(c *settings.Node, n *measured, log *slog.Logger) (*s3.Se
 }
 
 // s3Addr returns the gateway's address, or "" if S3 is not served.
-func (f *faces) s3Addr() string {
+func (f *listeners) s3Addr() string {
 	if f.s3 == nil {
 		return ""
 	}
@@ -130,7 +130,7 @@ func (f *faces) s3Addr() string {
 }
 
 // Close closes the listeners.
-func (f *faces) Close() error {
+func (f *listeners) Close() error {
 	var errs []error
 	if f.s3 != nil {
 		errs = append(errs, f.s3.Close())

@@ -153,7 +153,7 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 			var exit *exec.ExitError
 			switch {
 			case errors.As(err, &exit):
-				return commandEnded(childStatus(exit))
+				return childExit(childStatus(exit))
 			case err == nil && lost == nil:
 				return errReported
 			}
@@ -185,11 +185,11 @@ func onTerminal() bool {
 	return err == nil && in.Mode()&os.ModeCharDevice != 0 && (none != nil || !os.SameFile(in, null))
 }
 
-// commandEnded is an error that carries the nonzero exit status of a child command. foci exits with
+// childExit is an error that carries the nonzero exit status of a child command. foci exits with
 // the same status.
-type commandEnded int
+type childExit int
 
-func (e commandEnded) Error() string {
+func (e childExit) Error() string {
 	return fmt.Sprintf("the command has ended with status %d", int(e))
 }
 

@@ -34,8 +34,8 @@ func (s *taskFlags) withClient(c *cobra.Command, do func(context.Context, *clien
 	return s.remoteFlags.withClient(c.Context(), do)
 }
 
-// taskLook is the polling interval of --wait.
-const taskLook = 500 * time.Millisecond
+// pollInterval is the polling interval of --wait.
+const pollInterval = 500 * time.Millisecond
 
 // task starts and monitors one kind of background task. R is the type of a backend's report.
 type task[R any] struct {
@@ -80,7 +80,7 @@ func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]client.ProcessSta
 	for t.runs(last) {
 		select {
 		case <-ctx.Done(): // The next call of once returns the error.
-		case <-time.After(taskLook):
+		case <-time.After(pollInterval):
 		}
 		if last, err = t.once(ctx, s, false); err != nil {
 			return nil, err
@@ -136,8 +136,8 @@ func (t *task[R]) backends(all []client.ProcessStatus[[]R]) map[[2]foci.BackendI
 	return runs
 }
 
-// undone returns an error if any node did not report, or any backend reported an error.
-func (t *task[R]) undone(all []client.ProcessStatus[[]R]) error {
+// incompleteError returns an error if any node did not report, or any backend reported an error.
+func (t *task[R]) incompleteError(all []client.ProcessStatus[[]R]) error {
 	silent, idle := 0, 0
 	for i := range all {
 		if all[i].Is == nil {

@@ -43,7 +43,7 @@ func TestWaitTellsWhatWasNotDone(t *testing.T) {
 					t.Fatal(err)
 				}
 				got := ""
-				if err := scrubs.undone(all); err != nil {
+				if err := scrubs.incompleteError(all); err != nil {
 					got = err.Error()
 				}
 				if all[1].Is != nil {

@@ -55,7 +55,7 @@ func manPage(c *cobra.Command, name string) string {
 		}
 	}
 	section("SYNOPSIS", c.UseLine())
-	section("DESCRIPTION", flowed(c.Long, helpWidth))
+	section("DESCRIPTION", reflow(c.Long, helpWidth))
 	own, connection := splitFlags(c)
 	section("OPTIONS", own.FlagUsagesWrapped(helpWidth))
 	section("CONNECTION OPTIONS", connection.FlagUsagesWrapped(helpWidth))

@@ -47,7 +47,7 @@ share of that group. Without --group, the node stores nothing until you run foci
   foci node add 10.0.0.20 --name d --group 1 --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
-		r, err := newcomer(ctx, cl, l, args[0])
+		r, err := findNewMember(ctx, cl, l, args[0])
 		if err != nil {
 			return nil, err
 		}
@@ -78,13 +78,13 @@ share of that group. Without --group, the node stores nothing until you run foci
 // learnWithin is how long the client waits to discover a new member.
 const learnWithin = 5 * time.Second
 
-// newcomer finds a member that is not in the layout yet, by its address or a prefix of its ID.
-func newcomer(ctx context.Context, cl *client.Client, l *client.LayoutStatus, text string) (*client.Route, error) {
+// findNewMember finds a member that is not in the layout yet, by its address or a prefix of its ID.
+func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatus, text string) (*client.Route, error) {
 	for late := time.Now().Add(learnWithin); ; {
 		var found, others []client.Route
 		for _, r := range cl.Routes() {
 			switch known, _ := findNode(l, r.ID.String()); {
-			case !hasAddress(&r, text) && !begins(r.ID.String(), text):
+			case !hasAddress(&r, text) && !hasIDPrefix(r.ID.String(), text):
 				if known == nil && r.Role == foci.RoleData {
 					others = append(others, r)
 				}
@@ -102,16 +102,16 @@ func newcomer(ctx context.Context, cl *client.Client, l *client.LayoutStatus, te
 		case len(found) > 1:
 			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("stands for %d new nodes", len(found)), Fix: "write the address with its port, or the id"}
 		case time.Now().After(late) || ctx.Err() != nil:
-			return nil, unheard(text, others)
+			return nil, notMemberError(text, others)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(taskLook / 5):
+		case <-time.After(pollInterval / 5):
 		}
 	}
 }
 
-func unheard(text string, others []client.Route) error {
+func notMemberError(text string, others []client.Route) error {
 	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is no member of the cluster", Fix: "start it with foci serve --seed and the address of another node; see foci help node add"}
 	for i, r := range others {
 		if i == 0 {

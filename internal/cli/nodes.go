@@ -27,7 +27,7 @@ func (a *app) ask(c *cobra.Command, do func(context.Context, *client.Client) err
 		if err != nil {
 			return err
 		}
-		defer func() { _ = hangUp(ctx, cl) }()
+		defer func() { _ = closeClient(ctx, cl) }()
 		return do(ctx, cl)
 	}
 	r.add(a, c)
@@ -81,7 +81,7 @@ func (a *app) nodes(ctx context.Context, c *client.Client) error {
 			}
 			continue
 		}
-		a.complain(&nodes[i])
+		a.warnAboutNode(&nodes[i])
 		rows = append(rows, nodeRow(&nodes[i]))
 	}
 	if !a.json {
@@ -95,8 +95,8 @@ func (a *app) nodes(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// worse returns the more severe of a node's state so far and the state of the backend b.
-func worse(state string, b *client.BackendReport) string {
+// worseState returns the more severe of a node's state so far and the state of the backend b.
+func worseState(state string, b *client.BackendReport) string {
 	switch {
 	case b.Hung || state == diskHung:
 		return diskHung
@@ -112,9 +112,9 @@ func worse(state string, b *client.BackendReport) string {
 // diskHung is the state of a node or backend whose disk does not respond.
 const diskHung = "disk hung"
 
-// complain prints a message for each problem that a reachable node reports, such as being out of
+// warnAboutNode prints a message for each problem that a reachable node reports, such as being out of
 // quorum, a blocked move, or a backend that is not ready, read-only or damaged.
-func (a *app) complain(n *client.NodeStatus) {
+func (a *app) warnAboutNode(n *client.NodeStatus) {
 	if n.Node == nil {
 		return
 	}
@@ -125,7 +125,7 @@ func (a *app) complain(n *client.NodeStatus) {
 		a.message("node %s: %s", n.Name, why)
 	}
 	for i := range n.Node.Moves {
-		a.complainMove(n.Name, &n.Node.Moves[i])
+		a.warnAboutMove(n.Name, &n.Node.Moves[i])
 	}
 	for _, b := range n.Node.Backends {
 		switch {
@@ -173,7 +173,7 @@ func nodeRow(n *client.NodeStatus) []string {
 	least := uint64(math.MaxUint64) // Report the fullest disk, because it is the first to stop writes.
 	for _, b := range s.Backends {
 		count, bytes, least = count+b.Objects, bytes+b.Bytes, min(least, b.Free)
-		state = worse(state, &b)
+		state = worseState(state, &b)
 	}
 	if len(s.Moves) > 0 && state == "up" {
 		state = "filling"

@@ -13,13 +13,13 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// print writes v as one line of JSON if --json was given. Otherwise it calls people, which prints
+// print writes v as one line of JSON if --json was given. Otherwise it calls text, which prints
 // the human-readable form.
-func (a *app) print(v any, people func() error) error {
+func (a *app) print(v any, text func() error) error {
 	if a.json {
 		return writeJSON(a.stdout, v)
 	}
-	return people()
+	return text()
 }
 
 // failure is the error that a command writes to standard error with --json.
@@ -131,7 +131,7 @@ func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 		case strings.Contains(err.Error(), "arg(s)") || !c.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command"): // wrong number of arguments
 			return usagef("%s; want %s; see %s --help", plural(len(args), "argument"), strings.TrimSuffix(c.UseLine(), " [flags]"), c.CommandPath())
 		case c.HasSubCommands():
-			return usagef("%w%s; see %s --help", err, meant(c, args[0]), c.CommandPath())
+			return usagef("%w%s; see %s --help", err, suggestion(c, args[0]), c.CommandPath())
 		}
 		return usagef("%w; see %s --help", err, c.CommandPath())
 	}
@@ -155,8 +155,8 @@ var otherNames = map[string][]string{
 	"up":     {"start"},
 }
 
-// meant returns a "did you mean" hint for an unknown subcommand of c, or "" if nothing is similar.
-func meant(c *cobra.Command, word string) string {
+// suggestion returns a "did you mean" hint for an unknown subcommand of c, or "" if nothing is similar.
+func suggestion(c *cobra.Command, word string) string {
 	for _, sub := range c.Commands() {
 		sub.SuggestFor = otherNames[sub.Name()]
 	}

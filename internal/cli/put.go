@@ -111,7 +111,7 @@ func (a *app) write(c *cobra.Command, r *remoteFlags, args []string, do func(*cl
 	name, err := parseName(args[0])
 	if err != nil {
 		if info, wrong := os.Stat(args[0]); wrong == nil && !info.IsDir() {
-			return usagef("%s is a file: the key comes first, as in %s docs/hello.txt hello.txt", shown(args[0]), c.CommandPath())
+			return usagef("%s is a file: the key comes first, as in %s docs/hello.txt hello.txt", escapeText(args[0]), c.CommandPath())
 		}
 		return err
 	}

@@ -112,7 +112,7 @@ func (a *app) recoverLayout(ctx context.Context, cl *client.Client, s *changeFla
 			return err
 		case s.dry:
 			return a.printRecovery(plan, "would begin")
-		case !a.asksUser():
+		case !a.interactive():
 			return usagef("what only lost keepers know of the layout is given up: say --yes to do it, or --dry-run to see more")
 		}
 		if err := a.printRecovery(plan, "will begin"); err != nil {

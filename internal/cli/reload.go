@@ -22,7 +22,7 @@ func hangups() (_ <-chan os.Signal, stop func()) {
 
 // reload rereads the configuration on each SIGHUP. It applies the settings that can change at run
 // time, and logs the changed settings that need a restart.
-func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now settings.Node, n *node.Node, f *faces, log *slog.Logger, levels *event.Filter) {
+func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now settings.Node, n *node.Node, f *listeners, log *slog.Logger, levels *event.Filter) {
 	log = event.Of(log, event.Role)
 	for {
 		select {

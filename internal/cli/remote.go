@@ -205,7 +205,7 @@ func (r *remoteFlags) dial(ctx context.Context) (*client.Client, error) {
 		return nil, fmt.Errorf("%w\nwithout what the contexts may know of this node: %w", err, r.damaged)
 	}
 	if err == nil {
-		r.met(c)
+		r.saveMembers(c)
 		r.app.learnNodeNames(c)
 	}
 	return c, err
@@ -217,7 +217,7 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 	if err != nil {
 		return err
 	}
-	defer func() { _ = hangUp(ctx, c) }()
+	defer func() { _ = closeClient(ctx, c) }()
 	if r.ack.Level == foci.One {
 		a.message("--ack one: this write may be lost with one disk, and reads may miss it for a while")
 	}

@@ -73,10 +73,10 @@ func contextOf(remotes []string, name string) (contexts.Context, error) {
 	return *c, nil
 }
 
-// met saves the addresses of the members that the client has discovered, in the route tables that
+// saveMembers saves the addresses of the members that the client has discovered, in the route tables that
 // it uses. Later commands can then reach the cluster even if the context's configured nodes are
 // down.
-func (r *remoteFlags) met(c *client.Client) {
+func (r *remoteFlags) saveMembers(c *client.Client) {
 	if r.used.Name == "" {
 		return
 	}

@@ -98,7 +98,7 @@ func (a *app) repair(ctx context.Context, c *client.Client, s *taskFlags) error 
 			return err
 		}
 	}
-	return t.undone(all)
+	return t.incompleteError(all)
 }
 
 // showMoves prints the moves in progress, if there are any.

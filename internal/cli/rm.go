@@ -191,7 +191,7 @@ func (a *app) removeBelow(ctx context.Context, r *remoteFlags, args []string, ye
 		}
 		all = append(all, p)
 	}
-	if !yes && !a.asksUser() {
+	if !yes && !a.interactive() {
 		return usagef("rm -r asks before it removes anything: say --yes where nobody can answer")
 	}
 	return r.session(ctx, a, func(s *client.Session) error {

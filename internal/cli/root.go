@@ -39,7 +39,7 @@ func start(a *app, args []string) int {
 
 // app holds the state that all commands share: the standard streams and the global flags.
 type app struct {
-	ending
+	shutdown
 	stdin  io.Reader
 	stdout io.Writer
 	stderr io.Writer
@@ -59,7 +59,7 @@ func run(ctx context.Context, a *app, args []string) int {
 	root.SetArgs(args)
 	a.abandon = make(chan error, 1)
 	err := a.await(ctx, func() error { return root.ExecuteContext(ctx) })
-	var ended commandEnded
+	var ended childExit
 	if errors.As(err, &ended) {
 		return int(ended)
 	}

@@ -62,7 +62,7 @@ func (a *app) scrub(ctx context.Context, c *client.Client, s *taskFlags) error {
 	}
 	var bad [][]string
 	err = t.print(a, all, "NODE GROUP PASS STATE READ OF RECORDS BAD LIMIT/S LAST NEXT", func(node string, r *client.ScrubReport) []string {
-		a.complainScrub(node, r)
+		a.warnAboutScrub(node, r)
 		bad = append(bad, badRows(node, r)...)
 		return scrubRow(node, r)
 	})
@@ -72,18 +72,18 @@ func (a *app) scrub(ctx context.Context, c *client.Client, s *taskFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := sound(all); err != nil {
+	if err := corruptionError(all); err != nil {
 		return err
 	}
-	return t.undone(all)
+	return t.incompleteError(all)
 }
 
 func scrubRun(r *client.ScrubReport) taskRun {
 	return taskRun{backend: r.Backend, asked: r.Asked, ended: r.Ended, why: &r.Error}
 }
 
-// complainScrub prints the problems in a report that are not about individual records.
-func (a *app) complainScrub(node string, r *client.ScrubReport) {
+// warnAboutScrub prints the problems in a report that are not about individual records.
+func (a *app) warnAboutScrub(node string, r *client.ScrubReport) {
 	for _, why := range []string{r.Error, r.IndexWrong} {
 		if why != "" {
 			a.message("node %s, group %d: %s", node, r.Group, why)
@@ -134,8 +134,8 @@ func badRows(node string, r *client.ScrubReport) (rows [][]string) {
 	return rows
 }
 
-// sound returns an error if any report has a bad record or an inconsistent index.
-func sound(all scrubs) error {
+// corruptionError returns an error if any report has a bad record or an inconsistent index.
+func corruptionError(all scrubs) error {
 	bad := uint64(0)
 	for i := range all {
 		if all[i].Is == nil {

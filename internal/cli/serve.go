@@ -136,7 +136,7 @@ func (a *app) serve(ctx context.Context, s *serveFlags) error {
 	if err != nil {
 		return err
 	}
-	f, err := openFaces(&c, s.s3IfFree, n, token, log)
+	f, err := openListeners(&c, s.s3IfFree, n, token, log)
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
@@ -155,7 +155,7 @@ func (a *app) serve(ctx context.Context, s *serveFlags) error {
 	go s.reload(ctx, hups, c, n, &f, log, levels)
 	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
 	// check leaves out the disks, because a node with one hung disk still serves from the others.
-	go supervised(ctx, func() { n.Mesh() }, log)
+	go reportToSystemd(ctx, func() { n.Mesh() }, log)
 	event.Of(log, event.Role).Info("started", "version", status.Build())
 	<-ctx.Done()
 	event.Of(log, event.Role).Info("stopping")

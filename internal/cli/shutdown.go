@@ -18,9 +18,9 @@ const (
 	upWithin    = 20 * time.Second       // for up to stop its nodes, and kill those that do not exit
 )
 
-// ending ensures that a command returns soon after its context is done, even if the command is
+// shutdown ensures that a command returns soon after its context is done, even if the command is
 // stuck in a system call.
-type ending struct {
+type shutdown struct {
 	abandon chan error // abandon holds the first reason to stop waiting for the command.
 
 	mu     sync.Mutex    // guards the fields below
@@ -28,14 +28,14 @@ type ending struct {
 }
 
 // allow gives the command more time after a signal.
-func (e *ending) allow(within time.Duration) {
+func (e *shutdown) allow(within time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.within = within
 }
 
 // after returns how long the command may continue after a signal.
-func (e *ending) after() time.Duration {
+func (e *shutdown) after() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.within == 0 {
@@ -46,7 +46,7 @@ func (e *ending) after() time.Duration {
 
 // follow abandons the command once ctx has been done for the duration that within returns. Calling
 // stop before ctx is done prevents that.
-func (e *ending) follow(ctx context.Context, within func() time.Duration) (stop func() bool) {
+func (e *shutdown) follow(ctx context.Context, within func() time.Duration) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
 		time.AfterFunc(within(), func() {
 			select {
@@ -59,7 +59,7 @@ func (e *ending) follow(ctx context.Context, within func() time.Duration) (stop 
 
 // await runs do and returns its error. If the command is abandoned first, await returns the reason
 // and leaves do running, because the process is about to exit.
-func (e *ending) await(ctx context.Context, do func() error) error {
+func (e *shutdown) await(ctx context.Context, do func() error) error {
 	defer e.follow(ctx, e.after)()
 	done := make(chan error, 1)
 	go func() { done <- do() }()
@@ -71,8 +71,8 @@ func (e *ending) await(ctx context.Context, do func() error) error {
 	}
 }
 
-// hangUp closes c. Once ctx is done, it waits at most closeWithin for Close to return.
-func hangUp(ctx context.Context, c io.Closer) error {
+// closeClient closes c. Once ctx is done, it waits at most closeWithin for Close to return.
+func closeClient(ctx context.Context, c io.Closer) error {
 	closed := make(chan error, 1)
 	go func() { closed <- c.Close() }()
 	select {

@@ -8,12 +8,12 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// supervised notifies systemd that the node is ready, and then sends watchdog keep-alives until ctx
+// reportToSystemd notifies systemd that the node is ready, and then sends watchdog keep-alives until ctx
 // is done. It calls alive before each keep-alive, and alive must block if the node is stuck.
 // Without systemd, no notifications are sent.
-func supervised(ctx context.Context, alive func(), log *slog.Logger) {
-	tellSystemd(log, daemon.SdNotifyReady)
-	defer tellSystemd(log, daemon.SdNotifyStopping)
+func reportToSystemd(ctx context.Context, alive func(), log *slog.Logger) {
+	notifySystemd(log, daemon.SdNotifyReady)
+	defer notifySystemd(log, daemon.SdNotifyStopping)
 	every, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || every == 0 {
 		<-ctx.Done()
@@ -27,12 +27,12 @@ func supervised(ctx context.Context, alive func(), log *slog.Logger) {
 			return
 		case <-tick.C:
 			alive()
-			tellSystemd(log, daemon.SdNotifyWatchdog)
+			notifySystemd(log, daemon.SdNotifyWatchdog)
 		}
 	}
 }
 
-func tellSystemd(log *slog.Logger, state string) {
+func notifySystemd(log *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		log.Warn("systemd cannot be told of this node's state", "state", state, "err", err)
 	}

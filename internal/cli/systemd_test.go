@@ -23,7 +23,7 @@ func TestSupervised(t *testing.T) {
 	ended, asked := make(chan struct{}), 0
 	go func() {
 		defer close(ended)
-		supervised(ctx, func() { asked++ }, slog.Default())
+		reportToSystemd(ctx, func() { asked++ }, slog.Default())
 	}()
 	_ = l.SetReadDeadline(time.Now().Add(10 * time.Second))
 	read := func() string {

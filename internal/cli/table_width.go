@@ -13,8 +13,8 @@ import (
 const minor = "~"
 
 const (
-	gap       = 2  // spaces between columns
-	leastCell = 12 // minimum width of a wrapped column
+	gap          = 2  // spaces between columns
+	minCellWidth = 12 // minimum width of a wrapped column
 )
 
 // width returns the maximum length of an output line: $COLUMNS if it is set, as in ps, or else the
@@ -38,10 +38,10 @@ func fit(rows [][]string, minors []bool, width int) (fitted [][]string, lacking 
 	}
 	for _, silent := range []bool{true, false} {
 		for i := len(minors) - 1; i >= 0 && total(rows) > width; i-- {
-			if silent && says(rows, i, "", "-") || !silent && !minors[i] {
+			if silent && hasValues(rows, i, "", "-") || !silent && !minors[i] {
 				continue
 			}
-			if says(rows, i, "", "-", "0", "0B") {
+			if hasValues(rows, i, "", "-", "0", "0B") {
 				lacking = append(lacking, rows[0][i])
 			}
 			minors = slices.Delete(minors, i, i+1)
@@ -56,8 +56,8 @@ func fit(rows [][]string, minors []bool, width int) (fitted [][]string, lacking 
 	return wrapped(rows, width), lacking
 }
 
-// says reports whether a column contains any value other than those in nothing.
-func says(rows [][]string, column int, nothing ...string) bool {
+// hasValues reports whether a column contains any value other than those in nothing.
+func hasValues(rows [][]string, column int, nothing ...string) bool {
 	return slices.ContainsFunc(rows[1:], func(r []string) bool {
 		return len(r) == len(rows[0]) && !slices.Contains(nothing, r[column])
 	})
@@ -99,7 +99,7 @@ func wrapped(rows [][]string, width int) [][]string {
 				widest = i
 			}
 		}
-		cut := min(over, limits[widest]-leastCell)
+		cut := min(over, limits[widest]-minCellWidth)
 		if cut <= 0 {
 			break
 		}
@@ -121,7 +121,7 @@ func wrapRow(row []string, limits []int, width int) [][]string {
 	for i, cell := range row {
 		limit := limits[i]
 		if i == len(row)-1 {
-			limit = max(leastCell, width-at)
+			limit = max(minCellWidth, width-at)
 		}
 		at += limits[i] + gap
 		for n, part := range wrap(cell, limit) {
@@ -173,9 +173,9 @@ func wrap(s string, limit int) (lines []string) {
 // helpWidth is the maximum length of a line of help. Longer lines are hard to read.
 const helpWidth = 100
 
-// flowed rewraps the paragraphs of text to width. It leaves indented lines unchanged, because they
+// reflow rewraps the paragraphs of text to width. It leaves indented lines unchanged, because they
 // are examples and tables.
-func flowed(text string, width int) string {
+func reflow(text string, width int) string {
 	var out, paragraph []string
 	end := func() {
 		if len(paragraph) > 0 {

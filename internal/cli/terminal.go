@@ -28,14 +28,14 @@ import (
 // message writes a message to standard error, prefixed with "foci: ". Continuation lines, such as
 // the result of each replica, are indented.
 func (a *app) message(format string, args ...any) {
-	tell(a.stderr, "%s", a.withNodeNames(fmt.Sprintf(format, args...)))
+	writeMessage(a.stderr, "%s", a.withNodeNames(fmt.Sprintf(format, args...)))
 }
 
-// tell formats a message like app.message, but writes it to w and does not add node names.
-func tell(w io.Writer, format string, args ...any) {
+// writeMessage formats a message like app.message, but writes it to w and does not add node names.
+func writeMessage(w io.Writer, format string, args ...any) {
 	lines := strings.Split(fmt.Sprintf(format, args...), "\n")
 	for i := range lines {
-		lines[i] = shown(lines[i])
+		lines[i] = escapeText(lines[i])
 	}
 	fmt.Fprintf(w, "foci: %s\n", strings.Join(lines, "\n  "))
 }
@@ -43,12 +43,12 @@ func tell(w io.Writer, format string, args ...any) {
 // childLine relays a line of output from a node of a local cluster. It uses a single write, because
 // several nodes share standard error.
 func (a *app) childLine(n localcluster.Node, line string) {
-	fmt.Fprintf(a.stderr, "%s: %s\n", n.Name, shown(line))
+	fmt.Fprintf(a.stderr, "%s: %s\n", n.Name, escapeText(line))
 }
 
 // line writes one line of a command's output.
 func (a *app) line(format string, args ...any) error {
-	_, err := fmt.Fprintln(a.stdout, shown(fmt.Sprintf(format, args...)))
+	_, err := fmt.Fprintln(a.stdout, escapeText(fmt.Sprintf(format, args...)))
 	return err
 }
 
@@ -68,7 +68,7 @@ func (a *app) columns(rows [][]string, minors ...bool) error {
 	safe := make([][]string, len(rows))
 	for i, r := range rows {
 		for _, cell := range r {
-			safe[i] = append(safe[i], shown(cell))
+			safe[i] = append(safe[i], escapeText(cell))
 		}
 	}
 	fitted, lacking := fit(safe, minors, a.width())
@@ -100,9 +100,9 @@ func printable(key string) string {
 	return key
 }
 
-// shown returns text with unprintable characters, and bytes that are not UTF-8, escaped
+// escapeText returns text with unprintable characters, and bytes that are not UTF-8, escaped
 // as \n, \x1b and \u202e.
-func shown(s string) string {
+func escapeText(s string) string {
 	return string(escaped([]byte(s), textEscape))
 }
 
@@ -171,14 +171,14 @@ func (a *app) bar(name string, total int64) *bar {
 	b := &bar{all: mpb.New(mpb.WithOutput(a.stderr))}
 	b.one = b.all.AddBar(max(total, 0),
 		mpb.BarRemoveOnComplete(),
-		mpb.PrependDecorators(decor.Name(shown(name)+" ")),
+		mpb.PrependDecorators(decor.Name(escapeText(name)+" ")),
 		mpb.AppendDecorators(decor.CountersKibiByte("% .1f / % .1f"), decor.AverageSpeed(decor.SizeB1024(0), " % .1f"), decor.Name(", "), decor.AverageETA(decor.ET_STYLE_GO), decor.Name(" left")),
 	)
 	return b
 }
 
-// asksUser reports whether the command is interactive and can prompt for confirmation.
-func (a *app) asksUser() bool {
+// interactive reports whether the command is interactive and can prompt for confirmation.
+func (a *app) interactive() bool {
 	f, ok := a.stdin.(*os.File)
 	return ok && a.onTerminal() && cwriter.IsTerminal(int(f.Fd()))
 }
@@ -215,7 +215,7 @@ func (m *moving) show(left []client.MoveReport) {
 		moved += left[i].Objects
 		state = moveState(&left[i])
 		if left[i].Why != "" {
-			state += ", waits: " + shown(left[i].Why)
+			state += ", waits: " + escapeText(left[i].Why)
 		}
 	}
 	m.state.Store(&state)
@@ -248,15 +248,15 @@ func (c *counter) done() {
 	}
 }
 
-// slowly is how long a command waits before it explains the delay.
-const slowly = 2 * time.Second
+// explainAfter is how long a command waits before it explains the delay.
+const explainAfter = 2 * time.Second
 
-// waiting prints the message what on a terminal, unless ended is called within the delay slowly.
+// waiting prints the message what on a terminal, unless ended is called within explainAfter.
 func (a *app) waiting(what string) (ended func()) {
 	if !a.onTerminal() {
 		return func() {}
 	}
-	t := time.AfterFunc(slowly, func() { a.message("%s", what) })
+	t := time.AfterFunc(explainAfter, func() { a.message("%s", what) })
 	return func() { t.Stop() }
 }
 

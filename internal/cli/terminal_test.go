@@ -44,7 +44,7 @@ func TestPeersTextIsShownQuoted(t *testing.T) {
 		"trace": func(a *app) error {
 			return a.line("%s", stepLine(&client.TraceStep{Name: hostile, What: hostile}, time.Time{}))
 		},
-		"copy":  func(a *app) error { tell(a.stderr, "%s: skipped", hostile); return nil },
+		"copy":  func(a *app) error { writeMessage(a.stderr, "%s: skipped", hostile); return nil },
 		"child": func(a *app) error { a.childLine(localcluster.Node{Name: "n1"}, hostile); return nil },
 	} {
 		var out bytes.Buffer
@@ -57,7 +57,7 @@ func TestPeersTextIsShownQuoted(t *testing.T) {
 
 func TestShown(t *testing.T) {
 	for in, want := range map[string]string{hostile: hostileShown, "ü… 😀 日本": "ü… 😀 日本", "": "", "a\tb\nc": `a\tb\nc`, "\U000e0001": `\U000e0001`} {
-		if got := shown(in); got != want {
+		if got := escapeText(in); got != want {
 			t.Errorf("%q is shown as %s, want %s", in, got, want)
 		}
 	}
@@ -107,7 +107,7 @@ func TestCopyUnderWay(t *testing.T) {
 		{25 << 20, 100 << 20, "25MiB of 100MiB, 5MiB/s, 15s left"},
 		{25 << 20, 0, "25MiB, 5MiB/s"},
 	} {
-		if got := underWay(c.moved, c.size, 5*time.Second); got != c.want {
+		if got := formatProgress(c.moved, c.size, 5*time.Second); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

@@ -162,7 +162,7 @@ func TestSecretsFromEveryEditor(t *testing.T) {
 	}
 	for _, path := range []string{"node-a.pem", "node-a.key"} {
 		sameFromEveryEditor(t, path, func() (any, error) {
-			f := faces{pair: new(atomic.Pointer[tls.Certificate])}
+			f := listeners{pair: new(atomic.Pointer[tls.Certificate])}
 			var c settings.Node
 			c.S3.Cert, c.S3.Key = "node-a.pem", "node-a.key"
 			if err := f.reload(&c); err != nil {

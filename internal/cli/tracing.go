@@ -15,21 +15,21 @@ import (
 	"github.com/foci-store/foci/internal/node/metrics"
 )
 
-// measured wraps a node to record metrics for its S3 requests. If a collector is configured, it
+// instrumentedNode wraps a node to record metrics for its S3 requests. If a collector is configured, it
 // also exports their traces.
-type measured struct {
+type instrumentedNode struct {
 	*node.Node
 	calls  latency.Keyed[metrics.S3Call]
 	traces *otlp.Exporter // nil if no collector is configured
 }
 
 // S3Calls implements metrics.S3Source.
-func (m *measured) S3Calls() map[metrics.S3Call]latency.Counts { return m.calls.Counts() }
+func (m *instrumentedNode) S3Calls() map[metrics.S3Call]latency.Counts { return m.calls.Counts() }
 
 type parentKey struct{}
 
 // begin attaches the caller's trace to an S3 request that has a sampled traceparent header.
-func (m *measured) begin(r *http.Request) *http.Request {
+func (m *instrumentedNode) begin(r *http.Request) *http.Request {
 	if m.traces == nil {
 		return r
 	}
@@ -40,7 +40,7 @@ func (m *measured) begin(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(client.WithTrace(r.Context(), p.ID()), parentKey{}, p))
 }
 
-func (m *measured) answered(ctx context.Context, operation string, status int, began time.Time) {
+func (m *instrumentedNode) answered(ctx context.Context, operation string, status int, began time.Time) {
 	now := time.Now()
 	m.calls.Observe(metrics.S3Call{Operation: operation, Status: status}, now.Sub(began))
 	if p, ok := ctx.Value(parentKey{}).(foci.TraceParent); ok {

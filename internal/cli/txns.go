@@ -52,7 +52,7 @@ waits until the node has responded to earlier large requests. See docs/concepts/
 			if err != nil {
 				return err
 			}
-			defer func() { _ = hangUp(c.Context(), cl) }()
+			defer func() { _ = closeClient(c.Context(), cl) }()
 			return a.watchTxns(c.Context(), cl, r.each, every, r.timeout)
 		},
 	}
@@ -228,7 +228,7 @@ steps are recorded, under the ID that foci txns shows. Each process keeps its la
 			if err != nil {
 				return err
 			}
-			defer func() { _ = hangUp(c.Context(), cl) }()
+			defer func() { _ = closeClient(c.Context(), cl) }()
 			return a.printTrace(c.Context(), cl, id)
 		},
 	}

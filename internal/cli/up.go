@@ -118,14 +118,14 @@ func serveProcess(n localcluster.Node, s3 string) *exec.Cmd {
 	if s3 != "" && n.Name == localcluster.First {
 		cmd.Args = append(cmd.Args, "--s3-if-free", s3)
 	}
-	cmd.Env = append(os.Environ(), processors(os.Getenv("GOMAXPROCS")))
+	cmd.Env = append(os.Environ(), gomaxprocs(os.Getenv("GOMAXPROCS")))
 	return cmd
 }
 
-// processors returns the GOMAXPROCS setting for a local node: the given value, or half of the
+// gomaxprocs returns the GOMAXPROCS setting for a local node: the given value, or half of the
 // machine's CPUs. The nodes share the CPUs, and idle Go threads spin while they look for work,
 // which would take CPU time from the busy threads of other nodes.
-func processors(given string) string {
+func gomaxprocs(given string) string {
 	if given == "" {
 		given = strconv.Itoa(max(1, runtime.NumCPU()/2))
 	}
@@ -185,7 +185,7 @@ func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bo
 		case respawns:
 			a.message("node %s (pid %d) died: %s", n.Name, n.PID, line.Reason)
 		default:
-			a.message("node %s (pid %d) died: %s (foci serve --config %s starts it again)", n.Name, n.PID, line.Reason, nearby(filepath.Join(n.Dir, settings.File)))
+			a.message("node %s (pid %d) died: %s (foci serve --config %s starts it again)", n.Name, n.PID, line.Reason, relativePath(filepath.Join(n.Dir, settings.File)))
 		}
 		return nil
 	})
@@ -203,7 +203,7 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 	return a.print(readyEvent{e.Kind, e.Nodes, e.Context, access}, func() error {
 		rows := make([][]string, len(e.Nodes))
 		for i, n := range e.Nodes {
-			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), strconv.Itoa(int(n.Group)), nearby(n.Dir)}
+			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), strconv.Itoa(int(n.Group)), relativePath(n.Dir)}
 		}
 		if err := a.table("NODE PID ADDRESS GROUP DIRECTORY", rows); err != nil {
 			return err
@@ -221,9 +221,9 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 	})
 }
 
-// nearby returns path relative to the working directory if it is inside that directory, and
+// relativePath returns path relative to the working directory if it is inside that directory, and
 // unchanged otherwise.
-func nearby(path string) string {
+func relativePath(path string) string {
 	if here, err := os.Getwd(); err == nil {
 		if rel, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(rel) {
 			return rel

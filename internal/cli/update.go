@@ -86,7 +86,7 @@ func (a *app) filter(ctx context.Context, command []string, in []byte) ([]byte, 
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case errors.As(err, &exit):
-		return nil, commandEnded(childStatus(exit))
+		return nil, childExit(childStatus(exit))
 	}
 	return out, err
 }
