@@ -19,15 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-func cpCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
-	var recursive bool
-	var parallel int
-	var d description
-	c := &cobra.Command{
-		Use:   "cp [-r] SRC DST",
-		Short: "Copy files or folders to, from or within the store",
-		Long: `Copy between this machine and the store, or within the store. Write a location in the store as
+const cpHelp = `Copy between this machine and the store, or within the store. Write a location in the store as
 foci://bucket/key. Other URLs, such as s3://, are rejected. A single - means standard input or
 output, and anything else is a local path. With -r, every file below SRC is copied to the same
 relative path below DST.
@@ -47,7 +39,17 @@ not a valid file name, is an error. The other files are still copied, and the ex
   # Upload a folder and set metadata on every object
   foci cp -r site foci://www --meta release=7
   # Upload standard input
-  tar c . | foci cp - foci://backup/monday.tar`,
+  tar c . | foci cp - foci://backup/monday.tar`
+
+func cpCommand(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	var recursive bool
+	var parallel int
+	var d description
+	c := &cobra.Command{
+		Use:               "cp [-r] SRC DST",
+		Short:             "Copy files or folders to, from or within the store",
+		Long:              cpHelp,
 		Args:              usageArgs(cobra.ExactArgs(2)),
 		ValidArgsFunction: r.completePlaces,
 		RunE: func(c *cobra.Command, args []string) error {

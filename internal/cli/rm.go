@@ -22,15 +22,7 @@ type removed struct {
 	Version string `json:"version"`
 }
 
-func rmCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
-	var version string
-	var when conditionFlags
-	var recursive, yes bool
-	c := &cobra.Command{
-		Use:   "rm KEY…",
-		Short: "Remove objects, or one version of an object",
-		Long: `Remove each object KEY (bucket/key), and print the version of each removal. The content stays in the
+const rmHelp = `Remove each object KEY (bucket/key), and print the version of each removal. The content stays in the
 object's history until its retention ends. Removing a missing object prints a warning but is not an
 error. Patterns such as *.css are not expanded.
 
@@ -49,8 +41,18 @@ confirmation, and removes them all.
   # Remove everything below a prefix
   foci rm -r pictures/2026
   # Remove one version, as listed by foci history
-  foci rm docs/hello.txt --version 01k9...`,
-		Args: usageArgs(cobra.MinimumNArgs(1)),
+  foci rm docs/hello.txt --version 01k9...`
+
+func rmCommand(a *app) *cobra.Command {
+	r := remoteFlags{each: true}
+	var version string
+	var when conditionFlags
+	var recursive, yes bool
+	c := &cobra.Command{
+		Use:   "rm KEY…",
+		Short: "Remove objects, or one version of an object",
+		Long:  rmHelp,
+		Args:  usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			only, err := when.parse(c)
 			switch {
