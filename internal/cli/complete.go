@@ -42,7 +42,7 @@ func (r *remoteFlags) completeInput(c *cobra.Command, args []string, typed strin
 	return r.completeKeys(c, args, typed)
 }
 
-// completePlaces completes local files, and keys behind their scheme.
+// completePlaces completes keys if the word starts with foci://, and local files otherwise.
 func (r *remoteFlags) completePlaces(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	if !strings.HasPrefix(typed, transfer.Scheme) {
 		return nil, cobra.ShellCompDirectiveDefault
@@ -50,7 +50,7 @@ func (r *remoteFlags) completePlaces(c *cobra.Command, args []string, typed stri
 	return r.completeKeys(c, args, typed)
 }
 
-// keysFrom lists what begins with what was typed.
+// keysFrom returns the buckets, or the keys and folders, that start with typed.
 func keysFrom(ctx context.Context, s *client.Session, typed string) (found []string, err error) {
 	scheme := typed[:len(typed)-len(withoutScheme(typed))]
 	bucket, key, inBucket := strings.Cut(withoutScheme(typed), "/")

@@ -32,7 +32,7 @@ func manCommand(a *app) *cobra.Command {
 	}
 }
 
-// documented returns a command and those below it, without hidden ones and those that cobra adds.
+// documented returns c and its descendants, except hidden commands and those that cobra adds.
 func documented(c *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{c}
 	for _, sub := range c.Commands() {
@@ -43,7 +43,6 @@ func documented(c *cobra.Command) []*cobra.Command {
 	return all
 }
 
-// manPage is the help of a command as a page for man. Lines stay as they are: the help is
 // manPage formats the help of a command as a man page. It keeps the line breaks, because the help
 // is already laid out for a terminal.
 func manPage(c *cobra.Command, name string) string {
