@@ -1,14 +1,19 @@
-// Package antientropy makes the replicas of a node equal to those of the other groups,
-// without a read by a client (anti-entropy). Hints and read repair bring most of what a
-// replica has missed; what no hint was kept for, and no client reads, is found here.
+// Package antientropy synchronizes a node's replicas with those of the other groups in the
+// background. Hints and read repair deliver most missed writes. This package finds the rest: writes
+// that left no hint and that no client reads.
 //
-// A round first replaces the bad records that a scrub or a read has found by those of
-// another group. Then it compares each backend with the backends of the higher groups, in the ids that
-// both own: by digest sums from the root down (package digest), then by the objects of
-// the leaves that differ. So each pair of backends is compared by one side, and the cost
-// follows the differences, not the number of objects. A write that is under way differs,
-// too: what still differs [settle] later is repaired, by a read of the two groups alone.
+// A [Repairer] works in rounds:
 //
-// [Repairer.Run] is its one goroutine, which waits for a few more while it repairs.
-// Repairer.mu guards the reports and is held alone.
+//  1. Replace the damaged records that a scrub or a read has found with copies from another group.
+//  2. Compare each local backend with the backends of higher-numbered groups, over the token ranges
+//     that both own. The comparison descends the digest tree (package digest) and lists only the
+//     objects of the leaves that differ.
+//  3. Wait for [settle] and compare again, because writes in flight also show up as differences.
+//  4. Repair the objects that differed both times, using only the two groups concerned.
+//
+// Each pair of backends is compared by one side only. The cost depends on the number of
+// differences, not on the number of objects.
+//
+// Goroutines: [Repairer.Run] does the work, and waits for the few goroutines that it starts for
+// repairs. Repairer.mu guards the reports and is never held with another lock.
 package antientropy

@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// mendAll replaces the known bad records of the node's backends by what other groups have
-// of them. Where that has made room for more of them, it asks for a scrub, which lists these.
+// mendAll replaces the known damaged records of the node's backends with copies from other groups.
+// A backend lists only a limited number of damaged records. If that list had overflowed and has
+// room again, mendAll requests a scrub to find the rest.
 func (c *Repairer) mendAll(ctx context.Context) {
 	c.cfg.Own(func(lb *layout.Backend, b *store.Backend) {
 		all, more := b.Bad()

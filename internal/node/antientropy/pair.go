@@ -15,14 +15,14 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// difference is what a comparison has found.
+// difference is the result of a comparison.
 type difference struct {
 	ids  []foci.ID // objects that differ
-	more bool      // there are others
-	err  error     // why it is not known
+	more bool      // further objects may differ
+	err  error     // why the comparison or its repairs failed
 }
 
-// compare compares the two backends, and finds at most so many objects.
+// compare compares a pair of backends and returns up to most differing objects.
 func (c *Repairer) compare(ctx context.Context, t *task, most int) difference {
 	var d difference
 	if err := c.cfg.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, most) }); err != nil {
@@ -50,7 +50,7 @@ func (c *Repairer) compareSets(ctx context.Context, t *task, most int) (d differ
 	return d
 }
 
-// comparable returns why the pair is not compared now.
+// comparable returns an error if the pair cannot be compared at the moment.
 func (c *Repairer) comparable(t *task) error {
 	if err := c.cfg.Lost(t.own.Backend); err != nil {
 		return err
@@ -65,13 +65,14 @@ func (c *Repairer) comparable(t *task) error {
 	return err
 }
 
-// anyOf is an id that both backends own.
+// anyOf returns an id that both backends own.
 func anyOf(t *task) (id foci.ID) {
 	binary.BigEndian.PutUint64(id[:], t.arcs[0].First)
 	return id
 }
 
-// differences finds objects of one set that differ; more says that there are others.
+// differences returns the differing objects of one set of groups. more reports whether the result
+// is incomplete.
 func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most int) (found []foci.ID, more bool, err error) {
 	d := digest.NewDescent(digest.MaxDepth)
 	for q := d.Next(); q != nil; q = d.Next() {
@@ -95,7 +96,7 @@ func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most in
 	return found, more || cut, err
 }
 
-// objects finds the objects that differ in some cells.
+// objects returns the differing objects in the given digest cells.
 func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, cells []uint32, most int) (found []foci.ID, more bool, err error) {
 	q := wire.Objects{Target: t.target(), Compared: wire.Compared{Arcs: t.arcs}, Level: uint8(level), Cells: cells, Set: set}
 	for {
@@ -110,7 +111,7 @@ func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, 
 		last := len(page.Objects) - 1
 		err = t.store.Sums(set).Objects(digest.Live, level, cells, t.arcs, q.After, func(o *wire.ObjectSum) bool {
 			if page.More && bytes.Compare(o.ID[:], page.Objects[last].ID[:]) > 0 {
-				return false // it is on the next page
+				return false // this object belongs to the next page
 			}
 			return pairing.Own(o)
 		})
@@ -129,7 +130,7 @@ func (t *task) target() wire.Target {
 	return wire.Target{Epoch: t.epoch, Group: t.other.Group, Backend: t.other.Backend}
 }
 
-// ask sends a question to the other backend.
+// ask sends a request to the other backend and checks the type of the response.
 func ask[A any, PA interface {
 	*A
 	codec.Message
@@ -145,8 +146,8 @@ func ask[A any, PA interface {
 	return a, nil
 }
 
-// repairAll repairs the objects that differ, some at a time, and returns how many it has
-// repaired. It notes the first failure.
+// repairAll repairs the differing objects, up to maxRepairs at a time, and returns the number
+// repaired. It records the first failure in d.err.
 func (c *Repairer) repairAll(ctx context.Context, t *task, d *difference) int {
 	var repaired atomic.Int64
 	var eg errgroup.Group

@@ -17,21 +17,22 @@ import (
 )
 
 const (
-	// DefaultEvery is how long after a round the next one begins.
+	// DefaultEvery is the default pause between two rounds.
 	DefaultEvery = time.Minute
 
-	settle      = 5 * time.Second        // what differs for so long is no write that is under way
-	patience    = 30 * time.Second       // for an answer, or a repair
-	maxFound    = 16 << 10               // objects that the comparison of a pair finds at a time
-	maxRound    = 4 * maxFound           // objects that a round finds
-	maxRepairs  = 16                     // at a time
-	failedAgain = 500 * time.Millisecond // after which an asked round tries again what failed
-	lookAgain   = 5 * time.Second        // after which pairs are looked at that were never compared
+	settle      = 5 * time.Second        // a difference that lasts this long is not a write in flight
+	patience    = 30 * time.Second       // timeout of one request or repair
+	maxFound    = 16 << 10               // differing objects per comparison of a pair
+	maxRound    = 4 * maxFound           // differing objects per round
+	maxRepairs  = 16                     // concurrent repairs
+	failedAgain = 500 * time.Millisecond // retry interval within a requested round
+	lookAgain   = 5 * time.Second        // interval between checks for pairs that were never compared
 )
 
-// Config is what a Repairer needs of its node.
+// Config configures a [Repairer].
 type Config struct {
-	Every time.Duration // between two rounds; 0 = DefaultEvery, < 0 = only when asked
+	// Every is the pause between two rounds. Zero means DefaultEvery; negative means only on request.
+	Every time.Duration
 	Log   *slog.Logger
 
 	Layout func() *layout.Snapshot
@@ -56,17 +57,17 @@ type Config struct {
 type Repairer struct {
 	cfg     Config
 	asked   chan struct{}
-	pending atomic.Int64 // questions that no round has answered
+	pending atomic.Int64 // calls of Ask that no round has served yet
 
 	mu      sync.Mutex // guards the fields below
 	reports map[pair]*status.Comparison
-	failed  map[pair]foci.Kind  // how the last comparison failed, if it did
-	known   map[pair][]ring.Arc // what of a pair was compared
-	layout  *layout.Snapshot    // of which all are the tasks
+	failed  map[pair]foci.Kind  // error kind of the last comparison, if it failed
+	known   map[pair][]ring.Arc // token ranges of the last successful comparison
+	layout  *layout.Snapshot    // layout from which all was computed
 	all     []task
 }
 
-// New makes the repairer of a node. Nothing runs before Run.
+// New returns a Repairer that does nothing until Run is called.
 func New(cfg Config) *Repairer {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
@@ -74,7 +75,7 @@ func New(cfg Config) *Repairer {
 	return &Repairer{cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*status.Comparison{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.Arc{}}
 }
 
-// Ask asks for a round now. What an earlier one could not do does not count any more.
+// Ask requests an immediate round, and clears the errors of earlier rounds.
 func (c *Repairer) Ask() {
 	c.mu.Lock()
 	for _, r := range c.reports {
@@ -88,7 +89,7 @@ func (c *Repairer) Ask() {
 	}
 }
 
-// Status describes the comparisons of the present layout.
+// Status describes the comparisons under the current layout.
 func (c *Repairer) Status() []status.Comparison {
 	all := []status.Comparison{}
 	for _, t := range c.tasks() {
@@ -97,8 +98,9 @@ func (c *Repairer) Status() []status.Comparison {
 	return all
 }
 
-// Run compares until ctx ends: all pairs from time to time, and soon those that it has not
-// compared since this node was started, or since another backend owns a part of them.
+// Run compares replicas until ctx ends. It compares all pairs periodically. It compares a pair
+// sooner if the pair has not been compared since the node started or since its shared token ranges
+// changed.
 func (c *Repairer) Run(ctx context.Context) {
 	every := c.cfg.Every
 	if every < 0 {
@@ -133,7 +135,7 @@ func (c *Repairer) Run(ctx context.Context) {
 	}
 }
 
-// report changes the report on a pair, and returns it.
+// report applies change to a pair's report and returns a copy of the report.
 func (c *Repairer) report(t *task, change func(*status.Comparison)) status.Comparison {
 	c.mu.Lock()
 	defer c.mu.Unlock()

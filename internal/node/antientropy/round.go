@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// finish compares the pairs again that could not be compared, while they may be soon: who
-// asks after a node came back wants what it missed compared, too.
+// finish retries the comparisons that failed for a transient reason. An operator who requests a
+// repair just after a node has returned expects that node to be included.
 func (c *Repairer) finish(ctx context.Context) {
 	begun := time.Now()
 	soon := func(t *task) bool { return time.Since(begun) < waits(c.failure(t)) }
@@ -19,19 +19,19 @@ func (c *Repairer) finish(ctx context.Context) {
 	}
 }
 
-// waits is how long an asked comparison is tried that fails so.
+// waits returns how long a requested comparison is retried after an error of kind k.
 func waits(k foci.Kind) time.Duration {
 	switch k {
-	case foci.Busy: // hints are delivered first
+	case foci.Busy: // pending hints must be delivered first
 		return patience
-	case foci.Unreachable, foci.NotReady: // as a node that has just started
+	case foci.Unreachable, foci.NotReady: // the node may have just started
 		return settle
 	}
 	return 0
 }
 
-// round compares the pairs that are due, and repairs what differs twice. It reports whether
-// it has repaired something and there is more.
+// round compares the pairs that are due, and repairs the objects that differ in two consecutive
+// comparisons. It returns true if it repaired something and more differences remain.
 func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool) {
 	found, room := map[pair][]foci.ID{}, maxRound
 	for _, t := range c.tasks() {
@@ -54,7 +54,7 @@ func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool)
 		return false
 	}
 	all := 0
-	for _, t := range c.tasks() { // the layout may be another one
+	for _, t := range c.tasks() { // the layout may have changed
 		before := found[t.pair]
 		if len(before) == 0 {
 			continue
@@ -71,7 +71,7 @@ func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool)
 	return again && all > 0
 }
 
-// conclude reports how a comparison ended.
+// conclude records the result of a comparison in the pair's report.
 func (c *Repairer) conclude(t *task, d difference, repaired int) {
 	c.report(t, func(r *status.Comparison) {
 		r.Ended, r.Error = time.Now(), ""

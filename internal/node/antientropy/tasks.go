@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// pair is two backends of different groups; the first is the node's own.
+// pair is a local backend and a backend of another group.
 type pair struct{ own, other ring.Member }
 
 // task is the comparison of a pair.
@@ -18,26 +18,26 @@ type task struct {
 	pair
 	store *store.Backend
 	epoch foci.Epoch
-	arcs  []ring.Arc // that both own
-	sets  []uint32   // of groups that have both groups: see [layout.Snapshot.SharedSets]
+	arcs  []ring.Arc // token ranges that both backends own
+	sets  []uint32   // group sets that contain both groups; see [layout.Snapshot.SharedSets]
 	node  string
 }
 
-// isNew reports whether a part of what a pair shares was never compared.
+// isNew reports whether the pair's shared token ranges differ from those last compared.
 func (c *Repairer) isNew(t *task) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !slices.Equal(c.known[t.pair], t.arcs)
 }
 
-// failure is how the last comparison of the pair failed; Internal if it did not.
+// failure returns the error kind of the pair's last comparison, or Internal if it did not fail.
 func (c *Repairer) failure(t *task) foci.Kind {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.failed[t.pair]
 }
 
-// tasks are the pairs that this node compares, by the present layout.
+// tasks returns the pairs that this node compares under the current layout.
 func (c *Repairer) tasks() []task {
 	l := c.cfg.Layout()
 	c.mu.Lock()

@@ -1,12 +1,19 @@
-// Package bucketsetup ends the creation of buckets that get groups of their own.
+// Package bucketsetup finishes the creation of buckets that are assigned their own groups.
 //
-// While a bucket is being created no client reads or writes it: clients plan its operations by
-// the layout before, and each backend that has adopted the present one refuses those. Each
-// keeper of the layout has a [Settler]. It lists the bucket on the groups that it had. When
-// n−q+1 groups have answered, by the layout of the creation or a newer one, no quorum of them
-// can store or read by an older one any more, and what was acknowledged before is on one of
-// those that answered. If they have nothing, the bucket gets its new groups; if one has a key,
-// or the tombstone of one, the creation is undone.
+// A bucket may move to its new groups only if it has no objects in its former groups. Each keeper
+// of the layout runs a [Settler] to check that:
 //
-// A Settler has the goroutine that calls Run, and one for each backend that it asks. It has no locks.
+//  1. The layout marks the bucket as being created. Clients still plan the bucket's operations
+//     under the previous layout, and every backend that has adopted the new layout rejects them.
+//  2. The Settler lists the bucket in its n former groups, and needs responses from n−q+1 of them,
+//     where q is the quorum size.
+//  3. If those groups hold nothing, the bucket gets its new groups. If any group holds a key or a
+//     tombstone, the creation is undone.
+//
+// The responding groups use the creation's layout or a newer one, and they overlap every quorum. So
+// no quorum can still read or write under an older layout, and every acknowledged write is in at
+// least one responding group.
+//
+// Goroutines: a Settler uses the caller of Run, plus one goroutine for each group and backend that
+// it queries. It has no locks.
 package bucketsetup

@@ -13,18 +13,21 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// maxFormer bounds the objects that ForgetFormer removes. There are few: each was being written
-// when the node was lost to the others.
+// maxFormer bounds the objects that ForgetFormer removes. Few are expected, because each was being
+// written at the moment when the node lost contact with the others.
 const maxFormer = 1 << 16
 
-// ForgetFormer removes what a backend has of buckets that got their groups while it had no part
-// in that: enough others had nothing, so it was never acknowledged. Left there, it would differ from
-// other replicas for ever, and come back above later removes if the bucket got its former groups again.
+// ForgetFormer removes a backend's leftover objects from buckets that were created while the
+// backend was out of contact. Enough other replicas were empty, so those writes were never
+// acknowledged. If the objects stayed, they would differ from the other replicas forever, and would
+// reappear despite later deletes if the bucket returned to its former groups.
 //
-// The backend has adopted the layout now, and nothing works by it yet. Until then it was sealed
-// by the epoch sealed, and the node worked by the layout was; nil: it is not known what the
-// backend may have of newer ones, and nothing is removed. Neither is after a recovery of the
-// keepers: the backend may have what was acknowledged by a layout that they have forgotten.
+// Call ForgetFormer after the backend has adopted layout now, and before any request uses that
+// layout. sealed is the backend's previous epoch, and was is the node's previous layout.
+//
+// Nothing is removed if was is nil or the backend is being filled, because the backend may then
+// hold newer objects. Nothing is removed after a keeper recovery either, because the backend may
+// hold writes that were acknowledged under a forgotten layout.
 func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, now *layout.Snapshot, sealed foci.Epoch) {
 	pulls := was != nil && (was.MoveTo(b.ID()) != nil || now.MoveTo(b.ID()) != nil) // it may have newer objects
 	if was == nil || pulls || len(now.Ended) > 0 {
@@ -44,7 +47,7 @@ func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, 
 	log.Info("objects were forgotten that were never acknowledged: their buckets have been created since", "backend", b.ID().Short(), "objects", n, "err", err)
 }
 
-// keysOf returns the places of a bucket's objects in a backend, at most so many.
+// keysOf returns single-token ranges for up to most of a bucket's objects in a backend.
 func keysOf(b *store.Backend, bucket string, most int) (arcs []ring.Arc) {
 	q := wire.List{Bucket: bucket}
 	for len(arcs) < most {

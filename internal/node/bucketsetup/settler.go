@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	again    = 200 * time.Millisecond // after which groups are asked again that did not answer
-	standIn  = 2 * time.Second        // after which the next keeper asks, too
-	patience = 2 * time.Second        // for the answer of a backend
-	atOnce   = 16                     // backends that are asked at a time
+	again    = 200 * time.Millisecond // retry interval for groups that did not respond
+	standIn  = 2 * time.Second        // delay before the next keeper also checks
+	patience = 2 * time.Second        // timeout for a backend's response
+	atOnce   = 16                     // concurrent requests per group
 )
 
-// Config is what a Settler needs of its node.
+// Config configures a [Settler].
 type Config struct {
 	Node   func() foci.NodeID
 	Log    *slog.Logger
@@ -34,19 +34,19 @@ type Config struct {
 	Change func(_ context.Context, why string, _ func(*layout.Snapshot) (*layout.Layout, error)) error
 }
 
-// Settler ends the creation of buckets.
+// Settler finishes or undoes pending bucket creations.
 type Settler struct {
 	cfg    Config
 	wake   chan struct{}
-	waited map[foci.Epoch]time.Time // since when this keeper knows a creation, by its epoch; of Run alone
+	waited map[foci.Epoch]time.Time // when each creation was first seen, by epoch; used only by Run
 }
 
-// New makes the settler of a node. Nothing runs before Run.
+// New returns a Settler that does nothing until Run is called.
 func New(cfg Config) *Settler {
 	return &Settler{cfg: cfg, wake: make(chan struct{}, 1), waited: map[foci.Epoch]time.Time{}}
 }
 
-// Wake says that there is another layout. It never blocks.
+// Wake signals that the layout has changed. It never blocks.
 func (s *Settler) Wake() {
 	select {
 	case s.wake <- struct{}{}:
@@ -54,7 +54,7 @@ func (s *Settler) Wake() {
 	}
 }
 
-// Run settles buckets until ctx ends.
+// Run decides pending bucket creations until ctx ends.
 func (s *Settler) Run(ctx context.Context) {
 	look := time.NewTicker(again)
 	defer look.Stop()
@@ -86,8 +86,9 @@ func (s *Settler) Run(ctx context.Context) {
 	}
 }
 
-// isTurn reports whether this node asks for a bucket: the first keeper at once, each other
-// one when those before it have had time. If two ask, the layout takes one decision.
+// isTurn reports whether this node should check a bucket. The first keeper checks immediately, and
+// each further keeper waits standIn longer. If two keepers check, the layout accepts only one
+// decision.
 func (s *Settler) isTurn(name string) bool {
 	l := s.cfg.Layout()
 	c := l.Buckets[name].Creating
@@ -101,7 +102,8 @@ func (s *Settler) isTurn(name string) bool {
 	return time.Since(s.waited[c.Epoch]) >= time.Duration(place)*standIn
 }
 
-// settle asks the groups that a bucket has and, if enough have answered, ends its creation.
+// settle lists a bucket in its former groups. If enough groups respond, it finishes or undoes the
+// creation.
 func (s *Settler) settle(ctx context.Context, name string) {
 	l := s.cfg.Layout()
 	c := l.Buckets[name].Creating
@@ -134,9 +136,9 @@ func (s *Settler) settle(ctx context.Context, name string) {
 
 var errSettled = foci.Errorf(foci.Conflict, "another keeper has decided")
 
-// look lists a bucket on its groups. found reports whether one of them has a key; known,
-// whether so many have answered that no object can be elsewhere. It waits for all of them: one
-// may have what was never acknowledged.
+// look lists a bucket in its groups. found reports whether any group has a key. known reports
+// whether enough groups responded to rule out objects elsewhere. Until it finds a key, look waits
+// for all groups, because one may hold an unacknowledged write.
 func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (found, known bool) {
 	groups := l.GroupsOf(name)
 	type answer struct {
@@ -167,8 +169,8 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 	return false, empty >= rangetransfer.Needed(len(groups))
 }
 
-// list is how many keys the backends of a group show of a bucket; none only if all have
-// answered.
+// list counts the keys of a bucket that a group's backends return, at most one per backend. A count
+// of zero without an error means that every backend responded.
 func (s *Settler) list(ctx context.Context, l *layout.Snapshot, g foci.Group, name string) (keys int, err error) {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(atOnce)

@@ -12,19 +12,21 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// busy is the answer while heads are stored that name old uploads.
+// busy is the response while a head that references an old upload is being stored.
 var busy = &foci.Error{Kind: foci.Busy, Msg: "an earlier version of an object is being restored", RetryAfter: 100 * time.Millisecond}
 
-// Answer answers a collector about uploads of objects that b owns by l.
+// Answer tells a collector which of the uploads in m are old and unreferenced on backend b, under
+// layout l. With m.Refuse it first raises the watermarks, so that the answer stays true.
 //
-// Kinds of errors: those of [store.Backend.Names] and [store.Backend.RaiseWatermark]; Busy.
+// It fails with Busy, or with the errors of [store.Backend.Names] and
+// [store.Backend.RaiseWatermark].
 func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads) (*wire.Verdicts, error) {
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Uploads))}
 	begun, quiet := c.commits.quiet()
 	if !quiet {
 		return nil, busy
 	}
-	now := c.cfg.Now() // one time for all: what is denied below is below the watermark
+	now := c.cfg.Now() // read once, so the watermark covers every upload reported below
 	if m.Refuse {
 		if err := c.raise(l, b, m, now); err != nil {
 			return nil, err
@@ -36,24 +38,24 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 			continue
 		}
 		named, err := b.Names(u.Object, u.Upload)
-		if err != nil && foci.KindOf(err) != foci.Corrupt { // what cannot be read may name it
+		if err != nil && foci.KindOf(err) != foci.Corrupt { // an unreadable record may reference the upload
 			return nil, err
 		}
 		reply.Yes[i] = err == nil && !named
 	}
-	// A head that is stored meanwhile may have relied on a record that is gone by now.
+	// A head stored during the loop may have relied on a record that has since been dropped.
 	if now, _ := c.commits.quiet(); now != begun {
 		return nil, busy
 	}
 	return reply, nil
 }
 
-// young reports whether an object may still name an upload for the first time.
+// young reports whether an upload may still be referenced for the first time.
 func (c *Collector) young(chunks foci.Version, now int64) bool {
 	return c.cfg.Age < 0 || chunks.Time+int64(c.cfg.Age) >= now
 }
 
-// raise raises the watermarks of the objects to what the uploads' age allows.
+// raise raises each object's watermark to the last time at which its upload could be completed.
 func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads, now int64) error {
 	for _, a := range l.Ring.Owned(ring.Member{Group: m.Group, Backend: m.Backend}) {
 		var to foci.Version
@@ -74,12 +76,14 @@ func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads,
 	return nil
 }
 
-// Admit refuses a head that names an upload for the first time when its chunks may be freed.
-// Before this replica denies an upload, it raises the watermark by the upload's age: so the
-// store refuses what is below, and Admit what is above. A head that restores an earlier
-// version names what the replica has. The caller calls end once the head is stored, or is not.
+// Admit rejects a head that makes the first reference to an upload whose chunks may have been
+// freed. Before this replica reports an upload as unreferenced, it raises the watermark to the
+// upload's expiry time. The store rejects heads below the watermark, and Admit rejects those above
+// it. A head that restores an earlier version is accepted, because the replica already references
+// its upload.
 //
-// Kinds of errors: Gone; those of [store.Backend.Names].
+// Unless Admit fails, the caller must call end when the write has succeeded or failed. Admit fails
+// with Gone, or with the errors of [store.Backend.Names].
 func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err error) {
 	r := &s.Record
 	if !r.Manifest || s.Repair {
@@ -98,7 +102,7 @@ func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err erro
 	if len(old) == 0 {
 		return func() {}, nil
 	}
-	c.commits.begin() // nothing is denied here until it ends
+	c.commits.begin() // Answer returns Busy until end is called
 	if err := c.named(b, r.ID, old); err != nil {
 		c.commits.end()
 		return nil, err
@@ -106,8 +110,9 @@ func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err erro
 	return c.commits.end, nil
 }
 
-// named fails unless the replica has a record that names each upload, or cannot have denied
-// it: a key may be far ahead of the clocks, and then a new upload looks old.
+// named returns an error unless each upload is either referenced by this replica or cannot have
+// been reported as unreferenced. The second case matters when a key's version is far ahead of the
+// clocks, which makes a new upload look old.
 func (c *Collector) named(b *store.Backend, id foci.ID, old record.Head) error {
 	watermark := b.Watermark(id).Version
 	for i := range old {

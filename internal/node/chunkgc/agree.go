@@ -11,19 +11,19 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// item is what all groups of an object must agree on.
+// item is an upload or a tombstone, on which all groups of an object must agree.
 type item interface {
 	object() foci.ID
 	bucket() string
 }
 
-// leads reports whether a group collects for all groups of a bucket: the first one does.
+// leads reports whether g is the bucket's lowest-numbered group, which collects for all its groups.
 func leads(l *layout.Snapshot, g foci.Group, bucket string) bool {
 	return slices.Min(l.GroupsOf(bucket)) == g
 }
 
-// agreed returns those items to which every owner of their objects says yes. It asks one
-// owner after the other, of the first group last.
+// agreed returns the items that every owner of their objects confirms. It asks the owners one at a
+// time, the lowest-numbered group last.
 func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all []T, question func(wire.Target, []T) codec.Message) []T {
 	for _, t := range owners(l, all) {
 		var about []T
@@ -34,7 +34,7 @@ func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all [
 			}
 		}
 		if len(about) == 0 {
-			continue // another owner has said no to all that this one was to be asked about
+			continue // other owners have already rejected all of this owner's items
 		}
 		yes, err := c.verdicts(ctx, t, about[0].object(), question(t, about))
 		if err == nil && len(yes) != len(about) {
@@ -52,7 +52,7 @@ func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all [
 	return all
 }
 
-// owners are the backends that own the objects, those of the first group last.
+// owners returns the backends that own the items' objects, in descending group order.
 func owners[T item](l *layout.Snapshot, all []T) (targets []wire.Target) {
 	for _, it := range all {
 		for _, g := range l.GroupsOf(it.bucket()) {
@@ -66,7 +66,7 @@ func owners[T item](l *layout.Snapshot, all []T) (targets []wire.Target) {
 	return targets
 }
 
-// verdicts asks one owner. It does not wait for one that is down.
+// verdicts asks one owner. It fails immediately if the owner is unreachable.
 func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, question codec.Message) ([]bool, error) {
 	if !c.cfg.Reachable(t.Group, id) {
 		return nil, foci.Errorf(foci.Unreachable, "the owner is unreachable")

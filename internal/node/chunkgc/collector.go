@@ -20,23 +20,26 @@ import (
 )
 
 const (
-	// DefaultAge is how long an upload may take until an object names it.
+	// DefaultAge is the default time within which an upload must be completed.
 	DefaultAge = 7 * 24 * time.Hour
 
-	looks       = 28               // in the age of an upload: one in six hours
-	margin      = 7                // chunks are looked at once they are older by this part of it, and tombstones at this age
-	patience    = 30 * time.Second // for an answer, or for the freeing of a chunk
-	maxRemember = 1 << 16          // uploads
+	looks       = 28               // rounds per Age: every six hours by default
+	margin      = 7                // chunks are examined at Age + Age/margin, tombstones at Age/margin
+	patience    = 30 * time.Second // timeout of one request, or of freeing one chunk
+	maxRemember = 1 << 16          // limit of Collector.unnamed
 )
 
-// Config is what a Collector needs of its node.
+// Config configures a [Collector].
 type Config struct {
-	Age time.Duration // of an upload at which no object may name it any more; 0 = DefaultAge, < 0 = nothing is freed
-	// AgeOf is the least age at which the chunks of an upload that began at a time may have
-	// been freed here: Age, unless that was less at an earlier start; < 0 = they were not.
+	// Age is the time after which an upload can no longer be completed. Zero means DefaultAge; negative
+	// disables collection.
+	Age time.Duration
+	// AgeOf returns the minimum age at which the chunks of an upload that started at began may have
+	// been freed. That is Age, unless an earlier run of the node had a shorter setting. A negative
+	// result means never.
 	AgeOf func(began int64) time.Duration
 	Log   *slog.Logger
-	Now   func() int64 // wall clock, nanoseconds since 1970
+	Now   func() int64 // wall clock in Unix nanoseconds
 
 	Layout func() *layout.Snapshot
 	// Own calls f for each backend of the node.
@@ -52,34 +55,33 @@ type Config struct {
 	Store func(context.Context, *record.Record, time.Duration) error
 }
 
-// Collector frees chunks that no object names.
+// Collector frees unreferenced chunks and destroys old tombstones.
 type Collector struct {
 	cfg              Config
 	commits          commits
 	freed, destroyed atomic.Uint64 // chunks, tombstones
 
-	// unnamed are the uploads that no object named when the collector looked last: they are
-	// freed the next time, so that a client that reads the content of a replaced object can end. Only
-	// Run uses it.
+	// unnamed holds the uploads that were unreferenced in the last round. They are freed one round
+	// later, so that a client can finish reading a replaced object. Only Run uses the map.
 	unnamed map[foci.UploadID]bool
 }
 
-// AgeOf is the age that a setting selects.
+// AgeOf returns the upload age for a setting: DefaultAge if the setting is zero.
 func AgeOf(setting time.Duration) time.Duration { return cmp.Or(setting, DefaultAge) }
 
-// New makes the collector of a node. Nothing runs before Run.
+// New returns a Collector. It frees nothing until Run is called.
 func New(cfg Config) *Collector {
 	cfg.Age = AgeOf(cfg.Age)
 	return &Collector{cfg: cfg}
 }
 
-// Freed is how many chunks were freed since the node's start.
+// Freed returns the number of chunks freed since the node started.
 func (c *Collector) Freed() uint64 { return c.freed.Load() }
 
-// Destroyed is how many tombstones were destroyed since then.
+// Destroyed returns the number of tombstones destroyed since the node started.
 func (c *Collector) Destroyed() uint64 { return c.destroyed.Load() }
 
-// Run looks for what can be freed until ctx ends.
+// Run collects garbage periodically until ctx ends.
 func (c *Collector) Run(ctx context.Context) {
 	if c.cfg.Age < 0 {
 		return
@@ -96,7 +98,7 @@ func (c *Collector) Run(ctx context.Context) {
 	}
 }
 
-// round looks at all chunks and tombstones of the node's backends.
+// round examines the old chunks and tombstones of the node's backends.
 func (c *Collector) round(ctx context.Context) {
 	before := c.unnamed
 	c.unnamed = map[foci.UploadID]bool{}
@@ -123,7 +125,7 @@ func (c *Collector) round(ctx context.Context) {
 	})
 }
 
-// upload is an upload, and those of its chunks that are looked at.
+// upload is an upload with those of its chunks that are being examined.
 type upload struct {
 	wire.Upload
 	name   foci.Name
@@ -133,7 +135,7 @@ type upload struct {
 func (u *upload) object() foci.ID { return u.Object }
 func (u *upload) bucket() string  { return u.name.Bucket }
 
-// uploadsOf groups chunks by upload. The first group of a bucket frees them for all.
+// uploadsOf groups chunks by upload. It skips the buckets for which another group collects.
 func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all []*upload) {
 	at := map[foci.UploadID]int{}
 	for i := range chunks {
@@ -152,7 +154,8 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 	return all
 }
 
-// collect frees the chunks of those uploads that no group names, now and the last time.
+// collect frees the chunks of the uploads that no group referenced in this round or the previous
+// round.
 func (c *Collector) collect(ctx context.Context, all []*upload, before map[foci.UploadID]bool) {
 	all = c.ask(ctx, all, false)
 	for i := range all {
@@ -171,8 +174,8 @@ func (c *Collector) collect(ctx context.Context, all []*upload, before map[foci.
 	}
 }
 
-// free writes an empty record above a chunk, as a client does that gives an upload up;
-// compaction then destroys the chunk.
+// free overwrites a chunk with an empty record, as a client does when it aborts an upload.
+// Compaction then reclaims the space.
 func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 	empty := emptied(chunk)
 	err := c.cfg.Store(ctx, &empty, patience)
@@ -182,7 +185,8 @@ func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 	return err
 }
 
-// ask returns those uploads that no owner of their objects names.
+// ask returns the uploads that no owner of their objects references. If refuse is set, the owners
+// also reject any future reference.
 func (c *Collector) ask(ctx context.Context, all []*upload, refuse bool) []*upload {
 	return agreed(ctx, c, c.cfg.Layout(), all, func(t wire.Target, about []*upload) codec.Message {
 		q := &wire.Uploads{Target: t, Refuse: refuse}
@@ -193,7 +197,7 @@ func (c *Collector) ask(ctx context.Context, all []*upload, refuse bool) []*uplo
 	})
 }
 
-// commits counts the heads that name old uploads and are being stored.
+// commits counts the writes in progress of heads that reference old uploads.
 type commits struct {
 	mu      sync.Mutex
 	running int
@@ -213,7 +217,7 @@ func (c *commits) end() {
 	c.running--
 }
 
-// quiet returns how many have begun, and whether all of them have ended.
+// quiet returns how many such writes have started, and whether all have finished.
 func (c *commits) quiet() (begun uint64, is bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// tombstone is one of which nothing else is left here.
+// tombstone is a deleted object of which only the tombstone remains on this replica.
 type tombstone struct {
 	wire.Tombstone
 	name foci.Name
@@ -21,9 +21,9 @@ type tombstone struct {
 func (t *tombstone) object() foci.ID { return t.Object }
 func (t *tombstone) bucket() string  { return t.name.Bucket }
 
-// destroy destroys those tombstones that all groups have, and of which nothing else is left
-// in any. The first group of a bucket does it for all, and destroys its own last: if another
-// fails, it is asked again the next time.
+// destroy destroys the tombstones that every group has, if no group has any other record of the
+// object. A bucket's lowest-numbered group does this for all groups. It destroys its own copy last,
+// so that a failure in another group is retried in the next round.
 func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.Record) {
 	l := c.cfg.Layout()
 	if l == nil {
@@ -49,11 +49,12 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 	}
 }
 
-// Removed answers a collector about tombstones that b may have, and destroys them if it is
-// to. It says no to all that moves, and to a collector that works by another layout: a
-// backend that takes over an object pulls from one owner after the other.
+// Removed tells a collector which objects have only a tombstone left on b, and destroys those
+// tombstones if m.Destroy is set. It answers no for objects in moving token ranges, and to a
+// collector with a different layout. A backend that takes over an object pulls from the old owners
+// one at a time, so the tombstone must stay until the move ends.
 //
-// Kinds of errors: those of [store.Backend.Destroy].
+// It fails with the errors of [store.Backend.Destroy].
 func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Objects))}
 	var ids []foci.ID

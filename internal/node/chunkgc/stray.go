@@ -11,8 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// freeStrays frees chunks that a backend has of buckets on other groups: their upload began
-// before the bucket got its groups, and no object can name it any more. Nobody else would.
+// freeStrays frees a backend's chunks of buckets that do not use the backend's group. Their upload
+// began before the bucket got its groups, so no object can reference them, and no other collector
+// would free them.
 func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, heads []record.Record) {
 	l := c.cfg.Layout()
 	for i := range heads {
@@ -27,7 +28,7 @@ func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store
 			if err != nil {
 				c.cfg.Log.Debug("a chunk on a former group of its bucket is not freed yet", "object", r.Name, "err", err)
 				if foci.KindOf(err) != foci.BelowWatermark {
-					return // the others would fail, too
+					return // the remaining chunks would fail too
 				}
 				continue
 			}
@@ -38,7 +39,7 @@ func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store
 	}
 }
 
-// emptied is an empty record above a chunk.
+// emptied returns an empty record that supersedes chunk.
 func emptied(chunk *record.Record) record.Record {
 	empty := record.Record{Entry: record.Entry{Op: record.OpChunk, Version: chunk.Version}, ID: chunk.ID, Name: chunk.Name, Meta: chunk.Meta}
 	empty.Version.Time++

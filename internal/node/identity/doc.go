@@ -1,2 +1,2 @@
-// Package identity keeps on the disk who a node is, and the layout that it works by.
+// Package identity persists a node's identity and layout in the node's directory.
 package identity

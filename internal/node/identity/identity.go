@@ -16,25 +16,25 @@ import (
 const (
 	File        = "node.json"
 	LayoutFile  = "layout.json"
-	RefusedFile = "refused.json" // a layout for which the node does not vote
+	RefusedFile = "refused.json" // the rejected layout that keeps the node out of quorum
 	maxIdentity = 1 << 20
 )
 
-// Identity is what a node remembers of itself, in its directory.
+// Identity is the state that a node persists about itself.
 type Identity struct {
 	Cluster     string           `json:"cluster"`
 	Node        foci.NodeID      `json:"node"`
-	Saved       uint64           `json:"saved,omitempty"` // how often; see spareFile
+	Saved       uint64           `json:"saved,omitempty"` // number of saves; see spareFile
 	Incarnation foci.Incarnation `json:"incarnation"`     // of the last start
-	// Earlier are the incarnations of the last starts before it, the newest last:
-	// one made under a wrong clock does not count once the clock is right.
+	// Earlier holds the incarnations of the preceding starts, newest last. They let the node discard an
+	// incarnation from a wrong clock once the clock is corrected.
 	Earlier []foci.Incarnation `json:"earlier,omitempty"`
-	// Backends maps each directory that once had a backend's identity to it. An
-	// empty directory is a new disk, not that backend. Directories inside of the
-	// node's own begin with "./", so that the whole can be moved.
+	// Backends maps each directory that has held a backend to that backend's id. If such a directory is
+	// empty, it is a new disk and must not serve as that backend. Paths inside the node's directory
+	// start with "./", so that the node's directory can be moved.
 	Backends map[string]foci.BackendID `json:"backends,omitempty"`
-	// Anew are backends that have begun with an empty directory in the place of a lost one.
-	// Nobody else may know that.
+	// Anew lists the backends that were reinitialized in an empty directory after a loss. Other nodes
+	// may not know about the loss.
 	Anew    []foci.BackendID `json:"anew,omitempty"`
 	Uploads UploadAges       `json:"uploads,omitzero"`
 }
@@ -64,7 +64,8 @@ func (id *Identity) Save(fsys vfs.FS, dir string) error {
 	return vfs.WriteFile(fsys, filepath.Join(dir, File), append(b, '\n'))
 }
 
-// LoadLayout reads a kept layout, [LayoutFile] or [RefusedFile]; nil when there is none.
+// LoadLayout reads a stored layout from [LayoutFile] or [RefusedFile]. It returns nil if the file
+// does not exist.
 func LoadLayout(fsys vfs.FS, dir, file string) (*layout.Layout, error) {
 	path := filepath.Join(dir, file)
 	b, err := vfs.ReadTextFile(fsys, path, layout.MaxSize)

@@ -13,10 +13,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// The spare file holds a node's identity when the disk is too full for a new
-// node.json: an incarnation must be durable before it is used. The file has its
-// full size from the beginning; its two slots are overwritten in turn, so that a
-// crash leaves one of them whole. The newest of node.json and the slots counts.
+// The spare file holds a node's identity when the disk is too full for a new node.json, because an
+// incarnation must be durable before it is used. The file is preallocated. Its two slots are
+// overwritten alternately, so a crash leaves one slot intact. The newest identity among node.json
+// and the slots wins.
 const (
 	spareFile = "node.spare"
 	spareSlot = 16 << 10 // bytes: length, checksum, and the identity as JSON
@@ -25,17 +25,17 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// MakeSpare makes the file, if it is not there.
+// MakeSpare creates the spare file unless it exists with the right size.
 func MakeSpare(fsys vfs.FS, dir string) error {
 	path := filepath.Join(dir, spareFile)
 	if info, err := fsys.Stat(path); err == nil && info.Size() == 2*spareSlot {
 		return nil
 	}
-	return vfs.WriteFile(fsys, path, bytes.Repeat([]byte{0xff}, 2*spareSlot)) // not zero: no hole
+	return vfs.WriteFile(fsys, path, bytes.Repeat([]byte{0xff}, 2*spareSlot)) // nonzero bytes prevent a sparse file
 }
 
-// LoadSpare is what was saved last in the spare file, if anything was. A slot
-// that is not whole counts as empty.
+// LoadSpare returns the newest identity in the spare file, or the zero Identity. It ignores damaged
+// slots.
 func LoadSpare(fsys vfs.FS, dir string) (last Identity, err error) {
 	b, err := vfs.ReadFile(fsys, filepath.Join(dir, spareFile), 2*spareSlot)
 	switch {
@@ -90,7 +90,7 @@ func (id *Identity) SaveSpare(fsys vfs.FS, dir string) (err error) {
 	return f.Sync()
 }
 
-// Newer is the one of two identities that was saved last.
+// Newer returns other if it belongs to the same node and was saved later, and id otherwise.
 func (id Identity) Newer(other Identity) Identity {
 	if other.Saved > id.Saved && other.Node == id.Node && other.Cluster == id.Cluster {
 		return other

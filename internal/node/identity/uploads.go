@@ -2,16 +2,16 @@ package identity
 
 import "time"
 
-// UploadAges says how long an upload has until an object names it: by the settings of this
-// start of the node, and by those of earlier ones. Chunks that were freed by a shorter age
-// do not come back when the setting is changed.
+// UploadAges records how long an upload has to complete, under the current setting and under
+// earlier settings. The history matters because raising the setting does not bring back chunks that
+// were freed under a shorter age.
 type UploadAges struct {
-	Age   time.Duration `json:"age,omitempty"`   // < 0: for ever; 0: not known
-	Least time.Duration `json:"least,omitempty"` // that uploads may have had which began before Until; 0: they had Age
-	Until int64         `json:"until,omitempty"` // nanoseconds since 1970
+	Age   time.Duration `json:"age,omitempty"`   // current setting; < 0 = unlimited, 0 = unknown
+	Least time.Duration `json:"least,omitempty"` // shortest age that applied to uploads begun before Until; 0 = Age
+	Until int64         `json:"until,omitempty"` // Unix nanoseconds
 }
 
-// Next is what holds after a start with an age.
+// Next returns the ages that apply after the node starts at time now with the setting age.
 func (a UploadAges) Next(age time.Duration, now int64) UploadAges {
 	if a.Age > 0 && (age < 0 || age > a.Age) {
 		if a.Least == 0 || a.Age < a.Least {
@@ -23,7 +23,7 @@ func (a UploadAges) Next(age time.Duration, now int64) UploadAges {
 	return a
 }
 
-// Of is the age for an upload that began at a time; < 0: for ever.
+// Of returns the age limit for an upload that started at began. A negative result means unlimited.
 func (a UploadAges) Of(began int64) time.Duration {
 	if a.Least > 0 && began < a.Until && (a.Age < 0 || a.Least < a.Age) {
 		return a.Least

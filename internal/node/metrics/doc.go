@@ -1,10 +1,10 @@
-// Package metrics serves what a node knows of its links, channels, transactions
-// and backends, and of its own process, at /metrics in the format of Prometheus.
+// Package metrics serves a node's link, channel, transaction, backend and process metrics at
+// /metrics in the Prometheus format. It also serves the /healthz and /readyz probes.
 //
-// It reads snapshots at each scrape, so nothing is counted twice and a node
-// without it pays nothing. docs/reference/metrics.md lists every metric; a test compares it
-// with this package.
+// Each scrape reads snapshots from a [Source], so the package keeps no counters of its own and
+// costs nothing when it is disabled. docs/reference/metrics.md lists every metric, and a test
+// compares that page with this package.
 //
-// It owns the listener and the goroutine that accepts on it; net/http adds one for
-// each connection. bounded.mu guards the number of connections and is held alone.
+// Goroutines: a [Server] has one that accepts connections, and net/http adds one per connection.
+// bounded.mu guards the connection count and is never held with another lock.
 package metrics

@@ -97,7 +97,7 @@ func (c collector) mesh(out chan<- prometheus.Metric) {
 	incoming(out, s.Incoming)
 }
 
-// shares sends what is in use of the limits that are divided among peers.
+// shares emits the usage of the limits that are divided among peers.
 func shares(out chan<- prometheus.Metric, s *mesh.SharesStats) {
 	s.Each(func(limit string, is *mesh.ShareStats) {
 		meshShare.emit(out, float64(is.Used), limit)
@@ -112,7 +112,7 @@ func shares(out chan<- prometheus.Metric, s *mesh.SharesStats) {
 	})
 }
 
-// link sends what is known of a link, and returns its open channels.
+// link emits a link's metrics and returns its open channels.
 func (c collector) link(out chan<- prometheus.Metric, l *mesh.LinkStats, peer string) []*mesh.ChannelStats {
 	linkUp.emit(out, number(l.Up), peer)
 	linkState.emit(out, float64(l.State), peer)
@@ -166,7 +166,8 @@ func channelSeries(out chan<- prometheus.Metric, ch *mesh.ChannelStats, peer str
 	channelOut.emit(out, float64(ch.BytesOut), labels...)
 }
 
-// incoming sums the channels of others: there may be thousands of clients.
+// incoming emits totals for the channels that peers have opened. They get no series of their own,
+// because there may be thousands of clients.
 func incoming(out chan<- prometheus.Metric, channels []mesh.ChannelStats) {
 	type kind struct {
 		class foci.Class

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 )
 
-// metric is one family: its name, what it says, and its labels.
+// metric is a Prometheus metric family.
 type metric struct {
 	name   string
 	help   string
@@ -15,7 +15,7 @@ type metric struct {
 	desc   *prometheus.Desc
 }
 
-// all are the families of this package, in the order of the documentation.
+// all lists this package's metric families in the order of the documentation.
 var all []*metric
 
 func family(kind prometheus.ValueType, name, help string, labels ...string) *metric {
@@ -33,12 +33,12 @@ func counter(name, help string, labels ...string) *metric {
 	return family(prometheus.CounterValue, name, help, labels...)
 }
 
-// histogram is a family of the durations that package latency counts.
+// histogram declares a family of durations recorded by package latency.
 func histogram(name, help string, labels ...string) *metric {
 	return family(prometheus.UntypedValue, name, help, labels...)
 }
 
-// kindName is the family's type, as Prometheus names it.
+// kindName returns the Prometheus name of the family's type.
 func (m *metric) kindName() string {
 	switch m.kind {
 	case prometheus.CounterValue:

@@ -8,8 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// answerProbes answers what watches over processes: /healthz while this one runs, /readyz while it
-// takes part in reads and writes. Probes carry no token, so they learn no more than a reason.
+// answerProbes registers the health probes. /healthz succeeds while the process runs, and /readyz
+// while the node takes part in reads and writes. Probes need no token, so a failure reveals only a
+// short reason.
 func answerProbes(mux *http.ServeMux, source Source) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
@@ -22,7 +23,7 @@ func answerProbes(mux *http.ServeMux, source Source) {
 	})
 }
 
-// unready is why a node takes no part in reads or writes; empty: it does.
+// unready returns why a node is not ready for reads and writes, or "" if it is ready.
 func unready(s *status.Node) string {
 	if s.Epoch == 0 {
 		return "no layout yet"

@@ -19,12 +19,12 @@ import (
 
 // Limits of the listener. Scrapers are few, and their requests are short.
 const (
-	maxConns     = 16 // at a time; the next one is closed
+	maxConns     = 16 // concurrent connections; further connections are closed
 	maxHeader    = 8 << 10
 	readTimeout  = 5 * time.Second
 	writeTimeout = 30 * time.Second
 	idleTimeout  = 2 * time.Minute
-	maxScrapes   = 2 // at a time; the next one is told 503
+	maxScrapes   = 2 // concurrent scrapes; further scrapes get 503
 )
 
 // Server serves the metrics of one node.
@@ -34,8 +34,8 @@ type Server struct {
 	ended chan struct{}
 }
 
-// CheckAddr refuses what is no IP:port, with Invalid, and an address beyond
-// loopback where scrapers need no token, with Denied.
+// CheckAddr validates a listen address. It fails with Invalid unless addr is IP:port, and with
+// Denied if addr is not a loopback address and no token is required.
 func CheckAddr(addr string, token bool) error {
 	if _, err := netip.ParseAddrPort(addr); err != nil {
 		return foci.Errorf(foci.Invalid, "metrics %.80q: want IP:port, like 127.0.0.1:9100", addr)
@@ -43,16 +43,16 @@ func CheckAddr(addr string, token bool) error {
 	return checkExposure(addr, token)
 }
 
-// Loopback reports whether an address is reached from this machine alone.
+// Loopback reports whether addr is a loopback IP:port.
 func Loopback(addr string) bool {
 	a, err := netip.ParseAddrPort(addr)
 	return err == nil && a.Addr().Unmap().IsLoopback()
 }
 
-// Serve listens on an IP:port, and answers requests with the token; nil is none.
-// It fails with Invalid for what is no IP:port, with Denied for an address beyond
-// loopback without a token, and with Busy when another process listens there. also adds
-// further handlers.
+// Serve listens on addr and serves metrics to requests that carry the token. A nil token disables
+// authentication. Each function in also registers further handlers.
+//
+// Serve fails with the errors of [CheckAddr], and with Busy if it cannot listen on addr.
 func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
 	if err := CheckAddr(addr, token != nil); err != nil {
 		return nil, err
@@ -86,10 +86,10 @@ func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...f
 	return s, nil
 }
 
-// Addr is where it listens.
+// Addr returns the address that the server listens on.
 func (s *Server) Addr() net.Addr { return s.addr }
 
-// Close stops it, after the scrapes that are under way, for a second at most.
+// Close stops the server. It waits up to one second for scrapes in progress.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -101,14 +101,14 @@ func (s *Server) Close() error {
 	return err
 }
 
-// bounded is a listener with a limit of connections.
+// bounded is a listener that allows at most maxConns open connections.
 type bounded struct {
 	net.Listener
 	mu   sync.Mutex
 	open int // guarded by mu
 }
 
-// Accept closes those over the limit and returns the next one below it.
+// Accept returns the next connection within the limit, and closes any excess connections.
 func (b *bounded) Accept() (net.Conn, error) {
 	for {
 		c, err := b.Listener.Accept()
@@ -135,7 +135,7 @@ type counted struct {
 	once sync.Once
 }
 
-// Close closes it and makes room for another.
+// Close closes the connection and frees its slot.
 func (c *counted) Close() error {
 	c.once.Do(func() {
 		c.from.mu.Lock()

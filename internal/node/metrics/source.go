@@ -11,18 +11,18 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Source is what is measured: a node.
+// Source provides the snapshots that are exported. A node implements it.
 type Source interface {
 	Status() status.Node
 	Mesh() mesh.Stats
 	Txns() status.Txns
 	Comparisons() []status.Comparison
-	// NameOf is a node's name in the layout, or its id where it has none.
+	// NameOf returns a node's name in the layout, or its id if it has no name.
 	NameOf(foci.NodeID) string
 }
 
-// maxChannels bounds the channels that have series of their own: those of 300
-// links. What is left out is counted, and still in the sums of its link.
+// maxChannels bounds the channels that get their own series; it is enough for 300 links. Further
+// channels are counted, and still contribute to their link's totals.
 const maxChannels = 4096
 
 // collector turns snapshots into metrics.
@@ -53,10 +53,10 @@ type S3Source interface {
 	S3Calls() map[S3Call]latency.Counts
 }
 
-// S3Call is a kind of requests of S3 clients and how they were answered.
+// S3Call identifies S3 requests by operation and response status.
 type S3Call struct {
-	Operation string // as S3 names it; "unknown" for what is none
-	Status    int    // of HTTP
+	Operation string // S3 operation name, or "unknown"
+	Status    int    // HTTP status code
 }
 
 var s3Calls = histogram("s3_seconds", "Requests of S3 clients by the time until their answer was written. The operation is as S3 names it, the status that of HTTP.", "operation", "status")

@@ -20,12 +20,12 @@ const (
 	maxTokenFile = 4 * maxToken // leaves room for UTF-16 and blank lines
 )
 
-// Token is what a scraper proves itself with; nil asks for nothing, which
-// only addresses of loopback may.
+// Token is the bearer token that a scraper must present. A nil Token disables authentication, which
+// is allowed only on loopback addresses.
 type Token struct{ sum [sha256.Size]byte }
 
-// LoadToken reads a token: one line of 16 to 1,024 printable characters of ASCII
-// without spaces, in a file that not everybody on the machine can reach.
+// LoadToken reads a token from a file that is not accessible to all users. The token is one line of
+// 16 to 1,024 printable ASCII characters without spaces.
 func LoadToken(fsys files.FS, path string) (*Token, error) {
 	text, err := auth.LoadSecret(fsys, path, maxTokenFile)
 	if err != nil {
@@ -41,15 +41,15 @@ func LoadToken(fsys files.FS, path string) (*Token, error) {
 	return &Token{sha256.Sum256(text)}, nil
 }
 
-// allows reports whether a request carries the token. Hashes of equal length are
-// compared in constant time: how long it takes tells nothing of the token.
+// allows reports whether a request carries the token. It compares hashes in constant time, so the
+// timing reveals nothing about the token.
 func (t *Token) allows(r *http.Request) bool {
 	kind, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	sum := sha256.Sum256([]byte(given))
 	return strings.EqualFold(kind, "Bearer") && subtle.ConstantTimeCompare(sum[:], t.sum[:]) == 1
 }
 
-// guard lets requests through that carry the token.
+// guard wraps next so that requests without the token get 401.
 func (t *Token) guard(next http.Handler) http.Handler {
 	if t == nil {
 		return next
@@ -64,8 +64,7 @@ func (t *Token) guard(next http.Handler) http.Handler {
 	})
 }
 
-// checkExposure refuses an address that other machines reach, unless scrapers
-// prove themselves.
+// checkExposure rejects a non-loopback address unless a token is required.
 func checkExposure(addr string, token bool) error {
 	if token || Loopback(addr) {
 		return nil

@@ -1,15 +1,27 @@
-// Package rebalance fills the backends of a node that take over a part of their group's
-// ring: new ones, those whose directory was lost, and those that get more to hold
-// (docs/adr/0036). Package core/handover decides from whom, and when it is enough.
+// Package rebalance fills a node's backends when they take over token ranges of their group's ring.
+// That happens when a backend is new, has lost its directory, or gets a larger share
+// (docs/adr/0036). Package rangetransfer decides which old owners to pull from, and when enough has
+// been pulled.
 //
-// A pull compares digest sums from the root down, asks for the objects of the cells that
-// differ, and then for the logs of the objects that differ, many in a message. So what is
-// there already costs little, and a pull that was interrupted goes on where it was. After a restart
-// the whole move does (docs/adr/0054).
+// A [Filler] takes each move through these steps:
 //
-// A backend that is being filled rests for most of the time, or brings so many bytes a second
-// as the configuration allows, because the nodes do regular work meanwhile.
+//  1. Copy: pull the ranges while the old owner still serves them, and propose the layout that
+//     switches ownership.
+//  2. Merge: pull the remaining writes, earlier versions and compare-and-set promises. The new
+//     owner is out of quorum for the ranges during this stage.
+//  3. Delete ghosts, which are objects that all other replicas have deleted, and propose the layout
+//     that ends the move.
 //
-// [Filler.Run] has one goroutine for each backend that is being filled. Filler.mu guards
-// their reports; it, pace.mu and heir.mu are held alone.
+// A backend that has given ranges away then drops ("forgets") their objects.
+//
+// A pull descends the digest tree, lists the objects of the cells that differ, and fetches the logs
+// of the differing objects in batches. Data that is already present therefore costs little, and an
+// interrupted pull resumes where it stopped. A move also resumes after a restart (docs/adr/0054).
+//
+// Filling is throttled, because the nodes keep serving regular requests. A backend either obeys the
+// configured rate or idles most of the time.
+//
+// Goroutines: [Filler.Run] starts one for each backend that has work, and that goroutine waits for
+// the pulls that it starts. Filler.mu guards the per-backend state. Filler.mu, pace.mu and heir.mu
+// are never held together.
 package rebalance

@@ -20,11 +20,11 @@ import (
 
 const (
 	proposeTimeout = 10 * time.Second
-	proposeAgain   = 500 * time.Millisecond // after a proposal that failed
-	lookAgain      = 5 * time.Second        // for a layout that Wake has not told of
+	proposeAgain   = 500 * time.Millisecond // pause after a failed proposal
+	lookAgain      = 5 * time.Second        // poll interval, in case Wake missed a layout change
 )
 
-// Config is what a Filler needs of its node.
+// Config configures a [Filler].
 type Config struct {
 	Log    *slog.Logger
 	Layout func() *layout.Snapshot
@@ -38,35 +38,36 @@ type Config struct {
 	Linked func(foci.NodeID) bool
 	// Propose makes a layout the next one, and returns once this node works by it.
 	Propose func(context.Context, *layout.Layout) error
-	// Rate is how many bytes a second a backend brings from others, at most; 0: so many that
-	// it rests for most of the time. It may change; nil is always 0.
+	// Rate returns the limit of bytes per second that a backend copies, which may change at any time.
+	// If Rate is nil or returns 0, the backend idles most of the time instead.
 	Rate func() int64
 }
 
-// Filler fills the backends of one node that the layout has moves to, and has backends
-// forget what they have given.
+// Filler carries out the layout's moves to one node's backends, and drops the data that those
+// backends have given away.
 type Filler struct {
 	cfg  Config
 	wake chan struct{}
 
 	mu      sync.Mutex // guards the maps
 	filling map[foci.BackendID]*filling
-	left    map[foci.BackendID][]ring.Arc // what each has forgotten since the node's start
+	left    map[foci.BackendID][]ring.Arc // ranges that each backend has dropped since the node started
 }
 
-// filling is the work on one backend. Only one goroutine fills it and has it forget.
+// filling is the state of the work on one backend. A single goroutine both fills the backend and
+// drops its surplus data.
 type filling struct {
 	to    *store.Backend
 	pace  *pace
 	began time.Time
-	woken chan struct{} // the layout is another one
-	moved atomic.Int64  // objects
+	woken chan struct{} // signals a layout change
+	moved atomic.Int64  // number of objects copied
 	why   atomic.Pointer[string]
 }
 
-// paceOf is how fast a stage of a move goes. Its end is short, and readers and writers have
-// one replica fewer until it is over: then nothing waits. But a lost directory is filled
-// as a whole while it is in that stage.
+// paceOf returns the throttle for a move's current stage, or nil for full speed. The merge stage
+// runs at full speed because it is short and leaves clients with one replica fewer. The refill of a
+// lost directory is the exception: it copies everything during the merge stage.
 func (w *filling) paceOf(m *layout.Move) *pace {
 	if m.Switched != 0 && m.Birth.IsZero() {
 		return nil
@@ -74,12 +75,12 @@ func (w *filling) paceOf(m *layout.Move) *pace {
 	return w.pace
 }
 
-// New makes the filler of a node. Nothing runs before Run.
+// New returns a Filler that does nothing until Run is called.
 func New(cfg Config) *Filler {
 	return &Filler{cfg: cfg, wake: make(chan struct{}, 1), filling: map[foci.BackendID]*filling{}, left: map[foci.BackendID][]ring.Arc{}}
 }
 
-// Wake tells that the node works by another layout.
+// Wake signals that the layout has changed. It never blocks.
 func (f *Filler) Wake() { signal(f.wake) }
 
 // Run fills backends until ctx ends.
@@ -99,9 +100,9 @@ func (f *Filler) Run(ctx context.Context) {
 	}
 }
 
-// begin wakes the work on all backends, and returns that on others that have something to do.
-// A backend that knows a newer layout has nothing to do by this one: what it would forget may
-// be its own by now.
+// begin wakes the backends that are already being worked on, and returns the other backends that
+// need work. It skips a backend that knows a newer layout, because that layout may give it the data
+// that the current layout would drop.
 func (f *Filler) begin() (added []*filling) {
 	l := f.cfg.Layout()
 	if l == nil {
@@ -122,8 +123,8 @@ func (f *Filler) begin() (added []*filling) {
 	return added
 }
 
-// tend fills a backend until the layout has no move to it, and then has it forget what it
-// does not need.
+// tend fills a backend until the layout has no move to it. If there is no move to begin with, tend
+// drops the data that the backend does not need.
 func (f *Filler) tend(ctx context.Context, w *filling) {
 	id := w.to.ID()
 	defer func() {
@@ -152,8 +153,8 @@ func (f *Filler) tend(ctx context.Context, w *filling) {
 	}
 }
 
-// stage works on one stage of a move: it copies, or merges. It returns when the move is
-// in another stage, or is another one.
+// stage runs the copy or the merge stage of a move. It returns when the move enters another stage
+// or is replaced.
 func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) {
 	cfg := configOf(l, m)
 	at := stage{machine: rangetransfer.New(cfg), of: stageOf(m, &cfg)}
@@ -166,8 +167,8 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 	for ctx.Err() == nil {
 		now := f.cfg.Layout()
 		if now.Epoch != l.Epoch {
-			// When other owners are to be asked, what was pulled from the old ones counts for
-			// nothing: they may have forgotten a part of it meanwhile.
+			// If the set of old owners has changed, the progress so far is void: the previous owners may have
+			// dropped some of the data meanwhile.
 			if !sameConfig(now, m, &cfg) {
 				return
 			}
@@ -207,10 +208,10 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 	}
 }
 
-// pull runs a puller until the layout asks for something else: an owner that has lost its
-// content, too, is busy for long. It also gives up an owner whose link is lost for a while: others
-// may have what it has, and a pull takes a small part. An owner that never had a link is asked
-// through relays.
+// pull runs a puller and cancels it in two cases. The first is a layout change that makes the pull
+// unwanted; an owner that has also lost its data could otherwise stay busy for a long time. The
+// second is that the link to the owner stays down; other owners may have the same data, and one
+// pull covers only a small part. An owner that never had a link is reached through relays.
 func (f *Filler) pull(ctx context.Context, w *filling, p *puller, wanted func() bool) (moved int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -241,13 +242,13 @@ func (f *Filler) pull(ctx context.Context, w *filling, p *puller, wanted func() 
 	return moved, err
 }
 
-// awayLooks is how often in a row there must be no link to an owner.
+// awayLooks is the number of consecutive checks without a link after which a pull is canceled.
 const awayLooks = 6
 
 var errAway = foci.Errorf(foci.Unreachable, "there was no link to its node for %v", hasty)
 
-// patienceFor is how long an old owner's first answer is waited for: one that no link leads to
-// may be gone for ever.
+// patienceFor returns the timeout for an old owner's first response. It is short for an owner
+// without a link, which may be gone for good.
 func (f *Filler) patienceFor(o ring.Member) time.Duration {
 	if !f.linked(o) {
 		return hasty
@@ -255,13 +256,14 @@ func (f *Filler) patienceFor(o ring.Member) time.Duration {
 	return patience
 }
 
-// linked reports whether requests to an old owner leave at once.
+// linked reports whether the link to an old owner's node is up.
 func (f *Filler) linked(o ring.Member) bool {
 	b := f.cfg.Layout().Backend(o.Backend)
 	return b != nil && f.cfg.Linked(b.Node)
 }
 
-// propose makes the next layout. If that fails, another layout may be there already.
+// propose commits the next layout. After a failure it pauses, because another layout may already
+// have been committed.
 func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, next func() (*layout.Layout, error)) {
 	l, err := next()
 	if err == nil {
@@ -281,7 +283,7 @@ func configOf(l *layout.Snapshot, m *layout.Move) rangetransfer.Config {
 	return rangetransfer.Config{Group: m.Group, Pieces: l.Pieces(m), Sets: l.SetsWith(m.Group), Switched: m.Switched != 0, Accepted: m.Accepted, Parts: parts}
 }
 
-// sameConfig reports whether a layout has the move m in the same stage, from the same owners.
+// sameConfig reports whether layout l has move m in the same stage and with the same old owners.
 func sameConfig(l *layout.Snapshot, m *layout.Move, cfg *rangetransfer.Config) bool {
 	next := l.MoveTo(m.To)
 	return sameStage(next, m) && reflect.DeepEqual(configOf(l, next), *cfg)
@@ -292,7 +294,7 @@ func sameStage(now, m *layout.Move) bool {
 	return now != nil && now.Began == m.Began && now.Birth == m.Birth && now.Switched == m.Switched
 }
 
-// pause waits for another layout, at most so long.
+// pause waits for a layout change, but no longer than most.
 func (w *filling) pause(ctx context.Context, most time.Duration) {
 	select {
 	case <-ctx.Done():

@@ -9,17 +9,18 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-const forgetAgain = time.Minute // after an error
+const forgetAgain = time.Minute // pause after an error
 
-// tidy reports whether a backend has forgotten all that it does not need. The caller holds
+// tidy reports whether a backend has dropped all the data that it does not need. The caller holds
 // mu.
 func (f *Filler) tidy(l *layout.Snapshot, id foci.BackendID) bool {
 	b := l.Backend(id)
 	return b != nil && slices.Equal(f.left[id], l.Left(b))
 }
 
-// forget has a backend give back the space of what others own by now. It ends early when
-// there is another layout: that may bring the objects back.
+// forget drops a backend's objects that other backends own, or retires the backend if it has left
+// the layout. It stops early when the layout changes, because the new layout may give the objects
+// back.
 func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	id := w.to.ID()
 	b := l.Backend(id)
@@ -39,7 +40,7 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	if objects > 0 {
 		f.cfg.Log.Info("the backend has forgotten objects that others own by now", "backend", id.Short(), "objects", objects)
 	}
-	if err != nil && foci.KindOf(err) != foci.Corrupt { // what cannot be read is left
+	if err != nil && foci.KindOf(err) != foci.Corrupt { // unreadable records stay
 		if ctx.Err() == nil {
 			f.cfg.Log.Warn("the backend cannot forget what others own by now", "backend", id.Short(), "err", err)
 			w.pause(ctx, forgetAgain)

@@ -15,16 +15,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// layGhosts removes from a backend that has merged what was removed and destroyed everywhere
-// else: see [rangetransfer.IsGhost]. It writes a tombstone right above that, which is destroyed like
-// any other. All that differs from one old owner is compared with the others.
+// layGhosts deletes ghosts from a backend at the end of its merge. A ghost is an object that all
+// other replicas have deleted, and whose tombstones they have destroyed; see
+// [rangetransfer.IsGhost]. layGhosts writes a tombstone directly above the ghost, which is later
+// destroyed like any other. The candidates are the objects that differ from one old owner; each is
+// checked against all old owners.
 func (f *Filler) layGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
 	for _, piece := range l.Pieces(m) {
 		if len(piece.Owners) == 0 || w.to.NewestWatermark(piece.Arcs).IsZero() {
-			continue // nothing can be compared, or nothing was ever destroyed
+			continue // there is no owner to compare with, or no tombstone was ever destroyed
 		}
 		var err error
-		for _, o := range piece.Owners { // one is enough, and some may be gone for ever
+		for _, o := range piece.Owners { // one owner is enough, and some may be gone for good
 			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, arcs: piece.Arcs, wait: f.patienceFor(o), sets: l.SharedSets(m.Group, o.Group)}
 			if err = p.layAll(ctx, l, piece.Owners, m.Accepted); err == nil {
 				break
@@ -63,19 +65,19 @@ func (p *puller) laySet(ctx context.Context, l *layout.Snapshot, owners []ring.M
 	})
 }
 
-// suspect is an object with content that is not newer than the watermark.
+// suspect is a possible ghost: an object whose content is not newer than the watermark.
 type suspect struct {
 	id      foci.ID
 	name    foci.Name
-	content foci.Version // the oldest transaction of it
+	content foci.Version // oldest transaction of the current content
 	below   foci.Version
-	cover   foci.Version   // of the tombstone, if it is a ghost
-	groups  []foci.Group   // of its bucket
-	others  []foci.Version // the oldest transactions that old owners have
+	cover   foci.Version   // version for the tombstone, if the object is a ghost
+	groups  []foci.Group   // groups of the object's bucket
+	others  []foci.Version // oldest transaction on each old owner that responded
 }
 
-// lay removes the ghosts among some objects. If too few old owners are left, and that is
-// accepted, the objects stay: it is worse to lose one than to have one again.
+// lay deletes the ghosts among ids. If too few old owners respond and the operator has accepted
+// data loss, the objects stay, because losing an object is worse than resurrecting one.
 func (p *puller) lay(ctx context.Context, l *layout.Snapshot, owners []ring.Member, ids []foci.ID, accepted bool) error {
 	suspects, err := p.suspects(l, ids)
 	if err != nil || len(suspects) == 0 {
@@ -105,7 +107,7 @@ func (p *puller) lay(ctx context.Context, l *layout.Snapshot, owners []ring.Memb
 	return nil
 }
 
-// suspects are those objects that may be ghosts.
+// suspects returns the objects among ids that may be ghosts.
 func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err error) {
 	for _, id := range ids {
 		vote, _, err := p.to.Query(id, 0)
@@ -123,8 +125,8 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 		if len(log.Entries) == 0 || log.Entries[0].Op == record.OpChunk || below.Less(log.Entries[0].Version) {
 			continue
 		}
-		// The watermark here may be newer than that of the others. What they take below it must
-		// not be hidden.
+		// The local watermark may be newer than the other replicas' watermarks. The tombstone must not hide
+		// writes that they still accept below it.
 		cover := vote.Newest.Next()
 		if below.Less(cover) {
 			cover = below
@@ -134,8 +136,8 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 	return all, nil
 }
 
-// askOldest asks an old owner for the oldest transactions that it has of the suspects on
-// buckets of its group.
+// askOldest asks an old owner for its oldest transaction of each suspect whose bucket uses the
+// owner's group.
 func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspect) error {
 	var about []*suspect
 	q := wire.Pull{Target: wire.Target{Epoch: p.epoch, Group: o.Group, Backend: o.Backend}, Part: wire.PullOutline}
@@ -146,7 +148,7 @@ func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspec
 	}
 	for len(q.IDs) > 0 {
 		reply, _, err := ask[wire.Pulled](ctx, p, &q)
-		if err != nil && foci.KindOf(err) == foci.Corrupt { // of the first object: it has one, of whatever age
+		if err != nil && foci.KindOf(err) == foci.Corrupt { // the first object is unreadable: count it as present and very old
 			about[0].others = append(about[0].others, foci.Version{Nonce: 1})
 			about, q.IDs = about[1:], q.IDs[1:]
 			continue
@@ -169,7 +171,7 @@ func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspec
 	return nil
 }
 
-// remove stores a tombstone that covers what is here and not newer than the watermark.
+// remove stores a tombstone that covers the suspect's local records up to the watermark.
 func (p *puller) remove(ctx context.Context, s *suspect) error {
 	r := record.Record{Entry: record.Entry{Op: record.OpRemove, Version: s.cover}, ID: s.id, Name: s.name}
 	r.Seal()

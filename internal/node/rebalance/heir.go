@@ -10,14 +10,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// heir collects on which objects old owners differ that have promised something to
-// compare-and-set: see [promise.Heir].
+// heir tracks the objects that differ between old owners that have made compare-and-set promises;
+// see [promise.Heir].
 type heir struct {
-	mu sync.Mutex // guards the field below while something is pulled
+	mu sync.Mutex // guards Heir while a pull is running
 	promise.Heir
 }
 
-// brought notes that an object has got a record which was not here.
+// brought records that a pull has added a new record to an object.
 func (h *heir) brought(id foci.ID, e *record.Entry) {
 	if h != nil {
 		h.mu.Lock()
@@ -26,8 +26,9 @@ func (h *heir) brought(id foci.ID, e *record.Entry) {
 	}
 }
 
-// given ends a pull of a merge. If the old owner had promised something, all that differs now is
-// here, and not there.
+// given finishes a pull in the merge stage. If the old owner has made promises, given records the
+// objects that still differ. After a complete pull, those are the objects for which the old owner
+// lacks local records.
 func (p *puller) given(ctx context.Context) error {
 	if p.promised.IsZero() {
 		return nil

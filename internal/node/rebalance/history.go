@@ -12,12 +12,16 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// maxScan bounds the rows that one answer of Histories reads.
+// maxScan is the number of rows after which Histories yields a progress marker.
 const maxScan = 1 << 15
 
-// Histories calls yield for the objects of a set above an id, in some arcs, that have records below
-// their current content, until it returns false. The last of many others in a row is among
-// them, so that an answer of limited length goes on; it has a sum.
+// Histories calls yield for each object that has records older than its current content, until
+// yield returns false. It scans the objects of a group set in the given token ranges, starting
+// after the id after.
+//
+// About every maxScan rows it also yields an object without history, marked by a nonzero sum. These
+// markers fill up a response, which bounds the work per request and tells the requester where to
+// continue.
 func Histories(b *store.Backend, set uint32, arcs []ring.Arc, after foci.ID, yield func(*wire.ObjectSum) bool) error {
 	rows, goOn := 0, true
 	for _, a := range arcs {
@@ -47,8 +51,8 @@ func Histories(b *store.Backend, set uint32, arcs []ring.Arc, after foci.ID, yie
 	return nil
 }
 
-// earlier brings what the other has of earlier versions: those that a quorum alone may have,
-// and the records that say which were taken away.
+// earlier pulls the source's earlier versions of objects. They include versions that only a quorum
+// may have, and the records that void versions.
 func (p *puller) earlier(ctx context.Context) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Cells: []uint32{0}, History: true, Set: p.set}
 	for {
@@ -80,8 +84,8 @@ func (p *puller) earlier(ctx context.Context) error {
 	}
 }
 
-// outlines compares the logs of the first of some objects, brings those of which the other has
-// more, and returns how many it has compared.
+// outlines compares the logs of a prefix of ids, pulls the objects for which the source has more
+// records, and returns the length of that prefix.
 func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 	reply, _, err := ask[wire.Pulled](ctx, p, &wire.Pull{Target: p.target(), IDs: ids, Part: wire.PullOutline})
 	if p.skips(err) {
@@ -106,8 +110,8 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 	return len(reply.Logs), p.pull(ctx, more)
 }
 
-// lacks reports whether the other has a record that is not here. Those that compaction may
-// drop do not count, unless they take versions away, or have the fencing tokens.
+// lacks reports whether the source has a record that is missing locally. It ignores records that
+// compaction may drop, unless they void versions or carry the fencing tokens.
 func (p *puller) lacks(id foci.ID, theirs *wire.FetchReply) (bool, error) {
 	if theirs.More || len(theirs.Entries) == 0 {
 		return theirs.More, nil

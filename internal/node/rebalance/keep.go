@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// store stores what an answer has, and returns when it is durable. What is there already
-// changes nothing.
+// store writes the records of a pull response and returns when they are durable. Duplicates have no
+// effect.
 func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, body []byte) error {
 	var stored sync.WaitGroup
 	var failed atomic.Pointer[error]
@@ -26,9 +26,9 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 				return foci.Errorf(foci.Protocol, "%d bytes of payload are left for %d", len(body), e.Length)
 			}
 			s := &wire.Store{
-				Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Inherited: true, // whatever is promised: old owners have it
+				Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Inherited: true, // bypasses promises: the old owners already hold the record
 				Record:   record.Record{Entry: e.Entry, ID: ids[i], Name: log.Name, Meta: e.Meta, Payload: body[:e.Length:e.Length]},
-				Evidence: version.Evidence{Held: e.Version.Time}, // the other has it
+				Evidence: version.Evidence{Held: e.Version.Time}, // the source holds this version
 			}
 			body = body[e.Length:]
 			if err := s.Record.Check(); err != nil {
@@ -57,8 +57,9 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 	return nil
 }
 
-// putBelow stores a record even if it is below the watermark. That may rise meanwhile, for
-// tombstones of other objects: none is destroyed in a range that moves.
+// putBelow stores a record even if it is below the watermark. It retries if the watermark rises
+// meanwhile. Such a rise concerns other objects, because no tombstone is destroyed in a moving
+// range.
 func (p *puller) putBelow(ctx context.Context, s *wire.Store, done func(bool, error)) {
 	s.Watermark = p.to.Watermark(s.Record.ID)
 	p.put(ctx, s, func(dup bool, err error) {
@@ -66,7 +67,7 @@ func (p *puller) putBelow(ctx context.Context, s *wire.Store, done func(bool, er
 			done(dup, err)
 			return
 		}
-		go func() { // this is the goroutine that commits, and the new watermark may not be visible yet
+		go func() { // leave the commit goroutine; the new watermark may not be visible yet
 			if err := pause(ctx, time.Millisecond); err != nil {
 				done(false, err)
 				return
@@ -76,12 +77,12 @@ func (p *puller) putBelow(ctx context.Context, s *wire.Store, done func(bool, er
 	})
 }
 
-// put stores a record once there is room for it.
+// put stores a record, and retries while the backend's queue is full.
 func (p *puller) put(ctx context.Context, s *wire.Store, done func(bool, error)) {
 	for {
 		full, called := false, new(atomic.Bool)
 		p.to.Put(s, func(dup bool, err error) {
-			if foci.KindOf(err) == foci.Busy && !called.Load() { // on this goroutine, then
+			if foci.KindOf(err) == foci.Busy && !called.Load() { // a synchronous rejection, on this goroutine
 				full = true
 				return
 			}

@@ -7,27 +7,28 @@ import (
 )
 
 const (
-	// restShare is how many times longer than it takes to store what a pull has brought a
-	// backend rests after it, unless the configuration has a rate: both sides do regular
-	// work, too. With 3 the p99 of that was 2.5 times as long as without moves.
+	// restShare is the ratio of idle time to the time spent storing a pull's records, when no rate is
+	// configured. The idle time protects regular requests on both nodes. With a ratio of 3, their p99
+	// latency was 2.5 times that without a move.
 	restShare = 7
 
-	// restedIDs is how many objects a pull brings before such a rest: regular requests wait for
-	// it on both sides. With 64 their p99 was three times as long as without moves, with 16 it
-	// was 1.7 times, with 8 it is 1.5 times.
+	// restedIDs is the number of objects per pull when no rate is configured. Regular requests on both
+	// nodes wait behind a pull. Their p99 latency, relative to that without a move, was 3 times with 64
+	// objects, 1.7 times with 16, and 1.5 times with 8.
 	restedIDs = 8
 
-	// headCost is what an object counts for the rate, besides its content, in bytes: each
-	// takes the time of a processor.
+	// headCost is the number of bytes that each object is charged on top of its content, to account for
+	// its CPU time.
 	headCost = 512
 
-	// paceSlack is how much time without pulls is made up for.
+	// paceSlack is the most idle time that a pace can make up for with a burst.
 	paceSlack = 20 * time.Millisecond
 )
 
-// pace bounds how fast one backend is filled, or forgets. Pulls that run at a time share it.
+// pace throttles the filling of one backend, or the dropping of its data. Concurrent pulls share
+// one pace.
 type pace struct {
-	rate func() int64 // bytes a second; nil or 0: by restShare
+	rate func() int64 // bytes per second; nil or 0 = idle according to restShare
 
 	mu   sync.Mutex // guards next
 	next time.Time
@@ -40,7 +41,7 @@ func (p *pace) limit() int64 {
 	return p.rate()
 }
 
-// most is how many objects one pull may bring.
+// most returns the maximum number of objects per pull.
 func (p *pace) most() int {
 	if p == nil || p.limit() > 0 {
 		return idsAPull
@@ -48,8 +49,8 @@ func (p *pace) most() int {
 	return restedIDs
 }
 
-// rest waits after a piece of work: so many bytes were brought, and it took so long. Without
-// a pace it does not.
+// rest sleeps after a unit of work that copied the given bytes and lasted for took. A nil pace does
+// not sleep.
 func (p *pace) rest(ctx context.Context, bytes int64, took time.Duration) error {
 	if p == nil {
 		return context.Cause(ctx)

@@ -11,21 +11,21 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// parts is into how many parts a backend cuts what it takes over. Each has a bit for each old
-// owner in the note.
+// parts is the number of parts into which a move's ranges are split. The progress record has one
+// bit per part and old owner.
 const parts = 256
 
 // stage is the work on one stage of a move.
 type stage struct {
 	of      []byte // see stageOf
 	machine *rangetransfer.Machine
-	heir    *heir // nil: it copies
+	heir    *heir // nil in the copy stage
 }
 
-// progress is what a backend notes of a move, so that it goes on there after a restart: its node
-// may not live for as long as a pass takes.
+// progress is the checkpoint that lets a move resume after a restart. A node may restart more often
+// than a full pass takes.
 type progress struct {
-	Of       []byte             `json:"of"` // which stage of which move, from which owners
+	Of       []byte             `json:"of"` // identifies the move, stage and old owners; see stageOf
 	Done     rangetransfer.Note `json:"done"`
 	Promised []wire.Doubt       `json:"promised,omitempty"` // see [promise.Heir]
 }
@@ -41,7 +41,8 @@ func stageOf(m *layout.Move, cfg *rangetransfer.Config) []byte {
 	return sum[:]
 }
 
-// resume has a new machine go on from the backend's note, if that is of the same stage.
+// resume restores a new state machine from the backend's checkpoint, if the checkpoint is of the
+// same stage.
 func (f *Filler) resume(w *filling, at *stage) {
 	text, age := w.to.Progress()
 	var p progress
@@ -54,16 +55,19 @@ func (f *Filler) resume(w *filling, at *stage) {
 	}
 }
 
-// note notes the progress of a stage. All that the last pull has brought is durable. Without the
-// note more is compared again after a restart. What a pull brings may be in doubt because of
-// promises of the old owners that gave theirs before; as that is known to this process only, a
-// cautious note, written before such a pull, has these owners compared again after a crash.
+// note saves a checkpoint of a stage. All records from the last pull are durable at this point. A
+// failure to save only causes more comparisons after a restart.
+//
+// A pull can bring records that are in doubt because of promises from the old owners that were
+// pulled earlier. Only this process knows about those doubts until the next checkpoint. So a
+// cautious checkpoint is saved before such a pull; after a crash, it causes those owners to be
+// compared again.
 func (f *Filler) note(w *filling, at *stage, cautious bool) {
 	p := progress{Of: at.of, Done: at.machine.Note(cautious)}
 	var err error
 	if at.heir != nil {
 		p.Promised = at.heir.Promised
-		err = w.to.TakeOver(&at.heir.Heir) // the doubts so far
+		err = w.to.TakeOver(&at.heir.Heir) // persist the doubts found so far
 	}
 	var text []byte
 	if err == nil {

@@ -20,20 +20,21 @@ import (
 )
 
 const (
-	patience = 30 * time.Second // for an answer
-	// hasty is patience for the first answer of a node without a link: it may be gone for
-	// ever, and others have what it has.
+	patience = 30 * time.Second // timeout of one request
+	// hasty is the timeout for the first response of a node without a link. The node may be gone for
+	// good, and other owners have the same data.
 	hasty    = 3 * time.Second
-	maxPulls = 4  // at a time, of up to 4 MiB
-	idsAPull = 64 // also at most in other questions about objects
+	maxPulls = 4  // concurrent pulls, of up to 4 MiB each
+	idsAPull = 64 // objects per pull, and per outline request
 
-	// topLevel is where a comparison is cut into parts, each of which finds all that
-	// differs: one of the whole would end at its limit, at the same objects each time.
+	// topLevel is the tree level at which a comparison is split into parts, each small enough to find
+	// all its differences. A single comparison of the whole tree would stop at its limit, at the same
+	// objects every time.
 	topLevel = 12
-	topCells = digest.MaxAsked >> (digest.MaxDepth - topLevel) // in a part
+	topCells = digest.MaxAsked >> (digest.MaxDepth - topLevel) // cells per part
 )
 
-// puller brings a backend what another one has in some arcs.
+// puller copies token ranges from a source backend (from) to a local backend (to).
 type puller struct {
 	cfg   *Config
 	pace  *pace
@@ -41,22 +42,23 @@ type puller struct {
 	from  ring.Member
 	epoch foci.Epoch
 	arcs  []ring.Arc
-	wait  time.Duration // for an answer; patience after the first one
-	sets  []uint32      // of groups that have both groups: see [layout.Snapshot.SharedSets]
-	set   uint32        // that is compared now
-	depth int           // of the shallower tree of sums, once it is known
-	// history has earlier versions brought, too: sums are of current content alone.
+	wait  time.Duration // request timeout; patience after the first response
+	sets  []uint32      // group sets that contain both groups; see [layout.Snapshot.SharedSets]
+	set   uint32        // the set that is being compared
+	depth int           // depth of the shallower digest tree, once known
+	// history makes the puller also fetch earlier versions, which digest sums do not cover.
 	history  bool
-	heir     *heir                 // of a merge; nil: the old owner still votes
-	promised foci.Version          // by the other when it was sealed
-	sealed   bool                  // promised is known
-	rotten   atomic.Pointer[error] // of the first object that the other cannot read; nil: none
-	moved    atomic.Int64          // objects of which the other had something new
+	heir     *heir                 // nil in the copy stage, while the old owner is still in quorum
+	promised foci.Version          // the source's promise when it was sealed
+	sealed   bool                  // whether promised is known
+	rotten   atomic.Pointer[error] // error of the first object that the source cannot read, or nil
+	moved    atomic.Int64          // number of objects that received new records
 	count    *atomic.Int64
 }
 
-// run returns how many objects it has brought. If err is nil, all that the other backend
-// had when run began is there. If it is Corrupt, that is so but for what the other cannot read.
+// run pulls the ranges and returns the number of objects that received new records. If err is nil,
+// the local backend has everything that the source had when run began. If err is Corrupt, it has
+// everything except the objects that the source cannot read.
 func (p *puller) run(ctx context.Context) (moved int, err error) {
 	for i := 0; i < len(p.sets) && err == nil; i++ {
 		p.set = p.sets[i]
@@ -74,7 +76,7 @@ func (p *puller) run(ctx context.Context) (moved int, err error) {
 	return int(p.moved.Load()), err
 }
 
-// differing calls found for the cells whose sums differ, some at a time.
+// differing calls found with batches of the cells whose sums differ.
 func (p *puller) differing(ctx context.Context, found func(level int, cells []uint32) error) error {
 	cells, level, err := p.descend(ctx, descentInto(p.arcs))
 	for len(cells) > 0 && err == nil {
@@ -90,8 +92,9 @@ func (p *puller) differing(ctx context.Context, found func(level int, cells []ui
 	return err
 }
 
-// descentInto begins a comparison at the cells of some arcs, if these are few: each level takes a
-// round trip. The level is one from which a question reaches no deeper than any tree.
+// descentInto starts a comparison directly at the cells that cover arcs, if there are few of them,
+// because each level costs a round trip. The starting level is shallow enough that the first
+// request fits every digest tree.
 func descentInto(arcs []ring.Arc) *digest.Descent {
 	const level, few = digest.MinDepth - 4, 16
 	var cells []uint32
@@ -144,8 +147,8 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 	return cells, level, err
 }
 
-// ours are the sums of the backend itself. It waits for them: after a kill they are taken from
-// the index.
+// ours returns the local backend's sums. It waits while they are rebuilt from the index after a
+// crash.
 func (p *puller) ours(ctx context.Context, q *digest.Question) (sums []record.Sum, depth int, err error) {
 	for {
 		sums, depth, err = p.to.Sums(p.set).Answer(digest.All, q, p.arcs)
@@ -159,12 +162,12 @@ func (p *puller) ours(ctx context.Context, q *digest.Question) (sums []record.Su
 	}
 }
 
-// bring pulls the objects in some cells of which the other has more, or something else.
+// bring pulls the objects in the given cells for which the source has more or different records.
 func (p *puller) bring(ctx context.Context, level int, cells []uint32) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(maxPulls)
 	err := p.lacking(ctx, level, cells, false, func(ids []foci.ID) {
-		most := min(p.pace.most(), max(restedIDs, len(ids)/maxPulls)) // few large objects come by several pulls, too
+		most := min(p.pace.most(), max(restedIDs, len(ids)/maxPulls)) // spread even a few large objects over several pulls
 		for len(ids) > 0 {
 			n := min(len(ids), most)
 			some := ids[:n]
@@ -173,13 +176,14 @@ func (p *puller) bring(ctx context.Context, level int, cells []uint32) error {
 		}
 	})
 	if pulled := eg.Wait(); pulled != nil {
-		return pulled // it has ended the search as well
+		return pulled // this error also canceled the search
 	}
 	return err
 }
 
-// lacking finds the objects of which the other may have something that is not here, a page at a
-// time. With both, also those of which it lacks something.
+// lacking calls found, one page at a time, with the objects for which the source may have records
+// that are missing locally. If both is set, it also includes the objects for which the source lacks
+// records.
 func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bool, found func([]foci.ID)) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Level: uint8(level), Cells: cells, Set: p.set}
 	for {
@@ -212,7 +216,7 @@ func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bo
 	}
 }
 
-// pull brings the logs of some objects.
+// pull fetches and stores the logs of the given objects.
 func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 	q := wire.Pull{Target: p.target(), IDs: ids}
 	for len(q.IDs) > 0 {
@@ -224,7 +228,7 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 		if err != nil {
 			return err
 		}
-		began := time.Now() // how long the answer took says how far the other is, too
+		began := time.Now() // excludes the request, whose duration depends on network latency
 		if len(reply.Logs) == 0 || len(reply.Logs) > len(q.IDs) {
 			return foci.Errorf(foci.Protocol, "%d logs of %d objects", len(reply.Logs), len(q.IDs))
 		}
@@ -248,8 +252,8 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 	return nil
 }
 
-// skips reports whether a Pull failed because the other cannot read the first object, and notes
-// that. The others must not wait for it.
+// skips reports whether a pull failed because the source cannot read the first object, and records
+// that error. The caller skips the object so that it does not block the rest.
 func (p *puller) skips(err error) bool {
 	if err == nil || foci.KindOf(err) != foci.Corrupt {
 		return false
@@ -264,7 +268,7 @@ func (p *puller) target() wire.Target {
 
 func (p *puller) compared() wire.Compared { return wire.Compared{Arcs: p.arcs, Removed: true} }
 
-// ask sends a question to the other backend.
+// ask sends a request to the source and checks the type of the response.
 func ask[A any, PA interface {
 	*A
 	codec.Message

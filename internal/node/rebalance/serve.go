@@ -7,21 +7,23 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// An answer has one object at least, and no other once it is so large, in bytes.
+// A response holds at least one object, and takes no further object once it reaches these sizes in
+// bytes.
 const (
 	enoughPulled = 1 << 20
 	enoughHeads  = 512 << 10            // entries and metadata
-	mostHeads    = wire.MaxHead * 3 / 4 // unless one object has more
+	mostHeads    = wire.MaxHead * 3 / 4 // exceeded only by a single object
 )
 
-// Serve answers a backend that fills itself with what another one has, or a backup.
+// Serve returns the logs that a pull requests from b. The requester is a backend that is being
+// filled, or a backup.
 func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err error) {
 	reply.Epoch = m.Epoch
 	from, heads := m.From, 0
 	for _, id := range m.IDs {
 		log, payload, err := part(b, id, from, m.Part, foci.MaxPayload-len(body))
 		if err != nil && len(reply.Logs) > 0 {
-			break // it is the first of the next answer, which says why
+			break // the next request starts with this object and gets the error
 		}
 		if err != nil {
 			return reply, nil, err
@@ -30,7 +32,7 @@ func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err 
 		for i := range log.Entries {
 			size += len(log.Entries[i].Meta) + 64
 		}
-		if log.More && len(log.Entries) == 0 || heads > 0 && heads+size > mostHeads { // it does not fit any more
+		if log.More && len(log.Entries) == 0 || heads > 0 && heads+size > mostHeads { // the object does not fit
 			break
 		}
 		heads += size
@@ -44,7 +46,7 @@ func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err 
 	return reply, body, nil
 }
 
-// part reads what is wanted of an object's log.
+// part reads the requested part of an object's log.
 func part(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, room int) (wire.FetchReply, []byte, error) {
 	if want == wire.PullAll {
 		return whole(b, id, from, room)
@@ -65,7 +67,8 @@ func part(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, r
 	return whole(b, id, from, room)
 }
 
-// whole reads an object's log from a version on, as far as whole payloads fit.
+// whole reads an object's log starting at version from, for as long as complete payloads fit in
+// room.
 func whole(b *store.Backend, id foci.ID, from foci.Version, room int) (wire.FetchReply, []byte, error) {
 	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: enoughHeads / foci.MaxMetaLen, MaxBytes: uint32(room)}, nil)
 	if err != nil {

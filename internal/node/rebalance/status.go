@@ -20,7 +20,7 @@ func (f *Filler) Status() []status.Move {
 		m := &l.Moves[i]
 		w := f.filling[m.To]
 		if w == nil {
-			continue // it was told of the move only now
+			continue // work on this move has not started yet
 		}
 		s := status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load()}
 		if why := w.why.Load(); why != nil {

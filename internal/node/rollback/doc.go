@@ -1,9 +1,13 @@
-// Package rollback keeps a lost directory from voting: one that was emptied, or put back from
-// an older copy. The nodes that store tell each other of their directories, and remember
-// what they hear, in the file lives.json of the node's directory. Package life has the
-// rules.
+// Package rollback keeps a lost backend directory out of quorum. A directory is lost if it was
+// emptied, or restored from an older copy. Its replica could otherwise deny writes that it had
+// acknowledged.
 //
-// [Lives.Run] has a goroutine for each other node that stores, which tells it; one that
-// writes the file; and its own, which acts on verdicts. Lives.mu guards judge and memory,
-// and is not held while anything is sent or written.
+// Storage nodes report to each other the disk generation (the Birth) and the log position of each
+// backend. Each node persists those reports in lives.json in its directory, and responds with what
+// it knew earlier. A response that contradicts the local directory reveals the loss. Package
+// diskgen has the rules.
+//
+// Goroutines: [Lives.Run] acts on the verdicts. It starts one goroutine that reports to each other
+// storage node, one that writes the file, and one that watches for new log segments. Lives.mu
+// guards judge and memory, and is never held while sending or writing.
 package rollback

@@ -17,33 +17,34 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Config is what Lives needs of its node.
+// Config configures [Lives].
 type Config struct {
 	FS     vfs.FS
-	Dir    string // of the node
+	Dir    string // the node's directory
 	Self   foci.NodeID
 	Layout func() *layout.Snapshot
-	// Backends are those that the node has opened at its start, and Dirs their directories.
+	// Backends are the backends that the node opened at startup, and Dirs are their directories.
 	Backends map[foci.BackendID]*store.Backend
 	Dirs     map[foci.BackendID]string
-	// Anew are backends that once began with an empty directory in the place of a lost one. If
-	// theirs is still new, it counts as lost until the layout gives it the place.
+	// Anew lists the backends that were reinitialized in an empty directory after a loss. While such a
+	// directory is still new, it counts as lost until the layout names its disk generation.
 	Anew []foci.BackendID
-	// Tell sends a message to another node and waits for the answer.
+	// Tell sends a report to another node and waits for the response.
 	Tell func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error)
-	// Lost is called once for a backend that is found to be lost, when its directory has
-	// the birth by which it can take the place of the lost one; nil: nothing is called.
+	// Lost, if not nil, is called once for each backend that is found to be lost. By then the directory
+	// has a new disk generation, with which it can replace the lost directory.
 	Lost func(foci.BackendID)
 	Log  *slog.Logger
 }
 
-// Lives judges the backends of one node and remembers those of the others.
+// Lives detects rollbacks of one node's backends, and remembers the state of the other nodes'
+// backends.
 type Lives struct {
 	cfg      Config
 	own      atomic.Pointer[map[foci.BackendID]*own] // replaced under mu
 	founding bool
 	judged   chan struct{} // verdicts may have changed
-	learned  chan struct{} // the memory has changed
+	learned  chan struct{} // memory has changed and must be saved
 	tasks    sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
@@ -55,18 +56,18 @@ type Lives struct {
 type own struct {
 	*store.Backend
 	dir      string
-	life     wire.Life // as it was at the start
+	life     wire.Life // state when the backend was opened
 	verdict  atomic.Pointer[verdict]
-	reported bool // that it is lost; belongs to the goroutine of Run
+	reported bool // whether the loss was reported; used by the goroutine of Run
 }
 
-// verdict is one that holds under a layout until another node is heard.
+// verdict is a cached verdict. It is valid for one layout, until another node responds.
 type verdict struct {
 	layout *layout.Snapshot
 	diskgen.Verdict
 }
 
-// New loads what the node remembers. Nothing runs before Run.
+// New loads the persisted reports of other nodes. Nothing is sent until Run is called.
 func New(cfg Config) *Lives {
 	r := &Lives{
 		cfg: cfg, judged: make(chan struct{}, 1), learned: make(chan struct{}, 1), peers: map[foci.NodeID]chan struct{}{},
@@ -91,8 +92,8 @@ func New(cfg Config) *Lives {
 	return r
 }
 
-// newOwn returns nil for a backend whose log is damaged: it answers nothing, whatever
-// others know.
+// newOwn returns nil for a backend whose log is damaged, because that backend serves no requests
+// whatever other nodes know.
 func newOwn(b *store.Backend, dir string) *own {
 	if b.Stats().NotReady != "" {
 		return nil
@@ -102,8 +103,8 @@ func newOwn(b *store.Backend, dir string) *own {
 	return o
 }
 
-// Add adds a backend that the node has opened since its start, and tells the other nodes.
-// If the backend had another directory, which is lost, the caller claims its place.
+// Add registers a backend that the node opened after startup, and reports it to the other nodes. If
+// lost is set, the directory replaces a lost directory, and the caller must claim it in the layout.
 func (r *Lives) Add(b *store.Backend, dir string, lost bool) {
 	o := newOwn(b, dir)
 	if o == nil {
@@ -122,7 +123,7 @@ func (r *Lives) Add(b *store.Backend, dir string, lost bool) {
 	signal(r.judged)
 }
 
-// Judge decides whether a backend votes.
+// Judge decides whether a backend may take part in quorums.
 func (r *Lives) Judge(id foci.BackendID) diskgen.Verdict {
 	o, l := (*r.own.Load())[id], r.cfg.Layout()
 	if o == nil || l == nil {
@@ -138,7 +139,7 @@ func (r *Lives) Judge(id foci.BackendID) diskgen.Verdict {
 	return v.Verdict
 }
 
-// placeOf is what the layout says of a backend of a node.
+// placeOf returns the layout's facts about a backend of node self.
 func placeOf(l *layout.Snapshot, id foci.BackendID, self foci.NodeID) *diskgen.Place {
 	p := &diskgen.Place{Moving: isMoving(l, id), Others: othersOf(l, self)}
 	if b := l.Backend(id); b != nil {
@@ -147,8 +148,8 @@ func placeOf(l *layout.Snapshot, id foci.BackendID, self foci.NodeID) *diskgen.P
 	return p
 }
 
-// isMoving reports whether a backend takes over all that it owns. One that only grows has
-// content that it votes with.
+// isMoving reports whether a backend is still taking over everything that it owns. It is false for
+// a backend that is only growing, which stays in quorum for its existing ranges.
 func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
 	b, m := l.Backend(id), l.MoveTo(id)
 	switch {
@@ -157,7 +158,7 @@ func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
 	case m.Switched == 0:
 		return len(b.Points) == 0
 	}
-	var left uint64 // prefixes that it owns and does not take over; the whole ring counts as 0
+	var left uint64 // tokens owned but not being taken over; the whole ring wraps to 0
 	self := ring.Member{Group: b.Group, Backend: id}
 	for _, a := range l.Ring.Shared(self, self) {
 		left += a.Last - a.First + 1
@@ -168,7 +169,7 @@ func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
 	return left == 0
 }
 
-// othersOf are the nodes that store, but one.
+// othersOf returns the storage nodes other than self.
 func othersOf(l *layout.Snapshot, self foci.NodeID) (all []foci.NodeID) {
 	seen := map[foci.NodeID]bool{self: true}
 	for i := range l.Backends {
@@ -180,8 +181,8 @@ func othersOf(l *layout.Snapshot, self foci.NodeID) (all []foci.NodeID) {
 	return all
 }
 
-// Refusal returns nil for a backend that votes. It is Busy while other nodes must be heard,
-// and NotReady when the backend is lost.
+// Refusal returns nil for a backend that may take part in quorums. It returns Busy while responses
+// from other nodes are needed, and NotReady if the backend is lost.
 func (r *Lives) Refusal(id foci.BackendID) error {
 	v := r.Judge(id)
 	if v == diskgen.Votes {
@@ -203,7 +204,7 @@ func (r *Lives) Refusal(id foci.BackendID) error {
 	return e
 }
 
-// hear takes the answer of another node.
+// hear processes another node's response.
 func (r *Lives) hear(from foci.NodeID, reply *wire.LivesReply) {
 	r.mu.Lock()
 	r.judge.Hear(from, reply)
@@ -212,7 +213,7 @@ func (r *Lives) hear(from foci.NodeID, reply *wire.LivesReply) {
 	signal(r.judged)
 }
 
-// forgetVerdicts has the backends judged anew. The caller holds mu.
+// forgetVerdicts clears the cached verdicts. The caller holds mu.
 func (r *Lives) forgetVerdicts() {
 	for _, o := range *r.own.Load() {
 		o.verdict.Store(nil)

@@ -22,7 +22,7 @@ const (
 	saveEvery = time.Second
 )
 
-// Serve answers a node that tells of its backends, and remembers them.
+// Serve records another node's report on its backends, and responds with what was known about them.
 func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
 	l := r.cfg.Layout()
 	if l == nil {
@@ -34,7 +34,7 @@ func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
 	for i := range m.Lives {
 		b := l.Backend(m.Lives[i].Backend)
 		if b == nil || b.Node != in.From.Node {
-			continue // a node tells of its own only
+			continue // a node may report only its own backends
 		}
 		known, changed := r.memory.Observe(in.From.Incarnation, &m.Lives[i], b.Birth)
 		if known != nil {
@@ -48,7 +48,7 @@ func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// keep writes the memory when it has changed, until ctx ends.
+// keep saves memory after each change, at most once per saveEvery, until ctx ends.
 func (r *Lives) keep(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
@@ -72,8 +72,8 @@ func (r *Lives) keep(ctx context.Context) {
 	}
 }
 
-// save writes what is remembered of the layout's backends, and reports whether it could. A
-// node that cannot goes on: it will know less at its next start.
+// save persists the reports on the layout's backends, and returns whether it succeeded. A failure
+// is not fatal: the node only knows less after its next start.
 func (r *Lives) save() bool {
 	r.mu.Lock()
 	memory := maps.Clone(r.memory)
@@ -91,7 +91,7 @@ func (r *Lives) save() bool {
 	return err == nil
 }
 
-// load reads the file. A node whose file cannot be read remembers nothing.
+// load reads the persisted reports. If the file is unreadable, the node starts with none.
 func (r *Lives) load() diskgen.Memory {
 	m := diskgen.Memory{}
 	b, err := vfs.ReadFile(r.cfg.FS, r.path(), maxFile)

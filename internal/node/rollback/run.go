@@ -14,13 +14,13 @@ import (
 
 const (
 	tellEvery  = time.Minute
-	lookEvery  = time.Second // for a new segment of a log
+	lookEvery  = time.Second // interval between checks for a new log segment
 	tellAgain  = 20 * time.Millisecond
-	maxAgain   = 5 * time.Second // between attempts to tell a node; the pause doubles up to this
+	maxAgain   = 5 * time.Second // limit of the exponential backoff between failed reports
 	tellWithin = 5 * time.Second
 )
 
-// Run tells the other nodes, and acts on what they answer, until ctx ends.
+// Run reports to the other nodes and acts on their responses until ctx ends.
 func (r *Lives) Run(ctx context.Context) {
 	defer r.tasks.Wait()
 	r.tasks.Go(func() { r.keep(ctx) })
@@ -40,14 +40,14 @@ func (r *Lives) Run(ctx context.Context) {
 			return
 		}
 		select {
-		case <-ctx.Done(): // what has voted by now must be durable
+		case <-ctx.Done(): // loop once more to persist the current verdicts
 		case <-r.judged:
-		case <-look.C: // the layout may be another one, or a disk have space again
+		case <-look.C: // the layout may have changed, or a full disk may have space again
 		}
 	}
 }
 
-// Met has a node told at once, as a link to it has come up. It does not wait.
+// Met triggers an immediate report to a node whose link has come up. It does not block.
 func (r *Lives) Met(n foci.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,7 +56,7 @@ func (r *Lives) Met(n foci.NodeID) {
 	}
 }
 
-// follow begins to tell a node, unless that is done already.
+// follow starts the goroutine that reports to a node, unless it is already running.
 func (r *Lives) follow(ctx context.Context, n foci.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,8 +67,8 @@ func (r *Lives) follow(ctx context.Context, n foci.NodeID) {
 	}
 }
 
-// tellAlways tells a node when a link to it has come up, and from time to time: logs grow,
-// and a node ignores backends that its layout does not have yet.
+// tellAlways reports to a node whenever its link comes up, and periodically. Repeats are needed
+// because logs grow, and because a node ignores backends that are not in its layout yet.
 func (r *Lives) tellAlways(ctx context.Context, n foci.NodeID, up <-chan struct{}) {
 	again := tellAgain
 	for {
@@ -89,12 +89,13 @@ func (r *Lives) tellAlways(ctx context.Context, n foci.NodeID, up <-chan struct{
 	}
 }
 
-// watch has all nodes told when a log begins another segment. It does so with its first record
-// after each start: so a copy from before that start is noticed, however short the life was.
+// watch triggers a report to all nodes when a log starts a new segment. A log does so with its
+// first record after each start. A restored copy from before that start is therefore detected,
+// however briefly the node ran.
 func (r *Lives) watch(ctx context.Context) {
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
-	for told := uint64(0); ; { // records may be there already that no node was told of
+	for told := uint64(0); ; { // start at 0: there may already be unreported records
 		select {
 		case <-ctx.Done():
 			return
@@ -109,14 +110,15 @@ func (r *Lives) watch(ctx context.Context) {
 	}
 }
 
-// tellAll has all nodes told at once. The caller holds mu.
+// tellAll triggers an immediate report to all nodes. The caller holds mu.
 func (r *Lives) tellAll() {
 	for _, up := range r.peers {
 		signal(up)
 	}
 }
 
-// newest is the sum of the numbers of the newest segments: it grows with each of them.
+// newest returns the sum of the backends' newest segment numbers, which grows whenever any backend
+// starts a segment.
 func (r *Lives) newest() (sum uint64) {
 	for _, o := range *r.own.Load() {
 		segment, _ := o.End()
@@ -125,7 +127,7 @@ func (r *Lives) newest() (sum uint64) {
 	return sum
 }
 
-// lives describes the node's backends as they are now.
+// lives returns the current disk generation and log position of each backend.
 func (r *Lives) lives() []wire.Life {
 	all := make([]wire.Life, 0, len(*r.own.Load()))
 	for _, o := range *r.own.Load() {
@@ -137,7 +139,7 @@ func (r *Lives) lives() []wire.Life {
 	return all
 }
 
-// tell tells a node of the backends, and takes its answers.
+// tell reports the local backends to a node and processes its responses.
 func (r *Lives) tell(ctx context.Context, n foci.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, tellWithin)
 	defer cancel()
@@ -146,7 +148,7 @@ func (r *Lives) tell(ctx context.Context, n foci.NodeID) error {
 		reply, err := r.cfg.Tell(ctx, n, &wire.Lives{Founding: r.founding, Lives: part})
 		var refused *mesh.PeerError
 		switch {
-		case errors.As(err, &refused) && foci.KindOf(err) == foci.Protocol: // it does not know the method, so it knows nothing
+		case errors.As(err, &refused) && foci.KindOf(err) == foci.Protocol: // a node without this method knows nothing
 		case err != nil:
 			return err
 		default:
@@ -158,7 +160,7 @@ func (r *Lives) tell(ctx context.Context, n foci.NodeID) error {
 	return nil
 }
 
-// act makes a verdict durable in the backend's directory, and reports a loss.
+// act persists a verdict in the backend's directory, and reports a loss.
 func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 	switch v := r.Judge(id); {
 	case v.Lost():
@@ -183,8 +185,8 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 	}
 }
 
-// rebirth gives a lost directory a new birth: else it would vote at the next start, before
-// another node contradicts.
+// rebirth gives a lost directory a new disk generation. Otherwise the backend would join quorums at
+// the next start, before another node could contradict it.
 func (r *Lives) rebirth(id foci.BackendID, o *own) bool {
 	if err := o.Rebirth(); err != nil {
 		r.cfg.Log.Warn("a lost backend would vote at the next start", "backend", id.Short(), "err", err)

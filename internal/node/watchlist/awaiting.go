@@ -1,8 +1,8 @@
-// Package watchlist holds the requests of clients that wait for a change of an object. They
-// cost memory, and a timer each, but no goroutine.
+// Package watchlist holds the requests of clients that wait for an object to change. Each request
+// costs memory and a timer, but no goroutine.
 //
-// It owns the requests until it answers them. Its lock is taken last, and nothing is called
-// under it.
+// A [Room] owns a request until it responds. Room.mu is last in the lock order, and no callback
+// runs while it is held.
 package watchlist
 
 import (
@@ -15,13 +15,13 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 )
 
-// MostWaiting is how many requests wait at a node. One principal has an eighth of them, and a
-// quarter is kept for members.
+// MostWaiting is the limit of waiting requests per node. One principal may use an eighth of the
+// limit, and a quarter is reserved for cluster members.
 const MostWaiting = 16384
 
-// Room are the requests that wait.
+// Room is a set of waiting requests.
 type Room struct {
-	count atomic.Int64 // of those that wait, so that a change that none waits for costs nothing
+	count atomic.Int64 // number of waiting requests; lets Changed skip the lock when it is 0
 
 	mu     sync.Mutex // guards the fields below
 	slots  *share.Pool
@@ -39,11 +39,11 @@ type Waiting struct {
 	answer func(newest foci.Version, err error)
 }
 
-// New makes a room for some requests.
+// New returns a Room for up to most requests.
 func New(most int64) *Room { return &Room{slots: share.New(most), byID: map[foci.ID][]*Waiting{}} }
 
-// Enter has a request wait until the object has a transaction newer than after, or for the
-// given time. answer is called exactly once, then or with an error.
+// Enter registers a request that waits until the object has a transaction newer than after, or
+// until wait has passed. answer is called exactly once, with the result or with an error.
 func (r *Room) Enter(who share.Who, id foci.ID, after foci.Version, wait time.Duration, answer func(newest foci.Version, err error)) *Waiting {
 	w := &Waiting{room: r, id: id, after: after, answer: answer}
 	if err := r.enter(who, w, wait); err != nil {
@@ -72,14 +72,14 @@ func (r *Room) enter(who share.Who, w *Waiting, wait time.Duration) error {
 	return nil
 }
 
-// End answers the request, unless it was answered.
+// End responds to the request unless it already has a response.
 func (w *Waiting) End(newest foci.Version) {
 	if w.room.leave(w) {
 		w.answer(newest, nil)
 	}
 }
 
-// leave takes out a request, and reports whether it waited.
+// leave removes a request, and reports whether it was still waiting.
 func (r *Room) leave(w *Waiting) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,7 +99,8 @@ func (r *Room) leave(w *Waiting) bool {
 	return true
 }
 
-// Changed says that a transaction of an object has become visible.
+// Changed reports that version v of an object has become visible, and wakes the requests that wait
+// for it.
 func (r *Room) Changed(id foci.ID, v foci.Version) {
 	if r.count.Load() == 0 {
 		return
@@ -117,10 +118,10 @@ func (r *Room) Changed(id foci.ID, v foci.Version) {
 	}
 }
 
-// Waits is how many requests wait.
+// Waits returns the number of waiting requests.
 func (r *Room) Waits() int { return int(r.count.Load()) }
 
-// Close answers all requests, so that a node which stops waits for none of them.
+// Close fails all waiting requests, so that they do not delay the node's shutdown.
 func (r *Room) Close() {
 	r.mu.Lock()
 	r.closed = true
