@@ -12,8 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// begin starts raft. A store with a log goes on from there. An empty one waits for the
-// leader to add it, unless there is no leader to come: then the first keeper bootstraps.
+// begin starts Raft. A store with a log resumes from that log. An empty store
+// waits to be added by the leader, except that the first keeper bootstraps if
+// no Raft cluster exists.
 func (k *Keeper) begin(s *server, now *layout.Snapshot) time.Duration {
 	empty, err := s.store.empty()
 	if err == nil && empty && now.KeeperIDs()[0] == k.c.Node {
@@ -33,14 +34,15 @@ func (k *Keeper) begin(s *server, now *layout.Snapshot) time.Duration {
 	return time.Millisecond
 }
 
-// bootstrap makes this server the first member of a new cluster of servers if no node has
-// a member of one. If it cannot know yet it returns what it waits for.
+// bootstrap makes this server the first member of a new Raft cluster, provided
+// that no node belongs to an existing one. If that cannot be determined yet,
+// wait describes what is missing.
 func (k *Keeper) bootstrap(s *server, now *layout.Snapshot) (wait string, err error) {
 	keepers := now.KeeperIDs()
 	asked := slices.Clone(keepers)
 	if !now.Begins() {
-		// There have been servers. They may be on nodes that are no keepers any more, but
-		// never on one that the layout has not (see Keeper.check).
+		// A Raft cluster has existed. Its servers may be on nodes that are not keepers
+		// any more, but never on nodes outside the layout (see Keeper.check).
 		for i := range now.Nodes {
 			if id := now.Nodes[i].ID; !slices.Contains(keepers, id) {
 				asked = append(asked, id)
@@ -49,7 +51,7 @@ func (k *Keeper) bootstrap(s *server, now *layout.Snapshot) (wait string, err er
 	}
 	views := k.survey(k.ctx, asked)
 	if slices.ContainsFunc(views, func(v view) bool { return v.err == nil && v.joined && v.lineage == now.Lineage }) {
-		return "", nil // join them
+		return "", nil // a Raft cluster exists; wait to join it
 	}
 	var servers raft.Configuration
 	var silent []string

@@ -8,10 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// change is an entry of the log: a whole layout, and the epoch of the one that it was
-// made from. The latest change that was applied is the content of a snapshot, too.
+// change is a Raft log entry: a complete layout and the epoch that it is based
+// on. A snapshot contains the last applied change.
 type change struct {
-	proposal [16]byte // random; tells a repeated proposal from another with the same base
+	proposal [16]byte // random ID; distinguishes a retry from another proposal with the same base
 	base     foci.Epoch
 	epoch    foci.Epoch // of the layout
 	cluster  string
@@ -53,7 +53,8 @@ func (c *change) Decode(r *codec.Reader) {
 // maxChange is the size of the largest change, in bytes.
 const maxChange = layout.MaxSize + 256
 
-// layout parses and validates the layout, which must be the one that the header says.
+// layout parses and validates the layout, and checks that it matches the
+// header.
 func (c *change) layout() (*layout.Layout, error) {
 	l, err := layout.Parse(c.text)
 	if err != nil {

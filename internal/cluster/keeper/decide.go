@@ -15,16 +15,16 @@ import (
 const (
 	outcomeCommitted = 1 + iota
 	outcomeRefused
-	outcomeNoLeader // the node does not lead; nothing was done
-	outcomeUnknown  // the node stopped leading meanwhile
+	outcomeNoLeader // the node is not the leader; nothing changed
+	outcomeUnknown  // leadership was lost or the commit timed out
 )
 
 // verdict is a leader's answer to a proposal.
 type verdict struct {
 	outcome  byte
-	kind     foci.Kind // of outcomeRefused, as msg and fix
+	kind     foci.Kind // with msg and fix, the error of outcomeRefused
 	msg, fix string
-	present  []byte // the present layout, if the proposal was made from another one
+	present  []byte // the current layout, if the proposal was based on an older one
 }
 
 const maxText = 512 // bytes of an error's text
@@ -66,7 +66,7 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 	default:
 		return refused(foci.Errorf(foci.Busy, "the leader of the keepers works on %d other proposals", maxProposals))
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat) // its sender tries again
+	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat) // the proposer retries
 	defer cancel()
 	r := s.raft.Load()
 	next, err := c.layout()
@@ -97,7 +97,8 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 	return &verdict{outcome: outcomeCommitted}
 }
 
-// check refuses a layout that must not follow the present one, whatever its epoch.
+// check rejects a layout that must not follow the current one, for reasons
+// other than its epoch.
 func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layout.Layout) error {
 	if now := k.c.Layout(); now != nil && s.epoch() < now.Epoch {
 		// Either this server has not applied all that is committed, or the keepers have
@@ -109,8 +110,9 @@ func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layou
 			return stale(now.Epoch, have)
 		}
 	}
-	// A node that has been a server may hold the log of the layouts. As long as it is in
-	// the layout, a keeper that has lost its directory finds it before it bootstraps.
+	// A Raft server's node may hold the layout log, so it must stay in the layout.
+	// That lets a keeper that lost its directory find the log instead of
+	// bootstrapping.
 	known := make(map[foci.NodeID]bool, len(next.Nodes))
 	for i := range next.Nodes {
 		known[next.Nodes[i].ID] = true
@@ -126,7 +128,7 @@ func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layou
 	return nil
 }
 
-// epoch is that of the latest layout that this server has applied.
+// epoch returns the epoch of the last layout that this server has applied.
 func (s *server) epoch() foci.Epoch {
 	if c := s.state.present(); c != nil {
 		return c.epoch

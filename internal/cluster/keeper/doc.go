@@ -1,18 +1,27 @@
-// Package keeper changes the layout by compare-and-set on its epoch: the layout is the one
-// value of a state machine that hashicorp/raft replicates on the keepers, the nodes of
-// [layout.Layout.KeeperIDs]. Every node of a layout has a [Keeper]; only keepers have a
-// directory and run raft.
+// Package keeper changes the layout by compare-and-set on its epoch. The layout
+// is the only value of a state machine that hashicorp/raft replicates across
+// the keepers, which are the nodes in [layout.Layout.KeeperIDs]. Every node of
+// a layout calls [Start] and may call [Keeper.Propose], but only keepers have a
+// directory and run Raft.
 //
-// A raft server is named by its node and by the birth of its directory. A keeper refuses
-// messages for another birth, so one that has lost its directory never votes as its former
-// self: it joins again as a new server. The first keeper bootstraps the cluster of servers
-// once all have answered that they have no state (bootstrap.go); the leader then keeps
-// the servers equal to the keepers of the committed layout (members.go).
+// A Raft server is identified by its node and by the disk generation (birth) of
+// its directory. A keeper rejects messages addressed to another generation. A
+// keeper that has lost its directory therefore never votes under its old
+// identity; it rejoins as a new server.
 //
-// Messages between keepers may be lost, repeated and reordered.
+// The first keeper bootstraps the Raft cluster once all keepers have reported
+// that they have no state (bootstrap.go). From then on, the leader keeps the
+// Raft membership equal to the keepers of the committed layout (members.go).
+// Messages between keepers may be lost, duplicated and reordered.
 //
-// Goroutines: one per Keeper (run.go); a running server has those of raft and of Pebble, and
-// one that passes committed layouts to Config.Adopt. Locks: state.mu and transport.mu
-// are never held together, nor while a callback of Config runs; transport.installing is
-// held while raft installs a snapshot; no other lock of this package is taken under store.saving.
+// # Goroutines
+//
+// Each Keeper has one goroutine (run.go). A running server adds the goroutines
+// of Raft and Pebble, and one that passes committed layouts to Config.Adopt.
+//
+// # Locks
+//
+// state.mu and transport.mu are never held together, or during a Config
+// callback. transport.installing is held while Raft installs a snapshot. No
+// other lock of this package is taken under store.saving.
 package keeper

@@ -15,36 +15,38 @@ import (
 // DefaultHeartbeat is Config.Heartbeat if that is zero.
 const DefaultHeartbeat = 1500 * time.Millisecond
 
-// Config says what a Keeper works with. All functions may be called at any time from
-// several goroutines until Close has returned.
+// Config configures a Keeper. Its functions may be called concurrently at any
+// time until Close returns.
 type Config struct {
 	FS   vfs.FS
-	Dir  string // of the node; a keeper has the directory keeper in it
+	Dir  string // the node's directory; a keeper uses its subdirectory "keeper"
 	Node foci.NodeID
 	Log  *slog.Logger
 
-	// Heartbeat is the time without a word from the leader after which a keeper looks for
-	// another one; 0: DefaultHeartbeat. A leader sends two or three messages in it.
+	// Heartbeat is how long a keeper waits to hear from the leader before it starts
+	// an election. Zero means DefaultHeartbeat. The leader sends two or three
+	// messages per interval.
 	Heartbeat time.Duration
 
-	// Idle is how long after its start a node that has no directory yet waits until it
-	// becomes a keeper, unless a message or a proposal comes first: a cluster that lives
-	// for seconds needs none.
+	// Idle is how long a keeper without a directory waits after startup before it
+	// creates one. A message or proposal ends the wait early. A cluster that lives
+	// for only seconds thus never starts Raft.
 	Idle time.Duration
 
-	// Layout is the layout by which the node works now; nil: none yet.
+	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout func() *layout.Snapshot
-	// Worked is the highest epoch of a layout by which a backend has worked, and of which the
-	// node's layout does not know; 0, or nil: there is none.
+	// Worked returns the highest epoch that a backend has used but that the node's
+	// layout does not account for, or 0 if there is none. Worked may be nil.
 	Worked func() foci.Epoch
-	// Doubt returns why the node does not vote by its layout; nil, or if it is nil: it does.
+	// Doubt returns the reason why the node distrusts its layout and is out of
+	// quorum, or nil. Doubt may be nil.
 	Doubt func() error
 	// Call sends one message to the Keeper of another node and returns what Serve
 	// returned there. Messages may be lost, repeated and reordered. They are at most
 	// [MaxMessage] bytes long.
 	Call func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
-	// Adopt is told of committed layouts, in the order of their epochs but for those
-	// that Propose learns of; some may be left out, and some told twice.
+	// Adopt receives committed layouts. They arrive in epoch order, except for
+	// those that Propose learns about. Layouts may be skipped or repeated.
 	Adopt func(*layout.Layout)
 }
 
@@ -58,20 +60,20 @@ type Keeper struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run has returned
 
-	server  atomic.Pointer[server] // set by run alone; nil: this node is no keeper
-	trouble atomic.Pointer[string] // why the server does not run; nil: it does, or need not
-	wake    chan struct{}          // has room for one: run has something to do
+	server  atomic.Pointer[server] // written only by run; nil if this node is not a keeper
+	trouble atomic.Pointer[string] // why the server is not running; nil if there is no problem
+	wake    chan struct{}          // capacity 1; wakes run
 	wanted  atomic.Bool            // a message or a proposal has come
 	began   time.Time
-	news    atomic.Bool   // a keeper is not among the servers, though the layout may be as before
-	slots   chan struct{} // one for each proposal that this leader works on
+	news    atomic.Bool   // recheck the Raft membership even if the layout is unchanged
+	slots   chan struct{} // semaphore for the proposals that this leader is processing
 }
 
 // maxProposals is how many proposals a leader works on at a time.
 const maxProposals = 4
 
-// Start starts the Keeper of a node. It opens no file and takes no memory worth
-// mentioning before the node is one of the keepers.
+// Start starts the Keeper of a node. It opens no files and uses little memory
+// until the node becomes a keeper.
 func Start(c Config) *Keeper {
 	if c.Heartbeat == 0 {
 		c.Heartbeat = DefaultHeartbeat
@@ -92,8 +94,8 @@ func (k *Keeper) Close() error {
 	return nil
 }
 
-// Adopted tells the keeper that the node works by another layout: it may be a keeper now,
-// or no longer.
+// Adopted notifies the Keeper that the node has a new layout, which may have
+// changed the set of keepers.
 func (k *Keeper) Adopted() {
 	select {
 	case k.wake <- struct{}{}:
@@ -101,14 +103,15 @@ func (k *Keeper) Adopted() {
 	}
 }
 
-// want ends the waiting of Config.Idle.
+// want ends the Config.Idle delay.
 func (k *Keeper) want() {
 	if !k.wanted.Load() && !k.wanted.Swap(true) {
 		k.Adopted()
 	}
 }
 
-// Serve answers a message that Call of the node from has sent. Errors are for that node.
+// Serve handles a message that the node from sent with Config.Call. Errors are
+// meant to be returned to that node.
 func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte, error) {
 	if k.ctx.Err() != nil {
 		return nil, foci.Errorf(foci.Closed, "the node stops")
@@ -138,7 +141,7 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 	return nil, foci.Errorf(foci.Protocol, "a message of unknown kind %d to a keeper", kind)
 }
 
-// serveRaft passes a message of another raft server on.
+// serveRaft passes a message from another Raft server to the local server.
 func (k *Keeper) serveRaft(ctx context.Context, kind byte, from foci.NodeID, body []byte) ([]byte, error) {
 	s := k.server.Load()
 	if s == nil || s.raft.Load() == nil {
@@ -151,7 +154,7 @@ func (k *Keeper) serveRaft(ctx context.Context, kind byte, from foci.NodeID, bod
 	if err := codec.Unmarshal(body, &m); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, k.c.Heartbeat) // its sender has given up then
+	ctx, cancel := context.WithTimeout(ctx, k.c.Heartbeat) // the sender gives up after this long
 	defer cancel()
 	a, err := s.trans.receive(ctx, kind, from, &m, s.applied)
 	if err != nil {

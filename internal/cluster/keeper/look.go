@@ -12,25 +12,25 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// view is what a node knows of the keepers.
+// view is a node's report on its layout and its Raft server.
 type view struct {
-	birth   foci.Birth // of its own directory; zero: it is no keeper
+	birth   foci.Birth // disk generation of its keeper directory; zero if it has none
 	joined  bool       // it has a log, or a snapshot
-	removed bool       // it leads, and the server that asks is none of the servers
+	removed bool       // the node is the leader, and the requester is not a Raft member
 	leader  foci.NodeID
 	term    uint64
 	last    uint64 // the last index of its log
 	applied uint64
-	epoch   foci.Epoch // by which the node works
-	lineage foci.Birth // of that layout, as sum
-	sum     uint64     // 0: unknown
-	decided foci.Epoch // of the latest layout that its copy of the log has
-	votes   bool       // by its copy of the log
+	epoch   foci.Epoch // epoch of the node's current layout
+	lineage foci.Birth // lineage of that layout
+	sum     uint64     // checksum of that layout; 0 if unknown
+	decided foci.Epoch // epoch of the last layout that its Raft server applied
+	votes   bool       // the node is a voter according to its own log
 	worked  foci.Epoch // see Config.Worked
 	doubts  bool       // see Config.Doubt
 
-	node foci.NodeID // who was asked; not sent
-	err  error       // why it did not answer; not sent
+	node foci.NodeID // the node that was queried; not encoded
+	err  error       // why the query failed; not encoded
 }
 
 // Append implements [codec.Message].
@@ -64,8 +64,8 @@ func (v *view) Decode(r *codec.Reader) {
 // leads reports whether the node says that it is the leader.
 func (v *view) leads() bool { return v.err == nil && !v.leader.IsZero() && v.leader == v.node }
 
-// look answers what this node knows. asker is the server that asks; its birth is zero if
-// its node is no keeper.
+// look returns this node's view. The argument identifies the requesting server;
+// its birth is zero if the requester is not a keeper.
 func (k *Keeper) look(asker serverID) *view {
 	v := &view{node: k.c.Node}
 	if l := k.c.Layout(); l != nil {
@@ -102,9 +102,9 @@ func (k *Keeper) look(asker serverID) *view {
 	return v
 }
 
-const maxAsked = 64 // nodes at a time
+const maxAsked = 64 // nodes queried concurrently
 
-// survey asks nodes, many at once, what they know of the keepers.
+// survey queries nodes concurrently for their views.
 func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
 	ctx, cancel := context.WithTimeout(ctx, max(k.c.Heartbeat, time.Second))
 	defer cancel()

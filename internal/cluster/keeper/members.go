@@ -10,11 +10,11 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// arrange makes the next change that brings the servers closer to the keepers of the
-// committed layout. Only a leader calls it.
+// arrange makes one Raft membership change toward the keepers of the committed
+// layout. Only the leader calls it.
 func (k *Keeper) arrange(s *server, r *raft.Raft) time.Duration {
 	if term := r.CurrentTerm(); s.caughtUp.Load() != term {
-		// What earlier leaders have left in the log has to be committed first.
+		// Commit the entries left by earlier leaders first.
 		if err := finish(k.ctx, r.Barrier(k.c.Heartbeat)); err != nil {
 			return k.c.Heartbeat
 		}
@@ -23,7 +23,7 @@ func (k *Keeper) arrange(s *server, r *raft.Raft) time.Duration {
 	now := s.state.present()
 	l, err := now.layout()
 	if err != nil {
-		return 0 // adopt has said it
+		return 0 // adopt has logged the error
 	}
 	want, have := l.KeeperIDs(), r.GetConfiguration().Configuration()
 	if settled(have, want) && !k.news.Swap(false) {
@@ -58,8 +58,8 @@ func (k *Keeper) arrange(s *server, r *raft.Raft) time.Duration {
 	return k.c.Heartbeat / 10
 }
 
-// finish waits for the result of a future, or for the end of ctx: raft's futures wait as
-// long as a full disk does.
+// finish waits for a future or for ctx to end. Raft's futures alone would block
+// for as long as the disk is full.
 func finish(ctx context.Context, f raft.Future) error {
 	result := make(chan error, 1)
 	go func() { result <- f.Error() }()
@@ -71,12 +71,12 @@ func finish(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// settled reports whether each keeper has one server, a voter, and no other node has any.
+// settled reports whether the Raft membership is exactly one voter per keeper.
 func settled(have raft.Configuration, want []foci.NodeID) bool {
 	return len(have.Servers) == len(want) && !slices.ContainsFunc(want, func(n foci.NodeID) bool { return !votes(have, n) })
 }
 
-// votes reports whether a node has one server, and that a voter.
+// votes reports whether a node has exactly one server, which is a voter.
 func votes(c raft.Configuration, node foci.NodeID) bool {
 	own := serversOf(c, node)
 	return len(own) == 1 && own[0].Suffrage == raft.Voter
@@ -91,8 +91,9 @@ const (
 	stepResign  = "resign" // another server has to remove this one
 )
 
-// plan is the next step from the servers that there are to one voter for each node of
-// want. views are the answers of those nodes; committed is the leader's index.
+// plan returns the next membership change toward one voter for each node in
+// want. views holds the responses of those nodes, and committed is the leader's
+// commit index.
 func plan(have raft.Configuration, want []foci.NodeID, views []view, committed uint64, self foci.NodeID) (string, serverID) {
 	for _, v := range views {
 		if v.err != nil || v.birth.IsZero() {
@@ -102,7 +103,7 @@ func plan(have raft.Configuration, want []foci.NodeID, views []view, committed u
 		own := serversOf(have, v.node)
 		for _, s := range own {
 			if old, _ := parseServerID(s.ID); old != now {
-				return stepRemove, old // its directory is lost, so it counts for nothing but the majority
+				return stepRemove, old // its directory is lost, so it only raises the majority
 			}
 		}
 		switch {
@@ -113,7 +114,7 @@ func plan(have raft.Configuration, want []foci.NodeID, views []view, committed u
 		}
 	}
 	if slices.ContainsFunc(want, func(n foci.NodeID) bool { return !votes(have, n) }) {
-		return stepNone, serverID{} // those that go have to stay until all have come
+		return stepNone, serverID{} // keep departing servers until all new ones vote
 	}
 	resign := false
 	for _, s := range have.Servers {

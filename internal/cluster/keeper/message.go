@@ -11,7 +11,7 @@ import (
 
 // The kinds of messages between the keepers of nodes, each the first byte of its message.
 const (
-	kindLook     = 1 + iota // what do you know of the keepers?
+	kindLook     = 1 + iota // requests the node's view
 	kindPropose             // to the leader: change the layout
 	kindAppend              // raft's AppendEntries; the others are raft's, too
 	kindVote                // RequestVote
@@ -27,10 +27,10 @@ const maxIndex = 1 << 60
 type rpc struct {
 	from, to foci.Birth
 	term     uint64
-	index    uint64 // the last entry of the sender's log, or of a snapshot; that before entry
+	index    uint64 // last index of the sender's log or snapshot, or the index before entry
 	logTerm  uint64 // of the entry at index
 	commit   uint64
-	transfer bool      // the leader wants this election
+	transfer bool      // the election is a leadership transfer
 	entry    *raft.Log // of kindAppend; nil: none
 	snapshot *snapshot // of kindSnapshot
 }
@@ -58,9 +58,9 @@ func (m *rpc) Append(b []byte) []byte {
 	return b
 }
 
-// Decode implements [codec.Message]. What it lets through does not make raft panic. Entry
-// and snapshot do not alias the message: when the server is cut off, raft may still store
-// them after the message was answered.
+// Decode implements [codec.Message]. It rejects input that would make Raft
+// panic. The entry and snapshot are copied out of the message, because Raft may
+// still store them after a stopping server has responded.
 func (m *rpc) Decode(r *codec.Reader) {
 	r.Fixed(m.from[:])
 	r.Fixed(m.to[:])
@@ -105,12 +105,12 @@ func readEntry(r *codec.Reader, index uint64) *raft.Log {
 	return e
 }
 
-// answer is what a raft server says to an rpc.
+// answer is a Raft server's response to an rpc.
 type answer struct {
 	term  uint64
 	last  uint64 // the last index of its log
 	yes   bool   // success, or a vote
-	hurry bool   // the next try need not wait
+	hurry bool   // the leader may retry without backoff
 }
 
 // Append implements [codec.Message].

@@ -11,19 +11,24 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// patience is how many heartbeats long a proposal waits for a leader.
+// patience is the number of heartbeat intervals that a proposal waits for a
+// leader.
 const patience = 5
 
-// Propose replaces the layout of epoch base by next, whose epoch must be base+1. Any node
-// may propose. When Propose returns nil, next is committed and was passed to Config.Adopt.
-// Else the kind of the error is
+// Propose replaces the layout of epoch base with next, whose epoch must be
+// base+1. Any node may propose. If Propose returns nil, next is committed and
+// was passed to Config.Adopt. Otherwise the error has one of these kinds:
 //
-//   - [foci.StaleLayout]: the present layout is not that of base; it was passed to Adopt
-//   - [foci.Invalid], [foci.TooLarge]: next breaks a rule
-//   - [foci.Unreachable]: no majority of the keepers can be reached; nothing was changed
-//   - [foci.Busy]: the keepers are electing a leader, or have too many proposals
-//   - [foci.NotReady]: the keepers know only older layouts than the node
-//   - [foci.OutcomeUnknown]: the keepers did not answer in time; next may be committed, now or later.
+//   - [foci.StaleLayout]: base is not the current epoch. The current layout was
+//     passed to Config.Adopt.
+//   - [foci.Invalid], [foci.TooLarge]: next is not a valid layout.
+//   - [foci.Unreachable]: a majority of the keepers is unreachable. Nothing
+//     changed.
+//   - [foci.Busy]: the keepers are electing a leader or have too many
+//     proposals.
+//   - [foci.NotReady]: the keepers' layout is older than the node's.
+//   - [foci.OutcomeUnknown]: the keepers did not respond in time. next may be
+//     committed already or later.
 func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layout) error {
 	if next.Epoch != base+1 {
 		return foci.Errorf(foci.Invalid, "the layout made from layout %d has epoch %d, want %d", base, next.Epoch, base+1)
@@ -38,7 +43,7 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	defer cancel()
 	defer context.AfterFunc(k.ctx, cancel)()
 	late := time.Now().Add(patience * k.c.Heartbeat)
-	sent := false // to a leader that did not say what became of it
+	sent := false // a leader may have received the proposal, with an unknown outcome
 	for {
 		views := k.surveyKeepers(ctx)
 		if leader := leaderOf(views); !leader.IsZero() {
@@ -62,8 +67,8 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	}
 }
 
-// send sends a proposal to the leader. One that is sent again, because its answer was
-// lost, is committed once.
+// send sends a proposal to the leader. A proposal that is resent after a lost
+// response is committed only once.
 func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte) (v verdict, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat+transferTime(len(q)))
 	defer cancel()
@@ -82,7 +87,7 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	}
 	if len(v.present) > 0 {
 		if l, err := layout.Parse(v.present); err == nil {
-			sent = sent && l.Epoch != next.Epoch // no: another layout has the place of next
+			sent = sent && l.Epoch != next.Epoch // if another layout has next's epoch, next was not committed
 			k.c.Adopt(l)
 		}
 	}
@@ -95,8 +100,9 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Fix: v.fix}
 }
 
-// surveyKeepers asks the keepers of the present layout, and leaders that they name:
-// after a change of keepers the leader may be a former one for a while.
+// surveyKeepers queries the keepers of the current layout and any other leader
+// that they name. After the keepers change, a former keeper may remain leader
+// for a while.
 func (k *Keeper) surveyKeepers(ctx context.Context) []view {
 	now := k.c.Layout()
 	if now == nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// receive passes a message of another server to raft and returns raft's answer. applied
-// is the index of the last entry that this server's state has.
+// receive passes a message from another server to Raft and returns the
+// response. applied returns the last index that this server has applied.
 func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m *rpc, applied func() uint64) (*answer, error) {
 	if m.to != t.self.birth {
 		return nil, foci.Errorf(foci.Denied, "the message is for keeper %v, which has lost its directory: it is %v now", m.to, t.self.birth)
@@ -38,16 +38,17 @@ func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m 
 	return t.install(ctx, header, m, applied)
 }
 
-// install passes a snapshot on, unless the state is as new: raft would go back to a
-// snapshot that is sent twice.
+// install passes a snapshot to Raft unless the state already includes it. Raft
+// would otherwise roll back to a duplicated snapshot.
 func (t *transport) install(ctx context.Context, header raft.RPCHeader, m *rpc, applied func() uint64) (*answer, error) {
 	t.installing.Lock()
 	defer t.installing.Unlock()
 	if applied() >= m.snapshot.index {
 		return &answer{term: m.term, yes: true}, nil
 	}
-	// A heartbeat first: raft panics if a leader gets a snapshot of its own term, and one
-	// that has taken the heartbeat never leads in that term.
+	// Send a heartbeat first. Raft panics if a leader receives a snapshot of its
+	// own term, and a server that has accepted the heartbeat never leads in that
+	// term.
 	if a, err := t.pass(ctx, &raft.AppendEntriesRequest{RPCHeader: header, Term: m.term}, nil); err != nil || !a.yes {
 		return a, err
 	}
@@ -59,7 +60,8 @@ func (t *transport) install(ctx context.Context, header raft.RPCHeader, m *rpc, 
 	}, bytes.NewReader(m.snapshot.data))
 }
 
-// pass waits until raft has taken the request, at most until ctx ends, and has answered it.
+// pass hands a request to Raft and waits for the response. ctx bounds only the
+// wait for Raft to accept the request.
 func (t *transport) pass(ctx context.Context, q any, data io.Reader) (*answer, error) {
 	answers := make(chan raft.RPCResponse, 1)
 	select {
@@ -74,7 +76,7 @@ func (t *transport) pass(ctx context.Context, q any, data io.Reader) (*answer, e
 	case r = <-answers:
 	case <-t.ctx.Done():
 	}
-	if t.ctx.Err() != nil { // what raft says now may rest on a write that has failed
+	if t.ctx.Err() != nil { // the response may depend on a write that failed
 		return nil, errStopped
 	}
 	if r.Error != nil {

@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// reopen is the time between two tries to open a directory that cannot be opened.
+// reopen is the retry interval after the directory fails to open.
 const reopen = 10 * time.Second
 
-// run makes this node's raft server what the layout says, until Close.
+// run keeps this node's Raft server consistent with the layout until Close.
 func (k *Keeper) run() {
 	defer close(k.done)
 	for {
@@ -39,8 +39,8 @@ func (k *Keeper) run() {
 	}
 }
 
-// step does the next thing that is to do, and returns when to look again; 0: not before
-// something happens.
+// step performs the next pending action and returns the delay before the next
+// step. Zero means to wait for an event.
 func (k *Keeper) step() time.Duration {
 	now := k.c.Layout()
 	if now == nil {
@@ -65,7 +65,8 @@ func (k *Keeper) step() time.Duration {
 		k.server.Store(s)
 	}
 	if now.Ends(s.lineage) > 0 {
-		// The keepers were recovered without this one's log, which must decide on nothing more.
+		// A recovery replaced this server's lineage, so its log must not commit
+		// anything more.
 		return max(k.leave(s), time.Millisecond)
 	}
 	r := s.raft.Load()
@@ -76,7 +77,7 @@ func (k *Keeper) step() time.Duration {
 	case r == nil:
 		return k.begin(s, now)
 	case s.leads() && k.strayed(s, r, now):
-		return max(k.leave(s), time.Millisecond) // then it joins the others
+		return max(k.leave(s), time.Millisecond) // the node then joins the real Raft cluster
 	case s.leads():
 		return k.arrange(s, r)
 	default:
@@ -94,8 +95,8 @@ func (k *Keeper) stuck(level slog.Level, wait time.Duration, why string) time.Du
 
 func (k *Keeper) dir() string { return k.c.FS.PathJoin(k.c.Dir, "keeper") }
 
-// leaving is the name of a directory that is being removed: half of it must never be
-// taken for the whole.
+// leaving returns the name that the directory gets before it is deleted, so
+// that a partly deleted directory is never opened.
 func (k *Keeper) leaving() string { return k.dir() + ".removed" }
 
 func (k *Keeper) open(lineage foci.Birth) (*server, error) {
@@ -110,13 +111,13 @@ func (k *Keeper) open(lineage foci.Birth) (*server, error) {
 	return s, nil
 }
 
-// belong sees to it that a server that does not lead becomes one of the servers, or
-// goes when it is none any more.
+// belong runs on a non-leader. It prompts the leader to add this server, or
+// removes the server once it is neither a keeper nor a Raft member.
 func (k *Keeper) belong(s *server, r *raft.Raft, now *layout.Snapshot, keeper bool) time.Duration {
 	if keeper && slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter()) {
 		return 0
 	}
-	// The leader hears of this server by being asked.
+	// The query itself tells the leader about this server.
 	for _, v := range k.survey(k.ctx, now.KeeperIDs()) {
 		if v.leads() && v.removed && !keeper {
 			return k.leave(s)
@@ -125,8 +126,9 @@ func (k *Keeper) belong(s *server, r *raft.Raft, now *layout.Snapshot, keeper bo
 	return k.c.Heartbeat
 }
 
-// strayed reports whether this server leads itself alone, beside the servers that have made the
-// present layout: its node had lost everything, and began with a layout of the first day.
+// strayed reports whether this server leads a single-server Raft cluster while
+// another cluster has committed the current layout. That happens when a node
+// loses all its data and restarts with the cluster's initial layout.
 func (k *Keeper) strayed(s *server, r *raft.Raft, now *layout.Snapshot) bool {
 	if s.epoch() >= now.Epoch || len(r.GetConfiguration().Configuration().Servers) > 1 {
 		return false
@@ -136,7 +138,7 @@ func (k *Keeper) strayed(s *server, r *raft.Raft, now *layout.Snapshot) bool {
 	})
 }
 
-// leave removes the server of a node that is no keeper any more.
+// leave stops the server and deletes its directory.
 func (k *Keeper) leave(s *server) time.Duration {
 	k.server.Store(nil)
 	err := s.stop()
@@ -156,7 +158,8 @@ func (k *Keeper) leave(s *server) time.Duration {
 	return 0
 }
 
-// adopt passes the latest committed layout on, until the server stops.
+// adopt passes each latest committed layout to Config.Adopt until the server
+// stops.
 func (k *Keeper) adopt(s *server) {
 	for {
 		select {
@@ -172,6 +175,6 @@ func (k *Keeper) adopt(s *server) {
 				k.c.Log.Error("the keepers have committed a layout that this node cannot read: upgrade it", "epoch", now.epoch, "err", err)
 			}
 		}
-		k.Adopted() // the keepers may be others
+		k.Adopted() // the set of keepers may have changed
 	}
 }

@@ -13,15 +13,16 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// How much of the log is kept: entries after which a snapshot is made, and entries that
-// stay behind a snapshot for followers that lag a little.
+// snapshotAfter is the number of log entries that triggers a snapshot.
+// keptEntries is the number of entries kept behind a snapshot for followers
+// that lag slightly.
 const (
 	snapshotAfter = 32
 	keptEntries   = 8
 )
 
-// durable is what a server asks of its [store]. With the store in its place each package
-// that knows a [Keeper] would compile Pebble's generic code again.
+// durable is the part of [store] that a server uses. It is an interface so that
+// packages that use a [Keeper] do not recompile Pebble's generic code.
 type durable interface {
 	raft.LogStore
 	raft.StableStore
@@ -34,17 +35,17 @@ type durable interface {
 // server is this node's raft server, from the opening of its directory to its close.
 type server struct {
 	self    serverID
-	lineage foci.Birth // of the layouts that it decides on
+	lineage foci.Birth // lineage of the layouts in its log
 	store   durable
 	trans   *transport
 	state   *state
-	raft    atomic.Pointer[raft.Raft] // nil: it waits to learn whether to bootstrap
+	raft    atomic.Pointer[raft.Raft] // nil until the server knows whether to bootstrap
 	log     *slog.Logger
 
-	caughtUp atomic.Uint64 // the term in which this server leads and has applied what came before
-	changing atomic.Bool   // the leader changes the servers now
+	caughtUp atomic.Uint64 // the term in which this server, as leader, applied all earlier entries
+	changing atomic.Bool   // a membership change is in progress
 
-	failure atomic.Pointer[error] // of the directory; nil: none
+	failure atomic.Pointer[error] // the storage error, or nil
 	failed  func()                // is called after failure was set
 	halted  sync.Once
 	end     raft.Future   // set by halted
@@ -64,7 +65,7 @@ func openServer(c *Config, dir string, lineage foci.Birth, closing <-chan struct
 	return s, nil
 }
 
-// lost cuts the server off: its directory has failed.
+// lost disconnects the server after a storage failure.
 func (s *server) lost(err error) {
 	s.trans.cut()
 	if s.failure.CompareAndSwap(nil, &err) {
@@ -96,7 +97,8 @@ func (s *server) start(heartbeat time.Duration) error {
 	if f := s.failure.Load(); f != nil {
 		return *f
 	}
-	// Look for a leader now, not after the first timeout: a lower timeout wakes raft.
+	// Lowering the timeout wakes Raft, so it looks for a leader now instead of
+	// after the first timeout.
 	now := r.ReloadableConfig()
 	now.HeartbeatTimeout += time.Millisecond
 	now.ElectionTimeout += time.Millisecond
@@ -107,7 +109,8 @@ func (s *server) start(heartbeat time.Duration) error {
 	return r.ReloadConfig(now)
 }
 
-// halt tells raft to end. The result, nil if raft was never started, waits for its end.
+// halt starts Raft's shutdown and returns a future for its completion, or nil
+// if Raft was never started.
 func (s *server) halt() raft.Future {
 	r := s.raft.Load()
 	if r == nil {
@@ -128,12 +131,12 @@ func (s *server) stop() error {
 	return s.store.close()
 }
 
-// debugLines is raft's log.
+// debugLines forwards Raft's log output to slog at debug level.
 type debugLines struct{ to *slog.Logger }
 
 // Write implements [io.Writer]; raft writes a line at a time.
 func (d debugLines) Write(p []byte) (int, error) {
-	_, line, _ := bytes.Cut(bytes.TrimSpace(p), []byte(" ")) // after the time
+	_, line, _ := bytes.Cut(bytes.TrimSpace(p), []byte(" ")) // drop the timestamp
 	d.to.Debug(string(line))
 	return len(p), nil
 }

@@ -13,10 +13,11 @@ import (
 // maxServers bounds a configuration of raft: five keepers and those that they replace.
 const maxServers = 16
 
-// serverID names one life of a keeper.
+// serverID identifies a Raft server. A keeper gets a new ID with each new
+// directory.
 type serverID struct {
 	node  foci.NodeID
-	birth foci.Birth // of its directory
+	birth foci.Birth // disk generation of the directory
 }
 
 // String is the server's id and its address in raft.

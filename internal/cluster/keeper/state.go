@@ -11,13 +11,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// state is the replicated state machine: the latest change that was applied. It compares
-// epochs alone, so that two versions of the program never disagree on an entry; the leader
-// validates a layout before it goes into the log.
+// state is the replicated state machine. It holds the last applied change. It
+// checks only the entry's header and never parses the layout, so different
+// versions of the program always agree on an entry. The leader validates a
+// layout before appending it to the log.
 type state struct {
 	mu      sync.Mutex
 	last    *change       // guarded by mu; nil: none yet
-	changed chan struct{} // has room for one: last is another
+	changed chan struct{} // capacity 1; signals that last has changed
 }
 
 func newState() *state { return &state{changed: make(chan struct{}, 1)} }
@@ -39,8 +40,8 @@ func (s *state) set(c *change) {
 	}
 }
 
-// Apply implements [raft.FSM]. It returns nil if the layout of the entry is the present
-// one now, else an error.
+// Apply implements [raft.FSM]. It returns nil if the entry's layout is now
+// current, and an error otherwise.
 func (s *state) Apply(entry *raft.Log) any {
 	next := new(change)
 	if err := codec.Unmarshal(entry.Data, next); err != nil {

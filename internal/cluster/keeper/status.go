@@ -11,7 +11,7 @@ import (
 
 // Status is what a node knows of the keepers.
 type Status struct {
-	Role    string         `json:"role"`              // "leader", "follower", "candidate"; "none": the node is no keeper
+	Role    string         `json:"role"`              // "leader", "follower", "candidate", or "none" if the node is not a keeper
 	Leader  foci.NodeID    `json:"leader,omitzero"`   // zero: there is none, or it is not known
 	Term    uint64         `json:"term,omitempty"`    // of the leader
 	Index   uint64         `json:"index,omitempty"`   // of the last entry of the log
@@ -27,8 +27,8 @@ type KeeperStatus struct {
 	Index  uint64      `json:"index,omitempty"` // of the last entry of its log
 }
 
-// Status asks the keepers how they are, which takes as long as the slowest answer, or
-// one heartbeat if one is down.
+// Status queries the keepers. It takes as long as the slowest response, or
+// until the survey times out if a keeper is down.
 func (k *Keeper) Status(ctx context.Context) Status {
 	out := Status{Role: "none"}
 	if t := k.trouble.Load(); t != nil {
@@ -48,23 +48,23 @@ func (k *Keeper) Status(ctx context.Context) Status {
 	return out
 }
 
-// Outlook is what the nodes of the layout say when its keepers are to be recovered.
+// Outlook summarizes the state of all nodes before a recovery of the keepers.
 type Outlook struct {
-	Works  bool          // the keepers can change the layout, or will soon, and all nodes vote by it: there is nothing to recover
-	Up     []foci.NodeID // those that answered
+	Works  bool          // no recovery is needed: the keepers work or soon will, and all nodes trust the layout
+	Up     []foci.NodeID // the nodes that responded
 	Silent []foci.NodeID
 	Apart  []Apart
 }
 
-// Apart is a node that would not go on with this node's layout: it knows of a newer one, or
-// of another one.
+// Apart is a node that would reject this node's layout, because it has seen a
+// newer or diverged layout.
 type Apart struct {
 	Node foci.NodeID
 	layout.Ended
-	Lost bool // the node does not have it any more: one of its backends has worked by it
+	Lost bool // a backend has used that layout, but the node has lost it
 }
 
-// Outlook asks all nodes of the layout, which takes as long as Status.
+// Outlook queries all nodes of the layout. It takes about as long as Status.
 func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 	now := k.c.Layout()
 	if now == nil {
@@ -91,10 +91,10 @@ func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 			voters++
 		}
 		begun, doubts = begun || v.joined, doubts || v.doubts
-		forgot = forgot || v.leads() && v.applied == v.last && v.decided < now.Epoch // it was put back from an older copy
+		forgot = forgot || v.leads() && v.applied == v.last && v.decided < now.Epoch // the leader was restored from an old backup
 	}
-	// Those that have not begun do so by themselves, once there is something to decide on and
-	// all have answered that Keeper.bootstrap asks.
+	// Keepers that have not started bootstrap on demand, provided that every node
+	// that Keeper.bootstrap queries responds.
 	begin := !begun && !slices.ContainsFunc(o.Silent, func(n foci.NodeID) bool { return !now.Begins() || slices.Contains(keepers, n) })
 	o.Works = (begin || 2*voters > len(keepers)) && len(o.Apart) == 0 && !forgot && !doubts
 	return o, nil

@@ -6,9 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// steady is a store as raft sees it. Raft panics when it cannot set its term or read an
-// entry that it has committed, which would end the node. Instead, steady calls lost,
-// after which nothing that the server says leaves the node, and lets raft go on.
+// steady wraps the store so that storage errors do not crash the node. Raft
+// panics if it cannot write its term or read a committed entry. steady hides
+// those errors from Raft and calls lost, which stops the server from sending
+// anything more.
 type steady struct {
 	durable
 	lost func(error)

@@ -16,22 +16,22 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// The keys of the database; those of log entries and of raft's own values go on.
+// Database keys. keyLog and keyValue are prefixes.
 var (
 	keyIdentity = []byte("identity") // of the server: node and birth
 	keyLineage  = []byte("lineage")  // of the layouts that it decides on
 	keySnapshot = []byte("snapshot")
-	keyLog      = []byte("log/")   // and the index, in 8 bytes, big-endian
-	keyValue    = []byte("value/") // and raft's key
+	keyLog      = []byte("log/")   // followed by the index as 8 big-endian bytes
+	keyValue    = []byte("value/") // followed by Raft's key
 )
 
-// format of Pebble is pinned: an older program must be able to read the database, or to
-// see that it cannot.
+// format pins Pebble's on-disk format, so that an older program can either read
+// the database or detect that it cannot.
 const format = pebble.FormatColumnarBlocks
 
-// store is what a raft server must not forget, in a Pebble with a log of its own: every
-// write is synced. It implements [raft.LogStore], [raft.StableStore] and
-// [raft.SnapshotStore].
+// store holds the durable state of a Raft server in a Pebble database with its
+// own write-ahead log. Every write is synced. store implements [raft.LogStore],
+// [raft.StableStore] and [raft.SnapshotStore].
 type store struct {
 	db    *pebble.DB
 	files *vfs.Waiting // writes wait while the disk is full
@@ -43,17 +43,18 @@ type store struct {
 	saving     sync.Mutex               // saving is held while a snapshot is compared and written.
 	superseded atomic.Pointer[snapshot] // superseded is the earlier snapshot of the last comparison.
 
-	closing <-chan struct{} // closed: writes fail, rather than wait for space
+	closing <-chan struct{} // once closed, writes fail instead of waiting for disk space
 
-	// failed is closed when Pebble has given up. Its goroutines then hang, and the
-	// database is neither used nor closed.
+	// failed is closed after a fatal Pebble error. Pebble's goroutines then block
+	// forever, and the database is neither used nor closed.
 	failed chan struct{}
 	once   sync.Once
 	cause  error // set before failed is closed
 }
 
-// openStore opens the database in dir, or makes one with a new birth for a lineage. Writes
-// wait while the disk is full, until closing is closed.
+// openStore opens the database in dir, or creates one with a new disk
+// generation for the given lineage. Writes wait while the disk is full, until
+// closing is closed.
 func openStore(fs vfs.FS, dir string, node foci.NodeID, lineage foci.Birth, log *slog.Logger, closing <-chan struct{}) (*store, error) {
 	if err := vfs.MkdirAll(fs, dir); err != nil {
 		return nil, err
@@ -78,7 +79,8 @@ func openStore(fs vfs.FS, dir string, node foci.NodeID, lineage foci.Birth, log 
 	return s, nil
 }
 
-// identify reads whose database it is, or makes it the node's.
+// identify loads the database's identity and checks that it belongs to node. It
+// writes a new identity to an empty database.
 func (s *store) identify(node foci.NodeID, lineage foci.Birth) error {
 	id, err := s.get(keyIdentity)
 	if err != nil {
@@ -119,7 +121,7 @@ func (s *store) get(key []byte) ([]byte, error) {
 	return out, closer.Close()
 }
 
-// write commits what fill puts into a batch, wholly or not at all, and syncs it.
+// write atomically commits and syncs the batch that fill builds.
 func (s *store) write(fill func(b *pebble.Batch) error) error {
 	return s.guard(func() error {
 		b := s.db.NewBatch()
@@ -127,7 +129,8 @@ func (s *store) write(fill func(b *pebble.Batch) error) error {
 	})
 }
 
-// guard runs do on a goroutine of its own, which never ends if Pebble gives up in it.
+// guard runs do on a separate goroutine, because do blocks forever if Pebble
+// hits a fatal error.
 func (s *store) guard(do func() error) error {
 	select {
 	case <-s.failed:
@@ -153,7 +156,7 @@ func (s *store) guard(do func() error) error {
 
 func (s *store) close() error { return s.guard(s.db.Close) }
 
-// fail gives the database up.
+// fail marks the database as unusable.
 func (s *store) fail(err error) {
 	s.once.Do(func() {
 		s.cause = err
@@ -161,7 +164,8 @@ func (s *store) fail(err error) {
 	})
 }
 
-// Fatalf implements Pebble's logger. Pebble cannot go on after it; the node can.
+// Fatalf implements Pebble's logger. Pebble must not continue after a fatal
+// error, so Fatalf blocks the calling goroutine and lets the node keep running.
 func (s *store) Fatalf(format string, args ...any) {
 	s.fail(fmt.Errorf(format, args...))
 	select {}

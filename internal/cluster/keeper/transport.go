@@ -19,10 +19,10 @@ type transport struct {
 	self     serverID
 	call     func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
 	requests chan raft.RPC
-	patience time.Duration // for an answer to a short message
+	patience time.Duration // response timeout for a small message
 
-	// ctx ends when the server stops or its directory fails. Nothing that raft says
-	// leaves the node after that.
+	// ctx ends when the server stops or its storage fails. No Raft message leaves
+	// the node after that.
 	ctx context.Context
 	cut context.CancelFunc
 
@@ -60,7 +60,8 @@ func (t *transport) EncodePeer(_ raft.ServerID, a raft.ServerAddress) []byte { r
 // DecodePeer implements [raft.Transport].
 func (t *transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
 
-// SetHeartbeatHandler implements [raft.Transport]: heartbeats go the way of all messages.
+// SetHeartbeatHandler implements [raft.Transport]. Heartbeats have no fast
+// path.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntriesPipeline implements [raft.Transport].
@@ -68,8 +69,9 @@ func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (ra
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// AppendEntries implements [raft.Transport]. Raft sends a heartbeat ten times in its
-// timeout; here most are answered by the follower's last answer, if that is recent.
+// AppendEntries implements [raft.Transport]. Raft sends ten heartbeats per
+// timeout. To reduce traffic, most are answered locally from the follower's
+// last response, if that response is recent.
 func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	if len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0 && t.recent(to, q.Term, a) {
 		return nil
@@ -89,7 +91,8 @@ func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raf
 	return nil
 }
 
-// recent reports whether the follower has answered a short time ago, and how.
+// recent copies the follower's last response to a and returns true, if that
+// response was successful and recent.
 func (t *transport) recent(to raft.ServerID, term uint64, a *raft.AppendEntriesResponse) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -135,11 +138,12 @@ func (t *transport) TimeoutNow(to raft.ServerID, _ raft.ServerAddress, _ *raft.T
 	return err
 }
 
-// transferTime is what a message of some bytes may take on a slow network: 1 MiB/s.
+// transferTime returns the time allowed for a message of the given size,
+// assuming a slow network of 1 MiB/s.
 func transferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second >> 20 }
 
-// send sends a message to a server and waits for its answer, at most for patience and
-// the time that the message's size allows.
+// send sends a message to a server and waits for the response. The timeout is
+// t.patience plus the transfer time.
 func (t *transport) send(kind byte, to raft.ServerID, m *rpc) (answer, error) {
 	id, err := parseServerID(to)
 	if err != nil {

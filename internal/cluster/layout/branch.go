@@ -6,9 +6,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// branches returns the epoch from which on two layouts of one lineage were made differently, as far as
-// they remember; 0: one was made from the other. Keepers that are put back from an older copy make
-// other layouts of epochs that there were already.
+// branches returns the first epoch at which two layouts of one lineage
+// diverged, as far as their histories show. It returns 0 if one descends from
+// the other. Layouts diverge when keepers restored from an old backup reuse
+// epochs.
 func branches(one, other *Layout) foci.Epoch {
 	to := min(one.Epoch, other.Epoch)
 	switches := branch(one.Recent, other.Recent, max(one.Since, other.Since), to,
@@ -21,7 +22,8 @@ func branches(one, other *Layout) foci.Epoch {
 	return switches
 }
 
-// forgotten is an epoch of which, and of those before it, the history may lack events.
+// forgotten returns the epoch up to which, inclusive, the history may be
+// missing events.
 func (l *Layout) forgotten() foci.Epoch {
 	if len(l.History) < MaxHistory {
 		return 0
@@ -29,8 +31,8 @@ func (l *Layout) forgotten() foci.Epoch {
 	return l.History[0].Epoch
 }
 
-// branch returns the epoch of the first change in which two lists differ, of the epochs above
-// from and up to to; 0: none.
+// branch returns the epoch of the first difference between two lists within the
+// epochs (from, to], or 0 if there is none.
 func branch[E any](one, other []E, from, to foci.Epoch, epoch func(*E) foci.Epoch, same func(a, b *E) bool) foci.Epoch {
 	next := func(list []E) (first *E, rest []E) {
 		for i := range list {

@@ -13,36 +13,39 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// MaxCreating is the number of buckets that can be in creation.
+// MaxCreating is the maximum number of buckets being created at once.
 const MaxCreating = 64
 
-// Bucket is a bucket that an administrator has created. All others come into being with
-// their first object, on the default groups.
+// Bucket is a bucket that an administrator created explicitly. Any other bucket
+// is created implicitly by its first object and uses the default groups.
 //
-// Groups and retention never change under objects: they are those of the time when enough
-// owners had nothing of the bucket. To give it others it is removed and created again.
+// Groups and retention never change while a bucket holds objects: they take
+// effect only after enough owners have confirmed that the bucket is empty. To
+// change them, remove the bucket and create it again.
 type Bucket struct {
 	Groups    []foci.Group `json:"groups"`
-	Retention *Retention   `json:"retention,omitempty"` // nil: each node's own
-	// Since is the epoch since which groups and retention are these; 0: always.
+	Retention *Retention   `json:"retention,omitempty"` // nil: each node applies its own setting
+	// Since is the epoch at which the groups and retention took effect, or 0 if
+	// they have never changed.
 	Since foci.Epoch `json:"since,omitempty"`
-	// Removed: the bucket is no longer listed, unless it has objects. It keeps its groups, so
-	// that late records and tombstones stay where they are looked for.
+	// Removed hides the bucket from listings unless it has objects. A removed
+	// bucket keeps its groups, so that late records and tombstones can still be
+	// found.
 	Removed bool `json:"removed,omitempty"`
-	// Creating is set while the bucket is to get other groups or another retention. It is
-	// neither read nor written meanwhile.
+	// Creating is set while new groups or a new retention are pending. The bucket
+	// can be neither read nor written during that time.
 	Creating *Creating `json:"creating,omitempty"`
 }
 
 // Retention is how much history of each object of a bucket is kept.
 type Retention struct {
-	Versions int           `json:"versions"` // earlier puts or removes, with their appends
-	Age      time.Duration `json:"age_ns"`   // what was replaced is kept for so long at least
+	Versions int           `json:"versions"` // number of earlier puts or removes to keep, with their appends
+	Age      time.Duration `json:"age_ns"`   // minimum time to keep a replaced version
 }
 
-// Creating is what a bucket is to get.
+// Creating holds the pending settings of a bucket that is being created.
 type Creating struct {
-	Epoch     foci.Epoch   `json:"epoch"` // of the layout that began it
+	Epoch     foci.Epoch   `json:"epoch"` // the epoch at which creation began
 	Groups    []foci.Group `json:"groups"`
 	Retention *Retention   `json:"retention,omitempty"`
 }
@@ -61,10 +64,13 @@ func (b Bucket) clone() Bucket {
 	return b
 }
 
-// CreateBucket begins to create a bucket. Without groups it keeps those that it has. If it
-// gets what it has already, it is created at once. Else it is being created: from now on each
-// request of an older layout is stale, whatever it is about, so that no owner that has this
-// layout stores or reads an object of the bucket. [Layout.DecideBucket] ends that state.
+// CreateBucket returns a layout in which the creation of a bucket has begun. If
+// groups is empty, the bucket keeps its current groups. If neither groups nor
+// retention change, the bucket is created immediately.
+//
+// Otherwise the bucket enters the Creating state. Every request with an older
+// epoch becomes stale, for any bucket, so that no owner with this layout stores
+// or reads an object of the bucket. [Layout.DecideBucket] ends that state.
 func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*Layout, error) {
 	next := l.next()
 	now, known := next.Buckets[name]
@@ -97,8 +103,9 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 	return next.valid()
 }
 
-// DecideBucket ends the creation of a bucket: it gets what it was to get if enough owners
-// have nothing of it, else it is what it was before.
+// DecideBucket ends the creation of a bucket. If empty is set, enough owners
+// have confirmed that the bucket is empty, and the pending settings take
+// effect. Otherwise the bucket reverts to its earlier state.
 func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 	next := l.next()
 	b := next.Buckets[name]
@@ -117,9 +124,9 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 	return next.valid()
 }
 
-// RemoveBucket takes a bucket out of the list of those that were created, or gives up its
-// creation. The caller has looked whether it is empty; if an object comes meanwhile, the
-// bucket has it, and is listed.
+// RemoveBucket removes a bucket from the list of created buckets, or cancels
+// its creation. The caller has checked that the bucket is empty. An object
+// written in the meantime is kept, and the bucket then stays listed.
 func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	next := l.next()
 	b, known := next.Buckets[name]
@@ -129,7 +136,7 @@ func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	case !known || b.Removed:
 		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "foci bucket ls lists the buckets")
 	case b.Since == 0 && b.Retention == nil && sameGroups(b.Groups, l.DefaultGroups):
-		delete(next.Buckets, name) // it has what every bucket has
+		delete(next.Buckets, name) // the bucket has only default settings
 	default:
 		b.Removed = true
 		next.Buckets[name] = b
@@ -155,9 +162,10 @@ func (l *Layout) CreatingBuckets() (names []string) {
 	return names
 }
 
-// PlannedBy is the epoch by which an operation on a bucket is planned: the layout's own or,
-// while the bucket is being created, the last one before that. Then every owner that has the
-// layout refuses the operation, which waits for a newer one; created is false.
+// PlannedBy returns the epoch with which to plan an operation on a bucket. This
+// is normally the layout's epoch. While the bucket is being created, it is the
+// epoch before creation began, and created is false. Owners with this layout
+// then reject the operation as stale, which makes it wait for a newer layout.
 func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 	if c := l.Buckets[bucket].Creating; c != nil {
 		return c.Epoch - 1, false
@@ -168,7 +176,8 @@ func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 // AsOf is the layout's epoch.
 func (s *Snapshot) AsOf() foci.Epoch { return s.Epoch }
 
-// Retentions are those of the buckets that have their own. The caller must not change the map.
+// Retentions returns the retention of each bucket that sets one. The caller
+// must not modify the map.
 func (s *Snapshot) Retentions() map[string]compaction.Retention { return s.retentions }
 
 func (l *Layout) retentions() (all map[string]compaction.Retention) {
@@ -187,8 +196,9 @@ func (l *Layout) retentions() (all map[string]compaction.Retention) {
 // uploadMark is the length of the mark in the id of an upload.
 const uploadMark = 4
 
-// MarkUpload writes into the id of a new upload since when the bucket has its groups. The
-// chunks are on these groups, so an object of a later time must not name them.
+// MarkUpload stamps a new upload ID with the bucket's Since epoch. The upload's
+// chunks are stored in the bucket's current groups, so an object must not refer
+// to them after the bucket has been recreated.
 func (l *Layout) MarkUpload(bucket string, u *foci.UploadID) {
 	if since := l.Buckets[bucket].Since; since != 0 {
 		binary.BigEndian.PutUint32(u[:uploadMark], uint32(since))
@@ -201,7 +211,7 @@ func (l *Layout) HasUpload(bucket string, u foci.UploadID) bool {
 	return since == 0 || binary.BigEndian.Uint32(u[:uploadMark]) == uint32(since)
 }
 
-// checkBuckets holds the rules of all buckets.
+// checkBuckets validates all buckets.
 func (l *Layout) checkBuckets(groups map[foci.Group]bool) error {
 	if len(l.Buckets) > MaxBuckets {
 		return foci.Errorf(foci.TooLarge, "%d buckets, want at most %d", len(l.Buckets), MaxBuckets)
@@ -251,7 +261,7 @@ func sameGroups(a, b []foci.Group) bool {
 
 func sameRetention(a, b *Retention) bool { return a == b || a != nil && b != nil && *a == *b }
 
-// GroupList names groups for people, like 1,2,3.
+// GroupList formats groups for display, for example "1,2,3".
 func GroupList(groups []foci.Group) string {
 	all := make([]string, len(groups))
 	for i, g := range groups {

@@ -11,24 +11,27 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// MaxRedraw is the number of backends that one change may give other points.
+// MaxRedraw is the maximum number of backends whose ring points one change may
+// regenerate.
 const MaxRedraw = 64
 
-// Change is what an operator asks for.
+// Change is a layout change requested by an operator.
 type Change struct {
-	AddNodes []Node `json:"add_nodes,omitempty"` // a zero ID is drawn
-	// AddBackends have no points. A zero ID is drawn, a zero weight is DefaultWeight. Node
-	// may name a node of AddNodes, whose ID the caller has drawn.
+	AddNodes []Node `json:"add_nodes,omitempty"` // a zero ID is replaced by a random one
+	// AddBackends must have no points. A zero ID is replaced by a random one, and a
+	// zero weight means DefaultWeight. A backend may belong to a node in AddNodes
+	// if the caller has set that node's ID.
 	AddBackends []Backend                 `json:"add_backends,omitempty"`
-	Remove      []foci.BackendID          `json:"remove,omitempty"`       // the others of their groups take over
+	Remove      []foci.BackendID          `json:"remove,omitempty"`       // the remaining backends of the group take over
 	RemoveNodes []foci.NodeID             `json:"remove_nodes,omitempty"` // with all their backends
 	Weights     map[foci.BackendID]uint32 `json:"weights,omitempty"`
-	Redraw      []foci.BackendID          `json:"redraw,omitempty"` // get other points, at most MaxRedraw
+	Redraw      []foci.BackendID          `json:"redraw,omitempty"` // backends that get new ring points; at most MaxRedraw
 }
 
-// Change returns the layout with a change begun: what moves copies, and the owners are as
-// before. It refuses a change of a group that has moves, and one that leaves a group without
-// a backend. random is read for new IDs and for the places of redrawn points.
+// Change returns a layout in which the change has begun: the new moves are in
+// their copy phase, and ownership is unchanged. It fails if an affected group
+// already has moves or would be left without a backend. random supplies new IDs
+// and the positions of redrawn points.
 func (l *Layout) Change(c *Change, random io.Reader) (*Layout, error) {
 	next := l.next()
 	touched := make(map[foci.Group]bool)
@@ -153,7 +156,8 @@ func (l *Layout) checkRedraw(ids []foci.BackendID, leaving map[foci.BackendID]bo
 	return nil
 }
 
-// moveGroup makes the moves of one group. The points stay as they are until the switches.
+// moveGroup creates the moves of one group. Ring points do not change until the
+// moves are switched.
 func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw []foci.BackendID, random io.Reader) error {
 	for i := range l.Moves {
 		if m := &l.Moves[i]; m.Group == g {
@@ -201,7 +205,7 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 	return l.addMoves(g, before, after)
 }
 
-// addMoves adds a move for each backend that gains something.
+// addMoves adds a move for each backend that gains a token range.
 func (l *Layout) addMoves(g foci.Group, before, after []ring.Backend) error {
 	changes, err := ring.Handovers(before, after)
 	if err != nil {

@@ -8,14 +8,16 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Claim gives the place of a backend whose directory is lost to a new, empty directory. All
-// that the backend owns enters a switched move, so that it is filled from the other groups
-// and does not vote before. A move to it that runs begins again. Claim is refused if a set
-// of groups has no other copy, unless accept says that the content is given up; accept is as
-// in [Layout.AcceptLoss], too.
+// Claim assigns a backend whose directory was lost to a new, empty directory
+// with the disk generation birth. All token ranges of the backend enter a
+// switched move, so the backend refills from the other groups and stays out of
+// quorum until it is done. A running move to the backend restarts. Claim fails
+// if the backend's group is the only group of some bucket, unless accept is
+// set. accept also has the effect of [Layout.AcceptLoss].
 //
-// A claim may overlap a switched move of another group, unlike a switch: neither backend
-// votes, and each must be whole before it counts as an old owner for the other.
+// Unlike a switch, a claim may overlap a switched move of another group. Both
+// backends are then out of quorum, and each must be in sync before it counts as
+// a source for the other.
 func (l *Layout) Claim(id foci.BackendID, birth foci.Birth, accept bool) (*Layout, error) {
 	next := l.next()
 	b, err := next.backend(id)
@@ -50,8 +52,8 @@ func (l *Layout) Claim(id foci.BackendID, birth foci.Birth, accept bool) (*Layou
 	return next.valid()
 }
 
-// AcceptLoss lets a move end though too few of its old owners are left: what only the others
-// had is given up.
+// AcceptLoss lets a move finish even though too few of its old owners remain.
+// Data that only the missing owners held is lost.
 func (l *Layout) AcceptLoss(to foci.BackendID) (*Layout, error) {
 	next := l.next()
 	m, err := next.moveTo(to)
@@ -65,10 +67,11 @@ func (l *Layout) AcceptLoss(to foci.BackendID) (*Layout, error) {
 	return next.valid()
 }
 
-// GiveUp ends the wait for an old owner that will never return: those that take over from it own its
-// part at once, and fill themselves from the other groups. What no other group has, and they
-// had not copied, is lost. GiveUp is refused if nothing moves from the backend, and with Busy while
-// another group of its part changes.
+// GiveUp stops waiting for an old owner that will never return. The backends
+// that take over from it own its ranges immediately and refill from the other
+// groups. Data that they had not yet copied and that no other group holds is
+// lost. GiveUp fails if nothing is moving from the backend, and fails with Busy
+// while another group has a switched move in the same ranges.
 func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 	next := l.next()
 	if _, err := next.backend(id); err != nil {
@@ -97,8 +100,8 @@ func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 	return next.valid()
 }
 
-// loseCopies notes in the switched moves of others that a backend has no longer what they
-// took over from it, and reports whether there was any.
+// loseCopies marks a backend as unavailable as a source in the switched moves
+// of other backends. It reports whether any range was affected.
 func (l *Layout) loseCopies(id foci.BackendID) (lost bool) {
 	for i := range l.Moves {
 		m := &l.Moves[i]
@@ -111,10 +114,11 @@ func (l *Layout) loseCopies(id foci.BackendID) (lost bool) {
 	return lost
 }
 
-// refill begins a switched move of all that a backend owns. What it was taking over from
-// others is a part of it, and still has its old owners. Where that cannot switch now, because
-// another group of the range changes, the copying is cancelled: the other group's backend may be lost
-// as well, and wait for this one.
+// refill starts a switched move that covers everything a backend owns. Ranges
+// that the backend was taking over are included and keep their old owners. If
+// those ranges cannot be switched because another group is changing there, the
+// copy is canceled instead of waiting: the other group's backend may also be
+// lost and be waiting for this one.
 func (l *Layout) refill(b *Backend, owned []ring.Range) error {
 	m, err := l.moveTo(b.ID)
 	if err == nil && m.Switched == 0 {
@@ -174,7 +178,8 @@ func without(ranges []ring.Range, arcs []Arc) []ring.Range {
 	return out
 }
 
-// alone names a set of groups that consists of one group.
+// alone reports whether g is the only group of the default groups or of some
+// bucket, and names that set for an error message.
 func (l *Layout) alone(g foci.Group) (string, bool) {
 	if len(l.DefaultGroups) == 1 && l.DefaultGroups[0] == g {
 		return "default_groups", true

@@ -11,11 +11,11 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Limits on a layout's text and on what it may hold beyond the limits of
+// Limits on a layout's encoded size and contents, in addition to the limits in
 // package foci.
 const (
 	MaxSize    = 16 << 20 // bytes of JSON
-	MaxBuckets = 100_000  // that were created, removed ones included
+	MaxBuckets = 100_000  // explicitly created buckets, including removed ones
 	MaxNameLen = 63       // of clusters and nodes
 	MaxDirLen  = 1024
 )
@@ -28,7 +28,7 @@ func (l *Layout) Marshal() ([]byte, error) {
 		return nil, foci.Errorf(foci.Internal, "printing the layout: %w", err)
 	}
 	if len(b) >= MaxSize {
-		// Indentation is for people; what machines need may still fit.
+		// The layout may still fit without indentation.
 		if b, err = json.Marshal(l); err != nil || len(b) >= MaxSize {
 			return nil, foci.Errorf(foci.TooLarge, "the layout takes %d bytes, want at most %d: use fewer points or buckets", len(b), MaxSize)
 		}
@@ -64,9 +64,9 @@ func Parse(b []byte) (*Layout, error) {
 	return l, nil
 }
 
-// file mirrors Layout with lists that know their limits, so that a small
-// hostile text cannot ask for much memory: "{}," takes three bytes, the node
-// that it would make a hundred.
+// file mirrors Layout with length-limited lists, so that a small malicious
+// input cannot allocate much memory. For example, "{}," takes three bytes but
+// decodes to a node of about a hundred.
 type file struct {
 	Cluster       string      `json:"cluster"`
 	Epoch         foci.Epoch  `json:"epoch"`
@@ -149,7 +149,7 @@ func (m *bucketMap) UnmarshalJSON(b []byte) error {
 		if err != nil {
 			return err
 		}
-		name := t.(string) // the decoder takes nothing else for a key
+		name := t.(string) // JSON keys are always strings
 		if _, twice := (*m)[name]; twice {
 			return foci.Errorf(foci.Invalid, "bucket %q is there twice", foci.Clip(name))
 		}
@@ -218,7 +218,8 @@ func decodeStrict(b []byte, v any) error {
 	return nil
 }
 
-// invalid keeps the kind of our own errors; all others are about bad JSON.
+// invalid adds context to a decoding error. A foci.Error keeps its kind; any
+// other error is bad JSON and becomes Invalid.
 func invalid(where string, err error) error {
 	kind := foci.Invalid
 	var e *foci.Error

@@ -17,7 +17,8 @@ type fileSwitch struct {
 	Arcs  arcList    `json:"arcs"`
 }
 
-// fileArc wants its points written, so that arcs are no smaller in a text than in memory.
+// fileArc requires both points to be present, so that an encoded arc is never
+// smaller than a decoded one.
 type fileArc struct {
 	From  *Point         `json:"from"`
 	End   *Point         `json:"end"`

@@ -13,15 +13,16 @@ const (
 	maxEventText = 200 // bytes
 )
 
-// Event is a change that an administrator asked for, or that a node had to make. The steps of moves
-// are none.
+// Event records a change that an administrator requested or that a node had to
+// make. The individual steps of a move are not events.
 type Event struct {
 	Epoch foci.Epoch `json:"epoch"` // of the layout with the change
 	Time  time.Time  `json:"time"`  // by the clock of the node that made it
-	Why   string     `json:"why"`   // the command, or what has happened
+	Why   string     `json:"why"`   // the command or the cause
 }
 
-// Record adds how the layout came to be to its history. It must not be in use yet.
+// Record appends the reason for this layout to its history. The layout must not
+// be in use yet.
 func (l *Layout) Record(now time.Time, why string) {
 	why = strings.ToValidUTF8(why[:min(len(why), maxEventText)], "")
 	l.History = append(l.History, Event{Epoch: l.Epoch, Time: now.UTC().Truncate(time.Second), Why: why})

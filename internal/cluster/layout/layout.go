@@ -9,25 +9,27 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Layout is the value. It is never changed: a change is a new one with a higher epoch.
+// Layout describes the placement of objects in a cluster. It is immutable: a
+// change produces a new Layout with a higher epoch.
 type Layout struct {
 	Cluster       string            `json:"cluster"`
 	Epoch         foci.Epoch        `json:"epoch"` // from 1
 	DefaultGroups []foci.Group      `json:"default_groups"`
 	Nodes         []Node            `json:"nodes"`
 	Backends      []Backend         `json:"backends"`
-	Buckets       map[string]Bucket `json:"buckets,omitempty"` // those that were created; others live on the default groups
+	Buckets       map[string]Bucket `json:"buckets,omitempty"` // explicitly created buckets; others use the default groups
 
-	// Keepers are the nodes that decide on the next layout; none: see [Layout.KeeperIDs].
+	// Keepers are the nodes that agree on the next layout. If the list is empty,
+	// [Layout.KeeperIDs] chooses defaults.
 	Keepers []foci.NodeID `json:"keepers,omitempty"`
 	Moves   []Move        `json:"moves,omitempty"`
-	// Since is an epoch after which no owner has changed but in the switches of Recent,
-	// oldest first.
+	// Recent lists every ownership change after the epoch Since, oldest first.
 	Since  foci.Epoch `json:"since,omitempty"`
 	Recent []Switch   `json:"recent,omitempty"`
 
-	// Lineage is drawn when a cluster is made, and when its keepers are recovered. Within one
-	// lineage the keepers make one layout of each epoch.
+	// Lineage is a random ID, generated when the cluster is created and whenever
+	// its keepers are recovered. Within a lineage, each epoch has exactly one
+	// layout.
 	Lineage foci.Birth `json:"lineage,omitzero"`
 	Ended   []Ended    `json:"ended,omitempty"`
 	History []Event    `json:"history,omitempty"` // the latest changes, oldest first
@@ -36,9 +38,10 @@ type Layout struct {
 // Node is a server process.
 type Node struct {
 	ID    foci.NodeID     `json:"id"`
-	Name  string          `json:"name"` // for people; unique
+	Name  string          `json:"name"` // unique display name
 	Addrs []route.Address `json:"addrs"`
-	// Leaving: the node goes once its backends have, and it keeps no layout any more.
+	// Leaving marks a node that is removed once it has no backends. A leaving node
+	// cannot be a keeper.
 	Leaving bool `json:"leaving,omitempty"`
 }
 
@@ -47,11 +50,11 @@ type Backend struct {
 	ID     foci.BackendID `json:"id"`
 	Node   foci.NodeID    `json:"node"`
 	Group  foci.Group     `json:"group"`
-	Weight uint32         `json:"weight"`        // load is in proportion
+	Weight uint32         `json:"weight"`        // the backend's share of the load is proportional to its weight
 	Dir    string         `json:"dir,omitempty"` // the directory that takes this identity when it is empty at first start
 	Points []Point        `json:"points"`
-	// Birth is that of the directory that has taken the place of a lost one; zero: the
-	// first directory still has it.
+	// Birth is the disk generation of the directory that holds this backend. Claim
+	// and FinishMove set it; zero means the original directory.
 	Birth foci.Birth `json:"birth,omitzero"`
 }
 
@@ -84,8 +87,8 @@ func (p *Point) UnmarshalText(t []byte) error {
 	return nil
 }
 
-// GroupsOf is the groups of a bucket, in the order in which they were given. The
-// caller must not change the slice.
+// GroupsOf returns the groups of a bucket in their configured order. The caller
+// must not modify the slice.
 func (l *Layout) GroupsOf(bucket string) []foci.Group {
 	if b, ok := l.Buckets[bucket]; ok {
 		return b.Groups
@@ -93,7 +96,7 @@ func (l *Layout) GroupsOf(bucket string) []foci.Group {
 	return l.DefaultGroups
 }
 
-// Clone returns a copy that shares nothing, to make the next layout of.
+// Clone returns a deep copy from which to build the next layout.
 func (l *Layout) Clone() *Layout {
 	c := *l
 	c.DefaultGroups = slices.Clone(l.DefaultGroups)

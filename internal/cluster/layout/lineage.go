@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Span is the number of epochs that each lineage has for itself. The layout that begins
-// the lineage after n recoveries has the epoch n × Span + 1: above all of the lineages
-// before it, so that code that compares epochs need not know of lineages.
+// Span is the number of epochs reserved for each lineage. After n recoveries,
+// the new lineage starts at epoch n × Span + 1. That is higher than every
+// earlier epoch, so code that compares epochs can ignore lineages.
 const Span = 1_000_000_000
 
 // MaxEnded is the number of recoveries that a cluster can have.
@@ -19,13 +19,15 @@ const MaxEnded = 1000
 // Ended is a lineage that a recovery has ended.
 type Ended struct {
 	Lineage foci.Birth `json:"lineage"`
-	Epoch   foci.Epoch `json:"epoch"` // the last one that the recovery knew of
+	Epoch   foci.Epoch `json:"epoch"` // the last epoch known to the recovery
 }
 
-// Begins reports whether the layout is the first of its lineage: no keepers have made it.
+// Begins reports whether the layout is the first of its lineage, and so was not
+// committed by keepers.
 func (l *Layout) Begins() bool { return l.Epoch%Span == 1 }
 
-// Ends returns the last epoch of a lineage that recoveries have ended; 0: none has.
+// Ends returns the last epoch of a lineage that a recovery has ended, or 0 if
+// the lineage has not ended.
 func (l *Layout) Ends(lineage foci.Birth) foci.Epoch {
 	for _, e := range l.Ended {
 		if e.Lineage == lineage {
@@ -35,9 +37,10 @@ func (l *Layout) Ends(lineage foci.Birth) foci.Epoch {
 	return 0
 }
 
-// Follows returns why a node that works by the layout now must not go on with l, which has
-// no lower epoch and is another one: l would undo what the node knows of. The error is of
-// kind Denied if the two have nothing in common, else of kind NotReady.
+// Follows checks that a node whose current layout is now may adopt l, a
+// different layout with an equal or higher epoch. It returns an error if l
+// would undo changes that the node has seen. The error has kind Denied if the
+// layouts are unrelated, and NotReady otherwise.
 func (l *Layout) Follows(now *Layout) error {
 	end := l.Ends(now.Lineage)
 	branched := foci.Epoch(0)
@@ -60,7 +63,8 @@ func (l *Layout) Follows(now *Layout) error {
 		"foci init was run twice: give all nodes the same layout")
 }
 
-// hasNodeOf tells clusters of one name apart that were made before there were lineages.
+// hasNodeOf reports whether two layouts share a node. It distinguishes clusters
+// of the same name whose layouts have no lineage.
 func (l *Layout) hasNodeOf(other *Layout) bool {
 	known := make(map[foci.NodeID]bool, len(l.Nodes))
 	for i := range l.Nodes {
@@ -69,9 +73,10 @@ func (l *Layout) hasNodeOf(other *Layout) bool {
 	return slices.ContainsFunc(other.Nodes, func(n Node) bool { return known[n.ID] })
 }
 
-// Forgets returns why a directory that has worked by the layout of an epoch must not go on with
-// l: the recoveries that led to l did not know of that layout. It may have moved objects there,
-// which l looks for elsewhere.
+// Forgets checks that a directory that has used the layout of epoch e may
+// continue with l. It returns an error if the recoveries that led to l did not
+// know that layout, which may have moved objects to places where l does not
+// look.
 func (l *Layout) Forgets(e foci.Epoch) error {
 	last := l.lastBefore(e).Epoch
 	if e/Span >= l.Epoch/Span || e <= last {
@@ -80,7 +85,8 @@ func (l *Layout) Forgets(e foci.Epoch) error {
 	return parted(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but a backend here has worked by that of epoch %d", last, e))
 }
 
-// lastBefore returns, of the ended lineages that may have had an epoch, the one that is known best.
+// lastBefore returns the ended lineage with the highest last epoch among those
+// in the same Span as e.
 func (l *Layout) lastBefore(e foci.Epoch) (last Ended) {
 	for _, old := range l.Ended {
 		if old.Epoch/Span == e/Span && old.Epoch > last.Epoch {
@@ -102,9 +108,10 @@ func parted(msg string) error {
 	return refuse(foci.NotReady, "layout", msg, "foci layout recover shows which nodes have which layout, and makes one of them hold")
 }
 
-// Recover returns a layout that begins a new lineage with what l says. Its keepers are nodes
-// that are up. others are the layouts that other nodes work by: these nodes will go on with
-// the new one, whatever they know.
+// Recover returns a copy of l that starts a new lineage, with keepers chosen
+// from the nodes that are up. others identifies the layouts that other nodes
+// use. Those nodes will accept the new layout even if they have seen later
+// changes.
 func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Reader) (*Layout, error) {
 	next := l.Clone()
 	if next.Keepers = l.living(up); len(next.Keepers) == 0 {
@@ -124,13 +131,14 @@ func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Re
 		}
 	}
 	next.Epoch = (next.Epoch/Span+1)*Span + 1
-	// Requests of all earlier layouts are stale: they may be of one that is not known here.
+	// Make all requests with earlier epochs stale, because they may use a layout
+	// that is unknown here.
 	next.Since, next.Recent = next.Epoch, nil
 	return next.valid()
 }
 
-// MoreKeepers returns the layout with three keepers, if it has fewer and three nodes are up:
-// after a recovery there may have been one node.
+// MoreKeepers returns a layout with three keepers, if l has fewer and three
+// nodes are up. A recovery may have left just one keeper.
 func (l *Layout) MoreKeepers(up func(foci.NodeID) bool) (*Layout, error) {
 	next := l.next()
 	next.Keepers = l.living(up)
@@ -140,7 +148,8 @@ func (l *Layout) MoreKeepers(up func(foci.NodeID) bool) (*Layout, error) {
 	return next.valid()
 }
 
-// living is three nodes that are up and can be keepers, or one if there are fewer.
+// living returns three keeper candidates that are up, or at most one if fewer
+// than three are up.
 func (l *Layout) living(up func(foci.NodeID) bool) []foci.NodeID {
 	all := slices.DeleteFunc(l.candidates(len(l.Nodes)), func(n foci.NodeID) bool { return !up(n) })
 	if len(all) < 3 {

@@ -8,30 +8,33 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Move is a part of a group's ring that a backend takes over. A backend has one move at
-// a time. First it copies; the old owners still own the arcs. Then the move is switched:
-// the backend owns them, but does not vote before it has what enough of the old owners
-// have (package handover). When it has, the move is gone from the layout.
+// Move describes the token ranges of a group that a backend is taking over. A
+// backend has at most one move at a time.
+//
+// In the copy phase, the old owners still own the ranges. After the move is
+// switched, the backend owns the ranges but stays out of quorum until it holds
+// the data of enough old owners (see package rangetransfer). The move is then
+// removed from the layout.
 type Move struct {
 	Group foci.Group     `json:"group"`
 	To    foci.BackendID `json:"to"`
-	// Birth is that of the directory that takes over a lost one of the same backend;
-	// zero in all other moves.
+	// Birth is the disk generation of a directory that replaces a lost directory of
+	// the same backend. It is zero in all other moves.
 	Birth    foci.Birth `json:"birth,omitzero"`
 	Began    foci.Epoch `json:"began"`
-	Switched foci.Epoch `json:"switched,omitempty"` // 0: it copies
-	// Accepted: an administrator gives up what only old owners have that are lost. Too few of
-	// them may be left.
+	Switched foci.Epoch `json:"switched,omitempty"` // epoch of the switch; 0 in the copy phase
+	// Accepted reports that an administrator has accepted the loss of data held
+	// only by lost old owners, so the move may finish with too few of them.
 	Accepted bool  `json:"accepted,omitempty"`
 	Arcs     []Arc `json:"arcs"`
 }
 
-// Arc is the prefixes from From up to, not including, End, and who owned them before
-// the move. It may wrap; if From equals End it is the whole ring.
+// Arc is the token range [From, End) and its owner before the move. The range
+// may wrap around. If From equals End, it is the whole ring.
 type Arc struct {
 	From  Point          `json:"from"`
 	End   Point          `json:"end"`
-	Owner foci.BackendID `json:"owner,omitzero"` // To itself: its content is lost; none in a Switch
+	Owner foci.BackendID `json:"owner,omitzero"` // equals Move.To if the old copy is lost; zero in a Switch
 }
 
 func (a Arc) onRing() ring.Range { return ring.Range{From: uint64(a.From), To: uint64(a.End)} }
@@ -61,15 +64,16 @@ func overlap(a, b []ring.Arc) bool {
 	return false
 }
 
-// Switch is a past change of owners. A request of an older epoch is stale in these arcs
-// alone, in all groups.
+// Switch records a past ownership change. It makes requests with an older epoch
+// stale in all groups, but only within these token ranges.
 type Switch struct {
 	Epoch foci.Epoch `json:"epoch"`
 	Arcs  []Arc      `json:"arcs"`
 }
 
-// KeeperIDs are the nodes that decide on the next layout: those that the layout names,
-// else the first three, or the first one if there are fewer. Nodes that store come first.
+// KeeperIDs returns the nodes that agree on the next layout. If the layout
+// names no keepers, they are the first three nodes, or only the first node if
+// there are fewer than three. Nodes with backends come first.
 func (l *Layout) KeeperIDs() []foci.NodeID {
 	if len(l.Keepers) > 0 {
 		return l.Keepers
@@ -81,7 +85,7 @@ func (l *Layout) KeeperIDs() []foci.NodeID {
 	return all
 }
 
-// candidates are at most n nodes that can be keepers, at least one.
+// candidates returns between 1 and n nodes that can be keepers.
 func (l *Layout) candidates(n int) (all []foci.NodeID) {
 	leaving := make(map[foci.NodeID]bool)
 	for i := range l.Nodes {

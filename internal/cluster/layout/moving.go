@@ -8,20 +8,22 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// epochs gives an epoch to each prefix. at[i] holds from starts[i] up to the next start.
+// epochs maps each prefix to an epoch. at[i] applies from starts[i] up to the
+// next start.
 type epochs struct {
 	starts []uint64 // ascending, from 0
 	at     []foci.Epoch
 }
 
-// epochsOf is the epoch of the last switch that has a prefix, else base.
+// epochsOf maps each prefix to the epoch of the last switch that covers it, or
+// to base if none does.
 func epochsOf(base foci.Epoch, switches []Switch) epochs {
 	e := epochs{starts: []uint64{0}}
 	flat := make([][]ring.Arc, len(switches))
 	for i := range switches {
 		flat[i] = ringArcs(switches[i].Arcs)
 		for _, a := range flat[i] {
-			e.starts = append(e.starts, a.First, a.Last+1) // after the last prefix comes 0
+			e.starts = append(e.starts, a.First, a.Last+1) // wraps to 0 after the last prefix
 		}
 	}
 	slices.Sort(e.starts)
@@ -66,11 +68,13 @@ func (s *Snapshot) indexMoves() {
 	}
 }
 
-// OwnedSince is the epoch since which the ids of a prefix have their owners, in all groups.
-// 0: always. A request of an older epoch is stale. OwnedSince neither locks nor allocates.
+// OwnedSince returns the epoch of the last ownership change of a prefix in any
+// group, or 0 if there was none. A request with an older epoch is stale.
+// OwnedSince neither locks nor allocates.
 func (s *Snapshot) OwnedSince(prefix uint64) foci.Epoch { return s.since.of(prefix) }
 
-// LastSwitch is the epoch since which no id has changed its owners; 0: always.
+// LastSwitch returns the epoch of the last ownership change, or 0 if there was
+// none.
 func (s *Snapshot) LastSwitch() foci.Epoch {
 	if n := len(s.Recent); n > 0 {
 		return s.Recent[n-1].Epoch
@@ -78,8 +82,9 @@ func (s *Snapshot) LastSwitch() foci.Epoch {
 	return s.Since
 }
 
-// Merging reports whether a group's owner of a prefix still takes it over, and so does not
-// vote. It neither locks nor allocates.
+// Merging reports whether the owner of a prefix in a group is still catching up
+// after a switch, and is therefore out of quorum. It neither locks nor
+// allocates.
 func (s *Snapshot) Merging(g foci.Group, prefix uint64) bool {
 	if s.merging == nil {
 		return false
@@ -88,11 +93,12 @@ func (s *Snapshot) Merging(g foci.Group, prefix uint64) bool {
 	return ok && e.of(prefix) != 0
 }
 
-// MoveTo is the move that a backend takes part in as the new owner; nil: none.
+// MoveTo returns the move in which a backend is the new owner, or nil.
 func (s *Snapshot) MoveTo(b foci.BackendID) *Move { return s.moves[b] }
 
-// IsWhole reports whether a backend has all that it should in some arcs, which ascend: it
-// does not take over any part of them. Only a whole owner is one to be filled from.
+// IsWhole reports whether a backend is in sync for the given token ranges,
+// which must be sorted. A backend is in sync unless a switched move to it
+// overlaps them. Only an in-sync owner may be the source of a refill.
 func (s *Snapshot) IsWhole(b foci.BackendID, arcs []ring.Arc) bool {
 	m := s.moves[b]
 	return m == nil || m.Switched == 0 || !overlap(ringArcs(m.Arcs), arcs)
@@ -108,8 +114,8 @@ func (s *Snapshot) IsMoving(prefix uint64) bool {
 	return false
 }
 
-// Needs reports whether a backend owns an object, takes it over, or may be asked for it by
-// the one that does.
+// Needs reports whether a backend must keep an object: it owns the object, is
+// taking it over, or is the source of a move that covers it.
 func (s *Snapshot) Needs(b *Backend, prefix uint64) bool {
 	if o, ok := s.Ring.OwnerAt(b.Group, prefix); ok && o.Backend == b.ID {
 		return true
@@ -124,8 +130,8 @@ func (s *Snapshot) Needs(b *Backend, prefix uint64) bool {
 	return false
 }
 
-// Left returns the ids that a backend does not need, in ascending order: it may forget what
-// it has of them.
+// Left returns, in ascending order, the token ranges that a backend does not
+// need. The backend may delete its data in those ranges.
 func (s *Snapshot) Left(b *Backend) []ring.Arc {
 	needed := s.Ring.Owned(ring.Member{Group: b.Group, Backend: b.ID})
 	for i := range s.Moves {
@@ -138,7 +144,8 @@ func (s *Snapshot) Left(b *Backend) []ring.Arc {
 	return ring.Outside(needed)
 }
 
-// SetsWith lists the groups of each kind of bucket that a group has, always in one order.
+// SetsWith returns the distinct bucket group sets that contain g, in a stable
+// order.
 func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	add := func(set []foci.Group) {
 		if slices.Contains(set, g) && !slices.ContainsFunc(sets, func(have []foci.Group) bool { return slices.Equal(have, set) }) {
@@ -152,10 +159,11 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	return sets
 }
 
-// Pieces cuts what a move of this layout takes over where owners change in any group. The
-// owners of a piece are those before the move: in its group the old one, left out if it
-// has lost its content; in the other groups the present ones. If the loss of old owners is
-// accepted for this move, it does not wait for those whose own loss is accepted.
+// Pieces splits the ranges of a move into fragments at every ownership boundary
+// in any group. The owners of a fragment are its sources: the old owner in the
+// move's group, unless its copy is lost, and the current owners in the other
+// groups. A move with accepted loss leaves out owners that are refilling with
+// accepted loss themselves.
 func (s *Snapshot) Pieces(m *Move) []ring.Piece {
 	held := make([]ring.Held, len(m.Arcs))
 	for i, a := range m.Arcs {

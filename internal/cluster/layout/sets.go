@@ -9,12 +9,12 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// MaxSets bounds the sets of groups on which buckets are, besides the default one. Each backend
-// keeps sums of its objects for each.
+// MaxSets is the maximum number of distinct group sets that buckets use,
+// besides the default set. Each backend keeps object digests for every set.
 const MaxSets = 16
 
-// sets are the sets of groups on which buckets are, besides the default one, each with a number
-// that is the same in every layout.
+// sets indexes the non-default group sets that buckets use. Each set has a
+// number that is the same in every layout.
 type sets struct {
 	of     map[string]uint32 // by bucket; nil: all are on the default groups
 	groups map[uint32][]foci.Group
@@ -36,7 +36,7 @@ func (l *Layout) findSets() (s sets) {
 	return s
 }
 
-// setNumber is never 0.
+// setNumber hashes a set of groups to a nonzero number.
 func setNumber(groups []foci.Group) uint32 {
 	h := fnv.New32a()
 	for _, g := range slices.Sorted(slices.Values(groups)) {
@@ -45,14 +45,17 @@ func setNumber(groups []foci.Group) uint32 {
 	return max(h.Sum32(), 1)
 }
 
-// SetOf is the number of the set of groups on which a bucket is; 0: the default ones.
+// SetOf returns the number of a bucket's group set, or 0 for the default
+// groups.
 func (s *Snapshot) SetOf(bucket string) uint32 { return s.sets.of[bucket] }
 
-// Sets are the numbers of all sets but 0. The caller must not change the slice.
+// Sets returns the numbers of all non-default sets. The caller must not modify
+// the slice.
 func (s *Snapshot) Sets() []uint32 { return s.sets.all }
 
-// SharedSets are the sets that have two groups: these have the objects of their buckets in
-// common. If both are the same group, it is all that it has.
+// SharedSets returns the sets that contain both a and b. The two groups
+// replicate the same objects for buckets in those sets. If a equals b, the
+// result is every set that contains the group.
 func (s *Snapshot) SharedSets(a, b foci.Group) (all []uint32) {
 	add := func(n uint32, groups []foci.Group) {
 		if slices.Contains(groups, a) && slices.Contains(groups, b) {
@@ -66,7 +69,8 @@ func (s *Snapshot) SharedSets(a, b foci.Group) (all []uint32) {
 	return all
 }
 
-// checkSets wants few sets, each with a number of its own.
+// checkSets checks that there are at most MaxSets group sets and that their
+// numbers do not collide.
 func (l *Layout) checkSets() error {
 	numbers := make(map[uint32][]foci.Group)
 	add := func(groups []foci.Group) error {

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Snapshot is a valid layout with everything that is looked up in it. It is
-// immutable and read without a lock.
+// Snapshot is a validated layout with indexes for lookups. It is immutable and
+// needs no lock.
 type Snapshot struct {
 	*Layout
 	Ring     *ring.Ring
@@ -20,7 +20,7 @@ type Snapshot struct {
 	backends map[foci.BackendID]*Backend
 	moves    map[foci.BackendID]*Move // nil: none
 	since    epochs
-	merging  map[foci.Group]epochs // when what is switched and not done was switched; nil: nothing is
+	merging  map[foci.Group]epochs // switch epochs of unfinished switched moves; nil if there are none
 	sum      func() uint64
 
 	retentions map[string]compaction.Retention // of buckets that have their own; nil: none
@@ -108,8 +108,8 @@ func (s *Snapshot) BackendsOf(node foci.NodeID) []*Backend {
 	return out
 }
 
-// Holder is where a process keeps its current layout. The zero Holder has none.
-// It is safe for concurrent use.
+// Holder holds the current layout of a process. The zero Holder is empty. It is
+// safe for concurrent use.
 type Holder struct{ current atomic.Pointer[Snapshot] }
 
 // Load is the current layout; nil when there is none yet.

@@ -7,11 +7,12 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// MaxRecent is the number of switches that a layout remembers one by one.
+// MaxRecent is the number of individual switches that a layout records.
 const MaxRecent = 16
 
-// SwitchMove makes a backend the owner of what it has copied. It fails with Busy while
-// another switched move overlaps: one group of a range changes at a time.
+// SwitchMove makes a backend the owner of the ranges that it has copied. It
+// fails with Busy while another switched move overlaps them, because only one
+// group of a range may change at a time.
 func (l *Layout) SwitchMove(to foci.BackendID) (*Layout, error) {
 	next := l.next()
 	m, err := next.moveTo(to)
@@ -45,8 +46,8 @@ func (l *Layout) switchOwners(m *Move) error {
 		return err
 	}
 	for i := range group {
-		// To take the middle of an arc leaves two. If several backends divide the arc, those
-		// that take its ends go first.
+		// Taking the middle of a range splits it in two and adds a point. If several
+		// backends divide a range, those that take its ends must switch first.
 		if len(group[i].Points) > foci.MaxPoints {
 			return refuse(foci.Busy, l.name(m.To), l.name(group[i].ID)+" would have too many points", "switch the other moves of the group first")
 		}
@@ -73,9 +74,11 @@ func (l *Layout) remember(arcs []Arc) {
 	}
 }
 
-// FinishMove ends a switched move: the backend has what the old owners had, and votes.
-// birth is that of the directory that says so, and is the backend's from now on: another
-// directory is a lost one. It is refused if the layout knows a newer one.
+// FinishMove ends a switched move: the backend has caught up with the old
+// owners and joins quorums. birth is the disk generation of the directory that
+// reports completion. It becomes the backend's Birth, so any other directory
+// counts as lost. FinishMove fails if the backend already has a different
+// Birth.
 func (l *Layout) FinishMove(to foci.BackendID, birth foci.Birth) (*Layout, error) {
 	next := l.next()
 	m, err := next.moveTo(to)
@@ -98,9 +101,10 @@ func (l *Layout) FinishMove(to foci.BackendID, birth foci.Birth) (*Layout, error
 	return next.valid()
 }
 
-// CancelMove ends a move that still copies, and with it all others of its group that do:
-// each was computed for the same change. What is switched goes on. Backends that were to
-// be removed stay, new ones that own nothing leave, and weights stay as they were set.
+// CancelMove cancels a move in its copy phase. It also cancels the group's
+// other copying moves, because they belong to the same change. Switched moves
+// continue. Backends that were to be removed stay, new backends that own
+// nothing are removed, and changed weights are kept.
 func (l *Layout) CancelMove(to foci.BackendID) (*Layout, error) {
 	next := l.next()
 	m, err := next.moveTo(to)
@@ -120,7 +124,7 @@ func (l *Layout) cancelCopies(g foci.Group) {
 	l.Moves = slices.DeleteFunc(l.Moves, func(m Move) bool { return m.Group == g && m.Switched == 0 })
 }
 
-// Fraction is the part of the ring that moves, above 0 to 1.
+// Fraction returns the fraction of the ring that the move covers, in (0, 1].
 func (m *Move) Fraction() (sum float64) {
 	for _, a := range m.Arcs {
 		sum += a.onRing().Fraction()
@@ -128,15 +132,15 @@ func (m *Move) Fraction() (sum float64) {
 	return sum
 }
 
-// Transfer is what one backend takes over from another.
+// Transfer is the part of a move that comes from one old owner.
 type Transfer struct {
-	From     foci.BackendID `json:"from"` // To itself: from the other groups
+	From     foci.BackendID `json:"from"` // equals To if the data comes from the other groups
 	To       foci.BackendID `json:"to"`
 	Group    foci.Group     `json:"group"`
-	Fraction float64        `json:"fraction"` // of the ring, above 0 to 1
+	Fraction float64        `json:"fraction"` // fraction of the ring, in (0, 1]
 }
 
-// Transfers lists what moves, in the order of the moves.
+// Transfers lists all transfers in the order of the moves.
 func (l *Layout) Transfers() []Transfer {
 	var out []Transfer
 	for i := range l.Moves {

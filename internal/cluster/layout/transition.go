@@ -36,7 +36,7 @@ func (l *Layout) backend(id foci.BackendID) (*Backend, error) {
 	return nil, refuse(foci.NotFound, "backend "+id.String(), "not in the layout", "foci layout show lists the backends")
 }
 
-// name is a backend for people: its ID and its node.
+// name describes a backend for error messages by its ID and node name.
 func (l *Layout) name(id foci.BackendID) string {
 	s := "backend " + id.String()
 	if b, err := l.backend(id); err == nil {
@@ -58,8 +58,8 @@ func (l *Layout) moveTo(to foci.BackendID) (*Move, error) {
 	return nil, refuse(foci.NotFound, l.name(to), "nothing moves to it", "foci layout show lists the moves")
 }
 
-// dropLeavers removes the backends that own nothing, take over nothing and are no longer
-// asked for what they had.
+// dropLeavers removes backends that have no ring points and are neither the
+// source nor the target of a move.
 func (l *Layout) dropLeavers() {
 	needed := make(map[foci.BackendID]bool)
 	for i := range l.Moves {
@@ -71,8 +71,8 @@ func (l *Layout) dropLeavers() {
 	l.Backends = slices.DeleteFunc(l.Backends, func(b Backend) bool { return len(b.Points) == 0 && !needed[b.ID] })
 }
 
-// leave marks a node that is to go. Another one takes its place as a keeper; without one,
-// the number of keepers stays odd.
+// leave marks a node as leaving. If the node is a keeper, another node replaces
+// it. If there is no replacement, the keeper list shrinks to an odd length.
 func (l *Layout) leave(n *Node) {
 	n.Leaving = true
 	i := slices.Index(l.Keepers, n.ID)
@@ -91,8 +91,8 @@ func (l *Layout) leave(n *Node) {
 	}
 }
 
-// DropNodes removes the nodes that leave and have no backend any more. Without one, it
-// is refused.
+// DropNodes removes leaving nodes that have no backends. It fails if there are
+// none.
 func (l *Layout) DropNodes() (*Layout, error) {
 	next := l.next()
 	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool {

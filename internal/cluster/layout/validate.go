@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Validate reports the first rule that the layout breaks. Points are checked by
-// the ring that is built of it.
+// Validate returns the first rule that the layout violates. It checks the
+// points by building the ring.
 func (l *Layout) Validate() error {
 	if _, err := NewSnapshot(l); err != nil {
 		return err
@@ -18,7 +18,7 @@ func (l *Layout) Validate() error {
 	return nil
 }
 
-// check is everything but the points.
+// check validates everything except the points and moves.
 func (l *Layout) check() error {
 	if err := checkName("cluster", l.Cluster); err != nil {
 		return err
@@ -74,8 +74,8 @@ func (l *Layout) checkNodes() (map[foci.NodeID]bool, error) {
 	return ids, nil
 }
 
-// checkNodeAddrs wants addresses that parse back to themselves, however they were
-// made, and that no other node has.
+// checkNodeAddrs checks that a node's addresses are in canonical form and that
+// no other node uses them.
 func checkNodeAddrs(n *Node, taken map[route.Address]string) error {
 	if len(n.Addrs) == 0 {
 		return foci.Errorf(foci.Invalid, "no address")
@@ -130,7 +130,8 @@ func (l *Layout) checkBackends(nodes map[foci.NodeID]bool) (map[foci.Group]bool,
 	return groups, nil
 }
 
-// checkGroups wants 1 to MaxGroups different groups that have backends.
+// checkGroups checks that list has 1 to MaxGroups distinct groups, each with a
+// backend.
 func checkGroups(what string, list []foci.Group, known map[foci.Group]bool) error {
 	if len(list) == 0 || len(list) > foci.MaxGroups {
 		return foci.Errorf(foci.Invalid, "%s: %d groups, want 1 to %d", what, len(list), foci.MaxGroups)
@@ -146,8 +147,8 @@ func checkGroups(what string, list []foci.Group, known map[foci.Group]bool) erro
 	return nil
 }
 
-// checkName holds the rule for names of clusters and nodes: they are typed,
-// printed and compared, never part of a path.
+// checkName validates a cluster or node name. These names are typed, printed
+// and compared, but never used in a path.
 func checkName(what, s string) error {
 	if s == "" || len(s) > MaxNameLen {
 		return foci.Errorf(foci.Invalid, "%s name %q: %d bytes long, want 1 to %d", what, foci.Clip(s), len(s), MaxNameLen)

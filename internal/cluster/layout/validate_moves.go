@@ -7,13 +7,13 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Limits on what a layout holds of its changes.
+// Limits on keepers and moves.
 const (
 	MaxKeepers = 5
 	MaxArcs    = 1 << 16 // of one move or switch
 )
 
-// checkKeepers wants different nodes of the layout.
+// checkKeepers checks that the keepers are distinct nodes of the layout.
 func (l *Layout) checkKeepers(nodes map[foci.NodeID]bool) error {
 	if len(l.Keepers) > MaxKeepers {
 		return foci.Errorf(foci.TooLarge, "%d keepers, want at most %d", len(l.Keepers), MaxKeepers)
@@ -26,7 +26,7 @@ func (l *Layout) checkKeepers(nodes map[foci.NodeID]bool) error {
 	return nil
 }
 
-// checkRecent wants switches in the order of their epochs.
+// checkRecent checks that the recent switches are valid and sorted by epoch.
 func (l *Layout) checkRecent() error {
 	if len(l.Recent) > MaxRecent {
 		return foci.Errorf(foci.TooLarge, "%d recent switches, want at most %d", len(l.Recent), MaxRecent)
@@ -48,9 +48,13 @@ func (l *Layout) checkRecent() error {
 	return nil
 }
 
-// checkMoves wants at most one move to a backend. In each group, what is copied does not
-// overlap, and has the owner that the move names; what is switched has the new one. A
-// backend without points has a part in a move.
+// checkMoves checks these rules:
+//
+//   - A backend is the target of at most one move.
+//   - Ranges being copied within a group do not overlap.
+//   - A copying range belongs to its old owner, and a switched range to its new
+//     owner.
+//   - A backend without points takes part in a move.
 func (l *Layout) checkMoves(r *ring.Ring) error {
 	if len(l.Moves) > foci.MaxBackends {
 		return foci.Errorf(foci.TooLarge, "%d moves, want at most %d", len(l.Moves), foci.MaxBackends)
@@ -97,8 +101,8 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 	return l.checkOwners(r)
 }
 
-// checkOwners compares the moves with the points. What it compares does not overlap, so
-// that the work is bounded by the number of points and arcs.
+// checkOwners checks the moves against the ring points. The ranges do not
+// overlap, so the work is bounded by the number of points and ranges.
 func (l *Layout) checkOwners(r *ring.Ring) error {
 	for i := range l.Moves {
 		m := &l.Moves[i]
@@ -115,7 +119,8 @@ func (l *Layout) checkOwners(r *ring.Ring) error {
 	return nil
 }
 
-// checkArcs wants 1 to MaxArcs arcs that do not overlap.
+// checkArcs checks that there are 1 to MaxArcs ranges and that they do not
+// overlap.
 func checkArcs(arcs []Arc) error {
 	if len(arcs) == 0 || len(arcs) > MaxArcs {
 		return foci.Errorf(foci.Invalid, "%d arcs, want 1 to %d", len(arcs), MaxArcs)

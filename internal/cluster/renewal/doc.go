@@ -1,9 +1,10 @@
-// Package renewal renews the certificate of a process before it expires, and signs the
-// renewals of other processes.
+// Package renewal renews the certificate of a process before it expires, and
+// signs renewals for other processes.
 //
-// A [Renewal] decides when to renew; package auth owns the certificates. It asks nodes
-// over open channels, one after the other, until one of them has signed.
+// A [Renewal] decides when to renew; package auth owns the certificates. The
+// Renewal asks connected nodes in turn until one signs.
 //
-// Goroutines: one, [Renewal.Run]. It holds turn while it renews, so that
-// [Renewal.Settle] can wait for that. There is no mutex.
+// The caller runs [Renewal.Run] on one goroutine. There is no mutex. Run holds
+// the token in the turn channel during a renewal, so that [Renewal.Settle] can
+// wait for it.
 package renewal

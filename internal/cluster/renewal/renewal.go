@@ -18,9 +18,9 @@ const (
 	minPause   = 5 * time.Second
 	maxPause   = 10 * time.Minute
 	askTimeout = 5 * time.Second // for one node's answer
-	maxAsked   = 8               // nodes that are asked in a row
-	// settleTimeout is how long Settle waits for a renewal that has begun: a
-	// command that ends within milliseconds must renew too.
+	maxAsked   = 8               // maximum number of nodes tried per renewal
+	// settleTimeout is how long Settle waits for a running renewal. The wait lets
+	// even a command that finishes in milliseconds renew its certificate.
 	settleTimeout = time.Second
 )
 
@@ -85,8 +85,8 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 	var last time.Time // of the last attempt
 	for {
 		wait := every/2 + rand.N(every)
-		if pause > 0 && r.certs.Due() { // the node that renewed it was behind in a rotation, or none did
-			wait = max(0, pause-time.Since(last)) // a check in between does not delay it
+		if pause > 0 && r.certs.Due() { // the last attempt failed, or the signer was behind in a rotation
+			wait = max(0, pause-time.Since(last)) // an intervening check does not postpone the retry
 		}
 		select {
 		case <-ctx.Done():
@@ -111,8 +111,8 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 	}
 }
 
-// renew asks one node after the other to sign. A process that holds the authority
-// signs itself.
+// renew asks nodes in turn to sign. A process that holds the authority's key
+// signs its own certificate.
 func (r *Renewal) renew(ctx context.Context, links []*mesh.Link) error {
 	q, err := r.certs.NewRenewal()
 	if err != nil {
@@ -151,8 +151,8 @@ func (r *Renewal) request(ctx context.Context, l *mesh.Link, q *auth.Renewal) er
 	return r.certs.Adopt(q, &a)
 }
 
-// Serve signs a certificate for the identity that the sender of a renewal has
-// proved.
+// Serve signs a new certificate for the authenticated identity of the
+// requester.
 func (r *Renewal) Serve(in *mesh.Incoming, q *wire.Renew) {
 	if r.certs == nil {
 		in.Fail(foci.Errorf(foci.Denied, "this process uses no certificates"))

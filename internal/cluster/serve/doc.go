@@ -1,7 +1,8 @@
-// Package serve holds the handlers of a process, one for each method of the table
-// in package wire. Before it calls the handler it decodes the request and checks the
-// rights of the peer. Slow methods do not run on the goroutine that reads the channel.
+// Package serve dispatches the requests of a process to handlers, one for each
+// method in package wire. Before it calls a handler, it decodes the request and
+// checks the peer's rights. Slow methods can run off the goroutine that reads
+// the channel.
 //
-// [New] refuses a table with a missing handler, so that the process does not start.
-// Handlers do not change afterwards; there is no lock.
+// [New] fails if a method has no handler, so an incomplete process does not
+// start. The table is immutable afterwards and needs no lock.
 package serve

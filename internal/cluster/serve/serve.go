@@ -15,8 +15,8 @@ type Handler struct {
 	unwrap func(*mesh.Incoming) bool // instead of serve
 }
 
-// On returns the handler that decodes a request, checks the rights of its asker and
-// calls f. The type of the request determines the method.
+// On returns a handler that decodes a request, checks the requester's rights
+// and calls f. The request type determines the method.
 func On[M any, P interface {
 	*M
 	codec.Message
@@ -41,14 +41,15 @@ func On[M any, P interface {
 	}}
 }
 
-// Unwrap returns the handler of a method whose requests contain another request. f
-// unwraps it, and it is served instead. If f reports false it has failed the request.
+// Unwrap returns a handler for a method that wraps another request. f replaces
+// the request with the inner one, which is then served. If f returns false, it
+// must have failed the request.
 func Unwrap(m wire.Method, f func(*mesh.Incoming) bool) Handler {
 	return Handler{method: m, unwrap: f}
 }
 
-// When makes handlers serve a request only if ready reports true; else ready has failed
-// the request.
+// When guards handlers so that they run only if ready returns true. If ready
+// returns false, it must have failed the request.
 func When(ready func(*mesh.Incoming) bool, all ...Handler) []Handler {
 	for i := range all {
 		serve := all[i].serve
@@ -61,8 +62,8 @@ func When(ready func(*mesh.Incoming) bool, all ...Handler) []Handler {
 	return all
 }
 
-// Refuse returns handlers that answer all methods of nodes with an error, for a process
-// that is none.
+// Refuse returns handlers that fail every storage node method with err. A
+// process that stores nothing uses them.
 func Refuse(err error) []Handler {
 	var all []Handler
 	for _, r := range wire.Methods() {
@@ -73,7 +74,8 @@ func Refuse(err error) []Handler {
 	return all
 }
 
-// Asker is the principal that sent a request or, of a relayed one, its client.
+// Asker returns the identity of the requester. For a relayed request, that is
+// the original client.
 func Asker(in *mesh.Incoming) *access.Asker {
 	a := asker(in)
 	return &a
@@ -88,9 +90,9 @@ type Handlers struct {
 	by []func(*mesh.Incoming) // by method number
 }
 
-// New makes the table from one handler for each method. Slow methods are served by
-// apart, which calls the handler on a goroutine of its own, or fails the request; nil =
-// on the goroutine that reads the channel.
+// New builds the table from exactly one handler per method. Slow methods go
+// through apart, which runs the handler on a separate goroutine or fails the
+// request. If apart is nil, they run on the goroutine that reads the channel.
 func New(apart func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Handlers, error) {
 	s := new(Handlers)
 	for _, h := range all {

@@ -9,20 +9,20 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// The questions. A trace id follows AskTrace.
+// Status request names. AskTrace is followed by a trace ID.
 const (
 	AskNode  = wire.AskNode
 	AskMesh  = "mesh"
 	AskTxns  = "txns"
 	AskTrace = "trace "
 	AskScrub = "scrub"
-	AskPaths = "paths" // tests them: takes seconds where something does not answer
+	AskPaths = "paths" // probes all paths; takes seconds if an address does not respond
 
 	AskCompact = "compact"
 	AskRepair  = "repair"
 	AskLayout  = "layout" // answered by a Layout
 
-	AskEvents = "events " // and nanoseconds since 1970: the events after that time
+	AskEvents = "events " // followed by Unix nanoseconds; returns the events after that time
 )
 
 // DoScrub asks a node to scrub all that it stores now, and answers as AskScrub does.
@@ -44,12 +44,12 @@ type Source interface {
 	Trace(foci.TraceID) []Step
 	// ProbePaths tests the addresses of the other nodes, which may take seconds.
 	ProbePaths() Paths
-	// Task describes a background task of what the process stores, by the question for
-	// it, and runs it first if start is set.
+	// Task describes the background storage task with the given request name. If
+	// start is set, Task starts it first.
 	Task(name string, start bool) (any, error)
 }
 
-// Serve answers a question about a process.
+// Serve responds to a status request.
 func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
 	v, err := answer(s, q.What)
 	var b []byte

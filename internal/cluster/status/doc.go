@@ -1,8 +1,8 @@
-// Package status reports the state of a process: the structs, the requests for them,
-// and the function that answers. Data nodes, node clients and transport clients are
-// each a [Source]; the first two answer over the mesh, a transport client only answers
-// its own user.
+// Package status defines the status reports of a process, the names that
+// request them, and the handler that serves them. Data nodes, node clients and
+// transport clients each implement [Source]. The first two serve status over
+// the mesh; a transport client reports only to its own caller.
 //
-// Answers are JSON, to which a newer process may add fields. The package starts no
-// goroutine. [Traces] has a lock, under which no other one is taken.
+// Responses are JSON, and newer versions may add fields. The package starts no
+// goroutines. [Traces] has a leaf lock.
 package status

@@ -8,15 +8,16 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// Move is a backend that takes over a part of its group's ring, as its node sees it.
+// Move is the progress of a backend that is taking over token ranges, as seen
+// by its node.
 type Move struct {
 	Backend foci.BackendID `json:"backend"`
 	Group   foci.Group     `json:"group"`
-	Lost    bool           `json:"lost,omitempty"`    // its former directory is: it takes over all that it had
-	Merging bool           `json:"merging,omitempty"` // it owns the part, and does not vote yet; false: it copies
-	Began   time.Time      `json:"began,omitzero"`    // or began again, when its node started; zero: it has not, see Why
-	Objects int64          `json:"objects"`           // brought since then
-	Why     string         `json:"why,omitempty"`     // what it waits for
+	Lost    bool           `json:"lost,omitempty"`    // the old directory is lost, so the backend refills all its ranges
+	Merging bool           `json:"merging,omitempty"` // the backend owns the ranges but is out of quorum; false in the copy phase
+	Began   time.Time      `json:"began,omitzero"`    // start time, reset by a node restart; zero if not started (see Why)
+	Objects int64          `json:"objects"`           // objects copied since Began
+	Why     string         `json:"why,omitempty"`     // what the move is waiting for
 }
 
 // Layout is the layout of a node, and the keepers that decide on the next one.
@@ -34,44 +35,44 @@ type Keeper struct {
 	Joined bool        `json:"joined"` // it has a copy of the log of layouts, and votes
 }
 
-// ChangeRequest is what an administrator asks a node to do with the layout: a
-// layout.Change, or else one of Cancel, Refill and Bucket.
+// ChangeRequest is an administrator's request to change the layout. It holds
+// either a layout.Change or one of Cancel, GiveUp, Refill, Bucket and Recover.
 type ChangeRequest struct {
 	layout.Change
-	Cancel foci.BackendID `json:"cancel,omitzero"`  // ends the move to it, as [layout.Layout.CancelMove] does
-	GiveUp foci.BackendID `json:"give_up,omitzero"` // ends the wait for it, as [layout.Layout.GiveUp] does
-	// Refill is a backend of the node that is asked. Its present directory takes the
-	// place of a lost one, as [layout.Layout.Claim] says.
+	Cancel foci.BackendID `json:"cancel,omitzero"`  // cancels the move to this backend; see [layout.Layout.CancelMove]
+	GiveUp foci.BackendID `json:"give_up,omitzero"` // stops waiting for this backend; see [layout.Layout.GiveUp]
+	// Refill names a backend of the receiving node whose current directory replaces
+	// a lost one. See [layout.Layout.Claim].
 	Refill     foci.BackendID `json:"refill,omitzero"`
-	AcceptLoss bool           `json:"accept_loss,omitempty"` // of what no other group has
+	AcceptLoss bool           `json:"accept_loss,omitempty"` // accept losing data that no other group holds
 
 	Bucket  *BucketRequest `json:"bucket,omitempty"`
-	Recover *Recover       `json:"recover,omitempty"` // and nothing else but Why
-	Why     string         `json:"why,omitempty"`     // for the layout's history: the command
+	Recover *Recover       `json:"recover,omitempty"` // may be combined only with Why
+	Why     string         `json:"why,omitempty"`     // the command, recorded in the layout's history
 }
 
 // BucketRequest creates a bucket, or removes it.
 type BucketRequest struct {
 	Name      string            `json:"name"`
 	Remove    bool              `json:"remove,omitempty"`
-	Groups    []foci.Group      `json:"groups,omitempty"`    // none: those that it has
-	Retention *layout.Retention `json:"retention,omitempty"` // nil: that of each node
+	Groups    []foci.Group      `json:"groups,omitempty"`    // empty: keep the current groups
+	Retention *layout.Retention `json:"retention,omitempty"` // nil: each node applies its own setting
 }
 
 // Recover asks a node to begin a new lineage with its layout, as [layout.Layout.Recover] says.
 type Recover struct {
-	Chosen bool `json:"chosen,omitempty"` // although other nodes know another layout
+	Chosen bool `json:"chosen,omitempty"` // use this node's layout even if other nodes know a different one
 }
 
-// Recovery is what the recovery of the keepers does.
+// Recovery describes the effect of recovering the keepers.
 type Recovery struct {
-	From    foci.NodeID   `json:"from"` // whose layout is the first of the new lineage
-	Base    foci.Epoch    `json:"base"` // of that layout before
+	From    foci.NodeID   `json:"from"` // the node whose layout starts the new lineage
+	Base    foci.Epoch    `json:"base"` // the epoch of that layout before the recovery
 	Keepers []foci.NodeID `json:"keepers"`
 	Silent  []foci.NodeID `json:"silent,omitempty"` // nodes that could not be asked
 }
 
-// Change is what a change of the layout does, or would do.
+// Change describes the actual or planned effect of a layout change.
 type Change struct {
 	Epoch     foci.Epoch        `json:"epoch"` // of the layout with the change
 	Transfers []layout.Transfer `json:"transfers"`

@@ -5,10 +5,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/probe"
 )
 
-// Paths are how a process is set to reach others, and what came of an attempt to reach each
-// address that it could use.
+// Paths holds the route table preferences of a process and the result of
+// probing each address that it could use.
 type Paths struct {
-	Tables  []foci.Table                `json:"tables"`            // that it uses
+	Tables  []foci.Table                `json:"tables"`            // route tables in use
 	Classes map[foci.Class][]foci.Table `json:"classes,omitempty"` // the tables that classes are set to prefer, best first
 	Probes  []probe.Result              `json:"probes"`
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 )
 
-// Served are the requests of one class that a process has answered to its peers since its
-// start.
+// Served counts the peer requests of one class that a process has served since
+// it started.
 type Served struct {
 	Class  foci.Class     `json:"class"`
 	Done   uint64         `json:"done"`
