@@ -28,7 +28,7 @@ func FuzzServe(f *testing.F) {
 		f.Fatal(err)
 	}
 	servers := raft.Configuration{Servers: []raft.Server{serverID{node: three.Nodes[0].ID}.voter()}}
-	f.Add(append([]byte{kindLook}, make([]byte, 16)...))
+	f.Add(append([]byte{kindView}, make([]byte, 16)...))
 	f.Add(c.Append([]byte{kindPropose}))
 	f.Add((&rpc{term: 3}).Append([]byte{kindVote}))
 	f.Add((&rpc{term: 4, entry: &raft.Log{Term: 4, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(servers)}}).Append([]byte{kindAppend}))

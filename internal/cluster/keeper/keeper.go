@@ -122,13 +122,13 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 	k.want()
 	kind, body := q[0], q[1:]
 	switch kind {
-	case kindLook:
+	case kindView:
 		r := codec.NewReader(body)
-		asker := serverID{node: from}
-		if r.Fixed(asker.birth[:]); r.Bad() {
+		requester := serverID{node: from}
+		if r.Fixed(requester.birth[:]); r.Bad() {
 			return nil, foci.Errorf(foci.Protocol, "a question of %d bytes to a keeper", len(body))
 		}
-		return k.look(asker).Append(nil), nil
+		return k.localView(requester).Append(nil), nil
 	case kindPropose:
 		var c change
 		if err := codec.Unmarshal(body, &c); err != nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// arrange makes one Raft membership change toward the keepers of the committed
+// reconcileMembers makes one Raft membership change toward the keepers of the committed
 // layout. Only the leader calls it.
-func (k *Keeper) arrange(s *server, r *raft.Raft) time.Duration {
+func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 	if term := r.CurrentTerm(); s.caughtUp.Load() != term {
 		// Commit the entries left by earlier leaders first.
 		if err := finish(k.ctx, r.Barrier(k.c.Heartbeat)); err != nil {

@@ -11,7 +11,7 @@ import (
 
 // The kinds of messages between the keepers of nodes, each the first byte of its message.
 const (
-	kindLook     = 1 + iota // requests the node's view
+	kindView     = 1 + iota // requests the node's view
 	kindPropose             // to the leader: change the layout
 	kindAppend              // raft's AppendEntries; the others are raft's, too
 	kindVote                // RequestVote
@@ -107,20 +107,20 @@ func readEntry(r *codec.Reader, index uint64) *raft.Log {
 
 // answer is a Raft server's response to an rpc.
 type answer struct {
-	term  uint64
-	last  uint64 // the last index of its log
-	yes   bool   // success, or a vote
-	hurry bool   // the leader may retry without backoff
+	term      uint64
+	last      uint64 // the last index of its log
+	yes       bool   // success, or a vote
+	noBackoff bool   // the leader may retry without backoff
 }
 
 // Append implements [codec.Message].
 func (m *answer) Append(b []byte) []byte {
 	b = codec.AppendU64(codec.AppendU64(b, m.term), m.last)
-	return codec.AppendBool(codec.AppendBool(b, m.yes), m.hurry)
+	return codec.AppendBool(codec.AppendBool(b, m.yes), m.noBackoff)
 }
 
 // Decode implements [codec.Message].
 func (m *answer) Decode(r *codec.Reader) {
 	m.term, m.last = readIndex(r), readIndex(r)
-	m.yes, m.hurry = r.Bool(), r.Bool()
+	m.yes, m.noBackoff = r.Bool(), r.Bool()
 }

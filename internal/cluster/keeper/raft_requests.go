@@ -84,7 +84,7 @@ func (t *transport) pass(ctx context.Context, q any, data io.Reader) (*answer, e
 	}
 	switch a := r.Response.(type) {
 	case *raft.AppendEntriesResponse:
-		return &answer{term: a.Term, last: a.LastLog, yes: a.Success, hurry: a.NoRetryBackoff}, nil
+		return &answer{term: a.Term, last: a.LastLog, yes: a.Success, noBackoff: a.NoRetryBackoff}, nil
 	case *raft.RequestVoteResponse:
 		return &answer{term: a.Term, yes: a.Granted}, nil
 	case *raft.RequestPreVoteResponse:

@@ -89,8 +89,8 @@ func TestRecovery(t *testing.T) {
 func TestNothingToRecover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, planned(t, 5))
-	asker := c.nodes[3].id
-	c.net.partition(func(from, _ foci.NodeID) bool { return from != asker }) // else they begin before they are asked
+	requester := c.nodes[3].id
+	c.net.partition(func(from, _ foci.NodeID) bool { return from != requester }) // else they begin before they are asked
 	c.stop(c.nodes[4])
 	if o, err := c.nodes[3].k.Outlook(t.Context()); err != nil || !o.Works {
 		t.Errorf("%+v, %v", o, err)

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// reopen is the retry interval after the directory fails to open.
-const reopen = 10 * time.Second
+// reopenInterval is the retry interval after the directory fails to open.
+const reopenInterval = 10 * time.Second
 
 // run keeps this node's Raft server consistent with the layout until Close.
 func (k *Keeper) run() {
@@ -60,7 +60,7 @@ func (k *Keeper) step() time.Duration {
 		}
 		var err error
 		if s, err = k.open(now.Lineage); err != nil {
-			return k.stuck(slog.LevelWarn, reopen, "the directory "+k.dir()+" cannot be opened: "+err.Error()+"; if it is damaged, remove it: the keeper joins again")
+			return k.stuck(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" cannot be opened: "+err.Error()+"; if it is damaged, remove it: the keeper joins again")
 		}
 		k.server.Store(s)
 	}
@@ -76,12 +76,12 @@ func (k *Keeper) step() time.Duration {
 		return k.stuck(slog.LevelWarn, 0, "the directory "+k.dir()+" has failed: "+(*f).Error()+"; restart the node")
 	case r == nil:
 		return k.begin(s, now)
-	case s.leads() && k.strayed(s, r, now):
+	case s.leads() && k.leadsStrayCluster(s, r, now):
 		return max(k.leave(s), time.Millisecond) // the node then joins the real Raft cluster
 	case s.leads():
-		return k.arrange(s, r)
+		return k.reconcileMembers(s, r)
 	default:
-		return k.belong(s, r, now, keeper)
+		return k.joinOrLeave(s, r, now, keeper)
 	}
 }
 
@@ -111,9 +111,9 @@ func (k *Keeper) open(lineage foci.Birth) (*server, error) {
 	return s, nil
 }
 
-// belong runs on a non-leader. It prompts the leader to add this server, or
+// joinOrLeave runs on a non-leader. It prompts the leader to add this server, or
 // removes the server once it is neither a keeper nor a Raft member.
-func (k *Keeper) belong(s *server, r *raft.Raft, now *layout.Snapshot, keeper bool) time.Duration {
+func (k *Keeper) joinOrLeave(s *server, r *raft.Raft, now *layout.Snapshot, keeper bool) time.Duration {
 	if keeper && slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter()) {
 		return 0
 	}
@@ -126,10 +126,10 @@ func (k *Keeper) belong(s *server, r *raft.Raft, now *layout.Snapshot, keeper bo
 	return k.c.Heartbeat
 }
 
-// strayed reports whether this server leads a single-server Raft cluster while
+// leadsStrayCluster reports whether this server leads a single-server Raft cluster while
 // another cluster has committed the current layout. That happens when a node
 // loses all its data and restarts with the cluster's initial layout.
-func (k *Keeper) strayed(s *server, r *raft.Raft, now *layout.Snapshot) bool {
+func (k *Keeper) leadsStrayCluster(s *server, r *raft.Raft, now *layout.Snapshot) bool {
 	if s.epoch() >= now.Epoch || len(r.GetConfiguration().Configuration().Servers) > 1 {
 		return false
 	}
@@ -152,7 +152,7 @@ func (k *Keeper) leave(s *server) time.Duration {
 		err = k.c.FS.RemoveAll(k.leaving())
 	}
 	if err != nil {
-		return k.stuck(slog.LevelWarn, reopen, "the directory "+k.dir()+" of a former keeper cannot be removed: "+err.Error())
+		return k.stuck(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" of a former keeper cannot be removed: "+err.Error())
 	}
 	k.c.Log.Info("this node's log of layouts is not needed any more and was removed")
 	return 0

@@ -88,7 +88,7 @@ func (s *server) start(heartbeat time.Duration) error {
 	if !s.log.Enabled(context.Background(), slog.LevelDebug) {
 		c.LogLevel = "OFF"
 	}
-	st := steady{s.store, s.lost}
+	st := panicFreeStore{s.store, s.lost}
 	r, err := raft.NewRaft(c, s.state, st, st, s.store, s.trans)
 	if err != nil {
 		return err

@@ -84,7 +84,7 @@ func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raf
 	if err != nil {
 		return err
 	}
-	*a = raft.AppendEntriesResponse{Term: r.term, LastLog: r.last, Success: r.yes, NoRetryBackoff: r.hurry}
+	*a = raft.AppendEntriesResponse{Term: r.term, LastLog: r.last, Success: r.yes, NoRetryBackoff: r.noBackoff}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.heard[to] = heartbeat{time.Now(), q.Term, *a}

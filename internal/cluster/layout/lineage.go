@@ -45,19 +45,19 @@ func (l *Layout) Follows(now *Layout) error {
 	end := l.Ends(now.Lineage)
 	branched := foci.Epoch(0)
 	if l.Lineage == now.Lineage && l.Epoch > now.Epoch {
-		branched = branches(l, now)
+		branched = divergedAt(l, now)
 	}
 	switch {
 	case branched > 0:
-		return parted(fmt.Sprintf("the layout of epoch %d was not made from that of epoch %d, which this node has: there are two of epoch %d, because the keepers were put back from an older copy", l.Epoch, now.Epoch, branched))
+		return divergedError(fmt.Sprintf("the layout of epoch %d was not made from that of epoch %d, which this node has: there are two of epoch %d, because the keepers were put back from an older copy", l.Epoch, now.Epoch, branched))
 	case l.Lineage == now.Lineage && l.Epoch > now.Epoch, l.Lineage != now.Lineage && now.Epoch <= end:
 		return nil
 	case l.Lineage == now.Lineage && (!l.Lineage.IsZero() || l.hasNodeOf(now)):
-		return parted(fmt.Sprintf("there are two different layouts of epoch %d: the keepers were put back from an older copy", l.Epoch))
+		return divergedError(fmt.Sprintf("there are two different layouts of epoch %d: the keepers were put back from an older copy", l.Epoch))
 	case end > 0:
-		return parted(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but this node knows that of epoch %d", end, now.Epoch))
+		return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but this node knows that of epoch %d", end, now.Epoch))
 	case slices.ContainsFunc(l.Ended, func(e Ended) bool { return now.Ends(e.Lineage) > 0 }):
-		return parted("the keepers were recovered twice, each time without some of the nodes")
+		return divergedError("the keepers were recovered twice, each time without some of the nodes")
 	}
 	return refuse(foci.Denied, "layout", fmt.Sprintf("that of epoch %d is of another cluster with the same name", l.Epoch),
 		"foci init was run twice: give all nodes the same layout")
@@ -82,7 +82,7 @@ func (l *Layout) Forgets(e foci.Epoch) error {
 	if e/Span >= l.Epoch/Span || e <= last {
 		return nil
 	}
-	return parted(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but a backend here has worked by that of epoch %d", last, e))
+	return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but a backend here has worked by that of epoch %d", last, e))
 }
 
 // lastBefore returns the ended lineage with the highest last epoch among those
@@ -104,7 +104,7 @@ func (l *Layout) Unknown(e foci.Epoch) Ended {
 	return Ended{Lineage: l.lastBefore(e).Lineage, Epoch: e}
 }
 
-func parted(msg string) error {
+func divergedError(msg string) error {
 	return refuse(foci.NotReady, "layout", msg, "foci layout recover shows which nodes have which layout, and makes one of them hold")
 }
 
@@ -114,7 +114,7 @@ func parted(msg string) error {
 // changes.
 func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Reader) (*Layout, error) {
 	next := l.Clone()
-	if next.Keepers = l.living(up); len(next.Keepers) == 0 {
+	if next.Keepers = l.liveKeepers(up); len(next.Keepers) == 0 {
 		return nil, refuse(foci.Unreachable, "layout", "no node that can be a keeper is up", "start one")
 	}
 	lineage, err := foci.NewUUID(random)
@@ -141,16 +141,16 @@ func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Re
 // nodes are up. A recovery may have left just one keeper.
 func (l *Layout) MoreKeepers(up func(foci.NodeID) bool) (*Layout, error) {
 	next := l.next()
-	next.Keepers = l.living(up)
+	next.Keepers = l.liveKeepers(up)
 	if len(next.Keepers) <= len(l.KeeperIDs()) {
 		return nil, refuse(foci.Invalid, "layout", "no more nodes can be keepers now", "start or add nodes")
 	}
 	return next.valid()
 }
 
-// living returns three keeper candidates that are up, or at most one if fewer
+// liveKeepers returns three keeper candidates that are up, or at most one if fewer
 // than three are up.
-func (l *Layout) living(up func(foci.NodeID) bool) []foci.NodeID {
+func (l *Layout) liveKeepers(up func(foci.NodeID) bool) []foci.NodeID {
 	all := slices.DeleteFunc(l.candidates(len(l.Nodes)), func(n foci.NodeID) bool { return !up(n) })
 	if len(all) < 3 {
 		return all[:min(len(all), 1)]

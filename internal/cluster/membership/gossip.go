@@ -21,9 +21,9 @@ const (
 // gossip sends changed routes to other members.
 type gossip struct {
 	*env
-	kick     chan struct{}                                            // holds a token while there is something to send
-	tellable func(to mesh.Identity, routes []wire.Route) []wire.Route // filters routes to those that the peer would accept
-	exchange func(foci.NodeID)                                        // queues an exchange of routes with a peer
+	kick             chan struct{}                                            // holds a token while there is something to send
+	acceptableRoutes func(to mesh.Identity, routes []wire.Route) []wire.Route // filters routes to those that the peer would accept
+	exchange         func(foci.NodeID)                                        // queues an exchange of routes with a peer
 }
 
 // wake starts a round of gossip.
@@ -54,24 +54,24 @@ func (g *gossip) run() {
 func (g *gossip) tell(done func()) (sent int) {
 	tells, msgs := g.view.flush(g.cfg.Node, g.epoch())
 	for i := range tells {
-		if g.tellPeer(tells[i].To, &msgs[i], done) {
+		if g.sendTo(tells[i].To, &msgs[i], done) {
 			sent++
 		}
 	}
 	return sent
 }
 
-func (g *gossip) tellPeer(to foci.NodeID, msg *wire.Routes, done func()) bool {
+func (g *gossip) sendTo(to foci.NodeID, msg *wire.Routes, done func()) bool {
 	l := g.mesh.Peer(to)
 	if l == nil {
-		g.view.finishTell(to)
+		g.view.finishSend(to)
 		return false
 	}
-	msg.Routes = g.tellable(l.Peer(), msg.Routes)
+	msg.Routes = g.acceptableRoutes(l.Peer(), msg.Routes)
 	err := l.Send(&mesh.Request{
 		Class: foci.State, Method: wire.MethodRoutes, Head: msg.Append(nil),
 		Done: func(r *mesh.Reply, err error) {
-			g.view.finishTell(to)
+			g.view.finishSend(to)
 			if err == nil {
 				g.acknowledge(to, r)
 			}
@@ -81,7 +81,7 @@ func (g *gossip) tellPeer(to foci.NodeID, msg *wire.Routes, done func()) bool {
 		},
 	})
 	if err != nil {
-		g.view.finishTell(to)
+		g.view.finishSend(to)
 		return false
 	}
 	g.counters.told.Add(1)
@@ -136,8 +136,8 @@ func (v *view) flush(self foci.NodeID, epoch foci.Epoch) ([]route.Tell, []wire.R
 	return tells, msgs
 }
 
-// finishTell records that a message returned by flush was answered or lost.
-func (v *view) finishTell(to foci.NodeID) {
+// finishSend records that a message returned by flush was answered or lost.
+func (v *view) finishSend(to foci.NodeID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.spread.Finished(to)

@@ -58,10 +58,10 @@ func NoLayout() error {
 	return &foci.Error{Kind: foci.NotReady, Msg: "no layout is known yet", Fix: "foci init makes one; members send theirs to new members"}
 }
 
-// isNews reports whether a peer's layout is newer than ours, or has the same
+// isNewLayout reports whether a peer's layout is newer than ours, or has the same
 // epoch but different content, which indicates divergence. sum is the checksum
 // of the peer's layout, or 0 if unknown.
-func (l *layouts) isNews(epoch foci.Epoch, sum uint64) bool {
+func (l *layouts) isNewLayout(epoch foci.Epoch, sum uint64) bool {
 	now := l.cfg.Layout.Load()
 	return epoch > l.epoch() || now != nil && epoch == now.Epoch && sum != 0 && sum != now.Sum()
 }
@@ -80,7 +80,7 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 	if err != nil {
 		return err
 	}
-	if !l.isNews(s.Epoch, s.Sum()) {
+	if !l.isNewLayout(s.Epoch, s.Sum()) {
 		return nil
 	}
 	if l.cfg.Adopted != nil {
@@ -109,12 +109,12 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	if from.Peer().Role != foci.RoleData {
 		sum = 0 // a member that stores nothing may have cached an obsolete layout
 	}
-	if !l.isNews(epoch, sum) {
+	if !l.isNewLayout(epoch, sum) {
 		return nil
 	}
 	l.fetching <- struct{}{}
 	defer func() { <-l.fetching }()
-	if !l.isNews(epoch, sum) {
+	if !l.isNewLayout(epoch, sum) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, layoutTimeout)

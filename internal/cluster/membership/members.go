@@ -103,7 +103,7 @@ func New(cfg Config) (*Members, error) {
 	m.proofs = proofs{env: e, told: m.gossip.wake}
 	m.dialer = dialer{env: e, hints: make(chan struct{}, maxHints), observe: m.observe}
 	m.exchanger = exchanger{env: e, learn: m.learn, fetch: m.layouts.fetch}
-	m.gossip = gossip{env: e, kick: make(chan struct{}, 1), tellable: m.proofs.tellable, exchange: m.exchanger.add}
+	m.gossip = gossip{env: e, kick: make(chan struct{}, 1), acceptableRoutes: m.proofs.acceptableRoutes, exchange: m.exchanger.add}
 	m.layouts = layouts{env: e, fetching: make(chan struct{}, 1), needed: make(chan struct{}, 1), keepLinks: m.dialer.keepLinks, exchange: m.exchanger.add}
 	m.watch = watch{env: e, learn: m.learn, fetch: m.layouts.fetch, retry: m.dialer.retry}
 	m.quota.init(cfg.Clock)

@@ -79,9 +79,9 @@ func (p *proofs) renew() {
 	}
 }
 
-// tellable filters routes to those that a peer would accept. If the peer checks
+// acceptableRoutes filters routes to those that a peer would accept. If the peer checks
 // proofs, unsigned routes are dropped.
-func (p *proofs) tellable(peer mesh.Identity, routes []wire.Route) []wire.Route {
+func (p *proofs) acceptableRoutes(peer mesh.Identity, routes []wire.Route) []wire.Route {
 	if p.prover == nil || !verifies(peer) {
 		return routes
 	}

@@ -134,7 +134,7 @@ func TestQuestionsAreBounded(t *testing.T) {
 func TestShortAnswersCostSomething(t *testing.T) {
 	p, _ := watched(t)
 	p.quota.mu.Lock()
-	p.quota.by = share.Budget{Rate: 1, Burst: leastCost / 2}
+	p.quota.by = share.Budget{Rate: 1, Burst: minRequestCost / 2}
 	p.quota.mu.Unlock()
 	client := questions(t, p, foci.NodeID{})
 	if _, err := client(wire.MethodDigest, &wire.Digest{}); err != nil {

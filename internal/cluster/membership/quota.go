@@ -16,9 +16,9 @@ import (
 // request, in bytes and bytes per second. The first response in the largest
 // cluster is under 1 MiB, and a watching client requests only what it lacks.
 const (
-	routeBurst = 32 << 20
-	routeRate  = 4 << 20
-	leastCost  = 1 << 10 // minimum charge per request
+	routeBurst     = 32 << 20
+	routeRate      = 4 << 20
+	minRequestCost = 1 << 10 // minimum charge per request
 )
 
 // quota rate-limits the route requests of transport clients.
@@ -61,7 +61,7 @@ func (q *quota) admit(in *mesh.Incoming) bool {
 func (q *quota) reply(in *mesh.Incoming, a codec.Message) {
 	b := a.Append(nil)
 	q.mu.Lock()
-	q.by.Spend(source(in), max(len(b), leastCost), q.clock())
+	q.by.Spend(source(in), max(len(b), minRequestCost), q.clock())
 	q.mu.Unlock()
 	in.Reply(b, nil)
 }

@@ -22,7 +22,7 @@ func (m *Members) Ready(ctx context.Context) error {
 	defer look.Stop()
 	for {
 		change := m.view.change()
-		err := m.view.hopeless()
+		err := m.view.seedsError()
 		up, tried := m.linked()
 		switch {
 		case up && tried:

@@ -96,7 +96,7 @@ func (d *dialer) dialAny(found []route.Address, reached func(*mesh.Link, route.A
 			break
 		}
 		dials.Go(func() {
-			errs[i] = d.twice(ctx, func(ctx context.Context) error { return d.dialPlace(ctx, p, reached) })
+			errs[i] = d.hedgedDial(ctx, func(ctx context.Context) error { return d.dialAddress(ctx, p, reached) })
 		})
 	}
 	dials.Wait()
@@ -118,8 +118,8 @@ func (d *dialer) dialAny(found []route.Address, reached func(*mesh.Link, route.A
 	return self
 }
 
-// dialPlace creates a link to whichever node listens at an address.
-func (d *dialer) dialPlace(ctx context.Context, at route.Address, reached func(*mesh.Link, route.Address)) error {
+// dialAddress creates a link to whichever node listens at an address.
+func (d *dialer) dialAddress(ctx context.Context, at route.Address, reached func(*mesh.Link, route.Address)) error {
 	l, err := d.mesh.Dial(ctx, at, true)
 	if err != nil {
 		return err
@@ -161,8 +161,8 @@ func (v *view) seedDue(n int, alone bool) bool {
 	return v.seeds.Due(n, alone)
 }
 
-// hopeless returns an error if every seed was dialed and none responded.
-func (v *view) hopeless() error {
+// seedsError returns an error if every seed was dialed and none responded.
+func (v *view) seedsError() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.seeds.Hopeless()

@@ -22,29 +22,29 @@ import (
 // It is never reused, because the mesh, a cancellation or the state machine may
 // refer to it long after the caller has its result.
 type sending struct {
-	runner  *Runner
-	attempt *core.Attempt
-	req     mesh.Request
-	body    *reading    // nil: the body is in memory, or there is none
-	ended   atomic.Bool // the outcome was delivered to the state machine
-	reader  codec.Reader
-	stored  wire.StoreReply  // space for a store response
-	vote    *wire.QueryReply // space for a query response
-	room    [usualHead]byte  // memory for the head
+	runner     *Runner
+	attempt    *core.Attempt
+	req        mesh.Request
+	body       *reading    // nil: the body is in memory, or there is none
+	ended      atomic.Bool // the outcome was delivered to the state machine
+	reader     codec.Reader
+	stored     wire.StoreReply       // space for a store response
+	queryReply *wire.QueryReply      // space for a query response
+	room       [typicalHeadSize]byte // memory for the head
 }
 
-// voting is a sending for a version query, with space for the response.
-type voting struct {
+// querySending is a sending for a version query, with space for the response.
+type querySending struct {
 	sending
-	vote wire.QueryReply
+	queryReply wire.QueryReply
 }
 
-// usualHead is large enough for the head of a query or record with a 40-byte
+// typicalHeadSize is large enough for the head of a query or record with a 40-byte
 // name. At this size, two or three requests fill an allocation.
-const usualHead = 232
+const typicalHeadSize = 232
 
-// together is the maximum number of requests that share one allocation.
-const together = 3
+// maxPerAllocation is the maximum number of requests that share one allocation.
+const maxPerAllocation = 3
 
 // prepare creates a request, without its head, for each Send effect. It also
 // copies the request pointer into each Send and Cancel effect, because delivery
@@ -52,18 +52,18 @@ const together = 3
 // the lock is released, any goroutine may cancel the requests.
 func (r *Runner) prepare(out []core.Effect) {
 	var room []sending
-	var votes []voting
+	var queries []querySending
 	for i := range out {
 		e := &out[i]
 		switch {
 		case e.Do == core.Send && e.Attempt.Method == wire.MethodQuery:
-			if len(votes) == 0 {
-				votes = make([]voting, sends(out[i:]))
+			if len(queries) == 0 {
+				queries = make([]querySending, sends(out[i:]))
 			}
-			v := &votes[0]
+			v := &queries[0]
 			v.init(r, e.Attempt)
-			v.sending.vote = &v.vote
-			votes = votes[1:]
+			v.sending.queryReply = &v.queryReply
+			queries = queries[1:]
 		case e.Do == core.Send:
 			if len(room) == 0 {
 				room = make([]sending, sends(out[i:]))
@@ -87,7 +87,7 @@ func sends(out []core.Effect) (n int) {
 			n++
 		}
 	}
-	return min(n, together)
+	return min(n, maxPerAllocation)
 }
 
 func (s *sending) init(r *Runner, a *core.Attempt) {
@@ -192,10 +192,10 @@ func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 // may have been applied.
 func failure(err error, sent bool) txn.Delivery {
 	d := txn.Delivery{Fate: txn.Refused, Err: err}
-	var said *mesh.PeerError
+	var peerErr *mesh.PeerError
 	switch k := foci.KindOf(err); {
-	case errors.As(err, &said):
-		d.Epoch, d.Moved, d.Overload = said.Epoch, said.Moved, said.Overload
+	case errors.As(err, &peerErr):
+		d.Epoch, d.Moved, d.Overload = peerErr.Epoch, peerErr.Moved, peerErr.Overload
 	case !sent:
 		d.Fate = txn.NotSent
 	case k == foci.Unreachable, k == foci.Busy, k == foci.Closed:
@@ -209,7 +209,7 @@ func failure(err error, sent bool) txn.Delivery {
 func (s *sending) decode(r *mesh.Reply) (codec.Message, error) {
 	switch s.attempt.Method {
 	case wire.MethodQuery:
-		m := s.vote
+		m := s.queryReply
 		err := s.reader.Unmarshal(r.Head, m)
 		m.Meta = bytes.Clone(m.Meta)
 		return m, err

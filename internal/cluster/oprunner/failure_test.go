@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// said is an error that a node answered.
-func said(kind foci.Kind) error { return &foci.Error{Kind: kind, Err: &mesh.PeerError{}} }
+// peerErr is an error that a node answered.
+func peerErr(kind foci.Kind) error { return &foci.Error{Kind: kind, Err: &mesh.PeerError{}} }
 
 // TestFailureOfAnAttempt: only an attempt that a channel had accepted can have
 // reached the replica, and only what the replica said is its refusal.
@@ -26,8 +26,8 @@ func TestFailureOfAnAttempt(t *testing.T) {
 		{foci.Errorf(foci.Unreachable, "the channel was lost"), true, txn.Lost},
 		{foci.Errorf(foci.Busy, "the answer was damaged"), true, txn.Lost},
 		{foci.Errorf(foci.Closed, "the link was removed"), true, txn.Lost},
-		{said(foci.Unreachable), true, txn.Refused},
-		{said(foci.Busy), true, txn.Refused},
+		{peerErr(foci.Unreachable), true, txn.Refused},
+		{peerErr(foci.Busy), true, txn.Refused},
 	} {
 		if d := failure(c.err, c.sent); d.Fate != c.want || d.Err != c.err {
 			t.Errorf("%v, sent %v: %v, want %v", foci.KindOf(c.err), c.sent, d.Fate, c.want)

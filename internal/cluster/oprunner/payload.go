@@ -129,10 +129,10 @@ func (p *Payload) reread() int64 {
 
 // reading is the payload as one attempt reads it: a [mesh.Source].
 type reading struct {
-	of    *Payload
-	whole atomic.Bool // it was read to the end
-	wrong atomic.Pointer[error]
-	ended atomic.Bool
+	of       *Payload
+	complete atomic.Bool // it was read to the end
+	wrong    atomic.Pointer[error]
+	ended    atomic.Bool
 }
 
 func (p *Payload) read() *reading {
@@ -160,7 +160,7 @@ func (g *reading) ReadAt(b []byte, off int64) (int, error) {
 	default:
 		err = g.fail(err)
 	}
-	if err == nil && off+int64(n) == p.size && g.whole.CompareAndSwap(false, true) {
+	if err == nil && off+int64(n) == p.size && g.complete.CompareAndSwap(false, true) {
 		g.end()
 	}
 	return n, err
@@ -184,7 +184,7 @@ func (g *reading) explain(d *txn.Delivery) {
 	if d.Err == nil {
 		return
 	}
-	if wrong := g.wrong.Load(); wrong != nil && !g.whole.Load() {
+	if wrong := g.wrong.Load(); wrong != nil && !g.complete.Load() {
 		d.Fate, d.Err = txn.NotSent, foci.Errorf(foci.Invalid, "the content cannot be read again: %w", *wrong)
 	}
 }

@@ -80,19 +80,19 @@ func New(cfg Config) *Runner {
 		// Admit limits operations before they start, so the limits on replica requests
 		// are set out of reach.
 		Txn:    txn.Config{Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, MaxLegs: 1 << 20, MaxBytes: 1 << 40},
-		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.legEnded,
+		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.observeLatency,
 	})
 	r.alarm = newAlarm(cfg.Now, r.tick)
 	return r
 }
 
-// shortVote is the largest response body that is used as a latency sample.
-const shortVote = 64 << 10
+// maxLatencySample is the largest response body that is used as a latency sample.
+const maxLatencySample = 64 << 10
 
-// legEnded records the latency of a query. Large responses are skipped, because
+// observeLatency records the latency of a query. Large responses are skipped, because
 // their transfer time hides the distance to the node.
-func (r *Runner) legEnded(asked codec.Message, o txn.Outcome) {
-	if _, query := asked.(*wire.Query); query && o.Err == nil && len(o.Body) <= shortVote {
+func (r *Runner) observeLatency(asked codec.Message, o txn.Outcome) {
+	if _, query := asked.(*wire.Query); query && o.Err == nil && len(o.Body) <= maxLatencySample {
 		r.cfg.Paths.Observe(o.Peer, o.Took)
 	}
 }

@@ -56,7 +56,7 @@ func (p *Peer) Admit(bytes int64) (release func(), err error) { return p.ops.Adm
 // waiting. The query is resent after stalls and lost channels. done is called
 // once: with the response, with an error after the timeout, or immediately if
 // no channel or relay leads to the owner.
-func (p *Peer) Inquire(q *wire.Query, class foci.Class, patience time.Duration, done func(quorum.Answer)) {
+func (p *Peer) Inquire(q *wire.Query, class foci.Class, timeout time.Duration, done func(quorum.Answer)) {
 	if s := p.Layout(); s != nil {
 		_, node, _ := s.Owner(q.Group, q.ID)
 		if !p.paths.IsUp(node) && p.paths.Relay(node).IsZero() {
@@ -64,7 +64,7 @@ func (p *Peer) Inquire(q *wire.Query, class foci.Class, patience time.Duration, 
 			return
 		}
 	}
-	p.ops.Ask(q, class, p.Now()+patience, done)
+	p.ops.Ask(q, class, p.Now()+timeout, done)
 }
 
 // Call sends a request to one target and waits for the answer; the transaction machine

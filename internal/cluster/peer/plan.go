@@ -60,13 +60,13 @@ func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity u
 		replicas[i] = path.Replica{Group: g, Node: node}
 	}
 	hedge := p.paths.Order(affinity, replicas)
-	return votersFirst(l, id, replicas, groups[:0]), hedge
+	return inQuorumFirst(l, id, replicas, groups[:0]), hedge
 }
 
-// votersFirst appends the groups of the replicas to groups. Replicas that are
+// inQuorumFirst appends the groups of the replicas to groups. Replicas that are
 // out of quorum come last, because an operation that queried one would have to
 // wait for the hedging delay.
-func votersFirst(l *layout.Snapshot, id foci.ID, replicas []path.Replica, groups []foci.Group) []foci.Group {
+func inQuorumFirst(l *layout.Snapshot, id foci.ID, replicas []path.Replica, groups []foci.Group) []foci.Group {
 	for _, merging := range [...]bool{false, true} {
 		for i := range replicas {
 			if g := replicas[i].Group; l.Merging(g, id.Prefix()) == merging {

@@ -47,7 +47,7 @@ func TestOwnersThatMergeAreAskedLast(t *testing.T) {
 		if owner == added {
 			want = []foci.Group{2, 3, 1}
 		}
-		if got := votersFirst(s, id, near, nil); !slices.Equal(got, want) {
+		if got := inQuorumFirst(s, id, near, nil); !slices.Equal(got, want) {
 			t.Fatalf("%s is asked of groups %v, want %v", id.Short(), got, want)
 		}
 		seen[owner == added]++

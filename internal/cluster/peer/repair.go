@@ -29,8 +29,8 @@ const repairRestarts = 2
 // quorum agrees, but one of the two groups still rejects a record that it
 // lacks. If both arguments name the same group, Repair confirms the content
 // with a compare-and-set.
-func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, patience time.Duration, done func(quorum.Effort, error)) {
-	r := &repair{p: p, id: id, from: from, among: []foci.Group{one, other}, deadline: p.Now() + patience, done: done}
+func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
+	r := &repair{p: p, id: id, from: from, among: []foci.Group{one, other}, deadline: p.Now() + timeout, done: done}
 	switch {
 	case p.Layout() == nil:
 		r.finish(membership.NoLayout())
@@ -91,14 +91,14 @@ const copyHedge = 5 * time.Second
 
 // Copy fetches one transaction of an object from any group except own. done is
 // called once.
-func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, patience time.Duration, done func(*record.Record, error)) {
+func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
 	l := p.Layout()
 	if l == nil {
 		done(nil, membership.NoLayout())
 		return
 	}
 	among := slices.DeleteFunc(slices.Collect(l.Ring.Groups()), func(g foci.Group) bool { return g == own })
-	deadline := p.Now() + patience
+	deadline := p.Now() + timeout
 	y := quorum.NewAny(quorum.Config{
 		Plan: quorum.Plan{Epoch: l.Epoch, Groups: among}, Level: foci.One, Deadline: deadline, Hedge: copyHedge,
 	}, wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload})
@@ -130,9 +130,9 @@ func (p *Peer) GroupReachable(g foci.Group) bool {
 }
 
 // Exists reports whether an object exists, using a quorum read.
-func (p *Peer) Exists(ctx context.Context, n foci.Name, patience time.Duration) (bool, error) {
+func (p *Peer) Exists(ctx context.Context, n foci.Name, timeout time.Duration) (bool, error) {
 	id := foci.ObjectID(n)
-	cfg, err := p.Config(n.Bucket, id, foci.Quorum, p.Now()+patience)
+	cfg, err := p.Config(n.Bucket, id, foci.Quorum, p.Now()+timeout)
 	if err != nil {
 		return false, err
 	}
@@ -144,12 +144,12 @@ func (p *Peer) Exists(ctx context.Context, n foci.Name, patience time.Duration) 
 
 // StoreChunk stores a chunk in the groups of its bucket. The chunk must already
 // have a version.
-func (p *Peer) StoreChunk(ctx context.Context, chunk *record.Record, patience time.Duration) error {
+func (p *Peer) StoreChunk(ctx context.Context, chunk *record.Record, timeout time.Duration) error {
 	var place record.ChunkMeta
 	if err := codec.Unmarshal(chunk.Meta, &place); err != nil {
 		return err
 	}
-	cfg, err := p.Config(chunk.Name.Bucket, chunk.ID, foci.Quorum, p.Now()+patience)
+	cfg, err := p.Config(chunk.Name.Bucket, chunk.ID, foci.Quorum, p.Now()+timeout)
 	if err != nil {
 		return err
 	}

@@ -6,17 +6,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// steady wraps the store so that storage errors do not crash the node. Raft
-// panics if it cannot write its term or read a committed entry. steady hides
+// panicFreeStore wraps the store so that storage errors do not crash the node. Raft
+// panics if it cannot write its term or read a committed entry. panicFreeStore hides
 // those errors from Raft and calls lost, which stops the server from sending
 // anything more.
-type steady struct {
+type panicFreeStore struct {
 	durable
 	lost func(error)
 }
 
 // SetUint64 implements [raft.StableStore].
-func (s steady) SetUint64(key []byte, value uint64) error {
+func (s panicFreeStore) SetUint64(key []byte, value uint64) error {
 	err := s.durable.SetUint64(key, value)
 	if err != nil && string(key) == currentTerm {
 		s.lost(err)
@@ -26,7 +26,7 @@ func (s steady) SetUint64(key []byte, value uint64) error {
 }
 
 // GetLog implements [raft.LogStore].
-func (s steady) GetLog(index uint64, entry *raft.Log) error {
+func (s panicFreeStore) GetLog(index uint64, entry *raft.Log) error {
 	err := s.durable.GetLog(index, entry)
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
 		return err

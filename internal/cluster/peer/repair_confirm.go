@@ -47,12 +47,12 @@ func (r *repair) compareAll(n foci.Name) {
 			r.finish(nil)
 			return
 		}
-		r.agree(n)
+		r.confirmByCAS(n)
 	})
 }
 
-// agree confirms the content by a compare-and-set, and then compares the groups again.
-func (r *repair) agree(n foci.Name) {
+// confirmByCAS confirms the content by a compare-and-set, and then compares the groups again.
+func (r *repair) confirmByCAS(n foci.Name) {
 	cfg, err := r.p.Config(n.Bucket, r.id, foci.Quorum, r.deadline)
 	if err != nil {
 		r.finish(err)

@@ -6,15 +6,15 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// branches returns the first epoch at which two layouts of one lineage
+// divergedAt returns the first epoch at which two layouts of one lineage
 // diverged, as far as their histories show. It returns 0 if one descends from
 // the other. Layouts diverge when keepers restored from an old backup reuse
 // epochs.
-func branches(one, other *Layout) foci.Epoch {
+func divergedAt(one, other *Layout) foci.Epoch {
 	to := min(one.Epoch, other.Epoch)
-	switches := branch(one.Recent, other.Recent, max(one.Since, other.Since), to,
+	switches := firstDifference(one.Recent, other.Recent, max(one.Since, other.Since), to,
 		func(s *Switch) foci.Epoch { return s.Epoch }, func(a, b *Switch) bool { return slices.Equal(a.Arcs, b.Arcs) })
-	events := branch(one.History, other.History, max(one.forgotten(), other.forgotten()), to,
+	events := firstDifference(one.History, other.History, max(one.forgotten(), other.forgotten()), to,
 		func(e *Event) foci.Epoch { return e.Epoch }, func(a, b *Event) bool { return a.Why == b.Why && a.Time.Equal(b.Time) })
 	if switches == 0 || events != 0 && events < switches {
 		return events
@@ -31,9 +31,9 @@ func (l *Layout) forgotten() foci.Epoch {
 	return l.History[0].Epoch
 }
 
-// branch returns the epoch of the first difference between two lists within the
+// firstDifference returns the epoch of the first difference between two lists within the
 // epochs (from, to], or 0 if there is none.
-func branch[E any](one, other []E, from, to foci.Epoch, epoch func(*E) foci.Epoch, same func(a, b *E) bool) foci.Epoch {
+func firstDifference[E any](one, other []E, from, to foci.Epoch, epoch func(*E) foci.Epoch, same func(a, b *E) bool) foci.Epoch {
 	next := func(list []E) (first *E, rest []E) {
 		for i := range list {
 			if e := epoch(&list[i]); e > from && e <= to {

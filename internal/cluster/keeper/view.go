@@ -64,9 +64,9 @@ func (v *view) Decode(r *codec.Reader) {
 // leads reports whether the node says that it is the leader.
 func (v *view) leads() bool { return v.err == nil && !v.leader.IsZero() && v.leader == v.node }
 
-// look returns this node's view. The argument identifies the requesting server;
+// localView returns this node's view. The argument identifies the requesting server;
 // its birth is zero if the requester is not a keeper.
-func (k *Keeper) look(asker serverID) *view {
+func (k *Keeper) localView(requester serverID) *view {
 	v := &view{node: k.c.Node}
 	if l := k.c.Layout(); l != nil {
 		v.epoch, v.lineage, v.sum = l.Epoch, l.Lineage, l.Sum()
@@ -91,8 +91,8 @@ func (k *Keeper) look(asker serverID) *view {
 		leader, _ := parseServerID(id) // all are made by serverID.String
 		v.leader = leader.node
 	}
-	if s.leads() && !asker.birth.IsZero() {
-		known := slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(o raft.Server) bool { return o.ID == raft.ServerID(asker.String()) })
+	if s.leads() && !requester.birth.IsZero() {
+		known := slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(o raft.Server) bool { return o.ID == raft.ServerID(requester.String()) })
 		v.removed = !known && !s.changing.Load() && s.caughtUp.Load() == v.term
 		if !known {
 			k.news.Store(true)
@@ -102,13 +102,13 @@ func (k *Keeper) look(asker serverID) *view {
 	return v
 }
 
-const maxAsked = 64 // nodes queried concurrently
+const maxConcurrentQueries = 64 // nodes queried concurrently
 
 // survey queries nodes concurrently for their views.
 func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
 	ctx, cancel := context.WithTimeout(ctx, max(k.c.Heartbeat, time.Second))
 	defer cancel()
-	q := []byte{kindLook}
+	q := []byte{kindView}
 	if s := k.server.Load(); s != nil {
 		q = append(q, s.self.birth[:]...)
 	} else {
@@ -116,7 +116,7 @@ func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
 	}
 	views := make([]view, len(nodes))
 	var all errgroup.Group
-	all.SetLimit(maxAsked)
+	all.SetLimit(maxConcurrentQueries)
 	for i, node := range nodes {
 		all.Go(func() error {
 			v := &views[i]
