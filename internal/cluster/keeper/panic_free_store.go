@@ -6,10 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// panicFreeStore wraps the store so that storage errors do not crash the node. Raft
-// panics if it cannot write its term or read a committed entry. panicFreeStore hides
-// those errors from Raft and calls lost, which stops the server from sending
-// anything more.
+// panicFreeStore wraps the store so that storage errors do not crash the node.
+// Raft panics if it cannot write its term or read a committed entry. The
+// wrapper hides those errors from Raft and calls lost, which stops the server
+// from sending any more messages.
 type panicFreeStore struct {
 	durable
 	lost func(error)

@@ -119,7 +119,8 @@ func (k *Keeper) surveyKeepers(ctx context.Context) []view {
 	return append(views, k.survey(ctx, others)...)
 }
 
-// leaderOf is the node that leads in the highest term; zero: none does.
+// leaderOf returns the node that leads in the highest term, or zero if there is
+// no leader.
 func leaderOf(views []view) foci.NodeID {
 	var leader foci.NodeID
 	var term uint64
@@ -131,7 +132,7 @@ func leaderOf(views []view) foci.NodeID {
 	return leader
 }
 
-// undecided is the error of a proposal that no leader has decided on.
+// undecided returns the error for a proposal that no leader has decided.
 func (k *Keeper) undecided(views []view, sent bool, cause error) error {
 	now := k.c.Layout()
 	if now == nil {

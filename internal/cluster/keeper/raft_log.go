@@ -96,8 +96,9 @@ func (s *store) GetUint64(key []byte) (uint64, error) {
 	return binary.LittleEndian.Uint64(b), nil
 }
 
-// bootstrap makes the store that of a member of a new cluster, in one commit. Its log
-// begins with the servers and the layout, so no other server can be the first leader.
+// bootstrap initializes the store for a new Raft cluster in one commit. The log
+// starts with the membership and the layout, so no other server can become the
+// first leader.
 func (s *store) bootstrap(servers raft.Configuration, first *change) error {
 	return s.write(func(b *pebble.Batch) error {
 		if err := b.Set(valueKey([]byte(currentTerm)), codec.AppendU64(nil, 1), nil); err != nil {

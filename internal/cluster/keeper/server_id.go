@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// maxServers bounds a configuration of raft: five keepers and those that they replace.
+// maxServers bounds the Raft membership: five keepers plus the servers that
+// they replace.
 const maxServers = 16
 
 // serverID identifies a Raft server. A keeper gets a new ID with each new
@@ -47,8 +48,8 @@ func serversOf(c raft.Configuration, node foci.NodeID) []raft.Server {
 	})
 }
 
-// appendServers encodes a configuration. Raft's own encoding is not sent: its decoder
-// panics at malformed bytes.
+// appendServers encodes a Raft configuration. Raft's own encoding is not used
+// on the wire, because its decoder panics on malformed input.
 func appendServers(b []byte, c raft.Configuration) []byte {
 	b = codec.AppendU32(b, uint32(len(c.Servers)))
 	for _, s := range c.Servers {

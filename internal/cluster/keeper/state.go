@@ -23,7 +23,7 @@ type state struct {
 
 func newState() *state { return &state{changed: make(chan struct{}, 1)} }
 
-// present is the latest change that was applied; nil: none yet.
+// present returns the last applied change, or nil if there is none.
 func (s *state) present() *change {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +64,7 @@ func (s *state) Apply(entry *raft.Log) any {
 	return nil
 }
 
-// stale is the answer to a change that was not made from the present layout.
+// stale returns the error for a change that is not based on the current layout.
 func stale(base, present foci.Epoch) error {
 	if base > present {
 		return &foci.Error{

@@ -19,7 +19,7 @@ type Status struct {
 	Trouble string         `json:"trouble,omitempty"` // why this node's keeper does not run
 }
 
-// KeeperStatus is one keeper, as it answers now.
+// KeeperStatus is the state that one keeper reports.
 type KeeperStatus struct {
 	Node   foci.NodeID `json:"node"`
 	Up     bool        `json:"up"`              // it answered

@@ -61,7 +61,7 @@ func (v *view) Decode(r *codec.Reader) {
 	}
 }
 
-// leads reports whether the node says that it is the leader.
+// leads reports whether the node claims to be the leader.
 func (v *view) leads() bool { return v.err == nil && !v.leader.IsZero() && v.leader == v.node }
 
 // localView returns this node's view. The argument identifies the requesting server;

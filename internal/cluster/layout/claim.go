@@ -146,7 +146,8 @@ func (l *Layout) refill(b *Backend, owned []ring.Range) error {
 	return nil
 }
 
-// without returns the parts of ranges that arcs do not cover. Each arc lies in one range.
+// without returns the parts of ranges that arcs do not cover. Each element of
+// arcs must lie within one range.
 func without(ranges []ring.Range, arcs []Arc) []ring.Range {
 	var out []ring.Range
 	for _, r := range ranges {

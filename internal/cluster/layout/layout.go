@@ -51,15 +51,15 @@ type Backend struct {
 	Node   foci.NodeID    `json:"node"`
 	Group  foci.Group     `json:"group"`
 	Weight uint32         `json:"weight"`        // the backend's share of the load is proportional to its weight
-	Dir    string         `json:"dir,omitempty"` // the directory that takes this identity when it is empty at first start
+	Dir    string         `json:"dir,omitempty"` // the directory that gets this identity if it is empty at first start
 	Points []Point        `json:"points"`
 	// Birth is the disk generation of the directory that holds this backend. Claim
 	// and FinishMove set it; zero means the original directory.
 	Birth foci.Birth `json:"birth,omitzero"`
 }
 
-// Point is a place on the ring; in JSON 16 hexadecimal digits, because 64-bit
-// numbers do not survive every JSON reader.
+// Point is a position on the ring. JSON encodes it as 16 hexadecimal digits,
+// because some JSON parsers cannot represent 64-bit integers.
 type Point uint64
 
 // MarshalText prints 16 digits.

@@ -96,7 +96,8 @@ func (l *Layout) lastBefore(e foci.Epoch) (last Ended) {
 	return last
 }
 
-// Unknown describes, for [Layout.Recover], a layout of which only the epoch is known.
+// Unknown describes a layout of which only the epoch is known, for use with
+// [Layout.Recover].
 func (l *Layout) Unknown(e foci.Epoch) Ended {
 	if e/Span == l.Epoch/Span {
 		return Ended{Lineage: l.Lineage, Epoch: e}

@@ -39,7 +39,7 @@ type Arc struct {
 
 func (a Arc) onRing() ring.Range { return ring.Range{From: uint64(a.From), To: uint64(a.End)} }
 
-// ringArcs returns ranges as arcs that do not wrap, in ascending order.
+// ringArcs converts token ranges to a sorted list of ranges that do not wrap.
 func ringArcs(arcs []Arc) []ring.Arc {
 	var out []ring.Arc
 	for _, a := range arcs {

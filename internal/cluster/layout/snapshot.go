@@ -55,7 +55,8 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 	return s, nil
 }
 
-// Sum is a checksum of the layout's text: two layouts of one epoch must have the same.
+// Sum returns a checksum of the encoded layout. Two layouts with the same epoch
+// must have the same checksum.
 func (s *Snapshot) Sum() uint64 { return s.sum() }
 
 func (l *Layout) sum() uint64 {
@@ -66,8 +67,9 @@ func (l *Layout) sum() uint64 {
 	return xxh3.Hash(b)
 }
 
-// Owner is the backend that owns an id in a group, and its node; false when the
-// layout has no such group. It neither locks nor allocates.
+// Owner returns the backend that owns an ID in a group, and its node. It
+// returns false if the layout has no such group. It neither locks nor
+// allocates.
 func (s *Snapshot) Owner(g foci.Group, id foci.ID) (foci.BackendID, foci.NodeID, bool) {
 	o, ok := s.Ring.Owner(g, id)
 	return o.Backend, o.Node, ok

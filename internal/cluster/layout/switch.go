@@ -57,7 +57,7 @@ func (l *Layout) switchOwners(m *Move) error {
 	return nil
 }
 
-// remember notes that the owners of some arcs changed at this epoch.
+// remember records that the owners of the token ranges changed at this epoch.
 func (l *Layout) remember(arcs []Arc) {
 	s := Switch{Epoch: l.Epoch}
 	for _, a := range arcs {

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// next is a copy under the next epoch.
+// next returns a copy of the layout with the next epoch.
 func (l *Layout) next() *Layout {
 	c := l.Clone()
 	c.Epoch++

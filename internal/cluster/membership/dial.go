@@ -65,7 +65,7 @@ func (d *dialer) dial(id foci.NodeID, at []route.Address) {
 	d.cfg.Links.Add(l)
 }
 
-// hangUp ends the link to a node that is no member any more.
+// hangUp closes the link to a node that has left the cluster.
 func (d *dialer) hangUp(id foci.NodeID) {
 	d.cfg.Links.Remove(id)
 	d.mesh.RemovePeer(id)
@@ -80,7 +80,7 @@ func (d *dialer) retry(id foci.NodeID) {
 	d.cfg.Paths.ReachableAgain(id)
 }
 
-// placed returns the entry of a node in a layout, which may be nil.
+// placed returns a node's entry in l, which may be nil.
 func placed(l *layout.Snapshot, id foci.NodeID) route.Placed {
 	if l == nil {
 		return route.Placed{}
@@ -98,7 +98,7 @@ func (v *view) want(id foci.NodeID, layout route.Placed) (route.Want, []route.Ad
 	return v.routes.Want(id, layout, v.tables)
 }
 
-// usable are the addresses of a node in our tables.
+// usable returns the addresses of a node that are in our route tables.
 func (v *view) usable(id foci.NodeID, layout route.Placed) []route.Address {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -26,7 +26,8 @@ type env struct {
 	counters counters
 }
 
-// isMember reports whether this process is in the route tables of other nodes.
+// isMember reports whether this process has a route that other nodes track.
+// Transport clients do not.
 func (e *env) isMember() bool { return !e.cfg.Node.IsZero() }
 
 // Layout returns the current layout, or nil if the process has none.
@@ -48,7 +49,7 @@ func (e *env) pause(d time.Duration) bool {
 // Alone reports whether no link is up.
 func (e *env) Alone() bool { return len(e.linksUp()) == 0 }
 
-// linksUp are the links that are up, in a random order.
+// linksUp returns the links that are up, in random order.
 func (e *env) linksUp() []*mesh.Link {
 	var up []*mesh.Link
 	for _, l := range e.mesh.Peers() {

@@ -82,7 +82,7 @@ func (x *exchanger) work() {
 func (x *exchanger) exchange(id foci.NodeID) error {
 	l := x.mesh.Peer(id)
 	if l == nil {
-		return nil // it has left since it was chosen
+		return nil // the peer left after it was chosen
 	}
 	ctx, cancel := context.WithTimeout(x.ctx, callTimeout)
 	defer cancel()
@@ -93,8 +93,8 @@ func (x *exchanger) exchange(id foci.NodeID) error {
 	return x.fetch(l, epoch, sum)
 }
 
-// compare makes both route tables the same, and returns the epoch and the checksum of the
-// peer's layout. A transport client sends no routes.
+// compare synchronizes routes with a peer, and returns the epoch and checksum
+// of the peer's layout. A transport client sends no routes.
 func (x *exchanger) compare(ctx context.Context, l *mesh.Link) (epoch foci.Epoch, sum uint64, err error) {
 	x.counters.compared.Add(1)
 	mine := wire.Digest{Epoch: x.epoch(), Sums: x.view.digest()}

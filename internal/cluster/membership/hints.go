@@ -10,9 +10,9 @@ import (
 // maxHints is the maximum number of hints that are dialed concurrently.
 const maxHints = 8
 
-// Hint handles a route from a beacon, which has no proof. If routes need proofs, it does
-// not enter the table: its addresses are dialled, and the node that answers
-// authenticates itself and sends its route.
+// Hint handles an unsigned route from a beacon. If proofs are required, Hint
+// does not store the route. It dials the addresses instead, and the node that
+// responds authenticates and sends its signed route.
 func (m *Members) Hint(r wire.Route) {
 	if m.prover == nil {
 		m.Learn(r.Node, []wire.Route{r})

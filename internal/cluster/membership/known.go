@@ -55,7 +55,7 @@ func (m *Members) Tables(id foci.NodeID) []foci.Table {
 	return route.TablesOf(placed(m.Layout(), id).Addrs)
 }
 
-// OwnTables are the tables that this process uses, the best first.
+// OwnTables returns the route tables that this process uses, best first.
 func (m *Members) OwnTables() []foci.Table { return m.view.ownTables() }
 
 // At returns the host:port of the live link to a node, or "" if no link is up.

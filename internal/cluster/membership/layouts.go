@@ -163,9 +163,9 @@ func (l *layouts) AwaitLayout(ctx context.Context, epoch foci.Epoch, deadline ti
 	return foci.Errorf(foci.StaleLayout, "no node gave the layout of epoch %d", epoch)
 }
 
-// ClaimLayout observes that a request names a newer layout. The sender may be wrong or
-// hostile, so requests cause at most one search in claimEvery; the exchanges with other
-// members find a newer layout too.
+// ClaimLayout records that a request named a newer layout. The sender may be
+// wrong or hostile, so requests trigger at most one search per claimEvery.
+// Regular exchanges with other members also find a newer layout.
 func (l *layouts) ClaimLayout() {
 	if l.claim(l.cfg.Clock()) {
 		l.SearchLayout()

@@ -14,13 +14,13 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Links is the set of links by which requests leave.
+// Links is the set of links that outgoing requests use.
 type Links interface {
 	Add(l *mesh.Link)
 	Remove(node foci.NodeID)
 }
 
-// Paths chooses by which path a request goes.
+// Paths chooses the path of each request.
 type Paths interface {
 	// RoutesChanged observes that addresses or the layout have changed.
 	RoutesChanged()

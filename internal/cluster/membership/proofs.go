@@ -72,7 +72,7 @@ func (p *proofs) renew() {
 	}
 	cert, _, err := p.prover.Sign(nil) // Sign reloads certificate files that have changed
 	if err != nil {
-		return // the old proof is good as long as its certificate is
+		return // the old proof stays valid until its certificate expires
 	}
 	if p.view.renew(cert, p.cfg.Wall()) {
 		p.told()

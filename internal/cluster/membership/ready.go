@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// settleTime is how long Ready waits for links to the rest of the nodes once one
-// is up, so that the first operations reach them too.
+// settleTime is how long Ready waits for the remaining links after the first is
+// up, so that the first operations can reach those nodes too.
 const settleTime = time.Second
 
 // Ready waits until the process has a layout and a link to some node, and has

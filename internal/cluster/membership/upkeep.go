@@ -17,8 +17,8 @@ const (
 // enough to find a node and small enough to dial them all.
 const MaxRemembered = 64
 
-// upkeep exchanges routes with a random peer from time to time, gives up absent nodes,
-// saves the known nodes and renews the signature of our route.
+// upkeep periodically exchanges routes with a random peer, expires absent
+// nodes, saves the known nodes and renews the signature of our route.
 func (m *Members) upkeep() {
 	look := time.NewTicker(upkeepEvery)
 	defer look.Stop()
@@ -41,8 +41,8 @@ func (m *Members) upkeep() {
 	}
 }
 
-// giveUpAbsent removes nodes that left without Leave: those that are not in the layout
-// and have been unreachable for long.
+// giveUpAbsent removes nodes that disappeared without calling Leave. These are
+// nodes outside the layout that have been unreachable for a long time.
 func (m *Members) giveUpAbsent(now time.Duration) {
 	l := m.Layout()
 	for _, k := range m.mesh.Peers() {

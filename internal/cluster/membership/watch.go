@@ -28,7 +28,8 @@ type watch struct {
 	retry func(foci.NodeID)                          // dials a node that is reachable again
 }
 
-// run watches one node after the other until the process ends.
+// run watches a random node, and picks a node again after each failure, until
+// the process stops.
 func (w *watch) run() {
 	if !w.pause(watchAfter) {
 		return
@@ -51,7 +52,7 @@ func (w *watch) run() {
 func (w *watch) node(id foci.NodeID) error {
 	l := w.mesh.Peer(id)
 	if l == nil {
-		return foci.Errorf(foci.NoRoute, "no channel to the node") // it has left since it was chosen
+		return foci.Errorf(foci.NoRoute, "no channel to the node") // the node left after it was chosen
 	}
 	q := wire.Watch{Epoch: w.epoch(), Sums: w.view.digest()}
 	for {

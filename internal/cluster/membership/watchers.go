@@ -14,7 +14,7 @@ import (
 
 const (
 	maxWatchers = 8192                   // pending watches; one principal may use an eighth, and a quarter is reserved for members
-	answerEvery = 200 * time.Millisecond // the shortest time between two rounds of answers
+	answerEvery = 200 * time.Millisecond // minimum interval between rounds of responses
 )
 
 // watchers holds the pending watches of transport clients. They cost memory but no
@@ -116,7 +116,7 @@ func (w *watchers) linkUp(id foci.NodeID) {
 	w.wake()
 }
 
-// wake makes run answer the watches for which there is news.
+// wake makes run respond to the watches that are out of date.
 func (w *watchers) wake() {
 	select {
 	case w.kick <- struct{}{}:
@@ -183,7 +183,7 @@ func (v *view) differs(sums []uint64) bool {
 	return v.routes.Differs(sums)
 }
 
-// since is our digest, and the routes by which it differs from another.
+// since returns our digest and the routes in which it differs from sums.
 func (v *view) since(sums []uint64) (ours []uint64, routes []wire.Route) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

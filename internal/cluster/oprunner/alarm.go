@@ -23,7 +23,7 @@ func newAlarm(now func() time.Duration, ring func()) *alarm {
 	return &alarm{now: now, ring: ring}
 }
 
-// by makes the alarm ring at t or before.
+// by schedules the alarm to ring no later than t.
 func (a *alarm) by(t time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -102,7 +102,7 @@ func (s *sending) init(r *Runner, a *core.Attempt) {
 	s.req.Receiver = s
 }
 
-// channel returns the present channel of an attempt; 0 = none.
+// channel returns the current channel of an attempt, or 0 if it has none.
 func channel(a *core.Attempt) txn.Channel {
 	s, prepared := a.Ref.(*sending)
 	if !prepared {
@@ -134,8 +134,8 @@ func (s *sending) send() {
 	r.mu.Unlock()
 }
 
-// head encodes the message. From the second attempt on all steps are traced, so that
-// an operator can see what is slow.
+// head encodes the message. Resends are always traced, so that an operator can
+// see what is slow.
 func (s *sending) head() []byte {
 	b := s.attempt.Msg.Append(s.room[:0])
 	if s.attempt.Number > 1 {

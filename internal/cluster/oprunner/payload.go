@@ -119,7 +119,8 @@ func (p *Payload) Detach(keep func(bytes int64) (free func(), err error)) {
 	p.r, p.freed = bytes.NewReader(v.B), append(p.freed, v.Free, free)
 }
 
-// reread is the number of bytes to read for each attempt; 0: they are in the record.
+// reread returns the number of bytes to read for each attempt, or 0 if the
+// bytes are stored in the record.
 func (p *Payload) reread() int64 {
 	if !p.again {
 		return 0
@@ -130,7 +131,7 @@ func (p *Payload) reread() int64 {
 // reading is the payload as one attempt reads it: a [mesh.Source].
 type reading struct {
 	of       *Payload
-	complete atomic.Bool // it was read to the end
+	complete atomic.Bool // the payload was read to the end
 	wrong    atomic.Pointer[error]
 	ended    atomic.Bool
 }

@@ -88,7 +88,8 @@ func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 	return o
 }
 
-// waits are pooled, as every get takes one. Each carries one signal to one waiter.
+// waits pools the channels of Wait, because every get needs one. Each channel
+// carries one signal to one waiter.
 var waits = sync.Pool{New: func() any { return make(chan struct{}, 1) }}
 
 // Wait runs an operation and blocks until it ends; op.Done is not called. If
@@ -107,7 +108,7 @@ func (r *Runner) Wait(ctx context.Context, m quorum.Machine, op Op) {
 	waits.Put(ended)
 }
 
-// answer tells the caller that the result is known.
+// answer notifies the caller that the result is known.
 func (o *Running) answer() {
 	if o.ended != nil {
 		o.ended <- struct{}{}

@@ -36,7 +36,7 @@ type Layouts interface {
 	// Route finds the node of a target, and the path to it. It is called under the
 	// runner's lock.
 	Route(t txn.Target, class foci.Class) (txn.Path, error)
-	// Nearest returns the groups of an object, nearest first.
+	// Nearest returns the groups of an object, nearest owner first.
 	Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group
 	// Need calls tell once with a layout of at least the given epoch. It does not
 	// call tell if no such layout is adopted before until, a time on the clock of
@@ -181,7 +181,7 @@ func (r *Runner) PeerUp(node foci.NodeID) {
 	})
 }
 
-// PeerDown observes that no channel to a node is open.
+// PeerDown records that no channel to a node is open.
 func (r *Runner) PeerDown(node foci.NodeID) {
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect { return r.machine.PeerDown(out, now, node) })
 }

@@ -11,8 +11,8 @@ import (
 // Link returns the link to a node, or nil.
 func (p *Paths) Link(node foci.NodeID) *mesh.Link { return (*p.links.Load())[node] }
 
-// ClockOffset returns the offset of a node's clock from this process's; false if it is
-// unknown, as without a link.
+// ClockOffset returns the offset of a node's clock from the local clock. It
+// returns false if the offset is unknown, for example without a link.
 func (p *Paths) ClockOffset(node foci.NodeID) (version.Offset, bool) {
 	if l := p.Link(node); l != nil {
 		return l.ClockOffset()

@@ -36,7 +36,7 @@ type Config struct {
 	Note func(id foci.TraceID, format string, args ...any)
 }
 
-// Paths are the paths from this process to all nodes. They are safe for
+// Paths tracks the paths from this process to all nodes. It is safe for
 // concurrent use.
 type Paths struct {
 	cfg   Config
@@ -107,8 +107,8 @@ func (p *Paths) IsUp(node foci.NodeID) bool {
 	return p.machine.IsUp(node)
 }
 
-// Relay returns the relay that requests to a node would take now; zero: the path is
-// direct, or there is none.
+// Relay returns the relay that requests to a node would use now. It returns
+// zero if the path is direct or there is no path.
 func (p *Paths) Relay(node foci.NodeID) foci.NodeID {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,8 +122,8 @@ func (p *Paths) Up(node foci.NodeID) {
 	p.machine.Up(node)
 }
 
-// Down observes that a link was lost, unless another link to the node is up already:
-// the loss of a removed link may be reported after its successor came up.
+// Down records that a link was lost, unless another link to the node is already
+// up. The loss of a removed link may be reported after its replacement came up.
 func (p *Paths) Down(node foci.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,7 +32,8 @@ func (p *Paths) Send(a *operation.Attempt, q *mesh.Request) error {
 	return ErrNoLink
 }
 
-// Call asks a node, directly or through a relay, and waits for the answer.
+// Call sends a request to a node, directly or through a relay, and waits for
+// the response.
 func (p *Paths) Call(ctx context.Context, node foci.NodeID, class foci.Class, method wire.Method, head []byte) (*mesh.Reply, error) {
 	to, err := p.Find(node)
 	if to.Relay.IsZero() {

@@ -60,7 +60,8 @@ type Config struct {
 	Logger *slog.Logger // nil = silent
 }
 
-// membership is the part of the configuration for package membership.
+// membership returns the part of the configuration that package membership
+// uses.
 func (c *Config) membership() membership.Config {
 	return membership.Config{
 		Node: c.Mesh.Node, Incarnation: c.Mesh.Incarnation, Role: c.Mesh.Role, Auth: c.Mesh.Auth,

@@ -67,8 +67,8 @@ func (p *Peer) Inquire(q *wire.Query, class foci.Class, timeout time.Duration, d
 	p.ops.Ask(q, class, p.Now()+timeout, done)
 }
 
-// Call sends a request to one target and waits for the answer; the transaction machine
-// resends it after stalls and lost channels.
+// Call sends a request to one target and waits for the response. The request is
+// resent after stalls and lost channels.
 func (p *Peer) Call(ctx context.Context, m codec.Message, class foci.Class, deadline time.Duration) (codec.Message, []byte, error) {
 	a := p.ops.Call(ctx, m, class, deadline)
 	return a.Msg, a.Body, p.named(a.Node, a.Err)

@@ -32,7 +32,8 @@ func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time
 	}, nil
 }
 
-// Nearest returns the groups of an object by the present layout, nearest owner first.
+// Nearest returns the groups of an object in the current layout, nearest owner
+// first.
 func (p *Peer) Nearest(bucket string, id foci.ID) []foci.Group {
 	l := p.Layout()
 	if l == nil {
@@ -42,7 +43,7 @@ func (p *Peer) Nearest(bucket string, id foci.ID) []foci.Group {
 	return groups
 }
 
-// nodeName is the name of a node in the present layout.
+// nodeName returns the name of a node in the current layout.
 func (p *Peer) nodeName(id foci.NodeID) string {
 	if l := p.Layout(); l != nil {
 		return l.NodeName(id)
@@ -111,7 +112,7 @@ func (p planner) Route(t txn.Target, class foci.Class) (txn.Path, error) {
 	return p.hop(node)
 }
 
-// hop is the present path to a node.
+// hop returns the current path to a node.
 func (p planner) hop(node foci.NodeID) (txn.Path, error) {
 	to, err := p.paths.Find(node)
 	return txn.Path{Peer: to.Node, Relay: to.Relay}, err

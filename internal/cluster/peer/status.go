@@ -79,7 +79,7 @@ func (p *Peer) Task(name string, start bool) (any, error) {
 const MaxRemembered = membership.MaxRemembered
 
 type (
-	// KnownRoute is the known route of a node, and the node that sent it.
+	// KnownRoute is a node's route together with the peer that sent it.
 	KnownRoute = membership.KnownRoute
 	// RouteCounters count a process's messages about routes.
 	RouteCounters = membership.RouteCounters

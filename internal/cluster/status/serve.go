@@ -25,14 +25,16 @@ const (
 	AskEvents = "events " // followed by Unix nanoseconds; returns the events after that time
 )
 
-// DoScrub asks a node to scrub all that it stores now, and answers as AskScrub does.
+// DoScrub asks a node to start a scrub now. The response is the same as for
+// AskScrub.
 const DoScrub = wire.Do + AskScrub
 
-// DoCompact asks a node to compact what it stores now, and answers as AskCompact does.
+// DoCompact asks a node to start compaction now. The response is the same as
+// for AskCompact.
 const DoCompact = wire.Do + AskCompact
 
-// DoRepair asks a node to compare what it stores with other groups now, and answers as
-// AskRepair does.
+// DoRepair asks a node to start anti-entropy with the other groups now. The
+// response is the same as for AskRepair.
 const DoRepair = wire.Do + AskRepair
 
 // Source is a process that reports its status. Its methods may be called at any time,

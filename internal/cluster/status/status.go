@@ -65,7 +65,7 @@ type Stats struct {
 	ScrubPart  float64 `json:"scrub_part"`       // fraction of the log read by the running scrub, 0 to 1
 	ScrubLate  bool    `json:"scrub_late"`       // the scrub rate limit is too low to finish within the period
 	IndexWrong string  `json:"index_wrong"`      // the mismatch that a scrub found between index and log; empty if none
-	LiveSum    string  `json:"live_sum"`         // digest sum of all objects but lone tombstones; empty: not complete yet
+	LiveSum    string  `json:"live_sum"`         // digest sum of all objects except lone tombstones; empty while incomplete
 	AllSum     string  `json:"all_sum"`          // digest sum of all objects
 
 	Free      uint64 `json:"free_bytes"`   // free disk space; 0 if unknown or full
