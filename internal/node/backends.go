@@ -326,7 +326,7 @@ func (n *Node) whatIsIn(dir string) (what string, others bool) {
 // goes out of quorum.
 func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 	if err := s.Forgets(b.Epoch()); err != nil {
-		n.part(err, s.Epoch)
+		n.markDiverged(err, s.Epoch)
 		return
 	}
 	if err := b.Adopt(s.Epoch, s.OwnedSince); err != nil {

@@ -23,17 +23,17 @@ func (n *Node) watchClock(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			n.judgeClock()
+			n.checkClock()
 		}
 	}
 }
 
-func (n *Node) judgeClock() {
+func (n *Node) checkClock() {
 	var now *version.Astray
-	if a, astray := version.Watch(n.clockOffsets()); astray {
+	if a, skewed := version.Watch(n.clockOffsets()); skewed {
 		now = &a
 	}
-	switch was := n.astray.Swap(now); {
+	switch was := n.skew.Swap(now); {
 	case now != nil && was == nil:
 		event.Of(n.log, event.Role).Error("this node does not vote: its clock is wrong", "why", now.Err())
 	case now == nil && was != nil:

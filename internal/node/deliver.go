@@ -29,8 +29,8 @@ const (
 	comparedRate = 2000 // transactions per second, per node
 	comparedFree = 16   // free transactions per hint and per missed record, which cost about as much
 
-	maxSentAgain      = 64 << 10 // largest content sent without first checking whether the group has it
-	sendAgainPatience = 5 * time.Second
+	maxSentAgain     = 64 << 10 // largest content sent without first checking whether the group has it
+	sendAgainTimeout = 5 * time.Second
 )
 
 // deliverSoon starts a round of deliveries. It never blocks.
@@ -252,13 +252,13 @@ func (n *Node) sendAgain(b *store.Backend, k store.Hint, from foci.Version) erro
 		return errCompare
 	}
 	e := &log.Entries[0]
-	ctx, cancel := context.WithTimeout(n.running, sendAgainPatience)
+	ctx, cancel := context.WithTimeout(n.running, sendAgainTimeout)
 	defer cancel()
 	p := n.peer.Load()
 	_, _, err = p.Call(ctx, &wire.Store{
 		Target: wire.Target{Epoch: n.layout.Epoch(), Group: k.Group}, Seen: e.Version.Time, Repair: true,
 		Record: record.Record{Entry: e.Entry, ID: k.ID, Name: log.Name, Meta: e.Meta, Payload: body},
-	}, foci.Recovery, p.Now()+sendAgainPatience)
+	}, foci.Recovery, p.Now()+sendAgainTimeout)
 	return err
 }
 

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	maxInquiries    = 64                    // concurrent evidence searches per node
-	inquiryPatience = time.Second           // timeout of one search; shorter than a sender's stall time
-	inquiryRest     = 50 * time.Millisecond // retry delay suggested when all slots are taken
+	maxInquiries   = 64                    // concurrent evidence searches per node
+	inquiryTimeout = time.Second           // timeout of one search; shorter than a sender's stall time
+	inquiryRetry   = 50 * time.Millisecond // retry delay suggested when all slots are taken
 )
 
 // inquiries tracks a node's evidence searches. When a record's timestamp is ahead of the node's
@@ -41,7 +41,7 @@ type doubt struct {
 
 func (q *inquiries) init() {
 	q.begin = make(chan doubt, maxInquiries)
-	q.slots = newSlots(maxInquiries, "too many records wait for evidence of their times", inquiryRest)
+	q.slots = newSlots(maxInquiries, "too many records wait for evidence of their times", inquiryRetry)
 	q.slots.full.Fix = "set the clocks"
 }
 
@@ -141,7 +141,7 @@ func (n *Node) askOwners(d doubt) {
 	}
 	for _, g := range groups {
 		q := &wire.Query{Target: wire.Target{Epoch: s.Epoch, Group: g, Trace: m.Trace}, ID: m.Record.ID, For: wire.ForRead}
-		n.peer.Load().Inquire(q, foci.Reg, inquiryPatience, func(ans quorum.Answer) { a.answer(n.cfg.Now(), seenOf(&ans, s.Epoch)) })
+		n.peer.Load().Inquire(q, foci.Reg, inquiryTimeout, func(ans quorum.Answer) { a.answer(n.cfg.Now(), seenOf(&ans, s.Epoch)) })
 	}
 }
 

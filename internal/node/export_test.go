@@ -12,7 +12,7 @@ import (
 )
 
 // JudgeClock compares the node's clock with the others' now.
-func (n *Node) JudgeClock() { n.judgeClock() }
+func (n *Node) JudgeClock() { n.checkClock() }
 
 // ClockOffsets are the clocks of other storing nodes that the node knows.
 func (n *Node) ClockOffsets() []version.Offset {
@@ -71,6 +71,6 @@ func (n *Node) Adopt(l *layout.Layout) error { return n.peer.Load().Adopt(l) }
 
 // Collects reports whether the node looks for what its backends need no more.
 func (n *Node) Collects() (yes bool) {
-	n.ownSure(func(*layout.Backend, *store.Backend) { yes = true })
+	n.ownTrusted(func(*layout.Backend, *store.Backend) { yes = true })
 	return yes
 }

@@ -40,7 +40,7 @@ func (n *Node) startKeeper() {
 	}
 	n.keeper.Store(keeper.Start(keeper.Config{
 		FS: n.home.FS(), Dir: n.cfg.Dir, Node: n.id.Node, Log: event.Of(n.log, event.Keeper), Idle: idle,
-		Layout: n.layout.Load, Call: n.callKeeper, Adopt: n.adoptCommitted, Worked: n.worked, Doubt: n.disagrees,
+		Layout: n.layout.Load, Call: n.callKeeper, Adopt: n.adoptCommitted, Worked: n.worked, Doubt: n.divergence,
 	}))
 }
 
@@ -72,19 +72,19 @@ func (n *Node) newFiller() *rebalance.Filler {
 	return rebalance.New(rebalance.Config{
 		Log: n.log, Layout: n.layout.Load,
 		Own: func() map[foci.BackendID]*store.Backend {
-			if n.disagrees() != nil { // data dropped under a wrong layout may be the only copy
+			if n.divergence() != nil { // data dropped under a wrong layout may be the only copy
 				return nil
 			}
 			return n.served.backends()
 		},
 		Gone: n.retire,
-		Call: func(ctx context.Context, q codec.Message, patience time.Duration) (codec.Message, []byte, error) {
+		Call: func(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, []byte, error) {
 			p := n.peer.Load()
-			return p.Call(ctx, q, foci.Recovery, p.Now()+patience)
+			return p.Call(ctx, q, foci.Recovery, p.Now()+timeout)
 		},
 		Linked: func(node foci.NodeID) bool { return n.peer.Load().Paths().IsUp(node) },
 		Propose: func(ctx context.Context, next *layout.Layout) error {
-			if err := n.disagrees(); err != nil {
+			if err := n.divergence(); err != nil {
 				return err
 			}
 			return n.keeper.Load().Propose(ctx, next.Epoch-1, next)
@@ -206,7 +206,7 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	known := fmt.Sprintf("node %s works by the layout of epoch %d", n.NameOf(n.id.Node), l.Epoch)
 	var others []layout.Ended
 	for i, a := range o.Apart {
-		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && n.disagrees() == nil {
+		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && n.divergence() == nil {
 			n.fetchLayout()
 			return nil, refuse(foci.Busy, "node "+n.NameOf(a.Node)+" has a newer layout, which this node fetches now", "try again")
 		}
@@ -346,7 +346,7 @@ func (n *Node) changeLayout(ctx context.Context, do bool, why string, change fun
 		if l == nil {
 			return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 		}
-		if err := n.disagrees(); err != nil {
+		if err := n.divergence(); err != nil {
 			return nil, err
 		}
 		next, err := change(l)

@@ -64,8 +64,8 @@ type Node struct {
 	stop         context.CancelFunc
 
 	inquiries inquiries
-	astray    atomic.Pointer[version.Astray] // non-nil while the clock is skewed
-	parted    atomic.Pointer[parted]         // non-nil while the layout may have diverged from the cluster's
+	skew      atomic.Pointer[version.Astray] // non-nil while the clock is skewed
+	diverged  atomic.Pointer[diverged]       // non-nil while the layout may have diverged from the cluster's
 
 	recovering atomic.Bool   // true during a keeper recovery
 	adopting   atomic.Uint64 // epoch that the backends have adopted or are adopting
@@ -105,21 +105,21 @@ func New(cfg Config) (*Node, error) {
 		OnDisk:    n.onDisk,
 		Reachable: reachable,
 		Call:      n.askReplica,
-		Copy: func(id foci.ID, v foci.Version, own foci.Group, patience time.Duration, done func(*record.Record, error)) {
-			n.peer.Load().Copy(id, v, own, patience, done)
+		Copy: func(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
+			n.peer.Load().Copy(id, v, own, timeout, done)
 		},
-		Repair: func(id foci.ID, one, other foci.Group, patience time.Duration, done func(error)) {
-			n.peer.Load().Repair(id, foci.Version{}, one, other, patience, func(_ quorum.Effort, err error) { done(err) })
+		Repair: func(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error)) {
+			n.peer.Load().Repair(id, foci.Version{}, one, other, timeout, func(_ quorum.Effort, err error) { done(err) })
 		},
 	})
 	n.collector = chunkgc.New(chunkgc.Config{
 		Age: cfg.UploadAge, AgeOf: func(began int64) time.Duration { return n.id.Uploads.Of(began) }, Log: n.log, Now: cfg.Now,
-		Layout: n.layout.Load, Own: n.ownSure, Reachable: reachable, Call: n.askReplica,
-		Restoring: func(ctx context.Context, patience time.Duration) (bool, error) {
-			return n.peer.Load().Exists(ctx, rights.Restoring, patience)
+		Layout: n.layout.Load, Own: n.ownTrusted, Reachable: reachable, Call: n.askReplica,
+		Restoring: func(ctx context.Context, timeout time.Duration) (bool, error) {
+			return n.peer.Load().Exists(ctx, rights.Restoring, timeout)
 		},
-		Store: func(ctx context.Context, chunk *record.Record, patience time.Duration) error {
-			return n.peer.Load().StoreChunk(ctx, chunk, patience)
+		Store: func(ctx context.Context, chunk *record.Record, timeout time.Duration) error {
+			return n.peer.Load().StoreChunk(ctx, chunk, timeout)
 		},
 	})
 	if err := n.start(); err != nil {
@@ -194,7 +194,7 @@ func (n *Node) adopt(s *layout.Snapshot) error {
 		b.disk.Apply(func() { n.moveOn(b.Backend, was, s) })
 		forgotten = cmp.Or(forgotten, s.Forgets(b.Epoch()))
 	}
-	if forgotten == nil && n.parted.Swap(nil) != nil {
+	if forgotten == nil && n.diverged.Swap(nil) != nil {
 		_ = n.home.FS().Remove(filepath.Join(n.cfg.Dir, identity.RefusedFile)) // the file may not exist
 	}
 	return nil
@@ -210,16 +210,16 @@ func (n *Node) moveOn(b *store.Backend, was, next *layout.Snapshot) {
 	}
 }
 
-// parted records why this node's layout may have diverged from the cluster's. Such a node is out of
+// diverged records why this node's layout may have diverged from the cluster's. Such a node is out of
 // quorum.
-type parted struct {
+type diverged struct {
 	err   error
 	other foci.Epoch // epoch of the rejected layout
 }
 
-// disagrees returns why this node's layout may have diverged from the cluster's, or nil.
-func (n *Node) disagrees() error {
-	if p := n.parted.Load(); p != nil {
+// divergence returns why this node's layout may have diverged from the cluster's, or nil.
+func (n *Node) divergence() error {
+	if p := n.diverged.Load(); p != nil {
 		return p.err
 	}
 	return nil
@@ -233,7 +233,7 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 	if now == nil {
 		return nil
 	}
-	if err := n.disagrees(); err != nil && l.Lineage == now.Lineage {
+	if err := n.divergence(); err != nil && l.Lineage == now.Lineage {
 		return err
 	}
 	err := l.Follows(now.Layout)
@@ -246,7 +246,7 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 		return nil // this node stores nothing under either layout
 	case foci.KindOf(err) != foci.NotReady || n.cfg.Role != foci.RoleData:
 		n.log.Warn("another node's layout is refused", "epoch", now.Epoch, "other", l.Epoch, "err", err)
-	case n.part(err, l.Epoch):
+	case n.markDiverged(err, l.Epoch):
 		if err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.RefusedFile, l); err != nil {
 			n.log.Warn("after a restart this node votes until it meets the other layout again", "err", err)
 		}
@@ -254,10 +254,10 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 	return err
 }
 
-// part takes the node out of quorum because its layout may have diverged. It returns false if a
+// markDiverged takes the node out of quorum because its layout may have diverged. It returns false if a
 // divergence was already recorded.
-func (n *Node) part(err error, other foci.Epoch) bool {
-	if !n.parted.CompareAndSwap(nil, &parted{err, other}) {
+func (n *Node) markDiverged(err error, other foci.Epoch) bool {
+	if !n.diverged.CompareAndSwap(nil, &diverged{err, other}) {
 		return false
 	}
 	event.Of(n.log, event.Role).Error("this node does not vote: its layout may not be that of the cluster", "epoch", n.layout.Epoch(), "other", other, "err", err)

@@ -46,7 +46,7 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 			return
 		}
 		m.Evidence = proof(&in.From)
-		n.keep(in, m)
+		n.storeRecord(in, m)
 	})
 }
 
@@ -58,9 +58,9 @@ const backendQueueBytes = 128 << 20
 // Frame checksums are reused as the log's block checksums, so both block sizes must be equal.
 var _ *[segment.Block]byte = (*[frame.MaxPiece]byte)(nil)
 
-// keep stores a complete record and responds. If the record's timestamp is ahead of this node's
-// clock and another owner provides evidence for it, keep runs again.
-func (n *Node) keep(in *mesh.Incoming, m *wire.Store) {
+// storeRecord stores a complete record and responds. If the record's timestamp is ahead of this node's
+// clock and another owner provides evidence for it, storeRecord runs again.
+func (n *Node) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	// Look the backend up again. The layout may have changed while the body arrived, and an
 	// acknowledgement must be valid under the layout at the time it is sent.
 	b := n.voter(in, &m.Target, &m.Record.ID)
@@ -86,7 +86,7 @@ func (n *Node) keep(in *mesh.Incoming, m *wire.Store) {
 					return
 				}
 				m.Evidence.Held = held
-				n.keep(in, m)
+				n.storeRecord(in, m)
 			})
 			return
 		}

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	maxWriteBacks     = 64              // concurrent read repairs for readers, divided among principals
-	writeBackPatience = 5 * time.Second // timeout of one read repair
+	maxWriteBacks    = 64              // concurrent read repairs for readers, divided among principals
+	writeBackTimeout = 5 * time.Second // timeout of one read repair
 )
 
 // hint durably records that a group has missed a write. The replica keeps the hint until it has
@@ -81,7 +81,7 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 		in.Fail(err)
 		return
 	}
-	p.Repair(id, vote.Base, m.Group, m.Missed, writeBackPatience, func(_ quorum.Effort, err error) {
+	p.Repair(id, vote.Base, m.Group, m.Missed, writeBackTimeout, func(_ quorum.Effort, err error) {
 		n.writeBacks.release(slot)
 		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
 			in.Fail(err)
@@ -147,7 +147,7 @@ func which(c *wire.Compared) digest.Which {
 
 // pull serves object logs to a backend that is being filled.
 func (n *Node) pull(in *mesh.Incoming, m *wire.Pull) {
-	b := n.holder(in, &m.Target, arcsOf(m.IDs))
+	b := n.holder(in, &m.Target, rangesOf(m.IDs))
 	if b == nil {
 		return
 	}
@@ -159,8 +159,8 @@ func (n *Node) pull(in *mesh.Incoming, m *wire.Pull) {
 	in.Reply(reply.Append(nil), body)
 }
 
-// arcsOf returns a single-token range for each id. The ids must be in ascending order.
-func arcsOf(ids []foci.ID) []ring.Arc {
+// rangesOf returns a single-token range for each id. The ids must be in ascending order.
+func rangesOf(ids []foci.ID) []ring.Arc {
 	arcs := make([]ring.Arc, len(ids))
 	for i := range ids {
 		arcs[i] = ring.Arc{First: ids[i].Prefix(), Last: ids[i].Prefix()}
@@ -171,7 +171,7 @@ func arcsOf(ids []foci.ID) []ring.Arc {
 // unnamed reports to a chunk owner which uploads no object on this replica references.
 func (n *Node) unnamed(in *mesh.Incoming, m *wire.Uploads) {
 	if b := n.holder(in, &m.Target, everything); b != nil {
-		judged(in)(n.collector.Answer(n.layout.Load(), b, m))
+		replyVerdicts(in)(n.collector.Answer(n.layout.Load(), b, m))
 	}
 }
 
@@ -179,11 +179,11 @@ func (n *Node) unnamed(in *mesh.Incoming, m *wire.Uploads) {
 // those tombstones on request.
 func (n *Node) removed(in *mesh.Incoming, m *wire.Removed) {
 	if b := n.holder(in, &m.Target, everything); b != nil {
-		judged(in)(n.collector.Removed(n.layout.Load(), b, m))
+		replyVerdicts(in)(n.collector.Removed(n.layout.Load(), b, m))
 	}
 }
 
-func judged(in *mesh.Incoming) func(*wire.Verdicts, error) {
+func replyVerdicts(in *mesh.Incoming) func(*wire.Verdicts, error) {
 	return func(reply *wire.Verdicts, err error) {
 		if err != nil {
 			in.Fail(err)
@@ -194,14 +194,14 @@ func judged(in *mesh.Incoming) func(*wire.Verdicts, error) {
 }
 
 // askReplica sends a background request to a replica in the recovery class.
-func (n *Node) askReplica(ctx context.Context, q codec.Message, patience time.Duration) (codec.Message, error) {
+func (n *Node) askReplica(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error) {
 	p := n.peer.Load()
-	reply, _, err := p.Call(ctx, q, foci.Recovery, p.Now()+patience)
+	reply, _, err := p.Call(ctx, q, foci.Recovery, p.Now()+timeout)
 	return reply, err
 }
 
-// tellLives reports the disk generations of this node's backends to another node.
-func (n *Node) tellLives(ctx context.Context, to foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
+// reportGenerations reports the disk generations of this node's backends to another node.
+func (n *Node) reportGenerations(ctx context.Context, to foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
 	r, err := n.peer.Load().Paths().Call(ctx, to, foci.State, wire.MethodLives, m.Append(nil))
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func livesIn(s *layout.Snapshot, bucket string, g foci.Group) bool {
 }
 
 // misplaced returns an error if a record's bucket is being created or does not use the target
-// group. It skips the group check for a sender with a newer layout; keep validates the epoch later.
+// group. It skips the group check for a sender with a newer layout; storeRecord validates the epoch later.
 func (n *Node) misplaced(m *wire.Store) error {
 	s, bucket := n.layout.Load(), m.Record.Name.Bucket
 	if _, created := s.PlannedBy(bucket); !created {

@@ -55,7 +55,7 @@ func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 // and listings. It also fails the request if the node's clock is skewed, or if the backend's
 // directory may have been replaced or rolled back.
 func (n *Node) voter(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
-	if a := n.astray.Load(); a != nil {
+	if a := n.skew.Load(); a != nil {
 		in.Fail(a.Err())
 		return nil
 	}
@@ -118,7 +118,7 @@ func (n *Node) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 		in.Fail(&foci.Error{Kind: foci.NotReady, Msg: "this node has no layout", Fix: n.layoutRemedy()})
 		return nil
 	}
-	if p := n.parted.Load(); p != nil && t.Epoch <= max(s.Epoch, p.other) { // a later epoch may end the divergence
+	if p := n.diverged.Load(); p != nil && t.Epoch <= max(s.Epoch, p.other) { // a later epoch may end the divergence
 		in.Fail(p.err)
 		return nil
 	}

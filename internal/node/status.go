@@ -24,10 +24,10 @@ func (n *Node) describe(s *status.Node) {
 	s.OpenFiles, s.MaxFiles = usage.Files()
 	clocks, _ := n.clockOffsets()
 	s.ClockOff = version.Off(clocks)
-	if a := n.astray.Load(); a != nil {
+	if a := n.skew.Load(); a != nil {
 		s.NotVoting, s.ClockOff = a.Err().Error(), a.Off
 	}
-	if err := n.disagrees(); err != nil {
+	if err := n.divergence(); err != nil {
 		s.NotVoting = err.Error()
 	}
 	if all, err := n.cfg.Auth.Keys().SealingKeys(time.Now()); err == nil { // it never fails for derived keys

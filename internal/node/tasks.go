@@ -60,11 +60,11 @@ func (n *Node) own(f func(*layout.Backend, *store.Backend)) {
 	}
 }
 
-// ownSure is like own, but skips backends whose disk is hung. It does nothing while the node's
+// ownTrusted is like own, but skips backends whose disk is hung. It does nothing while the node's
 // layout may have diverged, because data that looks misplaced under a wrong layout may be the only
 // copy.
-func (n *Node) ownSure(f func(*layout.Backend, *store.Backend)) {
-	if n.disagrees() != nil {
+func (n *Node) ownTrusted(f func(*layout.Backend, *store.Backend)) {
+	if n.divergence() != nil {
 		return
 	}
 	n.own(func(lb *layout.Backend, b *store.Backend) {

@@ -135,7 +135,7 @@ func ask[A any, PA interface {
 	*A
 	codec.Message
 }](ctx context.Context, c *Repairer, q codec.Message) (PA, error) {
-	m, err := c.cfg.Call(ctx, q, patience)
+	m, err := c.cfg.Call(ctx, q, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (c *Repairer) repairAll(ctx context.Context, t *task, d *difference) int {
 		}
 		eg.Go(func() error {
 			ended := make(chan error, 1)
-			c.cfg.Repair(id, t.own.Group, t.other.Group, patience, func(err error) { ended <- err })
+			c.cfg.Repair(id, t.own.Group, t.other.Group, timeout, func(err error) { ended <- err })
 			err := <-ended
 			if err == nil {
 				repaired.Add(1)

@@ -21,7 +21,7 @@ const (
 	DefaultEvery = time.Minute
 
 	settle      = 5 * time.Second        // a difference that lasts this long is not a write in flight
-	patience    = 30 * time.Second       // timeout of one request or repair
+	timeout     = 30 * time.Second       // timeout of one request or repair
 	maxFound    = 16 << 10               // differing objects per comparison of a pair
 	maxRound    = 4 * maxFound           // differing objects per round
 	maxRepairs  = 16                     // concurrent repairs
@@ -48,9 +48,9 @@ type Config struct {
 	// Call asks a backend, by the recovery class.
 	Call func(context.Context, codec.Message, time.Duration) (codec.Message, error)
 	// Copy fetches a transaction from another group than the one given, and calls done once.
-	Copy func(id foci.ID, v foci.Version, own foci.Group, patience time.Duration, done func(*record.Record, error))
+	Copy func(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error))
 	// Repair makes two groups hold the same content of an object, and calls done once.
-	Repair func(id foci.ID, one, other foci.Group, patience time.Duration, done func(error))
+	Repair func(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))
 }
 
 // Repairer repairs the backends of one node from those of other groups.
@@ -124,7 +124,7 @@ func (c *Repairer) Run(ctx context.Context) {
 		case <-all.C:
 		}
 		answered := c.pending.Load()
-		c.mendAll(ctx)
+		c.replaceDamaged(ctx)
 		for c.round(ctx, func(*task) bool { return true }) && ctx.Err() == nil { // there is more to repair
 		}
 		if answered > 0 {

@@ -13,17 +13,17 @@ import (
 // repair just after a node has returned expects that node to be included.
 func (c *Repairer) finish(ctx context.Context) {
 	begun := time.Now()
-	soon := func(t *task) bool { return time.Since(begun) < waits(c.failure(t)) }
+	soon := func(t *task) bool { return time.Since(begun) < retryPeriod(c.failure(t)) }
 	for slices.ContainsFunc(c.tasks(), func(t task) bool { return soon(&t) }) && pause(ctx, failedAgain) {
 		c.round(ctx, soon)
 	}
 }
 
-// waits returns how long a requested comparison is retried after an error of kind k.
-func waits(k foci.Kind) time.Duration {
+// retryPeriod returns how long a requested comparison is retried after an error of kind k.
+func retryPeriod(k foci.Kind) time.Duration {
 	switch k {
 	case foci.Busy: // pending hints must be delivered first
-		return patience
+		return timeout
 	case foci.Unreachable, foci.NotReady: // the node may have just started
 		return settle
 	}

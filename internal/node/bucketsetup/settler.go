@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	again    = 200 * time.Millisecond // retry interval for groups that did not respond
-	standIn  = 2 * time.Second        // delay before the next keeper also checks
-	patience = 2 * time.Second        // timeout for a backend's response
-	atOnce   = 16                     // concurrent requests per group
+	retryInterval  = 200 * time.Millisecond // retry interval for groups that did not respond
+	takeoverDelay  = 2 * time.Second        // delay before the next keeper also checks
+	requestTimeout = 2 * time.Second        // timeout for a backend's response
+	maxConcurrent  = 16                     // concurrent requests per group
 )
 
 // Config configures a [Settler].
@@ -56,7 +56,7 @@ func (s *Settler) Wake() {
 
 // Run decides pending bucket creations until ctx ends.
 func (s *Settler) Run(ctx context.Context) {
-	look := time.NewTicker(again)
+	look := time.NewTicker(retryInterval)
 	defer look.Stop()
 	for {
 		var open []string
@@ -87,7 +87,7 @@ func (s *Settler) Run(ctx context.Context) {
 }
 
 // isTurn reports whether this node should check a bucket. The first keeper checks immediately, and
-// each further keeper waits standIn longer. If two keepers check, the layout accepts only one
+// each further keeper waits takeoverDelay longer. If two keepers check, the layout accepts only one
 // decision.
 func (s *Settler) isTurn(name string) bool {
 	l := s.cfg.Layout()
@@ -99,7 +99,7 @@ func (s *Settler) isTurn(name string) bool {
 	if _, known := s.waited[c.Epoch]; !known {
 		s.waited[c.Epoch] = time.Now()
 	}
-	return time.Since(s.waited[c.Epoch]) >= time.Duration(place)*standIn
+	return time.Since(s.waited[c.Epoch]) >= time.Duration(place)*takeoverDelay
 }
 
 // settle lists a bucket in its former groups. If enough groups respond, it finishes or undoes the
@@ -146,7 +146,7 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 		err  error
 	}
 	answers := make(chan answer, len(groups))
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, g := range groups {
 		go func() {
@@ -173,14 +173,14 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 // of zero without an error means that every backend responded.
 func (s *Settler) list(ctx context.Context, l *layout.Snapshot, g foci.Group, name string) (keys int, err error) {
 	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(atOnce)
+	eg.SetLimit(maxConcurrent)
 	counts := make([]int, len(l.Backends))
 	for i := range l.Backends {
 		if l.Backends[i].Group != g {
 			continue
 		}
 		eg.Go(func() error {
-			m, err := s.cfg.Call(ctx, &wire.List{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, Bucket: name, Limit: 1}, patience)
+			m, err := s.cfg.Call(ctx, &wire.List{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, Bucket: name, Limit: 1}, requestTimeout)
 			if err != nil {
 				return err
 			}

@@ -17,8 +17,8 @@ type item interface {
 	bucket() string
 }
 
-// leads reports whether g is the bucket's lowest-numbered group, which collects for all its groups.
-func leads(l *layout.Snapshot, g foci.Group, bucket string) bool {
+// isLeadGroup reports whether g is the bucket's lowest-numbered group, which collects for all its groups.
+func isLeadGroup(l *layout.Snapshot, g foci.Group, bucket string) bool {
 	return slices.Min(l.GroupsOf(bucket)) == g
 }
 
@@ -71,7 +71,7 @@ func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, que
 	if !c.cfg.Reachable(t.Group, id) {
 		return nil, foci.Errorf(foci.Unreachable, "the owner is unreachable")
 	}
-	m, err := c.cfg.Call(ctx, question, patience)
+	m, err := c.cfg.Call(ctx, question, timeout)
 	if err != nil {
 		return nil, err
 	}

@@ -23,10 +23,10 @@ const (
 	// DefaultAge is the default time within which an upload must be completed.
 	DefaultAge = 7 * 24 * time.Hour
 
-	looks       = 28               // rounds per Age: every six hours by default
-	margin      = 7                // chunks are examined at Age + Age/margin, tombstones at Age/margin
-	patience    = 30 * time.Second // timeout of one request, or of freeing one chunk
-	maxRemember = 1 << 16          // limit of Collector.unnamed
+	roundsPerAge = 28               // rounds per Age: every six hours by default
+	margin       = 7                // chunks are examined at Age + Age/margin, tombstones at Age/margin
+	timeout      = 30 * time.Second // timeout of one request, or of freeing one chunk
+	maxRemember  = 1 << 16          // limit of Collector.unnamed
 )
 
 // Config configures a [Collector].
@@ -86,7 +86,7 @@ func (c *Collector) Run(ctx context.Context) {
 	if c.cfg.Age < 0 {
 		return
 	}
-	every := time.NewTicker(max(c.cfg.Age/looks, time.Millisecond))
+	every := time.NewTicker(max(c.cfg.Age/roundsPerAge, time.Millisecond))
 	defer every.Stop()
 	for {
 		select {
@@ -102,7 +102,7 @@ func (c *Collector) Run(ctx context.Context) {
 func (c *Collector) round(ctx context.Context) {
 	before := c.unnamed
 	c.unnamed = map[foci.UploadID]bool{}
-	if restoring, err := c.cfg.Restoring(ctx, patience); err != nil || restoring {
+	if restoring, err := c.cfg.Restoring(ctx, timeout); err != nil || restoring {
 		c.cfg.Log.Debug("nothing is freed now", "restoring", restoring, "err", err)
 		return
 	}
@@ -141,7 +141,7 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 	for i := range chunks {
 		r := &chunks[i]
 		var m record.ChunkMeta
-		if r.Op != record.OpChunk || l == nil || !leads(l, own, r.Name.Bucket) || codec.Unmarshal(r.Meta, &m) != nil {
+		if r.Op != record.OpChunk || l == nil || !isLeadGroup(l, own, r.Name.Bucket) || codec.Unmarshal(r.Meta, &m) != nil {
 			continue
 		}
 		k, known := at[m.Upload]
@@ -178,7 +178,7 @@ func (c *Collector) collect(ctx context.Context, all []*upload, before map[foci.
 // Compaction then reclaims the space.
 func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 	empty := emptied(chunk)
-	err := c.cfg.Store(ctx, &empty, patience)
+	err := c.cfg.Store(ctx, &empty, timeout)
 	if err == nil {
 		c.freed.Add(1)
 	}

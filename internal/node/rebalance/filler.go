@@ -178,7 +178,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 		w.why.Store(&step.Why)
 		switch step.Do {
 		case rangetransfer.Pull:
-			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, arcs: step.Arcs, count: &w.moved, wait: f.patienceFor(step.From), history: cfg.Switched, heir: at.heir, sets: now.SharedSets(m.Group, step.From.Group)}
+			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, arcs: step.Arcs, count: &w.moved, wait: f.timeoutFor(step.From), history: cfg.Switched, heir: at.heir, sets: now.SharedSets(m.Group, step.From.Group)}
 			if at.heir != nil && len(at.heir.Promised) > 0 {
 				f.note(w, &at, true)
 			}
@@ -191,7 +191,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 		case rangetransfer.Switch:
 			f.propose(ctx, w, now, func() (*layout.Layout, error) { return now.SwitchMove(m.To) })
 		case rangetransfer.Finish:
-			err := f.layGhosts(ctx, w, now, m)
+			err := f.deleteGhosts(ctx, w, now, m)
 			if err == nil {
 				err = w.to.TakeOver(&at.heir.Heir)
 			}
@@ -226,34 +226,34 @@ func (f *Filler) pull(ctx context.Context, w *filling, p *puller, wanted func() 
 				if !wanted() {
 					cancel(nil)
 				}
-			case <-time.After(hasty / awayLooks):
+			case <-time.After(unlinkedTimeout / maxLinkMisses):
 				if f.linked(p.from) {
 					away, was = 0, true
-				} else if away++; was && away >= awayLooks {
-					cancel(errAway)
+				} else if away++; was && away >= maxLinkMisses {
+					cancel(errLinkDown)
 				}
 			}
 		}
 	})
 	moved, err = p.run(ctx)
-	if err != nil && errors.Is(context.Cause(ctx), errAway) {
-		err = errAway
+	if err != nil && errors.Is(context.Cause(ctx), errLinkDown) {
+		err = errLinkDown
 	}
 	return moved, err
 }
 
-// awayLooks is the number of consecutive checks without a link after which a pull is canceled.
-const awayLooks = 6
+// maxLinkMisses is the number of consecutive checks without a link after which a pull is canceled.
+const maxLinkMisses = 6
 
-var errAway = foci.Errorf(foci.Unreachable, "there was no link to its node for %v", hasty)
+var errLinkDown = foci.Errorf(foci.Unreachable, "there was no link to its node for %v", unlinkedTimeout)
 
-// patienceFor returns the timeout for an old owner's first response. It is short for an owner
+// timeoutFor returns the timeout for an old owner's first response. It is short for an owner
 // without a link, which may be gone for good.
-func (f *Filler) patienceFor(o ring.Member) time.Duration {
+func (f *Filler) timeoutFor(o ring.Member) time.Duration {
 	if !f.linked(o) {
-		return hasty
+		return unlinkedTimeout
 	}
-	return patience
+	return requestTimeout
 }
 
 // linked reports whether the link to an old owner's node is up.

@@ -39,7 +39,7 @@ func TestGhostsWithoutTheFormerOwner(t *testing.T) {
 			return answer(others, q)
 		},
 	})
-	if err := f.layGhosts(t.Context(), &filling{to: to}, s, &s.Moves[0]); err != nil {
+	if err := f.deleteGhosts(t.Context(), &filling{to: to}, s, &s.Moves[0]); err != nil {
 		t.Error(err)
 	}
 	unreadable(t, f, s, to)
@@ -86,7 +86,7 @@ func hidesNothing(t *testing.T, f *Filler, s *layout.Snapshot, to *store.Backend
 	if err := to.RaiseWatermark(0, math.MaxUint64, foci.Version{Time: time.Now().UnixNano()}); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.layGhosts(t.Context(), &filling{to: to, pace: new(pace)}, s, &s.Moves[0]); err != nil {
+	if err := f.deleteGhosts(t.Context(), &filling{to: to, pace: new(pace)}, s, &s.Moves[0]); err != nil {
 		t.Fatal(err)
 	}
 	v, _, err := to.Query(id, 0)
@@ -130,7 +130,7 @@ func unreadable(t *testing.T, f *Filler, s *layout.Snapshot, to *store.Backend) 
 		}
 		return call(ctx, q, d)
 	}
-	if err := f.layGhosts(t.Context(), &filling{to: to, pace: new(pace)}, s, &s.Moves[0]); err != nil {
+	if err := f.deleteGhosts(t.Context(), &filling{to: to, pace: new(pace)}, s, &s.Moves[0]); err != nil {
 		t.Error(err)
 	}
 	if v, _, err := to.Query(foci.ObjectID(foci.Name{Bucket: "bucket", Key: "key"}), 0); err != nil || !v.Exists() {

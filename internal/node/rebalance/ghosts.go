@@ -15,20 +15,20 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// layGhosts deletes ghosts from a backend at the end of its merge. A ghost is an object that all
+// deleteGhosts deletes ghosts from a backend at the end of its merge. A ghost is an object that all
 // other replicas have deleted, and whose tombstones they have destroyed; see
-// [rangetransfer.IsGhost]. layGhosts writes a tombstone directly above the ghost, which is later
+// [rangetransfer.IsGhost]. deleteGhosts writes a tombstone directly above the ghost, which is later
 // destroyed like any other. The candidates are the objects that differ from one old owner; each is
 // checked against all old owners.
-func (f *Filler) layGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
+func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
 	for _, piece := range l.Pieces(m) {
 		if len(piece.Owners) == 0 || w.to.NewestWatermark(piece.Arcs).IsZero() {
 			continue // there is no owner to compare with, or no tombstone was ever destroyed
 		}
 		var err error
 		for _, o := range piece.Owners { // one owner is enough, and some may be gone for good
-			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, arcs: piece.Arcs, wait: f.patienceFor(o), sets: l.SharedSets(m.Group, o.Group)}
-			if err = p.layAll(ctx, l, piece.Owners, m.Accepted); err == nil {
+			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, arcs: piece.Arcs, wait: f.timeoutFor(o), sets: l.SharedSets(m.Group, o.Group)}
+			if err = p.deleteAllGhosts(ctx, l, piece.Owners, m.Accepted); err == nil {
 				break
 			}
 		}
@@ -39,17 +39,17 @@ func (f *Filler) layGhosts(ctx context.Context, w *filling, l *layout.Snapshot, 
 	return nil
 }
 
-// layAll removes the ghosts among the objects that differ from those of the other backend.
-func (p *puller) layAll(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
+// deleteAllGhosts removes the ghosts among the objects that differ from those of the other backend.
+func (p *puller) deleteAllGhosts(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
 	for _, p.set = range p.sets {
-		if err := p.laySet(ctx, l, owners, accepted); err != nil {
+		if err := p.deleteGhostsOfSet(ctx, l, owners, accepted); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *puller) laySet(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
+func (p *puller) deleteGhostsOfSet(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
 	return p.differing(ctx, func(level int, cells []uint32) error {
 		var ids []foci.ID
 		err := p.to.Sums(p.set).Objects(digest.All, level, cells, p.arcs, foci.ID{}, func(o *wire.ObjectSum) bool {
@@ -57,8 +57,8 @@ func (p *puller) laySet(ctx context.Context, l *layout.Snapshot, owners []ring.M
 			return true
 		})
 		for len(ids) > 0 && err == nil {
-			n := min(len(ids), idsAPull)
-			err = p.lay(ctx, l, owners, ids[:n], accepted)
+			n := min(len(ids), idsPerPull)
+			err = p.deleteGhostsAmong(ctx, l, owners, ids[:n], accepted)
 			ids = ids[n:]
 		}
 		return err
@@ -76,9 +76,9 @@ type suspect struct {
 	others  []foci.Version // oldest transaction on each old owner that responded
 }
 
-// lay deletes the ghosts among ids. If too few old owners respond and the operator has accepted
+// deleteGhostsAmong deletes the ghosts among ids. If too few old owners respond and the operator has accepted
 // data loss, the objects stay, because losing an object is worse than resurrecting one.
-func (p *puller) lay(ctx context.Context, l *layout.Snapshot, owners []ring.Member, ids []foci.ID, accepted bool) error {
+func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owners []ring.Member, ids []foci.ID, accepted bool) error {
 	suspects, err := p.suspects(l, ids)
 	if err != nil || len(suspects) == 0 {
 		return err

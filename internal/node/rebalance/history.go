@@ -72,7 +72,7 @@ func (p *puller) earlier(ctx context.Context) error {
 			q.After = page.Objects[n-1].ID
 		}
 		for len(ids) > 0 {
-			n, err := p.outlines(ctx, ids[:min(len(ids), idsAPull)])
+			n, err := p.outlines(ctx, ids[:min(len(ids), idsPerPull)])
 			if err != nil {
 				return err
 			}

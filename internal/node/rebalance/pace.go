@@ -44,7 +44,7 @@ func (p *pace) limit() int64 {
 // most returns the maximum number of objects per pull.
 func (p *pace) most() int {
 	if p == nil || p.limit() > 0 {
-		return idsAPull
+		return idsPerPull
 	}
 	return restedIDs
 }

@@ -124,9 +124,9 @@ func ownerGoesAway(t *testing.T, relayed bool) {
 	defer end()
 	var away, failed atomic.Bool
 	away.Store(relayed)
-	done, answers := false, patience
+	done, answers := false, requestTimeout
 	if relayed {
-		answers = 4 * hasty / 3
+		answers = 4 * unlinkedTimeout / 3
 	}
 	f := New(Config{
 		Log: slog.New(slog.DiscardHandler), Layout: func() *layout.Snapshot { return s }, Rate: fast,
@@ -149,7 +149,7 @@ func ownerGoesAway(t *testing.T, relayed bool) {
 	})
 	began := time.Now()
 	f.stage(ctx, &filling{to: to, woken: make(chan struct{}, 1)}, s, &s.Moves[0])
-	if took := time.Since(began); !done || took > patience/2 || failed.Load() == relayed {
+	if took := time.Since(began); !done || took > requestTimeout/2 || failed.Load() == relayed {
 		t.Errorf("done: %v, given up: %v, after %v", done, failed.Load(), took)
 	}
 }

@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	patience = 30 * time.Second // timeout of one request
-	// hasty is the timeout for the first response of a node without a link. The node may be gone for
+	requestTimeout = 30 * time.Second // timeout of one request
+	// unlinkedTimeout is the timeout for the first response of a node without a link. The node may be gone for
 	// good, and other owners have the same data.
-	hasty    = 3 * time.Second
-	maxPulls = 4  // concurrent pulls, of up to 4 MiB each
-	idsAPull = 64 // objects per pull, and per outline request
+	unlinkedTimeout = 3 * time.Second
+	maxPulls        = 4  // concurrent pulls, of up to 4 MiB each
+	idsPerPull      = 64 // objects per pull, and per outline request
 
 	// topLevel is the tree level at which a comparison is split into parts, each small enough to find
 	// all its differences. A single comparison of the whole tree would stop at its limit, at the same
@@ -42,18 +42,18 @@ type puller struct {
 	from  ring.Member
 	epoch foci.Epoch
 	arcs  []ring.Arc
-	wait  time.Duration // request timeout; patience after the first response
+	wait  time.Duration // request timeout; requestTimeout after the first response
 	sets  []uint32      // group sets that contain both groups; see [layout.Snapshot.SharedSets]
 	set   uint32        // the set that is being compared
 	depth int           // depth of the shallower digest tree, once known
 	// history makes the puller also fetch earlier versions, which digest sums do not cover.
-	history  bool
-	heir     *heir                 // nil in the copy stage, while the old owner is still in quorum
-	promised foci.Version          // the source's promise when it was sealed
-	sealed   bool                  // whether promised is known
-	rotten   atomic.Pointer[error] // error of the first object that the source cannot read, or nil
-	moved    atomic.Int64          // number of objects that received new records
-	count    *atomic.Int64
+	history    bool
+	heir       *heir                 // nil in the copy stage, while the old owner is still in quorum
+	promised   foci.Version          // the source's promise when it was sealed
+	sealed     bool                  // whether promised is known
+	unreadable atomic.Pointer[error] // error of the first object that the source cannot read, or nil
+	moved      atomic.Int64          // number of objects that received new records
+	count      *atomic.Int64
 }
 
 // run pulls the ranges and returns the number of objects that received new records. If err is nil,
@@ -70,7 +70,7 @@ func (p *puller) run(ctx context.Context) (moved int, err error) {
 	if err == nil && p.heir != nil {
 		err = p.given(ctx)
 	}
-	if bad := p.rotten.Load(); err == nil && bad != nil {
+	if bad := p.unreadable.Load(); err == nil && bad != nil {
 		err = *bad
 	}
 	return int(p.moved.Load()), err
@@ -132,7 +132,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 			p.promised, p.sealed = theirs.Promised, true
 		}
 		if err == nil {
-			p.wait = patience
+			p.wait = requestTimeout
 			p.depth = min(depth, int(theirs.Depth))
 			err = d.Observe(q, p.depth, ours, theirs.Sums)
 		}
@@ -258,7 +258,7 @@ func (p *puller) skips(err error) bool {
 	if err == nil || foci.KindOf(err) != foci.Corrupt {
 		return false
 	}
-	p.rotten.CompareAndSwap(nil, &err)
+	p.unreadable.CompareAndSwap(nil, &err)
 	return true
 }
 

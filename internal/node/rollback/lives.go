@@ -119,7 +119,7 @@ func (r *Lives) Add(b *store.Backend, dir string, lost bool) {
 		r.judge.Replace(b.ID())
 	}
 	r.own.Store(&all)
-	r.tellAll()
+	r.reportToAll()
 	signal(r.judged)
 }
 
@@ -204,8 +204,8 @@ func (r *Lives) Refusal(id foci.BackendID) error {
 	return e
 }
 
-// hear processes another node's response.
-func (r *Lives) hear(from foci.NodeID, reply *wire.LivesReply) {
+// handleReply processes another node's response.
+func (r *Lives) handleReply(from foci.NodeID, reply *wire.LivesReply) {
 	r.mu.Lock()
 	r.judge.Hear(from, reply)
 	r.forgetVerdicts()

@@ -123,7 +123,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	r.Met(cfg.Layout().Nodes[1].ID)
-	r.hear(cfg.Layout().Nodes[1].ID, &wire.LivesReply{})
+	r.handleReply(cfg.Layout().Nodes[1].ID, &wire.LivesReply{})
 	if len(lost) > 0 || r.Judge(id) != diskgen.Older {
 		t.Error("it was reported again, or votes")
 	}

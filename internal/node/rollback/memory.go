@@ -26,7 +26,7 @@ const (
 func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
 	l := r.cfg.Layout()
 	if l == nil {
-		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node has no layout yet", RetryAfter: tellAgain})
+		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node has no layout yet", RetryAfter: reportRetry})
 		return
 	}
 	reply := wire.LivesReply{Founding: r.founding}
@@ -48,8 +48,8 @@ func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// keep saves memory after each change, at most once per saveEvery, until ctx ends.
-func (r *Lives) keep(ctx context.Context) {
+// saveLoop saves memory after each change, at most once per saveEvery, until ctx ends.
+func (r *Lives) saveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -57,7 +57,7 @@ func (r *Lives) keep(ctx context.Context) {
 			rest := saveEvery
 			if !r.save() {
 				signal(r.learned)
-				rest = tellEvery
+				rest = reportEvery
 			}
 			select {
 			case <-ctx.Done():

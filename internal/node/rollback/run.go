@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	tellEvery  = time.Minute
-	lookEvery  = time.Second // interval between checks for a new log segment
-	tellAgain  = 20 * time.Millisecond
-	maxAgain   = 5 * time.Second // limit of the exponential backoff between failed reports
-	tellWithin = 5 * time.Second
+	reportEvery   = time.Minute
+	lookEvery     = time.Second // interval between checks for a new log segment
+	reportRetry   = 20 * time.Millisecond
+	maxAgain      = 5 * time.Second // limit of the exponential backoff between failed reports
+	reportTimeout = 5 * time.Second
 )
 
 // Run reports to the other nodes and acts on their responses until ctx ends.
 func (r *Lives) Run(ctx context.Context) {
 	defer r.tasks.Wait()
-	r.tasks.Go(func() { r.keep(ctx) })
+	r.tasks.Go(func() { r.saveLoop(ctx) })
 	r.tasks.Go(func() { r.watch(ctx) })
-	look := time.NewTicker(tellEvery)
+	look := time.NewTicker(reportEvery)
 	defer look.Stop()
 	for {
 		if l := r.cfg.Layout(); l != nil && len(*r.own.Load()) > 0 {
@@ -63,27 +63,27 @@ func (r *Lives) follow(ctx context.Context, n foci.NodeID) {
 	if r.peers[n] == nil {
 		up := make(chan struct{}, 1)
 		r.peers[n] = up
-		r.tasks.Go(func() { r.tellAlways(ctx, n, up) })
+		r.tasks.Go(func() { r.reportLoop(ctx, n, up) })
 	}
 }
 
-// tellAlways reports to a node whenever its link comes up, and periodically. Repeats are needed
+// reportLoop reports to a node whenever its link comes up, and periodically. Repeats are needed
 // because logs grow, and because a node ignores backends that are not in its layout yet.
-func (r *Lives) tellAlways(ctx context.Context, n foci.NodeID, up <-chan struct{}) {
-	again := tellAgain
+func (r *Lives) reportLoop(ctx context.Context, n foci.NodeID, up <-chan struct{}) {
+	again := reportRetry
 	for {
-		next := tellEvery
-		if err := r.tell(ctx, n); err != nil {
+		next := reportEvery
+		if err := r.report(ctx, n); err != nil {
 			r.cfg.Log.Debug("a node is not told of the backends here yet", "node", n.Short(), "err", err)
 			next, again = again, min(2*again, maxAgain)
 		} else {
-			again = tellAgain
+			again = reportRetry
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-up:
-			again = tellAgain
+			again = reportRetry
 		case <-time.After(next):
 		}
 	}
@@ -104,14 +104,14 @@ func (r *Lives) watch(ctx context.Context) {
 		if now := r.newest(); now != told {
 			told = now
 			r.mu.Lock()
-			r.tellAll()
+			r.reportToAll()
 			r.mu.Unlock()
 		}
 	}
 }
 
-// tellAll triggers an immediate report to all nodes. The caller holds mu.
-func (r *Lives) tellAll() {
+// reportToAll triggers an immediate report to all nodes. The caller holds mu.
+func (r *Lives) reportToAll() {
 	for _, up := range r.peers {
 		signal(up)
 	}
@@ -139,9 +139,9 @@ func (r *Lives) lives() []wire.Life {
 	return all
 }
 
-// tell reports the local backends to a node and processes its responses.
-func (r *Lives) tell(ctx context.Context, n foci.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, tellWithin)
+// report reports the local backends to a node and processes its responses.
+func (r *Lives) report(ctx context.Context, n foci.NodeID) error {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	var heard wire.LivesReply
 	for part := range slices.Chunk(r.lives(), wire.MaxLives) {
@@ -156,7 +156,7 @@ func (r *Lives) tell(ctx context.Context, n foci.NodeID) error {
 			heard.Known = append(heard.Known, reply.Known...)
 		}
 	}
-	r.hear(n, &heard)
+	r.handleReply(n, &heard)
 	return nil
 }
 

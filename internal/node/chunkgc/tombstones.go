@@ -31,7 +31,7 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 	}
 	var all []*tombstone
 	for i := range heads {
-		if r := &heads[i]; r.Op.IsTombstone() && leads(l, own, r.Name.Bucket) && !l.IsMoving(r.ID.Prefix()) {
+		if r := &heads[i]; r.Op.IsTombstone() && isLeadGroup(l, own, r.Name.Bucket) && !l.IsMoving(r.ID.Prefix()) {
 			all = append(all, &tombstone{wire.Tombstone{Object: r.ID, Version: r.Version}, r.Name})
 		}
 	}

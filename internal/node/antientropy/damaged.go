@@ -10,26 +10,26 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// mendAll replaces the known damaged records of the node's backends with copies from other groups.
+// replaceDamaged replaces the known damaged records of the node's backends with copies from other groups.
 // A backend lists only a limited number of damaged records. If that list had overflowed and has
-// room again, mendAll requests a scrub to find the rest.
-func (c *Repairer) mendAll(ctx context.Context) {
+// room again, replaceDamaged requests a scrub to find the rest.
+func (c *Repairer) replaceDamaged(ctx context.Context) {
 	c.cfg.Own(func(lb *layout.Backend, b *store.Backend) {
 		all, more := b.Bad()
-		mended := 0
+		replaced := 0
 		for _, bad := range all {
 			if ctx.Err() != nil {
 				return
 			}
 			log := c.cfg.Log.With("backend", lb.ID.Short(), "segment", bad.Segment, "offset", bad.Offset, "id", bad.ID.Short(), "version", bad.Version)
-			if err := c.mend(b, lb.Group, &bad); err != nil {
+			if err := c.replaceRecord(b, lb.Group, &bad); err != nil {
 				log.Debug("bad record cannot be replaced yet", "err", err)
 				continue
 			}
 			log.Info("bad record replaced by that of another group")
-			mended++
+			replaced++
 		}
-		if more && mended > 0 {
+		if more && replaced > 0 {
 			if err := b.Scrub(); err != nil {
 				c.cfg.Log.Warn("more records are bad than are listed", "backend", lb.ID.Short(), "err", err)
 			}
@@ -37,20 +37,20 @@ func (c *Repairer) mendAll(ctx context.Context) {
 	})
 }
 
-func (c *Repairer) mend(b *store.Backend, own foci.Group, bad *damage.Record) error {
+func (c *Repairer) replaceRecord(b *store.Backend, own foci.Group, bad *damage.Record) error {
 	type copied struct {
 		rec *record.Record
 		err error
 	}
 	ended := make(chan copied, 1)
-	c.cfg.Copy(bad.ID, bad.Version, own, patience, func(r *record.Record, err error) { ended <- copied{r, err} })
+	c.cfg.Copy(bad.ID, bad.Version, own, timeout, func(r *record.Record, err error) { ended <- copied{r, err} })
 	got := <-ended
 	if got.err != nil {
 		return got.err
 	}
-	var mendErr error
-	if err := c.cfg.OnDisk(b.ID(), func() { mendErr = b.Mend(bad, got.rec) }); err != nil {
+	var replaceErr error
+	if err := c.cfg.OnDisk(b.ID(), func() { replaceErr = b.Mend(bad, got.rec) }); err != nil {
 		return err
 	}
-	return mendErr
+	return replaceErr
 }
