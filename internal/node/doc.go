@@ -11,6 +11,7 @@
 //   - serve.go lists the handlers and finds the backend for a request.
 //   - put.go, get.go and repair.go contain the handlers.
 //   - start.go determines the node's identity, and backends.go opens its directories.
+//   - hosts.go implements the interfaces through which the subpackages use the node.
 //   - layouts.go changes the layout.
 //   - deliver.go delivers hints to other groups (hinted handoff).
 //   - evidence.go validates timestamps that are ahead of the clock.

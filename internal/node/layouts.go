@@ -15,11 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/keeper"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/node/bucketsetup"
-	"github.com/foci-store/foci/internal/node/rebalance"
-	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -65,45 +61,6 @@ func (n *Node) layoutChanged() {
 	if k := n.keeper.Load(); k != nil {
 		k.Adopted()
 	}
-}
-
-// newFiller returns the component that copies token ranges to this node's backends.
-func (n *Node) newFiller() *rebalance.Filler {
-	return rebalance.New(rebalance.Config{
-		Log: n.log, Layout: n.layout.Load,
-		Own: func() map[foci.BackendID]*store.Backend {
-			if n.divergence() != nil { // data dropped under a wrong layout may be the only copy
-				return nil
-			}
-			return n.served.backends()
-		},
-		Gone: n.retire,
-		Call: func(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, []byte, error) {
-			p := n.peer.Load()
-			return p.Call(ctx, q, foci.Recovery, p.Now()+timeout)
-		},
-		Linked: func(node foci.NodeID) bool { return n.peer.Load().Paths().IsUp(node) },
-		Propose: func(ctx context.Context, next *layout.Layout) error {
-			if err := n.divergence(); err != nil {
-				return err
-			}
-			return n.keeper.Load().Propose(ctx, next.Epoch-1, next)
-		},
-		Rate: n.rates.fill.Load,
-	})
-}
-
-// newSettler returns the component that finishes bucket creation.
-func (n *Node) newSettler() *bucketsetup.Settler {
-	return bucketsetup.New(bucketsetup.Config{
-		Node: func() foci.NodeID { return n.id.Node }, Log: n.log, Layout: n.layout.Load, Call: n.askReplica,
-		Change: func(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error {
-			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-			defer cancel()
-			_, err := n.changeLayout(ctx, true, why, change)
-			return err
-		},
-	})
 }
 
 // adoptCommitted adopts a layout that the keepers have committed.

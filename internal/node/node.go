@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/bucketsetup"
@@ -27,8 +26,6 @@ import (
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/node/rollback"
 	"github.com/foci-store/foci/internal/node/watchlist"
-	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/beacon"
@@ -97,31 +94,10 @@ func New(cfg Config) (*Node, error) {
 	n.inquiries.init()
 	n.home = n.newDisk(cfg.Dir)
 	n.SetRates(cfg.ScrubRate, cfg.FillRate, cfg.CompactRate)
-	n.filler, n.settler = n.newFiller(), n.newSettler()
-	reachable := func(g foci.Group, id foci.ID) bool { return n.peer.Load().Reachable(g, id) }
-	n.repairer = antientropy.New(antientropy.Config{
-		Every: cfg.CompareEvery, Log: event.Of(n.log, event.Repair), Layout: n.layout.Load, Own: n.own,
-		Lost:      func(b foci.BackendID) error { return n.lost(b) },
-		OnDisk:    n.onDisk,
-		Reachable: reachable,
-		Call:      n.askReplica,
-		Copy: func(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
-			n.peer.Load().Copy(id, v, own, timeout, done)
-		},
-		Repair: func(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error)) {
-			n.peer.Load().Repair(id, foci.Version{}, one, other, timeout, func(_ quorum.Effort, err error) { done(err) })
-		},
-	})
-	n.collector = chunkgc.New(chunkgc.Config{
-		Age: cfg.UploadAge, AgeOf: func(began int64) time.Duration { return n.id.Uploads.Of(began) }, Log: n.log, Now: cfg.Now,
-		Layout: n.layout.Load, Own: n.ownTrusted, Reachable: reachable, Call: n.askReplica,
-		Restoring: func(ctx context.Context, timeout time.Duration) (bool, error) {
-			return n.peer.Load().Exists(ctx, rights.Restoring, timeout)
-		},
-		Store: func(ctx context.Context, chunk *record.Record, timeout time.Duration) error {
-			return n.peer.Load().StoreChunk(ctx, chunk, timeout)
-		},
-	})
+	n.filler = rebalance.New(rebalance.Config{Host: rebalanceHost{n}, Log: n.log})
+	n.settler = bucketsetup.New(bucketsetup.Config{Host: bucketHost{replicaHost{n}}, Log: n.log})
+	n.repairer = antientropy.New(antientropy.Config{Host: repairHost{replicaHost{n}}, Log: event.Of(n.log, event.Repair), Every: cfg.CompareEvery})
+	n.collector = chunkgc.New(chunkgc.Config{Host: gcHost{replicaHost{n}}, Log: n.log, Age: cfg.UploadAge, Now: cfg.Now})
 	if err := n.start(); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}

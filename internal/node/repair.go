@@ -193,13 +193,6 @@ func replyVerdicts(in *mesh.Incoming) func(*wire.Verdicts, error) {
 	}
 }
 
-// askReplica sends a background request to a replica in the recovery class.
-func (n *Node) askReplica(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error) {
-	p := n.peer.Load()
-	reply, _, err := p.Call(ctx, q, foci.Recovery, p.Now()+timeout)
-	return reply, err
-}
-
 // reportGenerations reports the disk generations of this node's backends to another node.
 func (n *Node) reportGenerations(ctx context.Context, to foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
 	r, err := n.peer.Load().Paths().Call(ctx, to, foci.State, wire.MethodLives, m.Append(nil))

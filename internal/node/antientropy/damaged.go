@@ -14,7 +14,7 @@ import (
 // A backend lists only a limited number of damaged records. If that list had overflowed and has
 // room again, replaceDamaged requests a scrub to find the rest.
 func (c *Repairer) replaceDamaged(ctx context.Context) {
-	c.cfg.Own(func(lb *layout.Backend, b *store.Backend) {
+	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		all, more := b.Bad()
 		replaced := 0
 		for _, bad := range all {
@@ -43,13 +43,13 @@ func (c *Repairer) replaceRecord(b *store.Backend, own foci.Group, bad *damage.R
 		err error
 	}
 	ended := make(chan copied, 1)
-	c.cfg.Copy(bad.ID, bad.Version, own, timeout, func(r *record.Record, err error) { ended <- copied{r, err} })
+	c.cfg.Host.Copy(bad.ID, bad.Version, own, timeout, func(r *record.Record, err error) { ended <- copied{r, err} })
 	got := <-ended
 	if got.err != nil {
 		return got.err
 	}
 	var replaceErr error
-	if err := c.cfg.OnDisk(b.ID(), func() { replaceErr = b.Mend(bad, got.rec) }); err != nil {
+	if err := c.cfg.Host.OnDisk(b.ID(), func() { replaceErr = b.Mend(bad, got.rec) }); err != nil {
 		return err
 	}
 	return replaceErr

@@ -25,7 +25,7 @@ type difference struct {
 // compare compares a pair of backends and returns up to most differing objects.
 func (c *Repairer) compare(ctx context.Context, t *task, most int) difference {
 	var d difference
-	if err := c.cfg.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, most) }); err != nil {
+	if err := c.cfg.Host.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, most) }); err != nil {
 		return difference{err: err}
 	}
 	return d
@@ -52,10 +52,10 @@ func (c *Repairer) compareSets(ctx context.Context, t *task, most int) (d differ
 
 // comparable returns an error if the pair cannot be compared at the moment.
 func (c *Repairer) comparable(t *task) error {
-	if err := c.cfg.Lost(t.own.Backend); err != nil {
+	if err := c.cfg.Host.Lost(t.own.Backend); err != nil {
 		return err
 	}
-	if !c.cfg.Reachable(t.other.Group, anyOf(t)) {
+	if !c.cfg.Host.Reachable(t.other.Group, anyOf(t)) {
 		return foci.Errorf(foci.Unreachable, "node %s is unreachable", t.node)
 	}
 	hints, err := t.store.Hints(store.Hint{Group: t.other.Group}, 1)
@@ -135,7 +135,7 @@ func ask[A any, PA interface {
 	*A
 	codec.Message
 }](ctx context.Context, c *Repairer, q codec.Message) (PA, error) {
-	m, err := c.cfg.Call(ctx, q, timeout)
+	m, err := c.cfg.Host.Call(ctx, q, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (c *Repairer) repairAll(ctx context.Context, t *task, d *difference) int {
 		}
 		eg.Go(func() error {
 			ended := make(chan error, 1)
-			c.cfg.Repair(id, t.own.Group, t.other.Group, timeout, func(err error) { ended <- err })
+			c.cfg.Host.Repair(id, t.own.Group, t.other.Group, timeout, func(err error) { ended <- err })
 			err := <-ended
 			if err == nil {
 				repaired.Add(1)

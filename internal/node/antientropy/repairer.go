@@ -29,28 +29,34 @@ const (
 	lookAgain   = 5 * time.Second        // interval between checks for pairs that were never compared
 )
 
+// Host is the node that a [Repairer] runs on. Its methods may be called concurrently.
+type Host interface {
+	// Layout returns the node's current layout, or nil if it has none yet.
+	Layout() *layout.Snapshot
+	// Own calls f for each backend of the layout that the node serves.
+	Own(f func(*layout.Backend, *store.Backend))
+	// Lost returns an error if a local backend has lost data and must not be compared.
+	Lost(id foci.BackendID) error
+	// OnDisk calls f, which uses the local backend id. It fails with NotReady if the backend is not
+	// served or its disk is hung. After an error, f may still be running.
+	OnDisk(id foci.BackendID, f func()) error
+	// Reachable reports whether there is an open channel to the owner of id in group g.
+	Reachable(g foci.Group, id foci.ID) bool
+	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
+	// timeout for the response. The error is the backend's or the transport's.
+	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
+	// Copy fetches version v of an object from a group other than own, and calls done once.
+	Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error))
+	// Repair gives two groups the same content of an object, and calls done once.
+	Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))
+}
+
 // Config configures a [Repairer].
 type Config struct {
+	Host Host
+	Log  *slog.Logger
 	// Every is the pause between two rounds. Zero means DefaultEvery; negative means only on request.
 	Every time.Duration
-	Log   *slog.Logger
-
-	Layout func() *layout.Snapshot
-	// Own calls f for each backend of the node.
-	Own func(f func(*layout.Backend, *store.Backend))
-	// Lost returns why a backend of the node is not compared; nil if it may be.
-	Lost func(foci.BackendID) error
-	// OnDisk calls f, which uses a backend of the node. It returns an error instead of waiting for
-	// a hung disk; f may still be running then.
-	OnDisk func(id foci.BackendID, f func()) error
-	// Reachable reports whether the owner of an id in a group has an open channel.
-	Reachable func(foci.Group, foci.ID) bool
-	// Call asks a backend, by the recovery class.
-	Call func(context.Context, codec.Message, time.Duration) (codec.Message, error)
-	// Copy fetches a transaction from another group than the one given, and calls done once.
-	Copy func(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error))
-	// Repair makes two groups hold the same content of an object, and calls done once.
-	Repair func(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))
 }
 
 // Repairer repairs the backends of one node from those of other groups.

@@ -39,12 +39,12 @@ func (c *Repairer) failure(t *task) foci.Kind {
 
 // tasks returns the pairs that this node compares under the current layout.
 func (c *Repairer) tasks() []task {
-	l := c.cfg.Layout()
+	l := c.cfg.Host.Layout()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if l != c.layout {
 		c.layout, c.all = l, nil
-		c.cfg.Own(func(lb *layout.Backend, b *store.Backend) { c.all = append(c.all, tasksOf(l, lb, b)...) })
+		c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) { c.all = append(c.all, tasksOf(l, lb, b)...) })
 		slices.SortStableFunc(c.all, func(a, b task) int { return cmp.Compare(a.other.Group, b.other.Group) })
 	}
 	return c.all

@@ -22,16 +22,24 @@ const (
 	maxConcurrent  = 16                     // concurrent requests per group
 )
 
+// Host is the node that a [Settler] runs on. Its methods may be called concurrently.
+type Host interface {
+	// ID returns the node's id.
+	ID() foci.NodeID
+	// Layout returns the node's current layout, or nil if it has none yet.
+	Layout() *layout.Snapshot
+	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
+	// timeout for the response. The error is the backend's or the transport's.
+	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
+	// Change applies change to the current layout and commits the result. Unless why is empty, it
+	// is recorded in the layout's history. The error is that of change or of the commit.
+	Change(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error
+}
+
 // Config configures a [Settler].
 type Config struct {
-	Node   func() foci.NodeID
-	Log    *slog.Logger
-	Layout func() *layout.Snapshot
-	// Call asks a backend.
-	Call func(context.Context, codec.Message, time.Duration) (codec.Message, error)
-	// Change replaces the present layout by what a function makes of it. why is for the
-	// layout's history; "": nothing is.
-	Change func(_ context.Context, why string, _ func(*layout.Snapshot) (*layout.Layout, error)) error
+	Host Host
+	Log  *slog.Logger
 }
 
 // Settler finishes or undoes pending bucket creations.
@@ -60,7 +68,7 @@ func (s *Settler) Run(ctx context.Context) {
 	defer look.Stop()
 	for {
 		var open []string
-		if l := s.cfg.Layout(); l != nil {
+		if l := s.cfg.Host.Layout(); l != nil {
 			open = l.CreatingBuckets()
 		}
 		if len(open) == 0 {
@@ -90,9 +98,9 @@ func (s *Settler) Run(ctx context.Context) {
 // each further keeper waits takeoverDelay longer. If two keepers check, the layout accepts only one
 // decision.
 func (s *Settler) isTurn(name string) bool {
-	l := s.cfg.Layout()
+	l := s.cfg.Host.Layout()
 	c := l.Buckets[name].Creating
-	place := slices.Index(l.KeeperIDs(), s.cfg.Node())
+	place := slices.Index(l.KeeperIDs(), s.cfg.Host.ID())
 	if c == nil || place < 0 {
 		return false
 	}
@@ -105,7 +113,7 @@ func (s *Settler) isTurn(name string) bool {
 // settle lists a bucket in its former groups. If enough groups respond, it finishes or undoes the
 // creation.
 func (s *Settler) settle(ctx context.Context, name string) {
-	l := s.cfg.Layout()
+	l := s.cfg.Host.Layout()
 	c := l.Buckets[name].Creating
 	if c == nil {
 		return
@@ -118,7 +126,7 @@ func (s *Settler) settle(ctx context.Context, name string) {
 	if found {
 		why = "bucket " + name + " is not created: it has keys or their tombstones"
 	}
-	err := s.cfg.Change(ctx, why, func(now *layout.Snapshot) (*layout.Layout, error) {
+	err := s.cfg.Host.Change(ctx, why, func(now *layout.Snapshot) (*layout.Layout, error) {
 		if b := now.Buckets[name]; b.Creating == nil || b.Creating.Epoch != c.Epoch {
 			return nil, errSettled
 		}
@@ -180,7 +188,7 @@ func (s *Settler) list(ctx context.Context, l *layout.Snapshot, g foci.Group, na
 			continue
 		}
 		eg.Go(func() error {
-			m, err := s.cfg.Call(ctx, &wire.List{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, Bucket: name, Limit: 1}, requestTimeout)
+			m, err := s.cfg.Host.Call(ctx, &wire.List{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, Bucket: name, Limit: 1}, requestTimeout)
 			if err != nil {
 				return err
 			}

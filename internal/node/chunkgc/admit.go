@@ -95,7 +95,7 @@ func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err erro
 	}
 	old := head[:0]
 	for _, m := range head {
-		if age := c.cfg.AgeOf(m.Version.Time); age >= 0 && r.Version.Time-m.Version.Time > int64(age) {
+		if age := c.cfg.Host.AgeOf(m.Version.Time); age >= 0 && r.Version.Time-m.Version.Time > int64(age) {
 			old = append(old, m)
 		}
 	}
@@ -116,7 +116,7 @@ func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err erro
 func (c *Collector) named(b *store.Backend, id foci.ID, old record.Head) error {
 	watermark := b.Watermark(id).Version
 	for i := range old {
-		age := c.cfg.AgeOf(old[i].Version.Time)
+		age := c.cfg.Host.AgeOf(old[i].Version.Time)
 		if watermark.Time < old[i].Version.Time+int64(age) {
 			continue
 		}

@@ -68,10 +68,10 @@ func owners[T item](l *layout.Snapshot, all []T) (targets []wire.Target) {
 
 // verdicts asks one owner. It fails immediately if the owner is unreachable.
 func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, question codec.Message) ([]bool, error) {
-	if !c.cfg.Reachable(t.Group, id) {
+	if !c.cfg.Host.Reachable(t.Group, id) {
 		return nil, foci.Errorf(foci.Unreachable, "the owner is unreachable")
 	}
-	m, err := c.cfg.Call(ctx, question, timeout)
+	m, err := c.cfg.Host.Call(ctx, question, timeout)
 	if err != nil {
 		return nil, err
 	}

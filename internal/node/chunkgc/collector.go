@@ -29,30 +29,39 @@ const (
 	maxRemember  = 1 << 16          // limit of Collector.unnamed
 )
 
+// Host is the node that a [Collector] runs on. Its methods may be called concurrently.
+type Host interface {
+	// Layout returns the node's current layout, or nil if it has none yet.
+	Layout() *layout.Snapshot
+	// Own calls f for each backend on which it is safe to collect. There is none while the node's
+	// layout may have diverged from the cluster's.
+	Own(f func(*layout.Backend, *store.Backend))
+	// AgeOf returns the minimum age at which the chunks of an upload that started at began may have
+	// been freed. That is Config.Age, unless an earlier run of the node had a shorter setting.
+	// A negative result means never.
+	AgeOf(began int64) time.Duration
+	// Reachable reports whether there is an open channel to the owner of id in group g.
+	Reachable(g foci.Group, id foci.ID) bool
+	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
+	// timeout for the response. The error is the backend's or the transport's.
+	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
+	// Restoring reports whether a backup is being restored. A restore stores old chunks before the
+	// objects that reference them, possibly days before if it is interrupted. Nothing is freed in
+	// a round in which Restoring returns true or an error.
+	Restoring(ctx context.Context, timeout time.Duration) (bool, error)
+	// Store writes a chunk to all groups of its bucket.
+	Store(ctx context.Context, chunk *record.Record, timeout time.Duration) error
+}
+
 // Config configures a [Collector].
 type Config struct {
-	// Age is the time after which an upload can no longer be completed. Zero means DefaultAge; negative
-	// disables collection.
+	Host Host
+	Log  *slog.Logger
+	// Age is the time after which an upload can no longer be completed. Zero means DefaultAge;
+	// negative disables collection.
 	Age time.Duration
-	// AgeOf returns the minimum age at which the chunks of an upload that started at began may have
-	// been freed. That is Age, unless an earlier run of the node had a shorter setting. A negative
-	// result means never.
-	AgeOf func(began int64) time.Duration
-	Log   *slog.Logger
-	Now   func() int64 // wall clock in Unix nanoseconds
-
-	Layout func() *layout.Snapshot
-	// Own calls f for each backend of the node.
-	Own func(f func(*layout.Backend, *store.Backend))
-	// Reachable reports whether the owner of an id in a group has an open channel.
-	Reachable func(foci.Group, foci.ID) bool
-	// Call asks a backend, by the recovery class.
-	Call func(context.Context, codec.Message, time.Duration) (codec.Message, error)
-	// Restoring reports whether a backup is being restored: that stores chunks which are old,
-	// and the objects that name them later, perhaps days later if it is interrupted.
-	Restoring func(context.Context, time.Duration) (bool, error)
-	// Store stores a chunk in all groups of its bucket.
-	Store func(context.Context, *record.Record, time.Duration) error
+	// Now returns the wall clock in Unix nanoseconds.
+	Now func() int64
 }
 
 // Collector frees unreferenced chunks and destroys old tombstones.
@@ -102,12 +111,12 @@ func (c *Collector) Run(ctx context.Context) {
 func (c *Collector) round(ctx context.Context) {
 	before := c.unnamed
 	c.unnamed = map[foci.UploadID]bool{}
-	if restoring, err := c.cfg.Restoring(ctx, timeout); err != nil || restoring {
+	if restoring, err := c.cfg.Host.Restoring(ctx, timeout); err != nil || restoring {
 		c.cfg.Log.Debug("nothing is freed now", "restoring", restoring, "err", err)
 		return
 	}
 	now, day := c.cfg.Now(), c.cfg.Age/margin
-	c.cfg.Own(func(lb *layout.Backend, b *store.Backend) {
+	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		after, last := ring.Arc{Last: math.MaxUint64}.IDs()
 		for after != last && ctx.Err() == nil {
 			heads, next, err := b.Old(after, last, now-int64(c.cfg.Age+day), now-int64(day))
@@ -115,7 +124,7 @@ func (c *Collector) round(ctx context.Context) {
 				c.cfg.Log.Debug("what is stored cannot be read", "backend", lb.ID.Short(), "err", err)
 				return
 			}
-			for some := range slices.Chunk(uploadsOf(c.cfg.Layout(), lb.Group, heads), wire.MaxUploads) {
+			for some := range slices.Chunk(uploadsOf(c.cfg.Host.Layout(), lb.Group, heads), wire.MaxUploads) {
 				c.collect(ctx, some, before)
 			}
 			c.destroy(ctx, lb.Group, heads)
@@ -178,7 +187,7 @@ func (c *Collector) collect(ctx context.Context, all []*upload, before map[foci.
 // Compaction then reclaims the space.
 func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 	empty := emptied(chunk)
-	err := c.cfg.Store(ctx, &empty, timeout)
+	err := c.cfg.Host.Store(ctx, &empty, timeout)
 	if err == nil {
 		c.freed.Add(1)
 	}
@@ -188,7 +197,7 @@ func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 // ask returns the uploads that no owner of their objects references. If refuse is set, the owners
 // also reject any future reference.
 func (c *Collector) ask(ctx context.Context, all []*upload, refuse bool) []*upload {
-	return agreed(ctx, c, c.cfg.Layout(), all, func(t wire.Target, about []*upload) codec.Message {
+	return agreed(ctx, c, c.cfg.Host.Layout(), all, func(t wire.Target, about []*upload) codec.Message {
 		q := &wire.Uploads{Target: t, Refuse: refuse}
 		for _, u := range about {
 			q.Uploads = append(q.Uploads, u.Upload)

@@ -15,7 +15,7 @@ import (
 // began before the bucket got its groups, so no object can reference them, and no other collector
 // would free them.
 func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, heads []record.Record) {
-	l := c.cfg.Layout()
+	l := c.cfg.Host.Layout()
 	for i := range heads {
 		r := &heads[i]
 		if r.Op != record.OpChunk || l == nil || slices.Contains(l.GroupsOf(r.Name.Bucket), lb.Group) {

@@ -25,7 +25,7 @@ func (t *tombstone) bucket() string  { return t.name.Bucket }
 // object. A bucket's lowest-numbered group does this for all groups. It destroys its own copy last,
 // so that a failure in another group is retried in the next round.
 func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.Record) {
-	l := c.cfg.Layout()
+	l := c.cfg.Host.Layout()
 	if l == nil {
 		return
 	}

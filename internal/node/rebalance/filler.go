@@ -24,23 +24,32 @@ const (
 	lookAgain      = 5 * time.Second        // poll interval, in case Wake missed a layout change
 )
 
+// Host is the node that a [Filler] runs on. Its methods may be called concurrently.
+type Host interface {
+	// Layout returns the node's current layout, or nil if it has none yet.
+	Layout() *layout.Snapshot
+	// Own returns the backends that the node serves. It returns none while the node's layout may
+	// have diverged from the cluster's.
+	Own() map[foci.BackendID]*store.Backend
+	// Gone reports to the node that one of its backends has left the layout.
+	Gone(id foci.BackendID)
+	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
+	// timeout for the response. The error is the backend's or the transport's.
+	Call(ctx context.Context, q codec.Message, timeout time.Duration) (reply codec.Message, body []byte, err error)
+	// Linked reports whether the link to a node is up, so that requests are sent immediately.
+	Linked(node foci.NodeID) bool
+	// Propose commits next and returns once the node has adopted it. It fails if another layout was
+	// committed first, or if the node's layout may have diverged.
+	Propose(ctx context.Context, next *layout.Layout) error
+	// Rate returns the limit of bytes per second that a backend copies, which may change at any
+	// time. Zero means that the backend idles most of the time instead.
+	Rate() int64
+}
+
 // Config configures a [Filler].
 type Config struct {
-	Log    *slog.Logger
-	Layout func() *layout.Snapshot
-	// Own lists the backends that the node serves; none while its layout may be a wrong one.
-	Own func() map[foci.BackendID]*store.Backend
-	// Gone tells that the layout does not have a backend any more.
-	Gone func(foci.BackendID)
-	// Call asks a backend, by the recovery class.
-	Call func(context.Context, codec.Message, time.Duration) (codec.Message, []byte, error)
-	// Linked reports whether requests to a node leave at once.
-	Linked func(foci.NodeID) bool
-	// Propose makes a layout the next one, and returns once this node works by it.
-	Propose func(context.Context, *layout.Layout) error
-	// Rate returns the limit of bytes per second that a backend copies, which may change at any time.
-	// If Rate is nil or returns 0, the backend idles most of the time instead.
-	Rate func() int64
+	Host Host
+	Log  *slog.Logger
 }
 
 // Filler carries out the layout's moves to one node's backends, and drops the data that those
@@ -104,7 +113,7 @@ func (f *Filler) Run(ctx context.Context) {
 // need work. It skips a backend that knows a newer layout, because that layout may give it the data
 // that the current layout would drop.
 func (f *Filler) begin() (added []*filling) {
-	l := f.cfg.Layout()
+	l := f.cfg.Host.Layout()
 	if l == nil {
 		return nil
 	}
@@ -113,9 +122,9 @@ func (f *Filler) begin() (added []*filling) {
 	for _, w := range f.filling {
 		signal(w.woken)
 	}
-	for id, b := range f.cfg.Own() {
+	for id, b := range f.cfg.Host.Own() {
 		if f.filling[id] == nil && b.Epoch() <= l.Epoch && (l.MoveTo(id) != nil || !f.tidy(l, id)) {
-			w := &filling{to: b, pace: &pace{rate: f.cfg.Rate}, began: time.Now(), woken: make(chan struct{}, 1)}
+			w := &filling{to: b, pace: &pace{rate: f.cfg.Host.Rate}, began: time.Now(), woken: make(chan struct{}, 1)}
 			f.filling[id] = w
 			added = append(added, w)
 		}
@@ -135,7 +144,7 @@ func (f *Filler) tend(ctx context.Context, w *filling) {
 	}()
 	log := event.Of(f.cfg.Log, event.Layout).With("backend", id.Short())
 	for filled := false; ctx.Err() == nil; {
-		l := f.cfg.Layout()
+		l := f.cfg.Host.Layout()
 		if m := l.MoveTo(id); m != nil {
 			if !filled {
 				log.Info("the backend takes over a part of its group's ring")
@@ -165,7 +174,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 	machine := at.machine
 	began := time.Now()
 	for ctx.Err() == nil {
-		now := f.cfg.Layout()
+		now := f.cfg.Host.Layout()
 		if now.Epoch != l.Epoch {
 			// If the set of old owners has changed, the progress so far is void: the previous owners may have
 			// dropped some of the data meanwhile.
@@ -182,7 +191,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 			if at.heir != nil && len(at.heir.Promised) > 0 {
 				f.note(w, &at, true)
 			}
-			moved, err := f.pull(ctx, w, &p, func() bool { return sameConfig(f.cfg.Layout(), m, &cfg) })
+			moved, err := f.pull(ctx, w, &p, func() bool { return sameConfig(f.cfg.Host.Layout(), m, &cfg) })
 			machine.Pulled(time.Since(began), moved, err)
 			f.cfg.Log.Debug("pulled", "backend", m.To.Short(), "from", step.From.Backend.Short(), "objects", moved, "progress", machine.Status(), "err", err)
 			if err == nil {
@@ -258,8 +267,8 @@ func (f *Filler) timeoutFor(o ring.Member) time.Duration {
 
 // linked reports whether the link to an old owner's node is up.
 func (f *Filler) linked(o ring.Member) bool {
-	b := f.cfg.Layout().Backend(o.Backend)
-	return b != nil && f.cfg.Linked(b.Node)
+	b := f.cfg.Host.Layout().Backend(o.Backend)
+	return b != nil && f.cfg.Host.Linked(b.Node)
 }
 
 // propose commits the next layout. After a failure it pauses, because another layout may already
@@ -269,7 +278,7 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 		defer cancel()
-		err = f.cfg.Propose(ctx, l)
+		err = f.cfg.Host.Propose(ctx, l)
 	}
 	if err != nil {
 		why := "the next layout: " + err.Error()

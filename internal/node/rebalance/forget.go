@@ -25,14 +25,14 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	id := w.to.ID()
 	b := l.Backend(id)
 	if b == nil {
-		f.cfg.Gone(id)
+		f.cfg.Host.Gone(id)
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	arcs, last, p := l.Left(b), time.Now(), pace{}
 	objects, err := w.to.Forget(ctx, arcs, l.Epoch+1, func(int) {
-		if f.cfg.Layout().Epoch != l.Epoch || f.cfg.Own()[id] == nil || p.rest(ctx, 0, time.Since(last)) != nil {
+		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || p.rest(ctx, 0, time.Since(last)) != nil {
 			cancel()
 		}
 		last = time.Now()

@@ -30,15 +30,15 @@ func TestGhostsWithoutTheFormerOwner(t *testing.T) {
 		}
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
-	f := New(Config{
-		Log: slog.New(slog.DiscardHandler), Linked: func(foci.NodeID) bool { return true }, Layout: func() *layout.Snapshot { return s },
-		Call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+	f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
+		linked: func(foci.NodeID) bool { return true }, layout: func() *layout.Snapshot { return s },
+		call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			if q, ok := q.(*wire.Sums); ok && q.Backend == s.Moves[0].Arcs[0].Owner {
 				return nil, nil, foci.Errorf(foci.Unreachable, "it has burned")
 			}
 			return answer(others, q)
 		},
-	})
+	}})
 	if err := f.deleteGhosts(t.Context(), &filling{to: to}, s, &s.Moves[0]); err != nil {
 		t.Error(err)
 	}
@@ -120,9 +120,10 @@ func unreadable(t *testing.T, f *Filler, s *layout.Snapshot, to *store.Backend) 
 	if err := to.RaiseWatermark(0, math.MaxUint64, foci.Version{Time: time.Now().UnixNano()}); err != nil {
 		t.Fatal(err)
 	}
-	call := f.cfg.Call
-	defer func() { f.cfg.Call = call }()
-	f.cfg.Call = func(ctx context.Context, q codec.Message, d time.Duration) (codec.Message, []byte, error) {
+	host := f.cfg.Host.(*fakeHost)
+	call := host.call
+	defer func() { host.call = call }()
+	host.call = func(ctx context.Context, q codec.Message, d time.Duration) (codec.Message, []byte, error) {
 		if q, ok := q.(*wire.Pull); ok && q.Backend == s.Backends[0].ID {
 			return nil, nil, foci.Errorf(foci.Unreachable, "it has burned")
 		} else if ok && q.Backend == s.Backends[1].ID {

@@ -83,9 +83,9 @@ func TestEarlierVersionsMove(t *testing.T) {
 	}
 	for _, from := range []*store.Backend{few, all} {
 		p := puller{
-			cfg: &Config{Log: slog.New(slog.DiscardHandler), Call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+			cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 				return answer(from, q)
-			}},
+			}}},
 			pace: new(pace), to: to, sets: []uint32{0}, arcs: []ring.Arc{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64), history: true,
 		}
 		for _, b := range []*store.Backend{from, to} {

@@ -34,13 +34,13 @@ func TestNewOwnerKeepsMigratedHistory(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := puller{
-			cfg: &Config{Log: log, Call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+			cfg: &Config{Log: log, Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 				reply, body, err := answer(from, q)
 				if sums, ok := reply.(*wire.SumsReply); ok {
 					sums.KeepsHistory = keeps
 				}
 				return reply, body, err
-			}},
+			}}},
 			pace: new(pace), to: to, sets: []uint32{0}, arcs: []ring.Arc{{Last: math.MaxUint64}}, count: new(atomic.Int64),
 		}
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return from.Stats().AllSum != "" })

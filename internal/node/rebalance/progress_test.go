@@ -76,9 +76,9 @@ func takeOver(t *testing.T, s *layout.Snapshot, from owners, life ...int) (to *s
 		}
 		ctx, kill := context.WithCancel(t.Context())
 		left := make(chan struct{}, life[min(lives, len(life)-1)])
-		f := New(Config{
-			Log: slog.New(slog.DiscardHandler), Linked: func(foci.NodeID) bool { return true }, Layout: func() *layout.Snapshot { return s }, Rate: fast,
-			Call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+		f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
+			linked: func(foci.NodeID) bool { return true }, layout: func() *layout.Snapshot { return s }, rate: fast,
+			call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 				select {
 				case left <- struct{}{}:
 					return from.answer(q)
@@ -87,12 +87,12 @@ func takeOver(t *testing.T, s *layout.Snapshot, from owners, life ...int) (to *s
 					return nil, nil, errors.New("killed")
 				}
 			},
-			Propose: func(context.Context, *layout.Layout) error {
+			propose: func(context.Context, *layout.Layout) error {
 				done = true
 				kill()
 				return nil
 			},
-		})
+		}})
 		f.stage(ctx, &filling{to: to, pace: &pace{rate: fast}, woken: make(chan struct{}, 1)}, s, &s.Moves[0])
 		kill()
 		asked += len(left)
@@ -128,10 +128,10 @@ func ownerGoesAway(t *testing.T, relayed bool) {
 	if relayed {
 		answers = 4 * unlinkedTimeout / 3
 	}
-	f := New(Config{
-		Log: slog.New(slog.DiscardHandler), Layout: func() *layout.Snapshot { return s }, Rate: fast,
-		Linked: func(n foci.NodeID) bool { return !away.Load() || n != s.Backend(owner).Node },
-		Call: func(ctx context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+	f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
+		layout: func() *layout.Snapshot { return s }, rate: fast,
+		linked: func(n foci.NodeID) bool { return !away.Load() || n != s.Backend(owner).Node },
+		call: func(ctx context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			if q, is := q.(*wire.Sums); is && q.Backend == owner && (!relayed || q.From < digest.MinDepth && q.Arcs[0].First == 0) {
 				away.Store(true)
 				if err := pause(ctx, answers); err != nil {
@@ -141,12 +141,12 @@ func ownerGoesAway(t *testing.T, relayed bool) {
 			}
 			return answer(from, q)
 		},
-		Propose: func(context.Context, *layout.Layout) error {
+		propose: func(context.Context, *layout.Layout) error {
 			done = true
 			end()
 			return nil
 		},
-	})
+	}})
 	began := time.Now()
 	f.stage(ctx, &filling{to: to, woken: make(chan struct{}, 1)}, s, &s.Moves[0])
 	if took := time.Since(began); !done || took > requestTimeout/2 || failed.Load() == relayed {

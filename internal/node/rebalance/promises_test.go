@@ -22,9 +22,9 @@ func inherit(t *testing.T, to *store.Backend, from ...*store.Backend) {
 	h := new(heir)
 	for _, b := range from {
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
-		cfg := &Config{Call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+		cfg := &Config{Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
-		}}
+		}}}
 		p := puller{cfg: cfg, to: to, pace: new(pace), arcs: []ring.Arc{{Last: 1<<64 - 1}}, history: true, heir: h, sets: []uint32{0}, count: &new(filling).moved}
 		if _, err := p.run(t.Context()); err != nil {
 			t.Fatal(err)

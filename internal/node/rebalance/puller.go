@@ -273,7 +273,7 @@ func ask[A any, PA interface {
 	*A
 	codec.Message
 }](ctx context.Context, p *puller, q codec.Message) (PA, []byte, error) {
-	m, body, err := p.cfg.Call(ctx, q, p.wait)
+	m, body, err := p.cfg.Host.Call(ctx, q, p.wait)
 	if err != nil {
 		return nil, nil, err
 	}

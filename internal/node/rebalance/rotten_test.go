@@ -63,9 +63,9 @@ func TestOneRottenRecord(t *testing.T) {
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
 	p := puller{
-		cfg: &Config{Log: slog.New(slog.DiscardHandler), Call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
-		}},
+		}}},
 		pace: new(pace), to: to, sets: []uint32{0}, arcs: []ring.Arc{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
 	}
 	moved, err := p.run(t.Context())

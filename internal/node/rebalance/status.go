@@ -10,7 +10,7 @@ import (
 // Status describes the moves to this node's backends.
 func (f *Filler) Status() []status.Move {
 	all := []status.Move{}
-	l := f.cfg.Layout()
+	l := f.cfg.Host.Layout()
 	if l == nil {
 		return all
 	}

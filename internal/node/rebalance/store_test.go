@@ -40,9 +40,9 @@ func TestPullWhileTombstonesAreDestroyed(t *testing.T) {
 		}
 	})
 	p := puller{
-		cfg: &Config{Log: slog.New(slog.DiscardHandler), Call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(from, q)
-		}},
+		}}},
 		to: to, sets: []uint32{0}, arcs: []ring.Arc{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
 	}
 	moved, err := p.run(t.Context())

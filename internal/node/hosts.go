@@ -1,0 +1,110 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// The types in this file adapt a Node to the Host interfaces of its background components, which
+// document the methods. They are created before the node has a peer, so they load it on each call.
+
+// replicaHost has the methods that several Host interfaces share.
+type replicaHost struct{ n *Node }
+
+func (h replicaHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
+
+func (h replicaHost) Reachable(g foci.Group, id foci.ID) bool {
+	return h.n.peer.Load().Reachable(g, id)
+}
+
+func (h replicaHost) Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error) {
+	reply, _, err := h.n.callReplica(ctx, q, timeout)
+	return reply, err
+}
+
+// callReplica sends a background request to a replica in the recovery class.
+func (n *Node) callReplica(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, []byte, error) {
+	p := n.peer.Load()
+	return p.Call(ctx, q, foci.Recovery, p.Now()+timeout)
+}
+
+// repairHost implements antientropy.Host.
+type repairHost struct{ replicaHost }
+
+func (h repairHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.own(f) }
+
+func (h repairHost) Lost(id foci.BackendID) error { return h.n.lost(id) }
+
+func (h repairHost) OnDisk(id foci.BackendID, f func()) error { return h.n.onDisk(id, f) }
+
+func (h repairHost) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
+	h.n.peer.Load().Copy(id, v, own, timeout, done)
+}
+
+func (h repairHost) Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error)) {
+	h.n.peer.Load().Repair(id, foci.Version{}, one, other, timeout, func(_ quorum.Effort, err error) { done(err) })
+}
+
+// gcHost implements chunkgc.Host.
+type gcHost struct{ replicaHost }
+
+func (h gcHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.ownTrusted(f) }
+
+func (h gcHost) AgeOf(began int64) time.Duration { return h.n.id.Uploads.Of(began) }
+
+func (h gcHost) Restoring(ctx context.Context, timeout time.Duration) (bool, error) {
+	return h.n.peer.Load().Exists(ctx, rights.Restoring, timeout)
+}
+
+func (h gcHost) Store(ctx context.Context, chunk *record.Record, timeout time.Duration) error {
+	return h.n.peer.Load().StoreChunk(ctx, chunk, timeout)
+}
+
+// bucketHost implements bucketsetup.Host.
+type bucketHost struct{ replicaHost }
+
+func (h bucketHost) ID() foci.NodeID { return h.n.id.Node }
+
+func (h bucketHost) Change(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	_, err := h.n.changeLayout(ctx, true, why, change)
+	return err
+}
+
+// rebalanceHost implements rebalance.Host.
+type rebalanceHost struct{ n *Node }
+
+func (h rebalanceHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
+
+func (h rebalanceHost) Own() map[foci.BackendID]*store.Backend {
+	if h.n.divergence() != nil { // data dropped under a wrong layout may be the only copy
+		return nil
+	}
+	return h.n.served.backends()
+}
+
+func (h rebalanceHost) Gone(id foci.BackendID) { h.n.retire(id) }
+
+func (h rebalanceHost) Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, []byte, error) {
+	return h.n.callReplica(ctx, q, timeout)
+}
+
+func (h rebalanceHost) Linked(node foci.NodeID) bool { return h.n.peer.Load().Paths().IsUp(node) }
+
+func (h rebalanceHost) Propose(ctx context.Context, next *layout.Layout) error {
+	if err := h.n.divergence(); err != nil {
+		return err
+	}
+	return h.n.keeper.Load().Propose(ctx, next.Epoch-1, next)
+}
+
+func (h rebalanceHost) Rate() int64 { return h.n.rates.fill.Load() }
