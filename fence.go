@@ -8,5 +8,5 @@ type Fenced struct{ Token uint64 }
 
 // Error says which token the object has seen.
 func (f Fenced) Error() string {
-	return fmt.Sprintf("it has seen token %d of the lock, which has another holder by now", f.Token)
+	return fmt.Sprintf("the object has seen the newer token %d, so the lock has another holder", f.Token)
 }

@@ -77,7 +77,7 @@ func (b *Birth) UnmarshalText(t []byte) error { return parseUUID((*[16]byte)(b),
 func NewUUID(random io.Reader) ([16]byte, error) {
 	var u [16]byte
 	if _, err := io.ReadFull(random, u[:]); err != nil {
-		return u, Errorf(Internal, "drawing an identity: %w", err)
+		return u, Errorf(Internal, "generating an identity: %w", err)
 	}
 	u[6] = u[6]&0x0f | 0x40
 	u[8] = u[8]&0x3f | 0x80

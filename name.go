@@ -44,7 +44,7 @@ func ValidateBucket(b string) error {
 		return Errorf(Invalid, "bucket %q: %d bytes long, want %d to %d", Clip(b), len(b), MinBucketLen, MaxBucketLen)
 	}
 	if strings.HasSuffix(b, ":") {
-		return Errorf(Invalid, "%s// is unknown here: want bucket/key or foci://bucket/key", Clip(b))
+		return Errorf(Invalid, "unsupported scheme %s//: want bucket/key or foci://bucket/key", Clip(b))
 	}
 	digitsAndDots := true
 	for i := range len(b) {

@@ -32,7 +32,7 @@ func (f Found) Error() string {
 	case f.Version.IsZero():
 		return "there is no such object"
 	case f.Appends:
-		return fmt.Sprintf("it has appends up to version %v, and no version identifies such content", f.Version)
+		return fmt.Sprintf("the object has appends up to version %v, so no single version identifies its content", f.Version)
 	}
 	return fmt.Sprintf("its version is %v", f.Version)
 }

@@ -70,7 +70,7 @@ func ParseTables(s string) (Tables, error) {
 		for part := range strings.SplitSeq(rank, "+") {
 			n, err := strconv.ParseUint(strings.TrimSpace(part), 10, 32)
 			if err != nil {
-				return nil, Errorf(Invalid, "tables %.80q: want numbers, the best first, like 2,0 or 0+1,2", s)
+				return nil, Errorf(Invalid, "tables %.80q: want table numbers in order of preference, like 2,0 or 0+1,2", s)
 			}
 			alike = append(alike, Table(n))
 		}
@@ -84,7 +84,7 @@ func ParseTables(s string) (Tables, error) {
 func (t Tables) Check() error {
 	list := t.List()
 	if len(list) > MaxAddrs {
-		return Errorf(Invalid, "tables has %d tables, a node has at most %d addresses", len(list), MaxAddrs)
+		return Errorf(Invalid, "tables lists %d tables, but a node has at most %d addresses", len(list), MaxAddrs)
 	}
 	for i, table := range list {
 		switch {

@@ -30,7 +30,7 @@ func ParseTraceParent(s string) (p TraceParent, err error) {
 			return p, nil
 		}
 	}
-	return TraceParent{}, Errorf(Invalid, "traceparent %q: want 00-TRACE-SPAN-FLAGS, of 32, 16 and 2 hexadecimal digits", Clip(s))
+	return TraceParent{}, Errorf(Invalid, "traceparent %q: want 00-TRACE-SPAN-FLAGS, with 32, 16 and 2 hexadecimal digits", Clip(s))
 }
 
 // ID returns the TraceID for the operations of this trace, derived from the last 64 bits of

@@ -110,7 +110,7 @@ func (b *store) Attributes(ctx context.Context, key string) (*driver.Attributes,
 // ListPaged implements driver.Bucket.
 func (b *store) ListPaged(ctx context.Context, opts *driver.ListOptions) (*driver.ListPage, error) {
 	if strings.ContainsAny(opts.Delimiter, "\x01\x02") { // The delimiter would match inside an escape sequence.
-		return nil, fmt.Errorf("a delimiter with U+0001 or U+0002 is %w", errUnsupported)
+		return nil, fmt.Errorf("a delimiter that contains U+0001 or U+0002 is %w", errUnsupported)
 	}
 	if err := before(opts.BeforeList); err != nil {
 		return nil, err

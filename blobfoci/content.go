@@ -133,7 +133,7 @@ func (r *reader) Download(w io.Writer) error {
 // NewTypedWriter implements driver.Bucket.
 func (b *store) NewTypedWriter(ctx context.Context, key, contentType string, opts *driver.WriterOptions) (driver.Writer, error) {
 	if opts.IfNotExist {
-		return nil, fmt.Errorf("IfNotExist is %w before it has compare-and-set", errUnsupported)
+		return nil, fmt.Errorf("IfNotExist is %w through blobfoci: use a conditional put of the Go client", errUnsupported)
 	}
 	name := b.name(key)
 	if err := name.Validate(); err != nil {

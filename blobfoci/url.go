@@ -36,7 +36,7 @@ func (opener) OpenBucketURL(ctx context.Context, u *url.URL) (*blob.Bucket, erro
 		case "timeout":
 			d, err := time.ParseDuration(value)
 			if err != nil {
-				return nil, foci.Errorf(foci.Invalid, "open bucket %v: timeout %q: want one like 30s", u, value)
+				return nil, foci.Errorf(foci.Invalid, "open bucket %v: timeout %q: want a duration such as 30s", u, value)
 			}
 			cfg.Timeout = d
 		default:

@@ -113,16 +113,16 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 			return nil
 		default:
 			const why = "was not created"
-			err := c.requireEmpty(ctx, name, true, why, "use another name, or try again when the removal of its objects is forgotten, a day after it")
-			return cmp.Or(err, error(&foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: why + ": something was written to it meanwhile, or it was given up", Fix: "try again"}))
+			err := c.requireEmpty(ctx, name, true, why, "use another name, or try again a day after its objects were removed, when their tombstones have expired")
+			return cmp.Or(err, error(&foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: why + ": an object was written to it during the creation, or the creation was canceled", Fix: "try again"}))
 		}
 		until := c.peer.Now() + layoutAttemptTimeout
 		err := c.peer.AwaitLayout(ctx, l.Epoch+1, until)
 		if ctx.Err() != nil || err != nil && c.peer.Now() < until { // The wait also ends early if the client is closed.
 			return &foci.Error{
 				Kind: foci.KindOf(err), Where: "bucket " + name, Err: err,
-				Msg: "is still being created: too few groups have said that they have nothing of it",
-				Fix: "see foci nodes for what is down; foci bucket rm gives the creation up",
+				Msg: "is still being created: too few groups have confirmed that they hold no objects of the bucket",
+				Fix: "run foci nodes to see which nodes are down, or cancel the creation with foci bucket rm",
 			}
 		}
 	}

@@ -123,7 +123,7 @@ func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group,
 			}
 			replies[i] = m.(*wire.BucketsReply)
 			if next := replies[i].Next; next != "" && next <= after {
-				return foci.Errorf(foci.Protocol, "group %d: a page of buckets that does not go on", g)
+				return foci.Errorf(foci.Protocol, "group %d: the bucket listing returned a page that does not advance", g)
 			}
 			return nil
 		})

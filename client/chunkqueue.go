@@ -52,7 +52,7 @@ func (t *chunkTurn) end(stored bool) {
 
 var errNoChunkTurn = &foci.Error{
 	Kind: foci.Busy, Msg: "the upload timed out while it waited behind earlier uploads of this client; the object is unchanged",
-	Fix: "run fewer at a time, or allow more time",
+	Fix: "run fewer uploads at a time, or increase the timeout",
 }
 
 // awaitTurn waits until a chunk of size bytes may be sent. The wait counts against a timeout that
@@ -110,5 +110,5 @@ func (u *chunkWriter) waitInLine(t *chunkTurn, ready <-chan struct{}, due time.D
 }
 
 func uploadCanceled(ctx context.Context) error {
-	return foci.Errorf(foci.Canceled, "given up before all chunks were stored, the object is unchanged: %w", context.Cause(ctx))
+	return foci.Errorf(foci.Canceled, "canceled before all chunks were stored, the object is unchanged: %w", context.Cause(ctx))
 }

@@ -144,9 +144,9 @@ const minStall = time.Millisecond
 func (c *Config) validate() error {
 	switch {
 	case c.Stall != 0 && c.Stall < minStall:
-		return foci.Errorf(foci.Invalid, "stall %v: want at least %v, or 0 for the usual 2s", c.Stall, minStall)
+		return foci.Errorf(foci.Invalid, "stall %v: want at least %v, or 0 for the default of 2s", c.Stall, minStall)
 	case c.Pending < 0 || c.MaxHeld < 0:
-		return foci.Errorf(foci.Invalid, "pending %d, max held %d: want more than 0, or 0 for the usual", c.Pending, c.MaxHeld)
+		return foci.Errorf(foci.Invalid, "pending %d, max held %d: want more than 0, or 0 for the default", c.Pending, c.MaxHeld)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (c *Client) Process() any { return c.peer }
 func Of(process any) (*Client, error) {
 	p, ok := process.(*peer.Peer)
 	if !ok {
-		return nil, foci.Errorf(foci.Invalid, "a %T is no process in the mesh", process)
+		return nil, foci.Errorf(foci.Invalid, "a %T is not a mesh peer", process)
 	}
 	cfg := Config{}
 	return &Client{peer: p, borrowed: true, layout: p.Holder(), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), ahead: aheadWindow * cfg.Tables.Widest()}, nil

@@ -108,7 +108,7 @@ func (c *content) givenUp() error {
 	if why == errObjectClosed {
 		return why
 	}
-	return foci.Errorf(foci.Canceled, "reading was given up: %w", why)
+	return foci.Errorf(foci.Canceled, "the read was canceled: %w", why)
 }
 
 // await waits for the next part and starts fetching the parts after it.

@@ -41,7 +41,7 @@ func ParseFence(s string) (f Fence, err error) {
 		f.Token, err = strconv.ParseUint(s[i+1:], 10, 64)
 	}
 	if i <= 0 || err != nil || f.Token == 0 {
-		return Fence{}, foci.Errorf(foci.Invalid, "%q is no fence: write LOCK:TOKEN, with a token from 1 on", s)
+		return Fence{}, foci.Errorf(foci.Invalid, "%q is not a valid fence: want LOCK:TOKEN, with a token of 1 or more", s)
 	}
 	return f, nil
 }
@@ -58,7 +58,7 @@ func (f *Fence) toInternal() (r record.Fence) {
 // checkFence returns an error if f has a lock but no token, or a token but no lock.
 func checkFence(f *record.Fence) error {
 	if *f != (record.Fence{}) && (f.IsZero() || f.Lock == record.LockID{}) {
-		return foci.Errorf(foci.Invalid, "a fence is the name of a lock and a token from 1 on")
+		return foci.Errorf(foci.Invalid, "a fence needs a lock name and a token of 1 or more")
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (s *Session) free(caller context.Context, n foci.Name, all []record.Manifes
 	}
 	err := eg.Wait()
 	if caller.Err() != nil {
-		return foci.Errorf(foci.Canceled, "given up before all chunks were freed: %w", context.Cause(caller))
+		return foci.Errorf(foci.Canceled, "canceled before all chunks were freed: %w", context.Cause(caller))
 	}
 	return err
 }
@@ -50,7 +50,7 @@ func (s *Session) freeChunk(ctx context.Context, n foci.Name, m *record.Manifest
 	chunk := quorum.NewChunk(cfg, rec)
 	s.run(ctx, chunk, s.op(rec.ID, wire.ChunkScope(n.Bucket, m.Upload, index), n.Bucket, foci.Bulk, cfg.Deadline))
 	if _, err := chunk.Result(); err != nil {
-		return foci.Errorf(foci.KindOf(err), "chunk %d is not freed: %w", index, err)
+		return foci.Errorf(foci.KindOf(err), "chunk %d was not freed: %w", index, err)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 		case <-ctx.Done():
 			var none T
 			return none, &foci.Error{
-				Kind: foci.OutcomeUnknown, Msg: "the operation goes on, only the wait ended: " + context.Cause(ctx).Error(),
+				Kind: foci.OutcomeUnknown, Msg: "the wait ended, but the operation is still running: " + context.Cause(ctx).Error(),
 				Fix: "wait again, or cancel it", Err: foci.Cause(context.Cause(ctx)),
 			}
 		}

@@ -89,7 +89,7 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 	return s.pin(ctx, n, o.Version, found, o.finder(), &r.inline, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
 		if o.Offset > r.Size {
-			return foci.Errorf(foci.Invalid, "offset %d is beyond the end of its %d bytes", o.Offset, r.Size)
+			return foci.Errorf(foci.Invalid, "offset %d is beyond the end of the object's %d bytes", o.Offset, r.Size)
 		}
 		left := r.Size - o.Offset
 		if o.Length > 0 {
@@ -134,7 +134,7 @@ func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *
 		case !changed:
 			return err
 		case !at.IsZero():
-			return foci.Errorf(foci.NoQuorum, "no group that answers holds all of version %v", at)
+			return foci.Errorf(foci.NoQuorum, "no group that responded has all of version %v", at)
 		default:
 			return &foci.Error{Kind: foci.Busy, Msg: "appends arrive faster than the object can be read", Fix: "try again", RetryAfter: 50 * time.Millisecond}
 		}

@@ -40,7 +40,7 @@ type Address struct {
 func Join(ctx context.Context, cfg Member) (*Client, error) {
 	pc := peer.Config{Mesh: mesh.Config{Role: foci.RoleClient, Incarnation: foci.Incarnation(time.Now().UnixMilli()), Insecure: cfg.Insecure}}
 	if cfg.Stay || cfg.Credential != "" {
-		return nil, foci.Errorf(foci.Invalid, "Stay and Credential are for Dial: a member uses all nodes and has a member's Key or Cert")
+		return nil, foci.Errorf(foci.Invalid, "Stay and Credential apply only to Dial: a member connects to all nodes and authenticates with Key or Cert")
 	}
 	for _, a := range cfg.Addresses {
 		b, err := route.ParseBind(a.Addr, a.Listen)

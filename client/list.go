@@ -101,7 +101,7 @@ func (s *Session) List(ctx context.Context, bucket string, o ListOptions) iter.S
 			return
 		}
 		if len(o.Prefix) > foci.MaxKeyLen {
-			yield(Item{}, foci.Errorf(foci.Invalid, "prefix of %d bytes, keys have at most %d", len(o.Prefix), foci.MaxKeyLen))
+			yield(Item{}, foci.Errorf(foci.Invalid, "the prefix has %d bytes, but keys have at most %d", len(o.Prefix), foci.MaxKeyLen))
 			return
 		}
 		o.After = o.After[:min(len(o.After), foci.MaxKeyLen)]

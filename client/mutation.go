@@ -278,7 +278,7 @@ func (m *mutation) Ended() {
 		err = canceled(why) // Nothing was written, so report the cancellation.
 	}
 	if foci.KindOf(err) == foci.Outbid { // Only a void ends this way.
-		err = &foci.Error{Kind: foci.Busy, Msg: "a compare-and-set was faster", Err: err, Fix: "try again; the current version of an object with fencing tokens cannot be taken away: remove the object"}
+		err = &foci.Error{Kind: foci.Busy, Msg: "a concurrent compare-and-set took precedence", Err: err, Fix: "try again; if the object has fencing tokens, its current version cannot be voided, so remove the object instead"}
 	}
 	p, conditional := w.(*paxos.Proposer)
 	if conditional {

@@ -95,7 +95,7 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 func (o *Object) Range(off, length int64) io.ReadCloser {
 	if o.closed() == nil && (off < 0 || off > o.info.Size) {
 		r := o.reader(0, 0)
-		r.err = foci.Errorf(foci.Invalid, "offset %d is not in the object's %d bytes", off, o.info.Size)
+		r.err = foci.Errorf(foci.Invalid, "offset %d is outside the object's %d bytes", off, o.info.Size)
 		return r
 	}
 	if length < 0 {

@@ -70,7 +70,7 @@ func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) 
 		return Part{}, foci.Errorf(foci.Invalid, "part %d: want 1 to %d", number, foci.MaxParts)
 	}
 	if size > foci.MaxChunks*foci.MaxPayload {
-		return Part{}, foci.Errorf(foci.TooLarge, "part %d of %d bytes, at most %d", number, size, foci.MaxChunks*foci.MaxPayload)
+		return Part{}, foci.Errorf(foci.TooLarge, "part %d has %d bytes, the limit is %d", number, size, foci.MaxChunks*foci.MaxPayload)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer context.AfterFunc(u.ctx, func() { cancel(context.Cause(u.ctx)) })()
@@ -197,7 +197,7 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 		u.head, u.done, u.rest = rec, &res, u.unused(head)
 		u.freeRest(ctx)
 	case repeat && kind != foci.OutcomeUnknown:
-		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "it was sent before and may have taken effect; now: " + err.Error(), Err: foci.Cause(err), Fix: "complete it again"}
+		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect; this attempt failed: " + err.Error(), Err: foci.Cause(err), Fix: "call Complete again"}
 	case kind == foci.OutcomeUnknown:
 		if u.when == (paxos.Condition{}) { // A conditional write instead checks its condition and picks a new version on each attempt.
 			rec.Version = res.Version
@@ -225,7 +225,7 @@ func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*recor
 		return nil, err
 	}
 	if len(parts) > foci.MaxParts {
-		return nil, foci.Errorf(foci.TooLarge, "%d parts, at most %d", len(parts), foci.MaxParts)
+		return nil, foci.Errorf(foci.TooLarge, "the upload has %d parts, the limit is %d", len(parts), foci.MaxParts)
 	}
 	var head record.Head
 	for i := range parts {
@@ -234,7 +234,7 @@ func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*recor
 		}
 	}
 	if head.Chunks() > foci.MaxChunks {
-		return nil, foci.Errorf(foci.TooLarge, "%d chunks in all parts, at most %d", head.Chunks(), foci.MaxChunks)
+		return nil, foci.Errorf(foci.TooLarge, "the parts have %d chunks in total, the limit is %d", head.Chunks(), foci.MaxChunks)
 	}
 	if err := u.requireStored(ctx, parts); err != nil {
 		return nil, err
@@ -306,7 +306,7 @@ func (u *Upload) Abort(ctx context.Context, parts ...Part) error {
 	}
 	defer func() { <-u.turn }()
 	if u.head != nil {
-		return about("abort", u.name, foci.Errorf(foci.Invalid, "the upload is complete, or may be: its parts belong to the object"))
+		return about("abort", u.name, foci.Errorf(foci.Invalid, "the upload is or may be complete, so its parts belong to the object"))
 	}
 	if err := u.check(parts); err != nil {
 		return about("abort", u.name, err)

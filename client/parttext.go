@@ -49,7 +49,7 @@ func (p *partText) part() Part {
 // validate fails for a part that the caller made or changed.
 func (p Part) validate() error {
 	if p.Number < 1 || p.Number > foci.MaxParts || p.Size != int64(p.manifest.Size) || p.object == (foci.ID{}) {
-		return foci.Errorf(foci.Invalid, "part %d of %d bytes is not as Upload.Part returned it", p.Number, p.Size)
+		return foci.Errorf(foci.Invalid, "part %d of %d bytes does not match a result of Upload.Part", p.Number, p.Size)
 	}
 	return nil
 }
@@ -68,11 +68,11 @@ func (p Part) MarshalText() ([]byte, error) {
 func (p *Part) UnmarshalText(text []byte) error {
 	b, err := base64.RawURLEncoding.AppendDecode(nil, text)
 	if err != nil {
-		return foci.Errorf(foci.Invalid, "not the text of a part: %w", err)
+		return foci.Errorf(foci.Invalid, "invalid text encoding of a part: %w", err)
 	}
 	var t partText
 	if err := codec.Unmarshal(b, &t); err != nil {
-		return foci.Errorf(foci.Invalid, "not the text of a part: %w", err)
+		return foci.Errorf(foci.Invalid, "invalid text encoding of a part: %w", err)
 	}
 	*p = t.part()
 	return nil

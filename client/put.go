@@ -112,7 +112,7 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 		return foci.Version{}, err
 	}
 	if v.IsZero() {
-		return foci.Version{}, about("void", n, foci.Errorf(foci.Invalid, "no version is named"))
+		return foci.Version{}, about("void", n, foci.Errorf(foci.Invalid, "no version was specified"))
 	}
 	m := &mutation{s: s, rec: record.Record{Entry: record.Entry{Op: record.OpVoid}, Name: n}, target: v, verb: "void", trace: traceOf(ctx)}
 	m.begin(ctx, foci.MaxPayload) // The restored content is held in memory.
@@ -183,7 +183,7 @@ func (s *Session) writeAsync(ctx context.Context, c *change, done func(Result, e
 	select {
 	case s.client.uploads <- struct{}{}:
 	default:
-		f.complete(Result{}, about(c.op.String(), c.name, &foci.Error{Kind: foci.Busy, Msg: "too many large objects are being put", Fix: "try again when one has ended"}))
+		f.complete(Result{}, about(c.op.String(), c.name, &foci.Error{Kind: foci.Busy, Msg: "too many large uploads are in progress", Fix: "try again when an upload has finished"}))
 		return f
 	}
 	ctx, end := context.WithCancelCause(ctx)
@@ -203,10 +203,10 @@ const maxUploads = 16
 // check validates the change before its content is read.
 func (c *change) check() error {
 	if c.size > foci.MaxChunks*foci.MaxPayload {
-		return foci.Errorf(foci.TooLarge, "%d bytes of content, at most %d", c.size, foci.MaxChunks*foci.MaxPayload)
+		return foci.Errorf(foci.TooLarge, "the content has %d bytes, the limit is %d", c.size, foci.MaxChunks*foci.MaxPayload)
 	}
 	if c.when.Absent && !c.when.Version.IsZero() {
-		return foci.Errorf(foci.Invalid, "two conditions at once: an object that is absent has no version")
+		return foci.Errorf(foci.Invalid, "conflicting conditions: the object cannot both be absent and have a version")
 	}
 	if err := checkFence(&c.when.Fence); err != nil {
 		return about(c.op.String(), c.name, err)
@@ -234,7 +234,7 @@ func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	case err != nil:
 		return nil, foci.Errorf(foci.KindOf(err), "its metadata cannot be read, nothing was stored: %w", err)
 	case len(b) > foci.MaxMetaLen:
-		return nil, foci.Errorf(foci.TooLarge, "%d bytes of metadata, at most %d: nothing was stored", len(b), foci.MaxMetaLen)
+		return nil, foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit is %d: nothing was stored", len(b), foci.MaxMetaLen)
 	}
 	// Resends to a slow replica may need the bytes after the call has returned.
 	return bytes.Clone(b), nil
@@ -345,7 +345,7 @@ func shortRead(err error, size int64) error {
 		return foci.Errorf(foci.Invalid, "the content ended before its %d bytes, nothing was stored", size)
 	}
 	if foci.KindOf(err) == foci.Canceled {
-		return foci.Errorf(foci.Canceled, "given up before all content was read, nothing was stored: %w", err)
+		return foci.Errorf(foci.Canceled, "canceled before all content was read, nothing was stored: %w", err)
 	}
 	return foci.Errorf(foci.Invalid, "the content cannot be read, nothing was stored: %w", err)
 }

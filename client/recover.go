@@ -56,8 +56,8 @@ func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool,
 		done, err = c.peer.ChangeLayout(ctx, done.Recovery.From, q, false)
 		if err != nil && !peer.Answered(err) && !foci.KindOf(err).NotApplied() {
 			err = &foci.Error{
-				Kind: foci.OutcomeUnknown, Op: "recover", Where: "the keepers", Msg: "the node that was to do it has not answered", Err: err,
-				Fix: "see in foci layout history whether it is done, before you try again",
+				Kind: foci.OutcomeUnknown, Op: "recover", Where: "the keepers", Msg: "the node that runs the recovery did not respond", Err: err,
+				Fix: "run foci layout history to check whether the recovery finished before you try again",
 			}
 		}
 	}
@@ -65,11 +65,11 @@ func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool,
 		return nil, err
 	}
 	if done.Recovery == nil {
-		return nil, foci.Errorf(foci.Protocol, "the node does not know how to recover the keepers: upgrade it")
+		return nil, foci.Errorf(foci.Protocol, "the node does not support keeper recovery: upgrade it")
 	}
 	if !plan { // Without this wait, the client's next requests would use the old layout.
 		if err := c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+recoveryTimeout); err != nil {
-			return nil, foci.Errorf(foci.OutcomeUnknown, "the keepers were recovered, but this client does not hear of it: %w", err)
+			return nil, foci.Errorf(foci.OutcomeUnknown, "the keepers were recovered, but this client has not received the new layout: %w", err)
 		}
 	}
 	l := c.layout.Load()

@@ -163,7 +163,7 @@ func (c *Client) ownerPath(snap *layout.Snapshot, links map[foci.NodeID]*LinkSta
 	first := node
 	if !c.peer.Paths().IsUp(node) {
 		if first = c.peer.Paths().Relay(node); first.IsZero() {
-			o.Path, o.Why = "none", "no channel to it, nor to a node that could relay"
+			o.Path, o.Why = "none", "no channel to the node or to any relay"
 			return o
 		}
 		o.Path, o.Relay = "relay", nameIn(snap, first)

@@ -115,7 +115,7 @@ func (s *Session) Client() *Client { return s.client }
 
 // canceled is the error of an operation that its caller ended before it was sent.
 func canceled(why error) error {
-	return foci.Errorf(foci.Canceled, "given up, nothing was changed: %w", why)
+	return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", why)
 }
 
 // endless is the deadline of an operation without one. Additions to it do not overflow.
@@ -194,7 +194,7 @@ func tooFew(got, need int, what string, groups foci.Replicas) error {
 	}
 	slices.SortFunc(groups, func(a, b foci.Replica) int { return cmp.Compare(a.Group, b.Group) })
 	return &foci.Error{
-		Kind: foci.NoQuorum, Msg: fmt.Sprintf("%d of %d groups gave their %s, %d are needed", got, len(groups), what, need),
+		Kind: foci.NoQuorum, Msg: fmt.Sprintf("%d of %d groups returned their %s, %d are needed", got, len(groups), what, need),
 		Fix: "see foci nodes for what is down", Err: groups,
 	}
 }

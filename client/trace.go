@@ -47,7 +47,7 @@ func (c *Client) Trace(ctx context.Context, id foci.TraceID) ([]TraceStep, error
 	var all []TraceStep
 	for _, t := range nodes {
 		if t.Is == nil {
-			err = foci.Errorf(foci.Unreachable, "node %s cannot be asked: %s", t.Name, t.Error)
+			err = foci.Errorf(foci.Unreachable, "cannot query node %s: %s", t.Name, t.Error)
 			continue
 		}
 		for _, s := range *t.Is {

@@ -94,4 +94,4 @@ func (t *turns) release(n foci.Name) {
 	}
 }
 
-var errNoTurn = &foci.Error{Kind: foci.Busy, Msg: "earlier changes of the same key took all of its time, nothing was sent", Fix: "try again, or allow more time"}
+var errNoTurn = &foci.Error{Kind: foci.Busy, Msg: "timed out behind earlier writes to the same key; nothing was sent", Fix: "try again, or increase the timeout"}

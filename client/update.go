@@ -128,5 +128,5 @@ func (u *update) write(ctx context.Context, next *snapshot, is paxos.Condition) 
 }
 
 func tooLong(size int64) error {
-	return foci.Errorf(foci.TooLarge, "%d bytes of content, an update takes at most %d", size, foci.MaxPayload)
+	return foci.Errorf(foci.TooLarge, "the content has %d bytes, the limit for an update is %d", size, foci.MaxPayload)
 }

@@ -128,7 +128,7 @@ func (u *chunkWriter) stamp() error {
 	u.manifest.Version, err = m.Result()
 	u.client.layout.Load().MarkUpload(u.name.Bucket, &u.manifest.Upload)
 	if err = givenUp(u.ctx, err); err != nil {
-		return foci.Errorf(foci.KindOf(err), "the chunks get no version, nothing was stored: %w", err)
+		return foci.Errorf(foci.KindOf(err), "cannot choose a version for the chunks, nothing was stored: %w", err)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (u *chunkWriter) all(chunk source, more bool, r io.Reader, size int64) erro
 	}
 	for index := uint32(0); len(chunk.memory.B) > 0; index++ {
 		if index >= foci.MaxChunks {
-			return foci.Errorf(foci.TooLarge, "over %d chunks", foci.MaxChunks)
+			return foci.Errorf(foci.TooLarge, "the content needs more than %d chunks", foci.MaxChunks)
 		}
 		u.manifest.Size += uint64(len(chunk.memory.B))
 		if err := u.store(index, chunk); err != nil {

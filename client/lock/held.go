@@ -43,7 +43,7 @@ func (h *Held) Unlock(ctx context.Context) error {
 		h.session.abandon(h.name, h.id)
 		return err
 	case !there:
-		return &foci.Error{Kind: foci.PreconditionFailed, Op: "unlock", Where: h.name.String(), Msg: "it was not held any more: the session had ended for others, or the lock was unlocked before"}
+		return &foci.Error{Kind: foci.PreconditionFailed, Op: "unlock", Where: h.name.String(), Msg: "the lock was not held: other clients considered the session expired, or the lock was already unlocked"}
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (s *Session) acquire(ctx context.Context, q request) (*Held, error) {
 		return nil, err
 	}
 	if len(q.value) > lockstate.MaxValue {
-		return nil, foci.Errorf(foci.TooLarge, "a value of %d bytes, at most %d", len(q.value), lockstate.MaxValue)
+		return nil, foci.Errorf(foci.TooLarge, "the value has %d bytes, the limit is %d", len(q.value), lockstate.MaxValue)
 	}
 	e := lockstate.Entry{ID: rand.Text(), Session: s.id, TTL: s.TTL().Milliseconds(), Shared: q.shared, Value: q.value}
 	h := &Held{session: s, name: q.name, id: e.ID}
@@ -97,7 +97,7 @@ func (s *Session) acquire(ctx context.Context, q request) (*Held, error) {
 }
 
 // errHeld is the error of TryLock when the lock is taken.
-var errHeld = foci.Errorf(foci.Busy, "others hold the lock")
+var errHeld = foci.Errorf(foci.Busy, "the lock is held by another owner")
 
 // wait joins the lock's queue and waits until h holds the lock.
 func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
@@ -118,7 +118,7 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 			return nil
 		}
 		if !l.Waits(e.ID) {
-			return foci.Errorf(foci.Unreachable, "others took this session for ended, and the place in the queue was lost")
+			return foci.Errorf(foci.Unreachable, "other clients considered this session expired, so it lost its place in the lock's queue")
 		}
 		seen, err = h.next(ctx, l, lookout, seen)
 		for err == nil {

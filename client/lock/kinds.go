@@ -76,7 +76,7 @@ func (m *Semaphore) TryLock(ctx context.Context) (*Held, error) { return m.acqui
 
 func (m *Semaphore) acquire(ctx context.Context, try bool) (*Held, error) {
 	if m.size < 1 || m.size > lockstate.MaxHolders {
-		return nil, foci.Errorf(foci.Invalid, "a semaphore for %d holders: it must be from 1 to %d", m.size, lockstate.MaxHolders)
+		return nil, foci.Errorf(foci.Invalid, "semaphore size %d: want 1 to %d", m.size, lockstate.MaxHolders)
 	}
 	return m.session.acquire(ctx, request{name: m.name, size: m.size, shared: true, try: try})
 }
@@ -104,7 +104,7 @@ func (e *Election) Leader(ctx context.Context) (value string, f client.Fence, er
 	case err != nil:
 		return "", f, err
 	case len(l.Holders) == 0:
-		return "", f, &foci.Error{Kind: foci.NotFound, Op: "leader", Where: e.name.String(), Msg: "there is none now"}
+		return "", f, &foci.Error{Kind: foci.NotFound, Op: "leader", Where: e.name.String(), Msg: "the election has no leader"}
 	}
 	h := &l.Holders[0]
 	return h.Value, client.Fence{Lock: e.name.String(), Token: h.Token}, nil

@@ -136,6 +136,6 @@ func pause(ctx context.Context, attempt int) error {
 	case <-timer.C:
 		return nil
 	case <-ctx.Done():
-		return foci.Errorf(foci.Canceled, "given up while others changed the lock: %w", context.Cause(ctx))
+		return foci.Errorf(foci.Canceled, "canceled while other clients were changing the lock: %w", context.Cause(ctx))
 	}
 }

@@ -119,7 +119,7 @@ func (e *Exporter) run(ctx context.Context) {
 				e.log.Warn("traces cannot be sent", "to", e.url, "err", err)
 			}
 			if n := e.dropped.Swap(0); n > 0 {
-				e.log.Warn("traces are dropped: there are more than can be sent", "calls", n)
+				e.log.Warn("traces were dropped because the export queue is full", "calls", n)
 			}
 			failing = err != nil
 		}
@@ -131,7 +131,7 @@ func (e *Exporter) send(ctx context.Context, c *Call) error {
 	defer cancel()
 	steps, err := e.steps(ctx, c.Parent.ID())
 	if err != nil {
-		e.log.Debug("a trace lacks steps", "err", err)
+		e.log.Debug("cannot collect all steps of a trace", "err", err)
 	}
 	return Post(ctx, e.url, c, steps)
 }
@@ -157,7 +157,7 @@ func Post(ctx context.Context, endpoint string, c *Call, steps []client.TraceSte
 		return err
 	}
 	if answer.StatusCode/100 != 2 {
-		return foci.Errorf(foci.Unreachable, "the collector answers %s", answer.Status)
+		return foci.Errorf(foci.Unreachable, "the collector returned %s", answer.Status)
 	}
 	return nil
 }

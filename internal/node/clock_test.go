@@ -111,7 +111,7 @@ func TestOnlyTheWrongClockStops(t *testing.T) {
 			t.Fatalf("with the clock of node 2 off by %v these stop: %s", ahead, got)
 		}
 		s := c.nodes[2].Status()
-		if !strings.Contains(s.NotVoting, "2 of 3 storing nodes") || !strings.Contains(s.NotVoting, "set its clock") || (s.ClockOff-ahead).Abs() > 5*time.Second {
+		if !strings.Contains(s.NotVoting, "2 of 3 storage nodes") || !strings.Contains(s.NotVoting, "correct the node's clock") || (s.ClockOff-ahead).Abs() > 5*time.Second {
 			t.Errorf("it says %q, off by %v", s.NotVoting, s.ClockOff)
 		}
 		c.ahead[2].Store(0)

@@ -23,7 +23,7 @@ func TestReadsPerPrincipal(t *testing.T) {
 		return n - 1, err
 	}
 	n, err := enter(share.Who{Principal: "client/web"})
-	if n != 2 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web holds its share, 2 of 16") {
+	if n != 2 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web has reached its share, 2 of 16") {
 		t.Errorf("the first client has %d, then: %v", n, err)
 	}
 	if n, err = enter(share.Who{Principal: "client/db"}); n != 2 {

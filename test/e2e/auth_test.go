@@ -55,12 +55,12 @@ func TestInitIsReady(t *testing.T) {
 		further  []string // how a further credential is made
 		wants    string
 	}{
-		"key": {"key = \"cluster.key\"", nil, []string{"--key", "cluster.key"}, "asks for TLS"},
+		"key": {"key = \"cluster.key\"", nil, []string{"--key", "cluster.key"}, "requires TLS"},
 		"tls": {
 			"key = \"cluster.key\"\n[tls]\ncert = \"node-%s.pem\"\nkey = \"node-%s.key\"\nca = \"ca.pem\"",
 			[]string{"--tls"},
 			[]string{"--ca", "ca.pem", "--ca-key", "ca.key"},
-			"asks for TLS",
+			"requires TLS",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -22,7 +22,7 @@ func TestRightsOfCommands(t *testing.T) {
 	for _, key := range []string{"music/a", "music/none"} {
 		expect(1, "client/reader lacks the right to read bucket music (it has docs=r)", "", "get", key, "--credential", file("reader"))
 	}
-	expect(1, "lacks the right admin", "x", "put", "foci.policy/a", "--credential", file("client.credential"))
+	expect(1, "lacks the admin right", "x", "put", "foci.policy/a", "--credential", file("client.credential"))
 	expect(0, "", "x", "put", "foci.policy/a", "--credential", file("admin.credential"))
 	expect(0, "n1", "", "nodes", "--credential", file("reader"))
 }

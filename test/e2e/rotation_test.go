@@ -51,7 +51,7 @@ func TestKeyRotation(t *testing.T) {
 			if !bytes.Equal(client.Certificates().Digest(), node.Certificates().Digest()) {
 				return errors.New("the client does not")
 			}
-			if n := strings.Count(c.stderr.String(), "cluster keys read again"); n != 3*(step+1) {
+			if n := strings.Count(c.stderr.String(), "cluster keys reloaded"); n != 3*(step+1) {
 				return fmt.Errorf("keys were read again %d times", n)
 			}
 			return nil
@@ -60,7 +60,7 @@ func TestKeyRotation(t *testing.T) {
 	}
 	stale := filepath.Join(made, "stale.credential")
 	must(t, os.WriteFile(stale, before, 0o600))
-	if out, errs, status := c.run(nil, "get", "docs/a", "--timeout", "3s", "--credential", stale); status == 0 || !strings.Contains(errs, "not of an authority") {
+	if out, errs, status := c.run(nil, "get", "docs/a", "--timeout", "3s", "--credential", stale); status == 0 || !strings.Contains(errs, "not issued by a trusted authority") {
 		t.Errorf("the removed key still opens: status %d, %s%s", status, out, errs)
 	}
 	// A member comes back with the new key alone.

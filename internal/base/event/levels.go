@@ -47,7 +47,7 @@ func (l *Levels) UnmarshalText(text []byte) error {
 		case !named:
 			return foci.Errorf(foci.Invalid, "%.80q: want PART=LEVEL after the first comma", item)
 		case !slices.Contains(parts, Part(name)):
-			return foci.Errorf(foci.Invalid, "%.80q is no part of the log: want one of %v", name, parts)
+			return foci.Errorf(foci.Invalid, "%.80q is not a log component: want one of %v", name, parts)
 		default:
 			if next.Parts == nil {
 				next.Parts = map[Part]slog.Level{}

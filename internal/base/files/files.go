@@ -66,7 +66,7 @@ func replace(name string, data []byte, create func() (*os.File, error)) error {
 }
 
 // ErrTooLong reports that a file exceeds its size limit.
-var ErrTooLong = errors.New("file is longer than it may be")
+var ErrTooLong = errors.New("file exceeds the size limit")
 
 // ReadFile reads a file. It fails with [ErrTooLong] above limit bytes.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {

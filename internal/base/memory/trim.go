@@ -86,7 +86,7 @@ func Trim(ctx context.Context, log *slog.Logger) {
 			debug.FreeOSMemory()
 			after := read()
 			m.collected(now, after.held)
-			log.Debug("memory given back after a load", "before", s.held, "after", after.held)
+			log.Debug("returned unused memory to the operating system", "before", s.held, "after", after.held)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestFailureOfAnAttempt(t *testing.T) {
 	}{
 		{foci.Errorf(foci.Unreachable, "no channel"), false, txn.NotSent},
 		{foci.Errorf(foci.Closed, "the link was removed"), false, txn.NotSent},
-		{foci.Errorf(foci.Busy, "too many requests wait for a channel"), false, txn.NotSent},
+		{foci.Errorf(foci.Busy, "too many requests are waiting for a channel"), false, txn.NotSent},
 		{foci.Errorf(foci.Canceled, "no longer wanted"), false, txn.NotSent},
 		{foci.Errorf(foci.Unreachable, "the channel was lost"), true, txn.Lost},
 		{foci.Errorf(foci.Busy, "the answer was damaged"), true, txn.Lost},

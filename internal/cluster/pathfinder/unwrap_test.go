@@ -57,7 +57,7 @@ func TestRelayedCountsAsTheAskers(t *testing.T) {
 	}
 	for _, client := range []string{"web", "db"} {
 		n, err := pass(client)
-		if n != 10 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/"+client+" holds its share, 10 of 80") {
+		if n != 10 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/"+client+" has reached its share, 10 of 80") {
 			t.Errorf("%d requests of %s are held, then: %v", n, client, err)
 		}
 	}

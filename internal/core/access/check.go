@@ -32,13 +32,13 @@ func Check(a *Asker, m codec.Message) error {
 	case n.Scope.Named():
 		bucket, ok := n.Scope.Within(n.ID)
 		if !ok {
-			return a.unnamed("the request names another object than it is about")
+			return a.unnamed("the object name in the request does not match its object ID")
 		}
 		return a.deny(&n, bucket)
 	case a.Protocol == 1 && !a.Rights.Scoped():
 		return nil
 	}
-	return a.unnamed("the request does not name its object, as its rights require")
+	return a.unnamed("the request does not include the object name, which is needed to check access rights")
 }
 
 // Blind reports whether a request identifies its object only by ID, as in protocol 1, while the
@@ -66,7 +66,7 @@ func (a *Asker) deny(n *wire.Need, bucket string) error {
 	has := " (it has " + a.text() + ")"
 	switch {
 	case n.Op == rights.Admin || rights.IsReserved(bucket):
-		e.Msg = a.name() + " lacks the right admin to " + n.Verb + about(bucket) + has
+		e.Msg = a.name() + " lacks the admin right to " + n.Verb + about(bucket) + has
 		e.Fix = "use the credential of an administrator"
 	case bucket == "":
 		e.Msg = a.name() + " lacks the right to " + verb(n.Op) + " all buckets, needed to " + n.Verb + has

@@ -180,8 +180,8 @@ func TestDenials(t *testing.T) {
 	}{
 		{"music=rw", &wire.Query{ID: foci.ObjectID(n), Scope: wire.ObjectScope(n)}, "client/web lacks the right to read bucket photos (it has music=rw); use a credential with the right photos=r"},
 		{"*=r", &wire.Store{Record: record.Record{Name: n}}, "client/web lacks the right to write bucket photos (it has *=r); use a credential with the right photos=w"},
-		{"*=rw", &wire.List{Bucket: "foci.policy"}, "client/web lacks the right admin to list bucket foci.policy (it has *=rw); use the credential of an administrator"},
-		{"", &wire.Ask{What: "mesh"}, "client/web lacks the right to read all buckets, needed to see what others do (it has none); use a credential with the right *=r"},
+		{"*=rw", &wire.List{Bucket: "foci.policy"}, "client/web lacks the admin right to list bucket foci.policy (it has *=rw); use the credential of an administrator"},
+		{"", &wire.Ask{What: "mesh"}, "client/web lacks the right to read all buckets, needed to see other clients' activity (it has none); use a credential with the right *=r"},
 	} {
 		if err := Check(asker(t, c.text, 2), c.m); err == nil || plain(err) != c.want {
 			t.Errorf("%q, %T:\n%v, want\n%s", c.text, c.m, err, c.want)

@@ -54,11 +54,11 @@ func (t *Tree) Answer(w Which, q *Question, arcs []ring.Arc) (sums []record.Sum,
 
 func (q *Question) check(depth int) error {
 	if q.From < 0 || q.To < q.From || q.To > depth || q.To-q.From > step || len(q.Cells) > MaxAsked {
-		return foci.Errorf(foci.Invalid, "sums of %d cells from level %d to %d, the tree has %d levels", len(q.Cells), q.From, q.To, depth)
+		return foci.Errorf(foci.Invalid, "invalid request for the checksums of %d cells from level %d to %d: the tree has %d levels", len(q.Cells), q.From, q.To, depth)
 	}
 	for _, i := range q.Cells {
 		if uint64(i) >= 1<<q.From {
-			return foci.Errorf(foci.Invalid, "cell %d of level %d", i, q.From)
+			return foci.Errorf(foci.Invalid, "invalid cell %d at level %d", i, q.From)
 		}
 	}
 	return nil
@@ -156,7 +156,7 @@ func (d *Descent) Next() *Question {
 func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) error {
 	width := q.To - q.From
 	if want := len(q.Cells) << width; len(ours) != want || len(theirs) != want || depth < q.To {
-		return foci.Errorf(foci.Protocol, "%d sums of a tree of %d levels in place of %d", len(theirs), depth, want)
+		return foci.Errorf(foci.Protocol, "received %d checksums for a tree of %d levels, want %d", len(theirs), depth, want)
 	}
 	d.depth = min(d.depth, depth)
 	d.level, d.cells = q.To, nil

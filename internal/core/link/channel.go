@@ -11,7 +11,7 @@ import (
 
 // The errors of [Machine.Opened] for channels that are not used.
 var (
-	ErrTaken = foci.Errorf(foci.Closed, "there is such a channel already")
+	ErrTaken = foci.Errorf(foci.Closed, "an equivalent channel is already open")
 	ErrStale = foci.Errorf(foci.Unreachable, "an earlier incarnation of the peer answered")
 )
 
@@ -44,7 +44,7 @@ func (m *Machine) Opened(out []Effect, now time.Duration, where Slot, attempt ui
 	case s.usable() && !mutant.On(mutant.KeepBoth):
 		return m.dial(out, now), ErrTaken
 	case s.conn != 0:
-		out = append(out, Effect{Do: Close, Conn: s.conn, Slot: where, Err: foci.Errorf(foci.Unreachable, "another channel took its place")})
+		out = append(out, Effect{Do: Close, Conn: s.conn, Slot: where, Err: foci.Errorf(foci.Unreachable, "the channel was replaced by another channel")})
 		if s.doomed && !s.draining {
 			m.open--
 		}
@@ -103,7 +103,7 @@ func (m *Machine) drop(out []Effect, now time.Duration, where Slot, s *slot, why
 	}
 	m.lastErr = why
 	if m.cfg.Linked && m.open > 0 {
-		out = m.closeAll(out, foci.Errorf(foci.Unreachable, "another channel of the link was lost, and they are linked: %w", why))
+		out = m.closeAll(out, foci.Errorf(foci.Unreachable, "another channel of the link was lost, and linked channels close together: %w", why))
 		out = m.suspect(out, now)
 		return m.failAll(out, m.unreachable(now))
 	}

@@ -60,7 +60,7 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 		m.still, m.quiet = 0, 0
 	}
 	if m.silent(m.still, m.quiet) {
-		m.lastErr = foci.Errorf(foci.Unreachable, "no answer to the last pings, on any channel")
+		m.lastErr = foci.Errorf(foci.Unreachable, "no answer to recent pings on any channel")
 		if out = m.closeAll(out, m.lastErr); m.state == Up { // else all channels were draining
 			out = m.suspect(out, now)
 		}
@@ -118,7 +118,7 @@ func (m *Machine) closeSilent(out []Effect, now time.Duration) []Effect {
 			dead = append(dead, s.addr.Table)
 		}
 	})
-	why := foci.Errorf(foci.Unreachable, "no answer to the last pings, while other channels of the link live")
+	why := foci.Errorf(foci.Unreachable, "no answer to recent pings on this channel, although other channels of the link respond")
 	close := func(where Slot, s *slot) bool {
 		if s.conn == 0 || !m.silent(s.still, s.quiet) && (s.still < m.t.Quiet || !slices.Contains(dead, s.addr.Table)) {
 			return false

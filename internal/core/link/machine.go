@@ -67,7 +67,7 @@ func (s *State) UnmarshalText(t []byte) error {
 			return nil
 		}
 	}
-	return foci.Errorf(foci.Invalid, "state %.20q of a link is unknown", t)
+	return foci.Errorf(foci.Invalid, "unknown link state %.20q", t)
 }
 
 // Slot identifies the position of one channel in a link.

@@ -26,7 +26,7 @@ const (
 )
 
 // errRetired is why a retired channel closes.
-var errRetired = foci.Errorf(foci.Closed, "its class has moved to another route table")
+var errRetired = foci.Errorf(foci.Closed, "the channel's class has moved to another route table")
 
 // migrate dials a replacement for each channel that should change tables, because a preferred
 // table has recovered or its own table has failed. It also abandons hanging dials.

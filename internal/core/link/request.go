@@ -39,7 +39,7 @@ func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incar
 		return out, false, lost
 	case r.Moves >= m.cfg.MaxMoves && !mutant.On(mutant.MoveForEver):
 		lost.Msg = "the request was sent " + itoa(r.Moves+1) + " times, and each time the channel was lost"
-		lost.Fix = "does its content, or something on the network path, break connections?"
+		lost.Fix = "check whether the request's content or a device on the network path breaks connections"
 		return out, false, lost
 	}
 	r.Moves++
@@ -64,8 +64,8 @@ func (m *Machine) Again(out []Effect, now time.Duration, r Request) (_ []Effect,
 func (m *Machine) wait(out []Effect, now time.Duration, r Request) ([]Effect, bool, error) {
 	if len(m.waiting[r.Class]) >= m.cfg.Waiting { // by class, so that bulk never excludes ping and state
 		return out, false, &foci.Error{
-			Kind: foci.Busy, Where: "node " + m.cfg.Node.Short(), Msg: "too many requests wait for a channel",
-			Fix: "send less at a time, or try again a little later", RetryAfter: 10 * time.Millisecond,
+			Kind: foci.Busy, Where: "node " + m.cfg.Node.Short(), Msg: "too many requests are waiting for a channel",
+			Fix: "send fewer requests at a time, or try again later", RetryAfter: 10 * time.Millisecond,
 		}
 	}
 	if r.Since == 0 {

@@ -35,7 +35,7 @@ func Behind(prefix string) string {
 // requested position would make the listing loop.
 func Check(m *wire.ListReply, asked *wire.List) error {
 	if m.Epoch != asked.Epoch {
-		return foci.Errorf(foci.Protocol, "keys of epoch %d, asked for by epoch %d", m.Epoch, asked.Epoch)
+		return foci.Errorf(foci.Protocol, "received keys of epoch %d, but requested epoch %d", m.Epoch, asked.Epoch)
 	}
 	after, skipped := asked.After, ""
 	for i := range m.Keys {
@@ -48,7 +48,7 @@ func Check(m *wire.ListReply, asked *wire.List) error {
 		case m.Keys[i].Skips && !grouped:
 			return foci.Errorf(foci.Protocol, "key %q has no common prefix to skip", foci.Clip(k))
 		case grouped && p == skipped:
-			return foci.Errorf(foci.Protocol, "key %q is of a common prefix that was skipped", foci.Clip(k))
+			return foci.Errorf(foci.Protocol, "key %q belongs to a common prefix that was skipped", foci.Clip(k))
 		case m.Keys[i].Skips:
 			skipped = p
 		}
@@ -58,7 +58,7 @@ func Check(m *wire.ListReply, asked *wire.List) error {
 	case m.Until != "" && m.More:
 		return next(m.Until, after, asked.Prefix)
 	case m.More && len(m.Keys) == 0:
-		return foci.Errorf(foci.Protocol, "an empty page of keys, and more to come")
+		return foci.Errorf(foci.Protocol, "received an empty page of keys that is not the last page")
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func Check(m *wire.ListReply, asked *wire.List) error {
 // next validates one key, or the end of a page.
 func next(key, after, prefix string) error {
 	if key <= after || !strings.HasPrefix(key, prefix) {
-		return foci.Errorf(foci.Protocol, "key %q was not asked for, or is out of order", foci.Clip(key))
+		return foci.Errorf(foci.Protocol, "key %q was not requested, or is out of order", foci.Clip(key))
 	}
 	return foci.ValidateKey(key)
 }

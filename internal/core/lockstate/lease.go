@@ -15,7 +15,7 @@ const (
 // CheckTTL fails with Invalid unless a session may have the TTL.
 func CheckTTL(ttl time.Duration) error {
 	if ttl < MinTTL || ttl > MaxTTL {
-		return foci.Errorf(foci.Invalid, "a TTL of %v: it must be from %v to %v", ttl, MinTTL, MaxTTL)
+		return foci.Errorf(foci.Invalid, "TTL %v: want %v to %v", ttl, MinTTL, MaxTTL)
 	}
 	return nil
 }

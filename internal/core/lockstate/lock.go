@@ -43,14 +43,14 @@ func New(size int, token uint64) *Lock { return &Lock{Size: size, Token: token} 
 func Decode(b []byte) (*Lock, error) {
 	l := new(Lock)
 	if err := json.Unmarshal(b, l); err != nil {
-		return nil, foci.Errorf(foci.Invalid, "the object is no lock: %w", err)
+		return nil, foci.Errorf(foci.Invalid, "the object is not a lock: %w", err)
 	}
 	bad := l.Token > 1<<62 || l.Size < 1 || l.Size > MaxHolders || len(l.Holders) > MaxHolders || len(l.Waiters) > MaxWaiters
 	for _, e := range slices.Concat(l.Holders, l.Waiters) {
 		bad = bad || e.ID == "" || len(e.ID) > maxText || e.Session == "" || len(e.Session) > maxText || len(e.Value) > MaxValue || e.Token > l.Token
 	}
 	if bad {
-		return nil, foci.Errorf(foci.Invalid, "the object is no lock: a value is out of its bounds")
+		return nil, foci.Errorf(foci.Invalid, "the object is not a lock: a field is out of range")
 	}
 	return l, nil
 }
@@ -69,9 +69,9 @@ func (l *Lock) Request(e Entry, size int) error {
 	case l.Holder(e.ID) != nil || l.Waits(e.ID):
 		return nil
 	case l.Size != size && len(l.Holders)+len(l.Waiters) > 0:
-		return foci.Errorf(foci.Invalid, "it is used as a lock for %d holders at a time, not for %d", l.Size, size)
+		return foci.Errorf(foci.Invalid, "the lock is in use with a limit of %d holders, not %d", l.Size, size)
 	case len(l.Waiters) == MaxWaiters:
-		return &foci.Error{Kind: foci.Busy, Msg: "1000 wait for the lock, the most there may be", Fix: "try again later"}
+		return &foci.Error{Kind: foci.Busy, Msg: "the lock's queue is full (1000 waiters)", Fix: "try again later"}
 	}
 	l.Size = size
 	e.Token = 0

@@ -66,15 +66,15 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 func (a *AsOf) Result() (record.Vote, error) {
 	switch {
 	case a.Void():
-		return a.vote, foci.Errorf(foci.NotFound, "version %v was taken away by %v", a.at, a.named)
+		return a.vote, foci.Errorf(foci.NotFound, "version %v was voided by %v", a.at, a.named)
 	case !a.complete():
-		return a.vote, foci.Errorf(foci.Gone, "version %v was destroyed as the log was read", a.found.Newest)
+		return a.vote, foci.Errorf(foci.Gone, "version %v was destroyed while the log was being read", a.found.Newest)
 	case !a.known:
-		return a.vote, foci.Errorf(foci.NotFound, "it has no version %v: it never had, or its space was reclaimed; foci history shows what is left", a.at)
+		return a.vote, foci.Errorf(foci.NotFound, "the object has no version %v: it never existed, or its space was reclaimed; foci history lists the remaining versions", a.at)
 	case !a.void.IsZero():
-		return a.vote, foci.Errorf(foci.NotFound, "version %v was taken away by %v", a.at, a.void)
+		return a.vote, foci.Errorf(foci.NotFound, "version %v was voided by %v", a.at, a.void)
 	case !a.vote.Exists():
-		return a.vote, foci.Errorf(foci.NotFound, "version %v removed it", a.at)
+		return a.vote, foci.Errorf(foci.NotFound, "the object was removed by version %v", a.at)
 	}
 	return a.vote, nil
 }

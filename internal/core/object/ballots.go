@@ -22,7 +22,7 @@ const mostBallots = 1 << 10
 func (b *ballots) add(e *record.Entry, meta []byte) error {
 	l, err := record.LineageOf(meta)
 	if err != nil {
-		return foci.Errorf(foci.Corrupt, "version %v: a %v that does not say what it stands for", e.Version, e.Op)
+		return foci.Errorf(foci.Corrupt, "version %v: a %v record has invalid compare-and-set metadata", e.Version, e.Op)
 	}
 	if len(*b) == 2*mostBallots {
 		*b = slices.Delete(*b, 0, mostBallots)

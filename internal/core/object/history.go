@@ -53,7 +53,7 @@ func voidOf(e *record.Entry, meta []byte) (voiding, error) {
 	void, err := record.VoidOf(meta)
 	w := voiding{void, e.Version, e.Op != record.OpVoid}
 	if err != nil {
-		return w, foci.Errorf(foci.Corrupt, "version %v: a %v that does not say what it takes away", e.Version, e.Op)
+		return w, foci.Errorf(foci.Corrupt, "version %v: a %v record does not name the version that it voids", e.Version, e.Op)
 	}
 	return w, nil
 }
@@ -157,7 +157,7 @@ func (h *History) Plan(v foci.Version) (p Voiding, err error) {
 	case !by.IsZero() && !by.Less(current):
 		return Voiding{Done: by}, nil
 	case !ok || h.all[at].Op == record.OpVoid:
-		return p, foci.Errorf(foci.NotFound, "a quorum has no version %v of it, see foci history", v)
+		return p, foci.Errorf(foci.NotFound, "no quorum has version %v of the object, see foci history", v)
 	}
 	p.Void = record.Void{Version: v, Above: h.all[at].Op.IsBase()}
 	before := at // the replacement is older than this index
@@ -205,9 +205,9 @@ func Joinable(parts []record.Entry) error {
 		length += int(e.Length)
 		switch {
 		case !first && e.Manifest != manifest:
-			return notJoined("some of it is in chunks and some is not")
+			return notJoined("only some of the records are stored in chunks")
 		case length > foci.MaxPayload:
-			return notJoined("it is over 4 MiB")
+			return notJoined("their total size is over 4 MiB")
 		}
 		manifest, first = e.Manifest, false
 	}
@@ -249,7 +249,7 @@ func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.
 			rec.Meta = append(rec.Meta, record.ContentMeta(first.Op, first.Meta)...)
 		}
 		if len(rec.Meta) > foci.MaxMetaLen {
-			return rec, foci.Errorf(foci.TooLarge, "%d bytes of metadata, at most %d can be stored again", len(first.Meta), foci.MaxMetaLen-record.VoidSize)
+			return rec, foci.Errorf(foci.TooLarge, "the metadata has %d bytes, but at most %d can be restored", len(first.Meta), foci.MaxMetaLen-record.VoidSize)
 		}
 	}
 	err := Join(&rec, recs)
@@ -269,7 +269,7 @@ func Join(rec *record.Record, recs []record.Record) error {
 	}
 	if rec.Manifest {
 		if _, err := record.DecodeHead(rec.Payload); err != nil {
-			return notJoined("it has too many parts")
+			return notJoined("they have too many parts")
 		}
 	}
 	rec.Seal()
@@ -278,7 +278,7 @@ func Join(rec *record.Record, recs []record.Record) error {
 
 func notJoined(why string) error {
 	return &foci.Error{
-		Kind: foci.TooLarge, Msg: "what would become current is in several records that cannot be joined to one: " + why,
-		Fix: "get that version and put it, then void the unwanted ones",
+		Kind: foci.TooLarge, Msg: "the version that would become current consists of several records that cannot be merged: " + why,
+		Fix: "get that version and put it again, then void the unwanted versions",
 	}
 }

@@ -52,13 +52,13 @@ func (q *Inquiry) Result(now int64) (held int64, err error) {
 		return q.held, nil
 	case q.silent > 0 && !mutant.On(mutant.SilenceIsNo):
 		return 0, &foci.Error{
-			Kind: foci.Busy, RetryAfter: askAgain, Fix: "set the clocks; see foci nodes for what is down",
-			Msg: "the version is " + ahead.String() + " ahead of this replica's clock, and not every other owner could be asked whether it holds one as high",
+			Kind: foci.Busy, RetryAfter: askAgain, Fix: "synchronize the clocks; see foci nodes for what is down",
+			Msg: "the version is " + ahead.String() + " ahead of this replica's clock, and some owners of the object could not be asked whether they hold a version that high",
 		}
 	default:
 		return 0, &foci.Error{
-			Kind: foci.ClockAhead, Fix: "set the clocks",
-			Msg: "the version is " + ahead.String() + " ahead of this replica's clock, and no owner of the object holds one as high",
+			Kind: foci.ClockAhead, Fix: "synchronize the clocks",
+			Msg: "the version is " + ahead.String() + " ahead of this replica's clock, and no owner of the object holds a version that high",
 		}
 	}
 }

@@ -42,7 +42,7 @@ func Admit(s *wire.Store, newest foci.Version, watermark record.Watermark, now i
 	v := s.Record.Version
 	chunk := s.Record.Op == record.OpChunk
 	if !chunk && !watermark.Version.Less(v) && (!s.Repair || s.Watermark != watermark) {
-		return foci.Errorf(foci.BelowWatermark, "version %v is not newer than %v, up to which removed objects of its range were destroyed", v, watermark.Version)
+		return foci.Errorf(foci.BelowWatermark, "version %v is not newer than the watermark %v, up to which removed objects in its token range were destroyed", v, watermark.Version)
 	}
 	e := s.Evidence
 	e.Held = max(e.Held, newest.Time, watermark.Version.Time)
@@ -69,7 +69,7 @@ func Apply(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) (record
 func Fits(v *record.Vote, e *record.Entry) error {
 	content := !e.Version.Less(v.Base) && !e.Op.IsBase() && e.Op != record.OpVoid
 	if content && v.Count-baseCount(v) >= record.MaxCount-1 { // a base may arrive later, and must fit
-		return foci.Errorf(foci.TooLarge, "object has %d transactions from its base up: replace it by a put", v.Count)
+		return foci.Errorf(foci.TooLarge, "the object has %d transactions since its last put: replace it with a put", v.Count)
 	}
 	return nil
 }

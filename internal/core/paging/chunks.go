@@ -23,9 +23,9 @@ func (c *Chunk) Fetch(bucket string) wire.Fetch {
 func (c *Chunk) Check(reply *wire.FetchReply, body []byte, err error) error {
 	switch {
 	case err != nil && foci.KindOf(err) == foci.NotFound:
-		return foci.Errorf(foci.Gone, "chunk %d is in no group", c.Index)
+		return foci.Errorf(foci.Gone, "no group has chunk %d", c.Index)
 	case err == nil && (reply.Entries[0].Version != c.Version || len(body) != int(c.Length)):
-		return foci.Errorf(foci.Corrupt, "chunk %d: %d bytes of version %v came, %d of %v were asked for", c.Index, len(body), reply.Entries[0].Version, c.Length, c.Version)
+		return foci.Errorf(foci.Corrupt, "chunk %d: received %d bytes of version %v, but requested %d bytes of %v", c.Index, len(body), reply.Entries[0].Version, c.Length, c.Version)
 	}
 	return err
 }
@@ -45,7 +45,7 @@ func openChunks(e *record.Entry, payload []byte, offset int64) (chunks, error) {
 		return chunks{}, foci.Errorf(foci.Corrupt, "version %v: %w", e.Version, err)
 	}
 	if head.Size() != e.Size {
-		return chunks{}, foci.Errorf(foci.Corrupt, "version %v: a head of %d bytes of content, its record says %d", e.Version, head.Size(), e.Size)
+		return chunks{}, foci.Errorf(foci.Corrupt, "version %v: the chunk manifest describes %d bytes of content, but its record says %d", e.Version, head.Size(), e.Size)
 	}
 	c := chunks{head: head}
 	c.advance(uint64(offset))

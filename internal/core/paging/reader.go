@@ -150,7 +150,7 @@ func (r *Reader) enterSpan() bool {
 func (r *Reader) enterHead() (bool, error) {
 	e := &r.records[0]
 	if int(e.Length) > record.MaxHead {
-		return false, foci.Errorf(foci.Corrupt, "version %v: a head of %d bytes, want at most %d", e.Version, e.Length, record.MaxHead)
+		return false, foci.Errorf(foci.Corrupt, "version %v: the chunk manifest has %d bytes, want at most %d", e.Version, e.Length, record.MaxHead)
 	}
 	head := r.page.payload(e, 0)
 	if len(head) < int(e.Length) {

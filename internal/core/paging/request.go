@@ -88,5 +88,5 @@ func Rotate(groups []foci.Group, n int) []foci.Group {
 
 // Destroyed returns the error for a record that no group holds any more.
 func Destroyed(v foci.Version) error {
-	return foci.Errorf(foci.Gone, "version %v was destroyed meanwhile", v)
+	return foci.Errorf(foci.Gone, "version %v was destroyed during the read", v)
 }

@@ -46,7 +46,7 @@ func (m *Machine) Find(node foci.NodeID, now time.Duration) (Path, error) {
 	if t.state == relaysUnreachable {
 		return direct, &foci.Error{
 			Kind: foci.Unreachable, Where: "node " + node.Short(),
-			Msg: "no channel to it, nor to a node that could relay", RetryAfter: t.retryAfter(now),
+			Msg: "no channel to the node or to any relay", RetryAfter: t.retryAfter(now),
 		}
 	}
 	if p := m.peers[node]; p != nil && p.linked {
@@ -73,8 +73,8 @@ func (m *Machine) noRoute(node foci.NodeID) error {
 	return &foci.Error{
 		Kind: foci.NoRoute, Where: "node " + node.Short(),
 		Msg: "has no address in our " + tablesText(m.cfg.Network.OwnTables()) + ", only in " + tablesText(m.cfg.Network.Tables(node)) +
-			", and no node that is known has one in both",
-		Fix: "use another table by --tables, or give a node an address in both",
+			", and no known node has an address in both",
+		Fix: "choose another table with --tables, or give a node an address in both tables",
 	}
 }
 

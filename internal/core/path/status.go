@@ -55,11 +55,11 @@ type ClassStatus struct {
 
 // Explain says why a class takes a table.
 func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duration) ClassStatus {
-	s := ClassStatus{Class: class, Table: taken, Why: "the only one that both ends share"}
+	s := ClassStatus{Class: class, Table: taken, Why: "the only table that both ends share"}
 	rank := a.classes[class].Rank(taken)
 	all := a.Status(now)
 	if !slices.ContainsFunc(all, func(t TableStatus) bool { return t.State != "failed" }) {
-		s.Why = "next to be tried: none is healthy"
+		s.Why = "no table is healthy; this one is tried next"
 		return s
 	}
 	if lanes := a.Lanes(class, a.classes.alike(class, taken), now); len(lanes) > 1 {
@@ -76,13 +76,13 @@ func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duratio
 			s.Why = fmt.Sprintf("table %d is not healthy: %s", t.Table, t.Why)
 			return s
 		case other < rank:
-			s.Why = fmt.Sprintf("moves to table %d", t.Table)
+			s.Why = fmt.Sprintf("moving to table %d", t.Table)
 			return s
 		case other == rank && first:
 			s.Why = fmt.Sprintf("table %d was not healthy when its channels were opened", t.Table)
 			return s
 		case rank < len(a.classes[class]):
-			s.Why = "first of its tables"
+			s.Why = "preferred table of the class"
 		default:
 			s.Why = "first address"
 		}

@@ -150,7 +150,7 @@ func (a *Addresses) Pinged(id foci.Table, last, p Pings, heard bool, now time.Du
 	case t.loss >= lossy:
 		t.failed, t.since, t.why = true, now, "pings were answered late"
 	case a.drops(t):
-		t.failed, t.since, t.why = true, now, "it loses many packets"
+		t.failed, t.since, t.why = true, now, "high packet loss"
 	}
 }
 

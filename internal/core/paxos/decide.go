@@ -20,7 +20,7 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 			p.version = v
 			return p.confirm(now)
 		case unknown:
-			return p.fail(foci.Errorf(foci.OutcomeUnknown, "version %v was refused for a newer one, and may have taken effect before that", v))
+			return p.fail(foci.Errorf(foci.OutcomeUnknown, "version %v was rejected in favor of a newer version, but may have taken effect before that", v))
 		}
 	}
 	switch {
@@ -101,7 +101,7 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 	case w.Outbid():
 		return p.again(now, p.ballot)
 	case !changes && len(p.sent) == 0: // the record only confirmed other clients' changes
-		err = &foci.Error{Kind: foci.NoQuorum, Msg: "what the object is could not be confirmed", Err: err}
+		err = &foci.Error{Kind: foci.NoQuorum, Msg: "the object's current state could not be confirmed", Err: err}
 	}
 	p.version = foci.Version{}
 	return p.fail(err)

@@ -31,7 +31,7 @@ func (u *union) fence(p *quorum.Promise) error {
 		u.fenced, u.fences = e.Version, l.Fences
 	}
 	if !told {
-		return foci.Errorf(foci.Protocol, "a promise does not tell the fencing tokens of the base %v", p.Vote.Base)
+		return foci.Errorf(foci.Protocol, "a promise omits the fencing tokens of the base version %v", p.Vote.Base)
 	}
 	return nil
 }
@@ -48,5 +48,5 @@ func (u *union) refusal(f *record.Fence) error {
 		why := foci.Fenced{Token: seen}
 		return &foci.Error{Kind: foci.PreconditionFailed, Msg: why.Error() + ": nothing was changed", Err: foci.Cause(why)}
 	}
-	return foci.Errorf(foci.PreconditionFailed, "it has seen the tokens of %d other locks, the most there may be: nothing was changed", record.MaxFences)
+	return foci.Errorf(foci.PreconditionFailed, "the object already has fencing tokens of %d other locks, which is the limit: nothing was changed", record.MaxFences)
 }

@@ -122,7 +122,7 @@ func (p *Proposer) propose(now time.Duration) quorum.Out {
 	case err != nil:
 		return p.fail(err)
 	case now >= p.cfg.Deadline || len(p.sent) == maxAttempts:
-		return p.fail(&foci.Error{Kind: foci.Busy, Msg: "others change the object faster", Fix: "try again", RetryAfter: 50 * time.Millisecond})
+		return p.fail(&foci.Error{Kind: foci.Busy, Msg: "too much contention: other clients keep changing the object", Fix: "try again", RetryAfter: 50 * time.Millisecond})
 	}
 	p.ballot, p.seen = b, b
 	return p.prepare(now)
@@ -262,7 +262,7 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 	switch {
 	case u.cut && (!u.agreed || p.change.Record.Op == record.OpAppend):
 		if p.limit == wire.MaxFetchEntries {
-			return p.fail(foci.Errorf(foci.TooLarge, "the object has over %d appends: replace it by a put", wire.MaxFetchEntries))
+			return p.fail(foci.Errorf(foci.TooLarge, "the object has over %d appends: replace it with a put", wire.MaxFetchEntries))
 		}
 		p.limit = wire.MaxFetchEntries
 		return p.prepare(now)
@@ -276,7 +276,7 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 // fail answers the caller with an error.
 func (p *Proposer) fail(err error) quorum.Out {
 	if len(p.sent) > 0 && foci.KindOf(err) != foci.OutcomeUnknown {
-		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "the change may have taken effect, or may still", Fix: "read it back to know", Err: err}
+		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "the change may have taken effect, or may still take effect", Fix: "read the object to check", Err: err}
 	}
 	p.err = err
 	return p.End()

@@ -76,7 +76,7 @@ func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, r
 	most := foci.MaxMetaLen - len(rec.Meta)
 	rec.Meta = append(rec.Meta, meta...)
 	if len(meta) > most {
-		return p.fail(foci.Errorf(foci.TooLarge, "%d bytes of metadata, at most %d are left by compare-and-set", len(meta), most))
+		return p.fail(foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit with compare-and-set is %d", len(meta), most))
 	}
 	if err := object.Join(&rec, recs); err != nil {
 		return p.fail(err)

@@ -87,7 +87,7 @@ func (u *union) count(first *record.Vote, base foci.Version) (err error) {
 	}
 	b := u.base()
 	if b == nil && !base.IsZero() {
-		return foci.Errorf(foci.Protocol, "a promise does not tell the base %v that its vote counts", base)
+		return foci.Errorf(foci.Protocol, "a promise omits the base version %v of its replica state", base)
 	}
 	if b != nil && b.Op.IsBallot() {
 		u.lineage, err = record.LineageOf(u.meta)

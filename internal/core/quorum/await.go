@@ -66,7 +66,7 @@ func (w *Await) Answer(_ time.Duration, leg Leg, a Answer) Out {
 		if w.asked < len(w.cfg.Plan.Groups) {
 			w.askNext()
 		} else {
-			w.finish(w.why(foci.NoQuorum, "too few groups can tell of changes", "see foci nodes for what is down"))
+			w.finish(w.why(foci.NoQuorum, "too few groups are available to report changes", "see foci nodes for what is down"))
 		}
 	}
 	return w.output()

@@ -96,7 +96,7 @@ func (g *Gather) take(m *wire.FetchReply, body []byte) error {
 		return nil
 	}
 	if g.single {
-		return foci.Errorf(foci.Protocol, "version %v was asked for, and not received", g.parts[had].Version)
+		return foci.Errorf(foci.Protocol, "version %v was requested but not received", g.parts[had].Version)
 	}
 	g.single = true
 	return nil

@@ -181,7 +181,7 @@ func (o *op) replica(g foci.Group) foci.Replica {
 			return o.failed[i]
 		}
 	}
-	r := foci.Replica{Group: g, Err: foci.Errorf(foci.Canceled, "it was not asked")}
+	r := foci.Replica{Group: g, Err: foci.Errorf(foci.Canceled, "no request was sent")}
 	for i := range o.legs {
 		switch l := &o.legs[i]; {
 		case l.group != g || l.phase != o.phase:

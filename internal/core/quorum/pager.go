@@ -39,7 +39,7 @@ func (p *Pager) Add(page *Surveyed) (entries []SurveyedEntry, more bool, err err
 	switch {
 	case p.reading:
 		if !p.same(page.firsts) {
-			err = foci.Errorf(foci.Gone, "the object was destroyed as its log was read")
+			err = foci.Errorf(foci.Gone, "the object was destroyed while its log was being read")
 		}
 		return nil, false, err
 	case p.firsts == nil:

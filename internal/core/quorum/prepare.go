@@ -72,7 +72,7 @@ func (p *Prepare) Answer(now time.Duration, leg Leg, a Answer) Out {
 	case a.Err != nil:
 		p.fail(g, &a, a.Err)
 	case !ok || r.Epoch != p.cfg.Plan.Epoch:
-		p.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: not a promise of epoch %d", g, p.cfg.Plan.Epoch))
+		p.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: the response is not a promise of epoch %d", g, p.cfg.Plan.Epoch))
 	case r.Outbid: // others may promise all the same, unless they are down
 		if p.outbid.IsZero() {
 			p.patience = now + max(2*p.cfg.Hedge, refusedPatience)

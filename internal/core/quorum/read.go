@@ -216,7 +216,7 @@ func (r *Read) doubted() bool {
 // The content must then be confirmed by a compare-and-set: see package paxos. A read delegates
 // that to a replica, like a read whose caller may not write.
 func outbid() error {
-	return foci.Errorf(foci.Outbid, "a compare-and-set has begun, and the groups do not agree on what was before it")
+	return foci.Errorf(foci.Outbid, "a compare-and-set has started, and the groups disagree about the object's previous state")
 }
 
 // agreed reports whether the replica states are equal, so that no write-back is needed.

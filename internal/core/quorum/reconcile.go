@@ -124,7 +124,7 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 	for r.filled(o) && r.copies < maxCopies {
 		e, holders := r.smallest()
 		if holders == nil && r.union.Count < r.least { // the object must not be mistaken for an empty one
-			return false, foci.Errorf(foci.BelowWatermark, "what was voted for at %v was replaced and dropped as it was read: the votes must be read again", r.base)
+			return false, foci.Errorf(foci.BelowWatermark, "the state reported at %v was replaced and deleted during the read: the replica states must be read again", r.base)
 		}
 		if holders == nil {
 			return r.copies == 0, nil
@@ -207,7 +207,7 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 			continue
 		}
 		if !v.watermark.Version.Less(e.Version) && !v.settled && !mutant.On(mutant.UnsettledWatermarks) {
-			return foci.Errorf(foci.BelowWatermark, "group %d lacks %v and may have destroyed it: the votes must be read again", v.group, e.Version)
+			return foci.Errorf(foci.BelowWatermark, "group %d lacks %v and may have destroyed it: the replica states must be read again", v.group, e.Version)
 		}
 		t.to = append(t.to, i)
 	}
@@ -245,7 +245,7 @@ func (r *reconcile) answer(o *op, g foci.Group, leg Leg, a *Answer) (bool, error
 	switch {
 	case err != nil:
 	case !ok:
-		err = foci.Errorf(foci.Internal, "leg %d is unknown", leg)
+		err = foci.Errorf(foci.Internal, "unknown replica request %d", leg)
 	default:
 		err = r.run(o, g, e, a)
 	}
@@ -271,7 +271,7 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 		}
 		return nil
 	case e.storing || !isFetch || fetched.Epoch != o.cfg.Plan.Epoch:
-		return foci.Errorf(foci.Protocol, "group %d: an unexpected %T, or of another epoch than %d", g, a.Msg, o.cfg.Plan.Epoch)
+		return foci.Errorf(foci.Protocol, "group %d: unexpected %T, or its epoch is not %d", g, a.Msg, o.cfg.Plan.Epoch)
 	case e.page:
 		return r.takePage(e.voter, fetched)
 	}
@@ -302,7 +302,7 @@ func (r *reconcile) takePage(i int, m *wire.FetchReply) error {
 // storeCopies sends a fetched record to the voters that lack it.
 func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []byte) error {
 	if len(m.Entries) != 1 || m.Entries[0].Version != t.entry.Version || m.Entries[0].Bytes != t.entry.Length {
-		return foci.Errorf(foci.Gone, "record %v was destroyed meanwhile", t.entry.Version)
+		return foci.Errorf(foci.Gone, "record %v was destroyed during the repair", t.entry.Version)
 	}
 	rec := record.Record{Entry: t.entry, ID: r.id, Name: m.Name, Meta: m.Entries[0].Meta, Payload: body}
 	if err := rec.Check(); err != nil {

@@ -36,7 +36,7 @@ func (r *Read) answerRemoteRepair(now time.Duration, g foci.Group, a *Answer) {
 		r.fail(g, a, a.Err)
 		r.restart(now, []foci.Group{r.remoteRepair.missed, g})
 	case !ok || m.Epoch != r.cfg.Plan.Epoch:
-		r.fail(g, a, foci.Errorf(foci.Protocol, "an unexpected %T, or of another epoch than %d", a.Msg, r.cfg.Plan.Epoch))
+		r.fail(g, a, foci.Errorf(foci.Protocol, "unexpected %T, or its epoch is not %d", a.Msg, r.cfg.Plan.Epoch))
 		r.restart(now, []foci.Group{g})
 	case mutant.On(mutant.BroughtUnasked):
 		r.resolve()

@@ -51,7 +51,7 @@ func TestErrorsNameEachReplica(t *testing.T) {
 		s.asks("query 1", "query 2")
 		s.passes(deadline)
 		_, err := r.Result()
-		wantReplicas(t, err, foci.NoQuorum, []string{"group 1: no answer yet", "group 2: no answer yet", "group 3: it was not asked"})
+		wantReplicas(t, err, foci.NoQuorum, []string{"group 1: no answer yet", "group 2: no answer yet", "group 3: no request was sent"})
 	})
 }
 

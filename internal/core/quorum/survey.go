@@ -129,7 +129,7 @@ func (s *Survey) add(g foci.Group, a *Answer) error {
 	case a.Err != nil:
 		return a.Err
 	case !ok || m.Epoch != s.cfg.Plan.Epoch:
-		return foci.Errorf(foci.Protocol, "group %d: an unexpected %T, or of another epoch than %d", g, a.Msg, s.cfg.Plan.Epoch)
+		return foci.Errorf(foci.Protocol, "group %d: unexpected %T, or its epoch is not %d", g, a.Msg, s.cfg.Plan.Epoch)
 	case m.More && len(m.Entries) == 0:
 		return foci.Errorf(foci.Protocol, "group %d: a page of its log is empty", g)
 	}

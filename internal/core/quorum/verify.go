@@ -22,9 +22,9 @@ func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 		}
 		switch {
 		case int(e.Bytes) > len(rest) || e.Bytes > e.Length-offset:
-			return foci.Errorf(foci.Protocol, "version %v: %d bytes of its %d from byte %d on, %d received", e.Version, e.Bytes, e.Length, offset, len(rest))
+			return foci.Errorf(foci.Protocol, "version %v: the entry announces %d of %d bytes from offset %d, but %d were received", e.Version, e.Bytes, e.Length, offset, len(rest))
 		case !e.Manifest && e.Size != uint64(e.Length):
-			return foci.Errorf(foci.Corrupt, "version %v: its size %d is not its length %d", e.Version, e.Size, e.Length)
+			return foci.Errorf(foci.Corrupt, "version %v: its size %d differs from its length %d", e.Version, e.Size, e.Length)
 		case i == 0 && e.Bytes < min(f.MaxBytes, e.Length-offset):
 			return foci.Errorf(foci.Protocol, "version %v: %d bytes received, want %d", e.Version, e.Bytes, min(f.MaxBytes, e.Length-offset))
 		case i > 0 && !m.Entries[i-1].Version.Less(e.Version), e.Version.Less(f.From), !f.To.IsZero() && f.To.Less(e.Version):

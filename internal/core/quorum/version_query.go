@@ -100,7 +100,7 @@ func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer)
 	case a.Err != nil:
 		o.fail(g, a, a.Err)
 	case !ok || reply.Epoch != o.cfg.Plan.Epoch:
-		o.fail(g, a, foci.Errorf(foci.Protocol, "group %d: not a vote of epoch %d", g, o.cfg.Plan.Epoch))
+		o.fail(g, a, foci.Errorf(foci.Protocol, "group %d: the response is not a replica state of epoch %d", g, o.cfg.Plan.Epoch))
 	default:
 		invariant.Check(!q.voted(g), "group %d votes once in a phase", g)
 		q.votes = append(q.votes, vote{group: g, reply: *reply, body: a.Body})

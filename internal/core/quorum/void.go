@@ -175,7 +175,7 @@ func (v *Void) fetch(now time.Duration) Out {
 // part of its content may be gone.
 func Reclaimed(v foci.Version) error {
 	return &foci.Error{
-		Kind: foci.Gone, Msg: "version " + v.String() + " is older than the history that is kept: its space is reclaimed",
+		Kind: foci.Gone, Msg: "version " + v.String() + " is older than the history that is kept: its space was reclaimed",
 		Fix: "keep more history: see retention in foci serve --help",
 	}
 }
@@ -183,7 +183,7 @@ func Reclaimed(v foci.Version) error {
 // lost is like Reclaimed, for the version that would become current.
 func lost(v foci.Version) error {
 	return &foci.Error{
-		Kind: foci.Gone, Msg: "version " + v.String() + ", which would become current, is older than the history that is kept: its space is reclaimed",
+		Kind: foci.Gone, Msg: "version " + v.String() + ", which would become current, is older than the history that is kept: its space was reclaimed",
 		Fix: "remove the whole object, or keep more history: see retention in foci serve --help",
 	}
 }

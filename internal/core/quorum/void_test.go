@@ -145,7 +145,7 @@ func TestVoidOfUnknownVersion(t *testing.T) {
 	m, s := voidOf(t, 5, p1, p2)
 	_, err := m.Result()
 	s.failed(err, foci.NotFound)
-	if !strings.Contains(err.Error(), "a quorum has no version") {
+	if !strings.Contains(err.Error(), "no quorum has version") {
 		t.Errorf("%v", err)
 	}
 	s.asks()

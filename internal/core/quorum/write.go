@@ -169,12 +169,12 @@ func (w *Write) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 // choose fixes the version and sends the record.
 func (w *Write) choose() {
 	if w.rec.Op == record.OpAppend && w.query.count() > foci.MaxAppends {
-		w.finish(foci.Errorf(foci.TooLarge, "object has %d appends, the most there may be above one put: replace it by a put", foci.MaxAppends))
+		w.finish(foci.Errorf(foci.TooLarge, "the object has reached the limit of %d appends after one put: replace it with a put", foci.MaxAppends))
 		return
 	}
 	if w.query.refuses(w.rec.Op) && !mutant.On(mutant.StrictUnseen) {
 		w.outbid = 1 // as a replica would say: see promise.Fenced
-		w.finish(foci.Errorf(foci.Outbid, "the object has fencing tokens, and takes no plain %v", w.rec.Op))
+		w.finish(foci.Errorf(foci.Outbid, "the object has fencing tokens, so it does not accept an unconditional %v", w.rec.Op))
 		return
 	}
 	seen := w.query.seen()
@@ -230,7 +230,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 	case !ok || reply.Epoch != w.cfg.Plan.Epoch:
 		s.missed = append(s.missed, g)
 		s.unknown++
-		w.fail(g, a, foci.Errorf(foci.Protocol, "group %d: not an acknowledgement of epoch %d", g, w.cfg.Plan.Epoch))
+		w.fail(g, a, foci.Errorf(foci.Protocol, "group %d: the response is not an acknowledgement of epoch %d", g, w.cfg.Plan.Epoch))
 	default:
 		invariant.Check(!slices.Contains(s.acked, g), "group %d acknowledges once in a phase", g)
 		s.acks++
@@ -290,7 +290,7 @@ func (w *Write) hint() {
 func (w *Write) failStore() {
 	left := len(w.cfg.Plan.Groups) - w.store.answered
 	if w.store.acks == 0 && w.store.unknown == 0 && left == 0 && w.sent == 1 {
-		w.finish(w.why(foci.KindOf(w.failed[0].Err), "no group took it, nothing was stored", ""))
+		w.finish(w.why(foci.KindOf(w.failed[0].Err), "no group accepted the write, nothing was stored", ""))
 		return
 	}
 	w.unknown()
@@ -298,9 +298,9 @@ func (w *Write) failStore() {
 
 func (w *Write) unknown() {
 	w.finish(w.why(foci.OutcomeUnknown,
-		fmt.Sprintf("version %v was acknowledged by %d of %d groups, %d are needed: it may have taken effect, or may still",
+		fmt.Sprintf("version %v was acknowledged by %d of %d groups, %d are needed: it may have taken effect, or may still take effect",
 			w.rec.Version, w.store.acks, len(w.cfg.Plan.Groups), w.cfg.needs()),
-		"read it back to know"))
+		"read the object to check"))
 }
 
 // expire ends a transaction at its deadline, and asks its holders to keep hints.

@@ -36,7 +36,7 @@ func Place(group []Backend, all int) error {
 			return err
 		}
 		if b.Group != group[0].Group {
-			return foci.Errorf(foci.Internal, "placing backends of groups %d and %d together", group[0].Group, b.Group)
+			return foci.Errorf(foci.Internal, "cannot place backends of groups %d and %d on the same ring", group[0].Group, b.Group)
 		}
 		weights += uint64(group[i].Weight)
 		placed = placed || len(b.Points) > 0

@@ -88,7 +88,7 @@ func New(backends []Backend) (*Ring, error) {
 func (b *Backend) check() error {
 	switch {
 	case b.Group == 0:
-		return foci.Errorf(foci.Invalid, "backend %v: group 0, groups count from 1", b.ID)
+		return foci.Errorf(foci.Invalid, "backend %v: group 0 is invalid, group numbers start at 1", b.ID)
 	case b.Weight == 0 || b.Weight > MaxWeight:
 		return foci.Errorf(foci.Invalid, "backend %v: weight %d, want 1 to %d", b.ID, b.Weight, MaxWeight)
 	case len(b.Points) > foci.MaxPoints:

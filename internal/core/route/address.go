@@ -108,7 +108,7 @@ func ParseAddress(s string) (Address, error) {
 		return Address{}, refuse("%w", err)
 	}
 	if ip, err := netip.ParseAddr(a.Host); err == nil && (ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "") {
-		return Address{}, refuse("other processes cannot dial this host; use listen for an address that is only bound here")
+		return Address{}, refuse("other processes cannot dial this host; use listen to set a local bind address")
 	}
 	return a, nil
 }
@@ -143,14 +143,14 @@ func ParseBind(addr, listen string) (Bind, error) {
 	refuse := parseError("listen", listen, "IP:port, like 0.0.0.0:11025")
 	host, port, rest, ok := splitHostPort(listen + ":")
 	if !ok || rest != "" {
-		return Bind{}, refuse("a part is missing, or too many")
+		return Bind{}, refuse("wrong number of parts")
 	}
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
 		return Bind{}, refuse("host %q is not an IP", foci.Clip(host))
 	}
 	if ip.Is4() != (a.Family == IPv4) || ip.Is4In6() {
-		return Bind{}, refuse("not of family %d, as the address beside it is", a.Family)
+		return Bind{}, refuse("not of family %d, which the advertised address uses", a.Family)
 	}
 	p, err := parsePort(port, 0)
 	if err != nil {
@@ -176,7 +176,7 @@ func CheckAddrs(addrs []Address) error {
 	for i, a := range addrs {
 		for _, b := range addrs[:i] {
 			if a == b {
-				return foci.Errorf(foci.Invalid, "address %v is there twice", a)
+				return foci.Errorf(foci.Invalid, "address %v is listed twice", a)
 			}
 		}
 	}

@@ -91,7 +91,7 @@ func TestParseRemote(t *testing.T) {
 			t.Errorf("%.60q is %+v, %v; want it refused", text, got, err)
 		}
 	}
-	if _, err := ParseRemote("10.0.0.1:1025:2-0"); !strings.Contains(err.Error(), "a remote has no table") {
+	if _, err := ParseRemote("10.0.0.1:1025:2-0"); !strings.Contains(err.Error(), "a remote must not specify a table") {
 		t.Errorf("an address as a remote: %v", err)
 	}
 }

@@ -33,12 +33,12 @@ func joinHostPort(host string, port uint16) string {
 // number has one form.
 func parseNumber(s string, most int) (int, error) {
 	if s == "" || len(s) > 6 || s[0] == '0' && s != "0" {
-		return 0, foci.Errorf(foci.Invalid, "%q is not a number of 0 to %d", foci.Clip(s), most)
+		return 0, foci.Errorf(foci.Invalid, "%q is not a number from 0 to %d", foci.Clip(s), most)
 	}
 	n := 0
 	for _, c := range []byte(s) {
 		if c < '0' || c > '9' {
-			return 0, foci.Errorf(foci.Invalid, "%q is not a number of 0 to %d", foci.Clip(s), most)
+			return 0, foci.Errorf(foci.Invalid, "%q is not a number from 0 to %d", foci.Clip(s), most)
 		}
 		n = n*10 + int(c-'0')
 	}
@@ -110,7 +110,7 @@ func parseName(s string) (string, error) {
 	last := ""
 	for label := range strings.SplitSeq(s, ".") {
 		if label == "" || len(label) > 63 {
-			return bad("has a part of 0 or more than 63 bytes")
+			return bad("has a label that is empty or longer than 63 bytes")
 		}
 		if strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789_-") != "" || label[0] == '-' || label[len(label)-1] == '-' {
 			return bad("is neither an IP nor a DNS name")

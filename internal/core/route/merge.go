@@ -77,10 +77,10 @@ func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 	case !inBounds(e.Version(), now):
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Msg: "version " + versionText(e.Version()) + " is out of bounds",
-			Fix: "set the clock of this node or of that one: it is wrong by more than a day",
+			Fix: "the clock of this node or of that node is wrong by more than a day: synchronize the clocks",
 		}
 	case r.nodes[e.Node] == nil && len(r.nodes) >= foci.MaxNodes && !r.evict():
-		return nil, foci.Errorf(foci.TooLarge, "%d nodes are known, at most %d may be", len(r.nodes), foci.MaxNodes)
+		return nil, foci.Errorf(foci.TooLarge, "%d nodes are known, the limit is %d", len(r.nodes), foci.MaxNodes)
 	case len(e.Addrs) > foci.MaxAddrs:
 		return nil, foci.Errorf(foci.TooLarge, "%d addresses, a node has at most %d", len(e.Addrs), foci.MaxAddrs)
 	}
@@ -102,9 +102,9 @@ func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	if !inBounds(e.Version(), now) || !r.counts(e, now) {
 		return
 	}
-	c.Impostor = "an entry under our id, version " + versionText(e.Version()) + ", is not ours"
+	c.Impostor = "a route entry with this node's ID, version " + versionText(e.Version()) + ", was not published by this node"
 	if !r.raise(e.Version(), r.nodes[r.self.Node].addrs, now) {
-		c.Impostor += ", and a newer one would be out of bounds: this node keeps its own"
+		c.Impostor += ", and a newer version would be out of bounds, so this node keeps its own entry"
 		return
 	}
 	c.Self = true

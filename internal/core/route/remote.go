@@ -58,10 +58,10 @@ func ParseRemote(s string) (Remote, error) {
 	}
 	host, port, family, ok := splitHostPort(complete(s))
 	if !ok {
-		return Remote{}, refuse("an IPv6 address stands in brackets")
+		return Remote{}, refuse("an IPv6 address must be in brackets")
 	}
 	if before, _, ok := strings.Cut(family, "-"); ok && (before == "2" || before == "10") {
-		return Remote{}, refuse("a remote has no table")
+		return Remote{}, refuse("a remote must not specify a table")
 	}
 	r := Remote{}
 	var err error

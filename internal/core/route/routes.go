@@ -72,7 +72,7 @@ func (r *Routes) Move(addrs []Address, now int64) error {
 	r.self.Addrs = texts
 	if !r.raise(r.self.Version(), slices.Clone(addrs), now) {
 		r.self.Addrs = before
-		return foci.Errorf(foci.Busy, "this node's route cannot change: its incarnation %d is as far ahead of the clock as may be", r.self.Incarnation)
+		return foci.Errorf(foci.Busy, "this node's route cannot change: its incarnation %d is already at the limit ahead of the clock", r.self.Incarnation)
 	}
 	return nil
 }

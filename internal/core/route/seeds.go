@@ -102,7 +102,7 @@ func (s *Seeds) Hopeless() error {
 	all := errors.Join(errs...)
 	switch {
 	case otherProtocol == len(s.all) && !mutant.On(mutant.ProtocolAsUnreachable): // each error lists the supported versions
-		return &foci.Error{Kind: foci.Protocol, Msg: "no node speaks a protocol that this process speaks", Err: all}
+		return &foci.Error{Kind: foci.Protocol, Msg: "no node supports a protocol version of this process", Err: all}
 	case denied > 0: // each error has its own remedy
 		return &foci.Error{Kind: foci.Denied, Msg: "every node refuses this process", Err: all}
 	}

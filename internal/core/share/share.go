@@ -116,7 +116,7 @@ func (p *Pool) Over(h *Part) bool { return p.used >= h.open || h.used >= h.most 
 // Why describes the limit that made Take refuse n units.
 func (p *Pool) Why(h *Part, n int64) string {
 	if h.used > 0 && h.used+n > h.most {
-		return fmt.Sprintf("%s holds its share, %d of %d", h.who.Principal, h.used, p.limit)
+		return fmt.Sprintf("%s has reached its share, %d of %d", h.who.Principal, h.used, p.limit)
 	}
 	return fmt.Sprintf("%d of %d are in use", p.used, p.limit)
 }

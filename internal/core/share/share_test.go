@@ -31,7 +31,7 @@ func TestPrincipalHoldsAnEighth(t *testing.T) {
 		t.Errorf("the first took %d, the second %d", a, b)
 	}
 	h := p.Join(web)
-	if why := p.Why(h, 1); !strings.Contains(why, "client/web holds its share, 100 of 800") || !p.Over(h) {
+	if why := p.Why(h, 1); !strings.Contains(why, "client/web has reached its share, 100 of 800") || !p.Over(h) {
 		t.Error(why)
 	}
 	p.Give(h, 1)

@@ -85,7 +85,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 	switch has {
 	case wire.HaveConflict:
 		p.log.end(attempt, foci.Conflict)
-		return m.fail(out, p, foci.Conflict, foci.Errorf(foci.Conflict, "the replica has this version with other content"))
+		return m.fail(out, p, foci.Conflict, foci.Errorf(foci.Conflict, "the replica has different content for this version"))
 	case wire.HaveInProgress:
 		p.state = storing
 		if (p.refunds < maxRefunds || mutant.On(mutant.EndlessWork)) && !mutant.On(mutant.WorkIsSilence) {
@@ -146,7 +146,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 func (m *Machine) Cancel(out []Effect, now time.Duration, id LegID) []Effect {
 	m.advance(now)
 	if p := m.find(id); p != nil {
-		return m.abandon(out, p, foci.Canceled, "the caller gave up")
+		return m.abandon(out, p, foci.Canceled, "the caller canceled the request")
 	}
 	return out
 }

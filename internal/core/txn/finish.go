@@ -55,15 +55,15 @@ func (m *Machine) explain(p *pending, kind foci.Kind) (msg, fix string) {
 	took := (m.now - p.submitted).Round(time.Millisecond)
 	switch kind {
 	case foci.Stalled:
-		return fmt.Sprintf("no answer in %v", took), "look at foci mesh for its links"
+		return fmt.Sprintf("no answer in %v", took), "run foci mesh to check the node's links"
 	case foci.OutcomeUnknown:
-		return fmt.Sprintf("ended after %v without an answer: it may have been applied, or may still be", took), "repeat it, or read it back"
+		return fmt.Sprintf("ended after %v without an answer: the request may have been applied, or may still be applied", took), "retry it, or read the object to check"
 	case foci.Unreachable:
-		return fmt.Sprintf("no channel to it for all of %v", took), "look at foci mesh; is the node up?"
+		return fmt.Sprintf("no channel to the node for %v", took), "check that the node is up, and run foci mesh"
 	case foci.NoRoute:
-		return fmt.Sprintf("no path to it for all of %v", took), "look at foci route"
+		return fmt.Sprintf("no path to the node for %v", took), "run foci route to check the paths"
 	case foci.Busy:
-		return fmt.Sprintf("too busy for all of %v", took), "try again later"
+		return fmt.Sprintf("the node stayed too busy for %v", took), "try again later"
 	}
 	return fmt.Sprintf("ended after %v", took), ""
 }
@@ -90,7 +90,7 @@ func (m *Machine) expire(out []Effect, p *pending) []Effect {
 // abandon ends a request whose caller no longer waits.
 func (m *Machine) abandon(out []Effect, p *pending, kind foci.Kind, why string) []Effect {
 	if p.mayApply() {
-		return m.fail(out, p, foci.OutcomeUnknown, foci.Errorf(foci.OutcomeUnknown, "%s before the answer came: it may have been applied, or may still be", why))
+		return m.fail(out, p, foci.OutcomeUnknown, foci.Errorf(foci.OutcomeUnknown, "%s before the answer arrived: it may have been applied, or may still be applied", why))
 	}
 	return m.fail(out, p, kind, foci.Errorf(kind, "%s", why))
 }

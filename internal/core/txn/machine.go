@@ -82,7 +82,7 @@ func (m *Machine) admit(leg *Leg) error {
 	case m.closed:
 		return foci.Errorf(foci.Closed, "this process is shutting down")
 	case leg.Deadline <= 0 || leg.Size < 0 || leg.Stall < 0:
-		return foci.Errorf(foci.Invalid, "a leg needs a deadline, and neither size nor stall below zero")
+		return foci.Errorf(foci.Invalid, "a replica request needs a deadline, and its size and stall timeout must not be negative")
 	case leg.Deadline <= m.now:
 		return foci.Errorf(foci.Canceled, "the deadline passed before anything was sent")
 	case m.count >= m.cfg.MaxLegs:

@@ -35,7 +35,7 @@ func (o *Order[K, T]) Acquire(key K, op T) (now bool, err error) {
 		return true, nil
 	}
 	if o.waiting >= o.limit {
-		return false, &foci.Error{Kind: foci.Busy, Msg: "too many changes wait for their turn", Fix: "try again later", RetryAfter: 10 * time.Millisecond}
+		return false, &foci.Error{Kind: foci.Busy, Msg: "too many writes are waiting for earlier writes", Fix: "try again later", RetryAfter: 10 * time.Millisecond}
 	}
 	if l == nil {
 		l = &line[T]{}

@@ -80,7 +80,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	to, ok := m.intern(path.Peer)
 	relay, ok2 := m.intern(path.Relay)
 	if !ok || !ok2 || to == noPeer {
-		return m.fail(out, p, foci.Internal, foci.Errorf(foci.Internal, "the router names no node, or too many"))
+		return m.fail(out, p, foci.Internal, foci.Errorf(foci.Internal, "the router returned no node, or too many nodes"))
 	}
 	next := to
 	if relay != noPeer {

@@ -138,9 +138,9 @@ func (c *Record) checkLineage() error {
 	l, err := LineageOf(c.Meta)
 	switch {
 	case err != nil, len(l.Fences) > 0 != c.Op.IsFenced():
-		return foci.Errorf(foci.Invalid, "record %v of %v: a %v of %d bytes of metadata does not say what it stands for", c.Version, c.Name, c.Op, len(c.Meta))
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v has invalid compare-and-set metadata (%d bytes)", c.Version, c.Name, c.Op, len(c.Meta))
 	case c.Op.IsTombstone() && (c.Length != 0 || c.Manifest):
-		return foci.Errorf(foci.Invalid, "record %v of %v: a %v carries no payload", c.Version, c.Name, c.Op)
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v must not have a payload", c.Version, c.Name, c.Op)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func (h Head) Append(b []byte) []byte {
 // head of no or too many manifests or chunks is malformed.
 func DecodeHead(b []byte) (Head, error) {
 	if len(b) == 0 || len(b)%ManifestSize != 0 || len(b) > MaxHead {
-		return nil, foci.Errorf(foci.Protocol, "a head of %d bytes: want 1 to %d manifests of %d", len(b), foci.MaxParts, ManifestSize)
+		return nil, foci.Errorf(foci.Protocol, "chunk manifest list of %d bytes: want 1 to %d manifests of %d bytes each", len(b), foci.MaxParts, ManifestSize)
 	}
 	h := make(Head, len(b)/ManifestSize)
 	for i := range h {
@@ -88,7 +88,7 @@ func DecodeHead(b []byte) (Head, error) {
 		}
 	}
 	if h.Chunks() > foci.MaxChunks {
-		return nil, foci.Errorf(foci.Protocol, "a head of %d chunks, want at most %d", h.Chunks(), foci.MaxChunks)
+		return nil, foci.Errorf(foci.Protocol, "the chunk manifests list %d chunks, want at most %d", h.Chunks(), foci.MaxChunks)
 	}
 	return h, nil
 }

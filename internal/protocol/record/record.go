@@ -45,17 +45,17 @@ func (c *Record) Seal() {
 func (c *Record) Check() error {
 	switch {
 	case !c.Op.Valid():
-		return foci.Errorf(foci.Invalid, "record %v of %v: this node does not know %v: upgrade it", c.Version, c.Name, c.Op)
+		return foci.Errorf(foci.Invalid, "record %v of %v: this node does not support %v: upgrade it", c.Version, c.Name, c.Op)
 	case int(c.Length) != len(c.Payload):
 		return foci.Errorf(foci.Protocol, "record %v of %v: %d bytes of payload, header says %d", c.Version, c.Name, len(c.Payload), c.Length)
 	case c.Version.IsZero():
 		return foci.Errorf(foci.Invalid, "record of %v: no version", c.Name)
 	case c.Op == OpRemove && c.Length != 0:
-		return foci.Errorf(foci.Invalid, "record %v of %v: a remove carries no payload", c.Version, c.Name)
+		return foci.Errorf(foci.Invalid, "record %v of %v: a remove must not have a payload", c.Version, c.Name)
 	case !c.Manifest && c.Size != uint64(c.Length):
-		return foci.Errorf(foci.Invalid, "record %v of %v: size %d is not its length %d", c.Version, c.Name, c.Size, c.Length)
+		return foci.Errorf(foci.Invalid, "record %v of %v: size %d differs from its length %d", c.Version, c.Name, c.Size, c.Length)
 	case !c.placed():
-		return foci.Errorf(foci.Invalid, "record %v of %v: id does not belong to the name", c.Version, c.Name)
+		return foci.Errorf(foci.Invalid, "record %v of %v: the ID does not match the name", c.Version, c.Name)
 	case c.Hash != ContentHash(c.Op, c.Manifest, c.Meta, c.Payload):
 		return foci.Errorf(foci.Corrupt, "record %v of %v: content hash does not match", c.Version, c.Name)
 	}

@@ -59,11 +59,11 @@ func (c *Record) checkVoid() error {
 	w, err := VoidOf(c.Meta)
 	switch {
 	case err != nil, c.Op != OpRestore && len(c.Meta) != VoidSize:
-		return foci.Errorf(foci.Invalid, "record %v of %v: a %v of %d bytes of metadata does not say what it takes away", c.Version, c.Name, c.Op, len(c.Meta))
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v has invalid metadata (%d bytes): it must name the version to void", c.Version, c.Name, c.Op, len(c.Meta))
 	case w.Version.IsZero() || !w.Version.Less(c.Version):
-		return foci.Errorf(foci.Invalid, "record %v of %v: a %v of %v, which is not older", c.Version, c.Name, c.Op, w.Version)
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v must name an older version, not %v", c.Version, c.Name, c.Op, w.Version)
 	case c.Op != OpRestore && (c.Length != 0 || c.Manifest):
-		return foci.Errorf(foci.Invalid, "record %v of %v: a %v carries no payload", c.Version, c.Name, c.Op)
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v must not have a payload", c.Version, c.Name, c.Op)
 	}
 	return nil
 }

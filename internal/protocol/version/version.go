@@ -20,7 +20,7 @@ import (
 func Next(seen foci.Version, own int64, clocks []int64, nonce uint64) (foci.Version, error) {
 	t := max(seen.Time+1, min(own, median(clocks, own)))
 	if t >= foci.MaxTime {
-		return foci.Version{}, foci.Errorf(foci.TooLarge, "no version after %v: its time is the last there is", seen)
+		return foci.Version{}, foci.Errorf(foci.TooLarge, "no version can follow %v: its timestamp is the maximum", seen)
 	}
 	return foci.Version{Time: max(t, 1), Nonce: nonce}, nil
 }
@@ -57,12 +57,12 @@ func Accept(t int64, e Evidence, now int64) error {
 	case t <= now+int64(foci.MaxClockAhead):
 		return nil
 	case Unprovable(t, e, now):
-		return foci.Errorf(foci.ClockAhead, "the version is %d s ahead of this replica's clock, and the client has no credential: at most %d s are accepted of it: set the clocks, or give it a credential",
+		return foci.Errorf(foci.ClockAhead, "the version is %d s ahead of this replica's clock, and the limit for a client without a credential is %d s: synchronize the clocks, or give the client a credential",
 			(t-now)/1e9, int64(foci.MaxUnprovedAhead.Seconds()))
 	case Explains(e.Held, t):
 		return nil
 	default:
-		return foci.Errorf(foci.ClockAhead, "the version is %d s ahead of this replica's clock, %d s are accepted without an owner that holds one as high: set the clocks",
+		return foci.Errorf(foci.ClockAhead, "the version is %d s ahead of this replica's clock, and the limit is %d s unless an owner holds a version that high: synchronize the clocks",
 			(t-now)/1e9, int64(foci.MaxClockAhead.Seconds()))
 	}
 }

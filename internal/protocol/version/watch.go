@@ -82,7 +82,7 @@ func (a Astray) Err() *foci.Error {
 	}
 	return &foci.Error{
 		Kind: foci.NotReady,
-		Msg:  fmt.Sprintf("this node's clock is %v %s those of %d of %d storing nodes, so it does not vote", off, where, a.Differ, a.Of),
-		Fix:  "set its clock; it votes again by itself",
+		Msg:  fmt.Sprintf("this node's clock is %v %s those of %d of %d storage nodes, so it is out of quorum", off, where, a.Differ, a.Of),
+		Fix:  "correct the node's clock; it rejoins the quorum automatically",
 	}
 }

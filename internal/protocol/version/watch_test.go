@@ -77,8 +77,8 @@ func TestAstrayText(t *testing.T) {
 		off  time.Duration
 		want string
 	}{
-		{70 * time.Second, "1m10s ahead of those of 2 of 3 storing nodes"},
-		{-70 * time.Second, "1m10s behind those of 2 of 3 storing nodes"},
+		{70 * time.Second, "1m10s ahead of those of 2 of 3 storage nodes"},
+		{-70 * time.Second, "1m10s behind those of 2 of 3 storage nodes"},
 	} {
 		err := Astray{Off: c.off, Differ: 2, Of: 3}.Err()
 		if err.Kind != foci.NotReady || err.Fix == "" || !strings.Contains(err.Error(), c.want) {

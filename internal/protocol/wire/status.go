@@ -35,7 +35,7 @@ func (a *Ask) needs() Need {
 	case strings.HasPrefix(a.What, Do):
 		return Need{Op: rights.Admin, Verb: "start tasks of nodes"}
 	}
-	return Need{Op: rights.Read, Verb: "see what others do"}
+	return Need{Op: rights.Read, Verb: "see other clients' activity"}
 }
 
 // Empty is the head of a message without fields.

@@ -44,9 +44,9 @@ func newLoaded(own tls.Certificate, authorities []*x509.Certificate) (*loaded, e
 	l := &loaded{own: own, authorities: authorities, roots: x509.NewCertPool()}
 	switch {
 	case len(authorities) == 0:
-		return nil, foci.Errorf(foci.Invalid, "the ca has no certificate in it (PEM)")
+		return nil, foci.Errorf(foci.Invalid, "the CA file contains no PEM certificate")
 	case len(authorities) > wire.MaxAuthorities:
-		return nil, foci.Errorf(foci.TooLarge, "the ca has %d certificates in it, want at most %d", len(authorities), wire.MaxAuthorities)
+		return nil, foci.Errorf(foci.TooLarge, "the CA file contains %d certificates, want at most %d", len(authorities), wire.MaxAuthorities)
 	case own.Leaf == nil:
 		return nil, foci.Errorf(foci.Invalid, "the certificate cannot be read")
 	}
@@ -97,7 +97,7 @@ func (c *Certificates) check(l *loaded, chain []*x509.Certificate, use x509.ExtK
 	case len(chain) == 0:
 		return Name{}, foci.Errorf(foci.Denied, "there is no certificate")
 	case len(chain) > maxChain:
-		return Name{}, foci.Errorf(foci.Denied, "a chain of %d certificates: want at most %d", len(chain), maxChain)
+		return Name{}, foci.Errorf(foci.Denied, "the certificate chain has %d certificates, want at most %d", len(chain), maxChain)
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -136,17 +136,17 @@ func untrustedError(err error, leaf *x509.Certificate, now time.Time) error {
 		return expired(leaf)
 	case errors.As(err, &unknown):
 		return &foci.Error{
-			Kind: foci.Denied, Msg: "the certificate is not of an authority (cluster key or ca) that is trusted here", Err: err,
-			Fix: "compare the cluster key or the ca of both sides, or make a new credential from the one in use",
+			Kind: foci.Denied, Msg: "the certificate was not issued by a trusted authority (cluster key or CA)", Err: err,
+			Fix: "check that both sides use the same cluster key or CA, or create a new credential from the one in use",
 		}
 	}
-	return foci.Errorf(foci.Denied, "the certificate is not good: %w", err)
+	return foci.Errorf(foci.Denied, "the certificate is not valid: %w", err)
 }
 
 func expired(leaf *x509.Certificate) error {
 	return &foci.Error{
 		Kind: foci.Denied, Msg: "the certificate expired at " + leaf.NotAfter.UTC().Format(time.RFC3339),
-		Fix: "make a new one with foci credential; if it should be valid, set the clock",
+		Fix: "create a new one with foci credential; if it should still be valid, check the clock",
 	}
 }
 
@@ -166,11 +166,11 @@ func splitBundle(text []byte) (cert, key, ca []byte, err error) {
 		case key == nil:
 			key = pem.EncodeToMemory(b)
 		default:
-			return nil, nil, nil, foci.Errorf(foci.Invalid, "a second private key")
+			return nil, nil, nil, foci.Errorf(foci.Invalid, "the credential contains more than one private key")
 		}
 	}
 	if cert == nil || key == nil || ca == nil {
-		return nil, nil, nil, foci.Errorf(foci.Invalid, "a credential of certificates has three parts in this order: the client's certificate, its private key, the ca")
+		return nil, nil, nil, foci.Errorf(foci.Invalid, "a certificate credential must have three parts in this order: the client's certificate, its private key, the CA certificate")
 	}
 	return cert, key, ca, nil
 }

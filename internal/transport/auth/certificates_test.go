@@ -157,8 +157,8 @@ func TestUnbelieved(t *testing.T) {
 	}{
 		"expired":       {expired.load(), "expired at"},
 		"not yet":       {early.load(), "not yet valid"},
-		"wrong ca":      {newPlace(t, other, foci.NodeID{9}).load(), "not of an authority"},
-		"other cluster": {newPlace(t, authority(t, "work"), foci.NodeID{9}).load(), "not of an authority"},
+		"wrong ca":      {newPlace(t, other, foci.NodeID{9}).load(), "not issued by a trusted authority"},
+		"other cluster": {newPlace(t, authority(t, "work"), foci.NodeID{9}).load(), "not issued by a trusted authority"},
 	} {
 		if dialled, _ := meet(t, good, tc.bad); foci.KindOf(dialled) != foci.Denied || !strings.Contains(dialled.Error(), tc.want) {
 			t.Errorf("%s, dialled: %v", name, dialled)

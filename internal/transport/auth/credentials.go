@@ -50,7 +50,7 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	}
 	_, leaf, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "drawing a private key: %w", err)
+		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
 	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, who, leaf})
 	if err != nil {
@@ -127,7 +127,7 @@ func (c *Credentials) Fit(role foci.Role) error {
 
 func notForMembers(who string) error {
 	return &foci.Error{
-		Kind: foci.Denied, Msg: "the credential of " + who + " is not good for a member",
-		Fix: "a node needs the cluster key, or a certificate that names it, as foci init makes them",
+		Kind: foci.Denied, Msg: "the credential of " + who + " cannot be used by a cluster member",
+		Fix: "a node needs the cluster key or its own node certificate; foci init creates them",
 	}
 }

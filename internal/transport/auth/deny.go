@@ -95,7 +95,7 @@ func (c *Certificates) DeniedName(p rights.Principal) error {
 	if d == nil || !d.names[p] {
 		return nil
 	}
-	return &foci.Error{Kind: foci.Denied, Msg: string(p) + " is denied here", Fix: "ask the administrator of the cluster: it is in the deny list of the node"}
+	return &foci.Error{Kind: foci.Denied, Msg: string(p) + " is denied by this node", Fix: "ask the cluster administrator: it is on the node's deny list"}
 }
 
 // check fails with Denied when a certificate or its identity is in the list.
@@ -104,8 +104,8 @@ func (d *denied) check(leaf *x509.Certificate, n Name) error {
 		return nil
 	}
 	return &foci.Error{
-		Kind: foci.Denied, Msg: "the certificate of " + string(n.Principal()) + ", serial " + hex.EncodeToString(leaf.SerialNumber.Bytes()) + ", is denied here",
-		Fix: "ask the administrator of the cluster: it is in the deny list of the node",
+		Kind: foci.Denied, Msg: "the certificate of " + string(n.Principal()) + ", serial " + hex.EncodeToString(leaf.SerialNumber.Bytes()) + ", is denied by this node",
+		Fix: "ask the cluster administrator: it is on the node's deny list",
 	}
 }
 
@@ -146,7 +146,7 @@ func (c *Certificates) reloadDenied() {
 		c.log.Error("the new deny list cannot be used; the old one stays in force", "err", err)
 	case changed:
 		c.setDenied(c.denyFile.list)
-		c.log.Info("deny list read again", "serials", len(c.denyFile.list.serials), "names", len(c.denyFile.list.names))
+		c.log.Info("deny list reloaded", "serials", len(c.denyFile.list.serials), "names", len(c.denyFile.list.names))
 	}
 	c.denyError.Store(c.denyFile.problem())
 }

@@ -43,7 +43,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	}
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "drawing a private key: %w", err)
+		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
 	return newAuthority(cluster, key, &x509.Certificate{
 		SerialNumber: serial(),
@@ -91,7 +91,7 @@ func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 			return &Authority{cluster: c.Subject.Organization[0], cert: c, key: key}, nil
 		}
 	}
-	return nil, foci.Errorf(foci.Invalid, "these are not the certificate and the private key of an authority that foci made")
+	return nil, foci.Errorf(foci.Invalid, "the certificate and private key do not belong to an authority that foci created")
 }
 
 // goodPublicKey reports whether certificates are made for a key of this kind.
@@ -162,7 +162,7 @@ func bundleText(name string, r rights.Rights, cert, key, ca []byte) []byte {
 func (a *Authority) issue(who Name, called string, now time.Time) (cert, key []byte, err error) {
 	public, secret, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, nil, foci.Errorf(foci.Internal, "drawing a private key: %w", err)
+		return nil, nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
 	der, err := a.sign(who, called, public, now)
 	if err != nil {

@@ -28,8 +28,8 @@ func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 	l := c.current()
 	if s == nil || l.signer == nil {
 		return nil, &foci.Error{
-			Kind: foci.Denied, Msg: "this node renews no certificates: it has neither the cluster key nor an issuing key",
-			Fix: "ask a node that has one: key, or issuing_key under [tls], in foci.toml",
+			Kind: foci.Denied, Msg: "this node cannot renew certificates: it has neither the cluster key nor an issuing key",
+			Fix: "use a node whose foci.toml sets key, or issuing_key under [tls]",
 		}
 	}
 	if err := c.Valid(s); err != nil {
@@ -37,7 +37,7 @@ func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 	}
 	public, err := x509.ParsePKIXPublicKey(q.PublicKey)
 	if err != nil || !goodPublicKey(public) {
-		return nil, foci.Errorf(foci.Invalid, "want a public key of Ed25519 or ECDSA, as PKIX")
+		return nil, foci.Errorf(foci.Invalid, "want an Ed25519 or ECDSA public key in PKIX format")
 	}
 	who := s.Name()
 	if err := c.renewals.admit(who.Principal(), c.now()); err != nil {

@@ -40,7 +40,7 @@ type Key [KeySize]byte
 func NewKey(random io.Reader) (Key, error) {
 	var k Key
 	if _, err := io.ReadFull(random, k[:]); err != nil {
-		return Key{}, foci.Errorf(foci.Internal, "drawing a cluster key: %w", err)
+		return Key{}, foci.Errorf(foci.Internal, "generating a cluster key: %w", err)
 	}
 	return k, nil
 }
@@ -89,7 +89,7 @@ func ParseKeys(text []byte) ([]Key, error) {
 		rest, is := strings.CutPrefix(line, keyPrefix)
 		switch {
 		case strings.HasPrefix(line, oldClientPrefix) || strings.HasPrefix(line, "-----BEGIN "):
-			return nil, foci.Errorf(foci.Invalid, "this is a client's credential or a certificate, not a cluster key: nodes need cluster.key as foci init made it")
+			return nil, foci.Errorf(foci.Invalid, "this is a client credential or a certificate, not a cluster key: nodes need the cluster.key file that foci init created")
 		case !is:
 			return nil, noKey()
 		}
@@ -98,7 +98,7 @@ func ParseKeys(text []byte) ([]Key, error) {
 			return nil, err
 		}
 		if len(keys) > 0 && keys[0] == k {
-			return nil, foci.Errorf(foci.Invalid, "the same key twice")
+			return nil, foci.Errorf(foci.Invalid, "the same key is listed twice")
 		}
 		keys = append(keys, k)
 	}
@@ -109,13 +109,13 @@ func ParseKeys(text []byte) ([]Key, error) {
 }
 
 func noKey() error {
-	return foci.Errorf(foci.Invalid, "this is no cluster key: a line that begins with %s is missing", keyPrefix)
+	return foci.Errorf(foci.Invalid, "this is not a cluster key: no line begins with %s", keyPrefix)
 }
 
 // secretLines are the lines of a text that are neither empty nor comments.
 func secretLines(text []byte) (found []string, err error) {
 	if len(text) > maxText {
-		return nil, foci.Errorf(foci.Invalid, "over %d bytes: this is no key", maxText)
+		return nil, foci.Errorf(foci.Invalid, "the text is over %d bytes, too long for a key", maxText)
 	}
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
@@ -145,7 +145,7 @@ func seal(prefix string, secret []byte) string {
 func unseal(prefix, sealed string) ([KeySize]byte, error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(sealed)
 	if err != nil || len(b) != KeySize+4 || seal(prefix, b[:KeySize]) != prefix+sealed {
-		return [KeySize]byte{}, foci.Errorf(foci.Invalid, "the key is damaged: it is not whole, or its checksum does not match; copy the file again")
+		return [KeySize]byte{}, foci.Errorf(foci.Invalid, "the key is damaged: it is incomplete, or its checksum does not match; copy the file again")
 	}
 	return [KeySize]byte(b), nil
 }

@@ -30,13 +30,13 @@ func TestWrongFiles(t *testing.T) {
 	k := testKey(1)
 	text := string(k.Text())
 	for name, tc := range map[string]struct{ text, want string }{
-		"empty":     {"", "no cluster key"},
-		"comments":  {"# nothing\n\n", "no cluster key"},
-		"client's":  {oldClientPrefix + "web:AAAA\n", "client's credential"},
+		"empty":     {"", "not a cluster key"},
+		"comments":  {"# nothing\n\n", "not a cluster key"},
+		"client's":  {oldClientPrefix + "web:AAAA\n", "client credential"},
 		"pem":       {"-----BEGIN CERTIFICATE-----\n", "not a cluster key"},
 		"cut":       {strings.TrimRight(text, "\n")[:len(text)-9], "damaged"},
 		"changed":   {strings.Replace(text, ":1:A", ":1:B", 1), "damaged"},
-		"twice":     {text + text, "the same key twice"},
+		"twice":     {text + text, "the same key is listed twice"},
 		"three":     {string(KeysText(k, testKey(2), testKey(3))), "at most 2"},
 		"the whole": {strings.Repeat("x", maxText+1), "over"},
 	} {

@@ -81,6 +81,6 @@ func (k *Keys) All(now time.Time) []Key {
 		return k.list
 	}
 	k.list = list
-	k.log.Info("cluster keys read again", "keys", len(list))
+	k.log.Info("cluster keys reloaded", "keys", len(list))
 	return k.list
 }

@@ -55,11 +55,11 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 		return WithCertificates(c, nil), nil
 	case bytes.Contains(text, []byte(oldClientPrefix)):
 		return nil, &foci.Error{
-			Kind: foci.Invalid, Where: path, Msg: "is a client's key of protocol 1, which protocol 2 does not accept",
+			Kind: foci.Invalid, Where: path, Msg: "is a protocol 1 client key, which protocol 2 does not accept",
 			Fix: "make a new one: foci credential NAME --key cluster.key",
 		}
 	case !bytes.Contains(text, []byte(keyPrefix)):
-		return nil, at(path, foci.Errorf(foci.Invalid, "this is no client's credential: it has neither certificates (PEM) nor a cluster key"))
+		return nil, at(path, foci.Errorf(foci.Invalid, "this is not a client credential: it contains neither PEM certificates nor a cluster key"))
 	}
 	k, err := LoadKeys(fsys, path, log)
 	if err != nil {
@@ -111,7 +111,7 @@ func checkMode(f fs.File, path string) error {
 }
 
 func unreadable(path string, err error) error {
-	return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: withoutPath(err), Fix: "name a file that foci init or foci credential made"}
+	return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: withoutPath(err), Fix: "specify a file that foci init or foci credential created"}
 }
 
 // withoutPath returns the cause of a file system error, for a message that names the path itself.

@@ -84,21 +84,21 @@ func ParseName(s string) (Name, error) {
 	rest, is := strings.CutPrefix(s, nameScheme+":")
 	parts := strings.Split(rest, "/")
 	if !is || len(parts) != 3 {
-		return refuse("has another form")
+		return refuse("has the wrong format")
 	}
 	n := Name{Cluster: parts[0]}
 	if n.Cluster != AnyCluster && (n.Cluster == "" || len(n.Cluster) > wire.MaxCluster || CheckName(n.Cluster) != nil) {
-		return refuse("has no good cluster")
+		return refuse("has an invalid cluster name")
 	}
 	switch parts[1] {
 	case "node":
 		if err := n.Node.UnmarshalText([]byte(parts[2])); err != nil || n.Node.IsZero() {
-			return refuse("has no good node id")
+			return refuse("has an invalid node ID")
 		}
 		n.Rights = rights.Full()
 	case "client":
 		if n.Client = parts[2]; CheckName(n.Client) != nil {
-			return refuse("has no good name of a client")
+			return refuse("has an invalid client name")
 		}
 		n.Rights = rights.Data()
 	default:
@@ -111,7 +111,7 @@ func ParseName(s string) (Name, error) {
 func nameOf(c *x509.Certificate) (Name, error) {
 	names, allowed := uriTexts(c, nameScheme), uriTexts(c, rightsScheme)
 	if len(names) != 1 || len(allowed) > 1 {
-		return Name{}, foci.Errorf(foci.Denied, "the certificate has %d names of the form foci:CLUSTER/node/UUID or foci:CLUSTER/client/NAME and %d of the form foci-rights:RIGHTS, want one and at most one", len(names), len(allowed))
+		return Name{}, foci.Errorf(foci.Denied, "the certificate has %d names of the form foci:CLUSTER/node/UUID or foci:CLUSTER/client/NAME and %d of the form foci-rights:RIGHTS, want exactly one of the first form and at most one of the second", len(names), len(allowed))
 	}
 	n, err := ParseName(names[0])
 	if err != nil || len(allowed) == 0 || !n.Node.IsZero() {
@@ -139,13 +139,13 @@ func uriTexts(c *x509.Certificate, scheme string) (out []string) {
 func (n Name) Admit(cluster string, node foci.NodeID, role foci.Role) error {
 	switch {
 	case cluster != "" && n.Cluster != AnyCluster && n.Cluster != cluster:
-		return foci.Errorf(foci.Denied, "the certificate is of cluster %q, not of %q", n.Cluster, cluster)
+		return foci.Errorf(foci.Denied, "the certificate is for cluster %q, not %q", n.Cluster, cluster)
 	case role == foci.RoleTransport: // a member may do what a client may
 		return nil
 	case n.Node.IsZero():
 		return notForMembers("client " + n.Client)
 	case n.Node != node && !n.Node.IsZero():
-		return foci.Errorf(foci.Denied, "the certificate is of node %v, not of node %v", n.Node, node)
+		return foci.Errorf(foci.Denied, "the certificate is for node %v, not node %v", n.Node, node)
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func (c *Certificates) reload(now time.Time) {
 	}
 	l, err := c.load()
 	if err == nil && !l.name.Equal(old.name) {
-		err = foci.Errorf(foci.Denied, "the new certificate is of %v with rights %q, this process is %v with rights %q", l.name, l.name.Rights, old.name, old.name.Rights)
+		err = foci.Errorf(foci.Denied, "the new certificate is for %v with rights %q, but this process is %v with rights %q", l.name, l.name.Rights, old.name, old.name.Rights)
 	}
 	if c.isNew(err) {
 		c.log.Error("new certificates cannot be used; the old ones stay in use", "err", err)
@@ -115,7 +115,7 @@ func (c *Certificates) reload(now time.Time) {
 	}
 	c.seen = stamp
 	c.adopt(l)
-	c.log.Info("certificates read again", "name", l.name, "ends", l.own.Leaf.NotAfter)
+	c.log.Info("certificates reloaded", "name", l.name, "ends", l.own.Leaf.NotAfter)
 }
 
 // lastError remembers a file's last reload error, so that it is logged once.

@@ -55,11 +55,11 @@ func (c *Certificates) NewRenewal() (*Renewal, error) {
 	from, is := c.source.(renewed)
 	own, signs := c.current().own.PrivateKey.(crypto.Signer)
 	if !is || !signs {
-		return nil, foci.Errorf(foci.Internal, "this certificate is not renewed by others")
+		return nil, foci.Errorf(foci.Internal, "this certificate cannot be renewed through a node")
 	}
 	key, err := from.draw(own)
 	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "drawing a private key: %w", err)
+		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
 	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	if err != nil {
@@ -107,7 +107,7 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 		return nil, foci.Errorf(foci.Denied, "the renewed certificate cannot be read: %w", err)
 	}
 	if !samePublicKey(r.key.Public(), leaf.PublicKey) {
-		return nil, foci.Errorf(foci.Denied, "the renewed certificate is of another key than ours")
+		return nil, foci.Errorf(foci.Denied, "the renewed certificate does not match this process's private key")
 	}
 	authorities := old.authorities
 	if c.source.(renewed).follows() {
@@ -126,7 +126,7 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 	}
 	l.signer = old.signer
 	if !l.name.Equal(old.name) {
-		return nil, foci.Errorf(foci.Denied, "the renewed certificate is of %v with rights %q, ours is of %v with rights %q", l.name, l.name.Rights, old.name, old.name.Rights)
+		return nil, foci.Errorf(foci.Denied, "the renewed certificate is for %v with rights %q, but the current one is for %v with rights %q", l.name, l.name.Rights, old.name, old.name.Rights)
 	}
 	for _, by := range []*loaded{old, l} {
 		if _, err := c.check(by, []*x509.Certificate{leaf}, x509.ExtKeyUsageClientAuth, c.now()); err != nil {

@@ -56,7 +56,7 @@ func (c *Certificates) VerifyMember(certDER, msg, sig []byte, now time.Time) (fo
 		return foci.NodeID{}, notForMembers("client " + name.Client)
 	}
 	if !signed(cert.PublicKey, append([]byte(signedPrefix), msg...), sig) {
-		return foci.NodeID{}, foci.Errorf(foci.Denied, "the signature is not that of node %v", name.Node)
+		return foci.NodeID{}, foci.Errorf(foci.Denied, "the signature was not made by node %v", name.Node)
 	}
 	return name.Node, nil
 }

@@ -57,7 +57,7 @@ type Beacon struct {
 func ParseGroup(s string) (netip.AddrPort, error) {
 	g, err := netip.ParseAddrPort(s)
 	if err == nil && (!g.Addr().IsMulticast() || g.Port() == 0 || g.Addr().Is4In6()) {
-		err = errors.New("no multicast address, or no port")
+		err = errors.New("not a multicast address, or the port is missing")
 	}
 	if err != nil {
 		return g, &foci.Error{Kind: foci.Invalid, Where: "multicast " + foci.Clip(s), Err: err, Msg: "cannot be used", Fix: "want IP:port, like 239.17.19.23:1026 or [ff05::f0c1]:1026"}
@@ -84,7 +84,7 @@ func New(cfg Config) (*Beacon, error) {
 		b.stop()
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Op: "multicast", Where: cfg.Group.String(), Msg: "the group cannot be joined", Err: err,
-			Fix: "is there an interface that can do multicast, and is the port free?",
+			Fix: "check that an interface supports multicast and that the port is free",
 		}
 	}
 	b.tasks.Go(b.receive)
@@ -145,7 +145,7 @@ func (b *Beacon) receive() {
 		case errors.Is(err, net.ErrClosed) || b.ctx.Err() != nil:
 			return
 		case err != nil:
-			b.log.Warn("beacons cannot be heard", "group", b.cfg.Group, "err", err)
+			b.log.Warn("cannot receive beacons", "group", b.cfg.Group, "err", err)
 			select {
 			case <-b.ctx.Done():
 			case <-time.After(time.Second):

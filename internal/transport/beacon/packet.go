@@ -29,11 +29,11 @@ func seal(key *[32]byte, b *wire.Beacon) []byte {
 // open verifies a packet's MAC and only then decodes the packet.
 func open(mac hash.Hash, p []byte) (*wire.Beacon, error) {
 	if len(p) < len(mark)+codeSize || len(p) > wire.MaxBeacon || string(p[:len(mark)]) != mark {
-		return nil, foci.Errorf(foci.Protocol, "a packet of %d bytes that is no beacon", len(p))
+		return nil, foci.Errorf(foci.Protocol, "a packet of %d bytes is not a beacon", len(p))
 	}
 	said, proof := p[:len(p)-codeSize], p[len(p)-codeSize:]
 	if !hmac.Equal(proof, code(mac, said)) {
-		return nil, foci.Errorf(foci.Denied, "a beacon made without this cluster's key")
+		return nil, foci.Errorf(foci.Denied, "the beacon was not authenticated with this cluster's key")
 	}
 	b := new(wire.Beacon)
 	return b, codec.Unmarshal(said[len(mark):], b)

@@ -73,7 +73,7 @@ func each(f func(*net.Interface) error) error {
 	if done > 0 {
 		return nil
 	}
-	return errors.Join(append(errs, errors.New("no interface can do it"))...)
+	return errors.Join(append(errs, errors.New("no usable multicast interface"))...)
 }
 
 // joined treats "already a member of the group" as success.

@@ -91,5 +91,5 @@ func network(f route.Family) string {
 }
 
 func unresolved(r route.Remote, err error) error {
-	return &foci.Error{Kind: foci.Unreachable, Op: "look up", Where: r.String(), Msg: "the name does not resolve", Err: err, Fix: "is the name right, and the resolver in /etc/resolv.conf reachable?"}
+	return &foci.Error{Kind: foci.Unreachable, Op: "look up", Where: r.String(), Msg: "the name does not resolve", Err: err, Fix: "check the name, and that the resolver in /etc/resolv.conf is reachable"}
 }

@@ -64,7 +64,7 @@ func decompress(how Packing, dst, src []byte) error {
 		return foci.Errorf(foci.Protocol, "compressed contents cannot be read: %w", err)
 	}
 	if n != len(dst) {
-		return foci.Errorf(foci.Protocol, "compressed contents become %d bytes, announced were %d", n, len(dst))
+		return foci.Errorf(foci.Protocol, "the contents decompress to %d bytes, but the header announced %d", n, len(dst))
 	}
 	return nil
 }

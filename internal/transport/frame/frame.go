@@ -154,25 +154,25 @@ func ParseHeader(b []byte, h *Header) error {
 // broken describes the rule that the header violates, or returns "".
 func (h *Header) broken() string {
 	if h.Size > MaxFrame {
-		return "larger than a frame may be"
+		return "exceeds the maximum frame size"
 	}
 	switch h.Type {
 	case Request, Reply:
 		return h.messageViolation()
 	case Hello, Welcome, Refuse, Ping, Pong, GoAway:
 		if h.Stream != 0 {
-			return "belongs to no stream but names one"
+			return "has a stream ID, which its type does not allow"
 		}
 	case Data, Cancel, Abort:
 		if h.Stream == 0 {
-			return "names no stream"
+			return "has no stream ID"
 		}
 	case Credit:
 		if h.Body == 0 || h.Body > MaxGrant {
-			return "grants nothing or too much"
+			return "credit is zero or too large"
 		}
 	default:
-		return "of an unknown type"
+		return "unknown frame type"
 	}
 	return h.otherViolation()
 }
@@ -180,23 +180,23 @@ func (h *Header) broken() string {
 func (h *Header) messageViolation() string {
 	switch {
 	case h.Stream == 0:
-		return "names no stream"
+		return "has no stream ID"
 	case h.Head > wire.MaxHead:
-		return "head larger than a head may be"
+		return "head exceeds the size limit"
 	case h.Body > wire.MaxBody:
-		return "body larger than a body may be"
+		return "body exceeds the size limit"
 	case h.Size > h.Head+h.Body:
-		return "carries more than its message has"
+		return "is larger than its message"
 	case h.Type == Reply && h.Method != 0:
-		return "has fields that a reply has not"
+		return "sets fields that are invalid in a reply"
 	case h.Packing() != 0:
 		return h.packingViolation()
 	case h.Flags&FlagError != 0 && !h.Whole():
-		return "is an error in more than one frame"
+		return "an error reply must fit in one frame"
 	case h.Type == Reply && h.Flags > FlagError:
-		return "has fields that a reply has not"
+		return "sets fields that are invalid in a reply"
 	case h.Type == Request && h.Flags != 0:
-		return "has flags that a request has not"
+		return "sets flags that are invalid in a request"
 	}
 	return ""
 }
@@ -205,7 +205,7 @@ func (h *Header) otherViolation() string {
 	most := uint32(0)
 	if h.Type == Data && h.Packing() != 0 {
 		if h.Method != 0 || h.Head != 0 {
-			return "has fields that its type has not"
+			return "sets fields that are invalid for its type"
 		}
 		return h.packingViolation()
 	}
@@ -225,9 +225,9 @@ func (h *Header) otherViolation() string {
 	}
 	switch {
 	case h.Size > most:
-		return "larger than its type may be"
+		return "exceeds the size limit of its type"
 	case h.Flags != 0 || h.Method != 0 || h.Head != 0 || h.Body != 0 && h.Type != Credit:
-		return "has fields that its type has not"
+		return "sets fields that are invalid for its type"
 	}
 	return ""
 }

@@ -32,13 +32,13 @@ func (h *Header) Raw() int {
 func (h *Header) packingViolation() string {
 	switch p := h.Packing(); {
 	case p == AllPackings:
-		return "is compressed in two ways"
+		return "sets two compression flags"
 	case h.Flags&^uint8(AllPackings) != 0:
-		return "has flags that a compressed frame has not"
+		return "sets flags that are invalid in a compressed frame"
 	case h.Raw() > MaxFrame:
-		return "compressed, and larger than a frame may be"
+		return "compressed frame exceeds the maximum frame size"
 	case h.Size == 0 || int(h.Size) >= h.Raw():
-		return "compressed, and no shorter for it"
+		return "compressed frame is not shorter than its contents"
 	}
 	return ""
 }

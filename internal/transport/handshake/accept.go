@@ -97,7 +97,7 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 	if hello.Early {
 		return hello, 0, &foci.Error{
 			Kind: foci.Protocol, Fix: upgradeOlder,
-			Msg: "the dialling side speaks a form of protocol 1 that is older than any that node " + e.cfg.Node.Short() + " speaks",
+			Msg: "the dialling side speaks an older revision of protocol 1 than node " + e.cfg.Node.Short() + " supports",
 		}
 	}
 	return hello, protocol, nil
@@ -122,7 +122,7 @@ func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
 		e.selves.recognise(h.Proof)
 		return foci.Errorf(foci.Denied, "the dialling side has the id of this node, %v", h.Node)
 	case h.Node.IsZero() != (h.Role == foci.RoleTransport):
-		return foci.Errorf(foci.Denied, "members have a node id and transport clients have none; the dialling side is a %v with id %v", h.Role, h.Node)
+		return foci.Errorf(foci.Denied, "members must have a node ID and transport clients must not; the dialling side is a %v with ID %v", h.Role, h.Node)
 	}
 	if h.Auth == auth.StepTLS {
 		return who.Admit(ours, h.Node, h.Role)
@@ -137,12 +137,12 @@ func (e *Endpoint) wrongStep(theirs uint8) error {
 	err := &foci.Error{Kind: foci.Denied}
 	switch ours := e.cfg.Auth.Step(); {
 	case ours == auth.StepNone && theirs == auth.StepTLS:
-		err.Msg, err.Fix = "you speak TLS, "+node+" has neither key nor certificate", "give that node key or [tls] in foci.toml, or come without a credential"
+		err.Msg, err.Fix = "this side uses TLS, but "+node+" has neither key nor certificate", "set key or [tls] in that node's foci.toml, or connect without a credential"
 	case theirs == auth.StepKey:
-		err.Msg = "you want to prove a key in plain, as protocol 1 did, and " + node + " does not take that"
-		err.Fix = "upgrade this side and make it a new credential; clusters with a key are stopped and started together for this one upgrade (docs/operations/upgrade.md)"
+		err.Msg = "this side uses the key authentication of protocol 1 without TLS, which " + node + " does not accept"
+		err.Fix = "upgrade this side and create a new credential for it; for this upgrade, a cluster with a key must be stopped and restarted as a whole (docs/operations/upgrade.md)"
 	default:
-		err.Msg = node + " asks for TLS and a certificate"
+		err.Msg = node + " requires TLS and a certificate"
 		err.Fix = "clients: --credential FILE or FOCI_CREDENTIAL; nodes: key or [tls] in foci.toml"
 	}
 	return err

@@ -64,7 +64,7 @@ func (e *Endpoint) greet(conn net.Conn, hello *Hello) (*Welcome, error) {
 	case h.Type == frame.Refuse:
 		return nil, frame.DecodeError(foci.NodeID{}, contents)
 	case h.Type != frame.Welcome:
-		return nil, foci.Errorf(foci.Protocol, "it answers hello by a frame of type %d", h.Type)
+		return nil, foci.Errorf(foci.Protocol, "the peer answered the hello with a frame of type %d", h.Type)
 	}
 	w := new(Welcome)
 	return w, codec.Unmarshal(contents, w)
@@ -75,21 +75,21 @@ func (e *Endpoint) greet(conn net.Conn, hello *Hello) (*Welcome, error) {
 func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, who auth.Name) error {
 	switch {
 	case w.Protocol < hello.MinProtocol || w.Protocol > hello.MaxProtocol:
-		return foci.Errorf(foci.Protocol, "it chose protocol %d, this process speaks %d to %d", w.Protocol, hello.MinProtocol, hello.MaxProtocol)
+		return foci.Errorf(foci.Protocol, "the peer chose protocol %d, but this process speaks %d to %d", w.Protocol, hello.MinProtocol, hello.MaxProtocol)
 	case w.Early:
-		return &foci.Error{Kind: foci.Protocol, Msg: "it speaks a form of protocol 1 that is older than any that this process speaks", Fix: upgradeOlder}
+		return &foci.Error{Kind: foci.Protocol, Msg: "the peer speaks an older revision of protocol 1 than this process supports", Fix: upgradeOlder}
 	case w.Auth != hello.Auth:
-		return foci.Errorf(foci.Denied, "it authenticates by step %d, this process asked for step %d", w.Auth, hello.Auth)
+		return foci.Errorf(foci.Denied, "the peer uses authentication step %d, but this process requested step %d", w.Auth, hello.Auth)
 	case w.Node.IsZero():
-		return foci.Errorf(foci.Protocol, "it has no node id")
+		return foci.Errorf(foci.Protocol, "the peer has no node ID")
 	case w.Node == e.cfg.Node:
 		return ErrSelf
 	case !hello.Expect.IsZero() && w.Node != hello.Expect:
-		return foci.Errorf(foci.Denied, "the node there is %v, not %v", w.Node, hello.Expect)
+		return foci.Errorf(foci.Denied, "the node at this address is %v, not %v", w.Node, hello.Expect)
 	}
 	if w.Auth == auth.StepTLS {
 		if err := who.Admit(w.Cluster, w.Node, foci.RoleData); err != nil {
-			return foci.Errorf(foci.Denied, "it shows a certificate that is not its own: %w", err)
+			return foci.Errorf(foci.Denied, "the peer presented a certificate that is not its own: %w", err)
 		}
 		e.cfg.Auth.Certificates().Heard(w.Proof)
 	}

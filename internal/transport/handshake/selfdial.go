@@ -9,7 +9,7 @@ import (
 
 // ErrSelf reports that a process has dialled itself. Test for it with
 // [errors.Is]. It does not indicate a faulty address.
-var ErrSelf = foci.Errorf(foci.Denied, "that is this node itself")
+var ErrSelf = foci.Errorf(foci.Denied, "the address belongs to this node")
 
 // selves holds the nonces of this process's unanswered hellos. If one of its
 // own listeners receives such a nonce, the process has dialled itself. Another

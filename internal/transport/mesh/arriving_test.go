@@ -84,7 +84,7 @@ func TestStalledRequestsEnd(t *testing.T) {
 		h.Type, h.Stream = frame.Request, uint32(i+1)<<16
 		r.send(h, make([]byte, 5))
 		got, contents := r.await(frame.Reply)
-		if err := frame.DecodeError(foci.NodeID{}, contents); got.Stream != h.Stream || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "no more of it came for 100ms") {
+		if err := frame.DecodeError(foci.NodeID{}, contents); got.Stream != h.Stream || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "no more of its data arrived for 100ms") {
 			t.Fatalf("%+v, %v", got, err)
 		}
 		r.send(frame.Header{Type: frame.Data, Stream: h.Stream}, make([]byte, 50<<10)) // was on its way
@@ -143,7 +143,7 @@ func TestBytesPerPrincipal(t *testing.T) {
 	nd := startNode(t, 1, with(home.node(nodeID(1), time.Now())), func(c *Config) { c.Limits.Bytes = 8 << 20 })
 	web := connect(t, startClient(t, with(home.client("web")), oneChannel), nd, false)
 	held, err := hold(t, web, nd, 100, bulky)
-	if len(held) != 17 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web holds its share") {
+	if len(held) != 17 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web has reached its share") {
 		t.Fatalf("%d of 60 KiB are held, then: %v", len(held), err)
 	}
 	var p *PeerError

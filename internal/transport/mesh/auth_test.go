@@ -125,18 +125,18 @@ func TestNotLetIn(t *testing.T) {
 		member          bool
 		want            string
 	}{
-		"nothing to a key":           {clusterKey(1), nil, false, "asks for TLS"},
+		"nothing to a key":           {clusterKey(1), nil, false, "requires TLS"},
 		"nothing to a key, member":   {clusterKey(1), nil, true, "nodes: key"},
-		"another key":                {clusterKey(1), clusterKey(2), true, "not of an authority (cluster key"},
-		"another cluster's client":   {clusterKey(1), clientKey(t, 2, "web"), false, "not of an authority"},
-		"a key to nothing":           {nil, clusterKey(1), true, "speaks no TLS"},
-		"a client's key to nothing":  {nil, clientKey(t, 1, "web"), false, "speaks no TLS"},
-		"a key to an authority":      {tlsNode, clusterKey(1), true, "not of an authority"},
-		"nothing to TLS":             {tlsNode, nil, false, "asks for TLS"},
-		"TLS to nothing":             {nil, home.node(nodeID(2), time.Now()), true, "no TLS"},
-		"an authority to a key":      {clusterKey(1), home.client("web"), false, "not of an authority"},
-		"wrong ca":                   {tlsNode, strange.client("web"), false, "not of an authority"},
-		"wrong ca, member":           {tlsNode, strange.node(nodeID(2), time.Now()), true, "not of an authority"},
+		"another key":                {clusterKey(1), clusterKey(2), true, "not issued by a trusted authority (cluster key"},
+		"another cluster's client":   {clusterKey(1), clientKey(t, 2, "web"), false, "not issued by a trusted authority"},
+		"a key to nothing":           {nil, clusterKey(1), true, "does not use TLS"},
+		"a client's key to nothing":  {nil, clientKey(t, 1, "web"), false, "does not use TLS"},
+		"a key to an authority":      {tlsNode, clusterKey(1), true, "not issued by a trusted authority"},
+		"nothing to TLS":             {tlsNode, nil, false, "requires TLS"},
+		"TLS to nothing":             {nil, home.node(nodeID(2), time.Now()), true, "does not use TLS"},
+		"an authority to a key":      {clusterKey(1), home.client("web"), false, "not issued by a trusted authority"},
+		"wrong ca":                   {tlsNode, strange.client("web"), false, "not issued by a trusted authority"},
+		"wrong ca, member":           {tlsNode, strange.node(nodeID(2), time.Now()), true, "not issued by a trusted authority"},
 		"expired node":               {home.node(nodeID(1), time.Now().AddDate(-6, 0, 0)), home.client("web"), false, "expired at"},
 		"expired member dials":       {tlsNode, home.node(nodeID(2), time.Now().AddDate(-6, 0, 0)), true, "expired at"},
 		"another node's certificate": {home.node(nodeID(7), time.Now()), home.client("web"), false, "not its own"},
@@ -209,7 +209,7 @@ func TestForeignRoles(t *testing.T) {
 	for name, creds := range map[string]*auth.Credentials{"key": clientKey(t, 1, "web"), "tls": home.client("web")} {
 		for _, role := range []foci.Role{foci.RoleData, foci.RoleClient} {
 			_, err := New(Config{Cluster: "test", Node: nodeID(2), Role: role, Auth: creds})
-			if foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), "not good for a member") {
+			if foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), "cannot be used by a cluster member") {
 				t.Errorf("%s, %v: %v", name, role, err)
 			}
 		}
@@ -229,7 +229,7 @@ func TestForeignRoles(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := rawConn(t, tc.client.Certificates().Dial(conn).Conn)
-		r.refused("not good for a member", asMember, func(h *handshake.Hello) { h.Auth = auth.StepTLS })
+		r.refused("cannot be used by a cluster member", asMember, func(h *handshake.Hello) { h.Auth = auth.StepTLS })
 	}
 }
 
@@ -238,7 +238,7 @@ func TestForeignRoles(t *testing.T) {
 func TestPlainHello(t *testing.T) {
 	nd := startNode(t, 1, with(clusterKey(1)))
 	for step, want := range map[uint8]string{
-		auth.StepNone: "asks for TLS", auth.StepKey: "stopped and started together", auth.StepTLS: "asks for TLS",
+		auth.StepNone: "requires TLS", auth.StepKey: "stopped and restarted as a whole", auth.StepTLS: "requires TLS",
 	} {
 		rawDial(t, nd.addr).refused(want, func(h *handshake.Hello) { h.Auth, h.Proof = step, make([]byte, handshake.NonceSize) })
 	}
@@ -290,7 +290,7 @@ func TestOlderIncarnation(t *testing.T) {
 	waitEvent(t, old, false)
 	waitFor(t, "a refusal", func() bool {
 		_, err := l.Call(context.Background(), foci.Reg, methodNull, nil, nil)
-		return foci.KindOf(err) == foci.Unreachable && strings.Contains(err.Error(), "older process")
+		return foci.KindOf(err) == foci.Unreachable && strings.Contains(err.Error(), "old process")
 	})
 	if _, err := nd.Dial(testContext(t), addrOf(old.addr), false); foci.KindOf(err) != foci.Denied {
 		t.Errorf("it is believed when it is dialled: %v", err)

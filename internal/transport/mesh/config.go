@@ -187,7 +187,7 @@ func (c *Config) check() error {
 	case c.Window < frame.MinWindow || c.Window > frame.MaxWindow:
 		return foci.Errorf(foci.Invalid, "window of %d bytes: want %d to %d", c.Window, frame.MinWindow, frame.MaxWindow)
 	case t.Return < 0:
-		return foci.Errorf(foci.Invalid, "channels return to a route table after %v: want more than 0", t.Return)
+		return foci.Errorf(foci.Invalid, "the delay before channels return to a route table is %v: want more than 0", t.Return)
 	case l.ChannelRequests < 0 || l.ChannelRequests > frame.MaxStreams:
 		return foci.Errorf(foci.Invalid, "%d requests on a channel: want 1 to %d", l.ChannelRequests, frame.MaxStreams)
 	case len(c.Cluster) > wire.MaxCluster:

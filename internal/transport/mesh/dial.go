@@ -54,12 +54,12 @@ func handshakeError(addr string, err error) error {
 	switch {
 	case e.Kind == foci.Internal:
 		late := dialError(foci.Unreachable, addr, "no answer to hello", err)
-		late.Fix = "is this the port of a node? S3 clients and metrics have others"
+		late.Fix = "check that this is the node's mesh port, not its S3 or metrics port"
 		return late
 	case e.Kind == foci.Protocol:
 		e.Msg = "no common protocol"
 		if !errors.As(err, &answered) && (!errors.As(err, &ours) || ours.Fix == "") {
-			e.Fix = "is it a Foci node, and of a version that fits?"
+			e.Fix = "check that this is a Foci node of a compatible version"
 		}
 	case errors.As(err, &answered):
 		return dialError(e.Kind, addr, "refused", err)

@@ -47,7 +47,7 @@ func (m *Mesh) listen() error {
 	}
 	for i, ln := range m.listeners {
 		if ln == nil {
-			m.log.Warn("no interface has an address of this node: it listens there when one has", "addr", m.cfg.Listen[i].Addr, "table", m.cfg.Listen[i].Table)
+			m.log.Warn("no interface has this address; the node will listen on it when it appears", "addr", m.cfg.Listen[i].Addr, "table", m.cfg.Listen[i].Table)
 			continue
 		}
 		m.tasks.Go(func() { m.acceptAll(ln, m.cfg.Listen[i].Table) })
@@ -103,8 +103,8 @@ func (m *Mesh) checkExposed(addr net.Addr) error {
 		return nil
 	}
 	return &foci.Error{
-		Kind: foci.Denied, Op: "listen", Where: addr.String(), Msg: "every process that reaches this address could read and write everything: it is not loopback, and there is neither a cluster key nor TLS",
-		Fix: "give the node key or [tls] in foci.toml, as foci init makes them, or set --insecure",
+		Kind: foci.Denied, Op: "listen", Where: addr.String(), Msg: "any process that can reach this address could read and write all data: it is not a loopback address, and neither a cluster key nor TLS is configured",
+		Fix: "set key or [tls] in foci.toml (foci init creates the files), or set --insecure",
 	}
 }
 

@@ -141,7 +141,7 @@ func (m *Mesh) Peers() []*Link {
 // Without addresses a new link waits for them.
 func (m *Mesh) AddPeer(p Peer) (*Link, error) {
 	if p.Node.IsZero() || p.Node == m.cfg.Node {
-		return nil, foci.Errorf(foci.Invalid, "a link leads to another node, not to %v", p.Node)
+		return nil, foci.Errorf(foci.Invalid, "a link needs the ID of another node, not %v", p.Node)
 	}
 	m.mu.Lock()
 	if m.closed {
@@ -152,7 +152,7 @@ func (m *Mesh) AddPeer(p Peer) (*Link, error) {
 	if l == nil {
 		if len(m.links) >= foci.MaxNodes {
 			m.mu.Unlock()
-			return nil, foci.Errorf(foci.TooLarge, "links to %d nodes: a cluster has no more", foci.MaxNodes)
+			return nil, foci.Errorf(foci.TooLarge, "cannot link to more than %d nodes, the limit for a cluster", foci.MaxNodes)
 		}
 		l = newLink(m, p)
 		l.machine.Inbound(nil, l.now(), m.inboundFrom[p.Node])

@@ -45,7 +45,7 @@ func fill(t *testing.T, relay *Link, nd *node, asker string, size int) (held []*
 
 // spent reports whether an error says that a client holds all that it may.
 func spent(err error, asker string) bool {
-	return foci.KindOf(err) == foci.Busy && strings.Contains(err.Error(), "client/"+asker+" holds its share")
+	return foci.KindOf(err) == foci.Busy && strings.Contains(err.Error(), "client/"+asker+" has reached its share")
 }
 
 // TestRelayedRequestsAreTheAskers: a client whose requests come by way of a

@@ -40,13 +40,13 @@ func (m *Mesh) followInterfaces() {
 			}
 		}
 		if failed != nil && told == nil {
-			m.log.Warn("an address has come back, but cannot be bound: this is tried each second", "err", failed)
+			m.log.Warn("an address is available again but cannot be bound; retrying every second", "err", failed)
 		}
 		told = failed
 		return failed == nil
 	})
 	if err != nil {
-		m.log.Warn("changes of this host's interfaces are not noticed: the node must be restarted after one", "err", err)
+		m.log.Warn("cannot watch this host's network interfaces; restart the node after they change", "err", err)
 	}
 }
 
@@ -70,7 +70,7 @@ func (m *Mesh) rebind(has func(Listener) bool) (failed error) {
 		case there && !is:
 			failed = errors.Join(failed, m.listenAgain(i, l))
 		case is && !there:
-			m.log.Warn("the interface of an address has gone", "addr", l.Addr, "table", l.Table)
+			m.log.Warn("the network interface of a listen address has disappeared", "addr", l.Addr, "table", l.Table)
 			m.mu.Lock()
 			_ = m.listeners[i].Close() // accepted channels go on: the interface may be back in a moment
 			m.listeners[i] = nil

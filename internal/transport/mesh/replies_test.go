@@ -27,7 +27,7 @@ func TestRepliesPerPrincipal(t *testing.T) {
 			open = append(open, o.reply.Stream)
 		}
 	}
-	if len(open) != 2 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web holds its share") {
+	if len(open) != 2 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web has reached its share") {
 		t.Fatalf("%d unread replies of 400 KiB, then: %v", len(open), err)
 	}
 	if _, err := l.Call(testContext(t), foci.Reg, methodEcho, nil, make([]byte, 4000)); err != nil {

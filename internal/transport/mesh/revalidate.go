@@ -43,7 +43,7 @@ func (m *Mesh) revalidateOne(o *handshake.Opened, end func(error)) {
 		return
 	}
 	if err := m.cfg.Auth.Certificates().Judge(o.Certificate); err != nil {
-		m.log.Info("a channel is closed because its certificate is no longer good", "peer", o.Peer.Principal, "addr", o.Peer.Addr, "err", err)
-		end(foci.Errorf(foci.Denied, "the peer's certificate is no longer good: %w", err))
+		m.log.Info("closing a channel because its certificate is no longer valid", "peer", o.Peer.Principal, "addr", o.Peer.Addr, "err", err)
+		end(foci.Errorf(foci.Denied, "the peer's certificate is no longer valid: %w", err))
 	}
 }

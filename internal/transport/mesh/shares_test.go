@@ -59,7 +59,7 @@ func TestConnectionsPerPrincipal(t *testing.T) {
 		return n, r, nil
 	}
 	n, last, err := open(home.client("web"), nil)
-	if n != 2 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web holds its share, 2 of 16") {
+	if n != 2 || foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "client/web has reached its share, 2 of 16") {
 		t.Fatalf("the first client has %d connections, then: %v", n, err)
 	}
 	if n, _, err = open(home.client("db"), nil); n != 2 {

@@ -94,7 +94,7 @@ func message(ctx context.Context, cfg mesh.Config, t Target) error {
 		return err
 	}
 	if l.Node() != t.Node {
-		return foci.Errorf(foci.Denied, "node %s is there, not node %s", l.Node().Short(), t.Node.Short())
+		return foci.Errorf(foci.Denied, "the address belongs to node %s, not node %s", l.Node().Short(), t.Node.Short())
 	}
 	ctx, cancel := context.WithTimeout(ctx, step)
 	defer cancel()

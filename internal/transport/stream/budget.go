@@ -140,7 +140,7 @@ func vital(c foci.Class) bool { return c == foci.Ping || c == foci.State }
 // few messages take to drain.
 func busy(what string) error {
 	return &foci.Error{
-		Kind: foci.Busy, Msg: what, Fix: "send less at a time, or try again a little later",
+		Kind: foci.Busy, Msg: what, Fix: "send fewer requests at a time, or try again later",
 		RetryAfter: 10 * time.Millisecond,
 	}
 }

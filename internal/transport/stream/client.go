@@ -70,7 +70,7 @@ func (c *Client) Send(q *Request) error {
 		return ErrGone
 	}
 	if q.copied && q.moves == 0 && int64(len(c.out)) > c.cfg.QueueBytes {
-		return busy("too much waits to be written to node " + c.Peer.Node.Short())
+		return busy("too much data is queued for node " + c.Peer.Node.Short())
 	}
 	s := c.streams.open()
 	if s == nil {
@@ -264,7 +264,7 @@ func (c *Client) deliver(b *Body, failed error) {
 // collect finishes a request when the whole body of its reply has arrived.
 func (c *Client) collect(q *Request, b *Body) {
 	if !c.cfg.Collecting.take(b.size) {
-		c.finish(q, nil, busy("too many long replies are being received"))
+		c.finish(q, nil, busy("too many large replies are being received"))
 		_ = b.Close() // cannot fail
 		return
 	}

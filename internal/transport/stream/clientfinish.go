@@ -94,7 +94,7 @@ func (c *Client) cancel(q *Request, err error) bool {
 // broken ends a request whose body cannot be read: the peer is told that no more
 // of it will arrive.
 func (c *Client) broken(p *fragment, cause error) {
-	err := foci.Errorf(foci.Internal, "reading a body to be sent, at byte %d: %w", p.off, cause)
+	err := foci.Errorf(foci.Internal, "reading the body to send, at byte %d: %w", p.off, cause)
 	w := frame.EncodeError(err)
 	id := p.o.header.Stream
 	var q *Request

@@ -164,12 +164,12 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	if q.Source != nil {
 		body = make([]byte, q.Source.Size())
 		if _, err := io.ReadFull(io.NewSectionReader(q.Source, 0, q.Source.Size()), body); err != nil {
-			return foci.Errorf(foci.Internal, "reading a body to be sent: %w", err)
+			return foci.Errorf(foci.Internal, "reading the body to send: %w", err)
 		}
 	}
 	size := int64(len(q.Head) + len(body))
 	if cfg.Handler == nil {
-		return foci.Errorf(foci.Invalid, "this process serves nothing")
+		return foci.Errorf(foci.Invalid, "this process does not serve requests")
 	}
 	give, err := cfg.Shares.local(size)
 	if err != nil {

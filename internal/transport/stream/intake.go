@@ -97,10 +97,10 @@ func applyDecisions(decisions []share.Decision) {
 func (c *conn) refusal(verdict share.Verdict) error {
 	err := &foci.Error{Kind: foci.Busy, RetryAfter: queueRetry}
 	if verdict == share.Stuck {
-		err.Msg, err.Fix = "node "+c.cfg.Node.Short()+" has a disk that does not finish its writes", "run foci doctor"
+		err.Msg, err.Fix = "node "+c.cfg.Node.Short()+" has a disk whose writes are stalled", "run foci doctor"
 		return err
 	}
-	err.Msg, err.Fix = "too many uploads are queued at node "+c.cfg.Node.Short(), "run fewer at a time"
+	err.Msg, err.Fix = "too many uploads are queued at node "+c.cfg.Node.Short(), "run fewer uploads at a time"
 	return frame.Overloaded(wire.QueueFull, err)
 }
 

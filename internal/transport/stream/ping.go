@@ -90,7 +90,7 @@ func (c *Client) onPong(contents []byte) {
 // answerPing queues the answer to a ping and returns its length; c.mu is held.
 func (c *conn) answerPing(contents []byte) (int64, error) {
 	if int64(len(c.out)) > c.cfg.ChannelBytes {
-		return 0, foci.Errorf(foci.Protocol, "the peer pings but does not read the answers")
+		return 0, foci.Errorf(foci.Protocol, "the peer sends pings but does not read the responses")
 	}
 	pong := c.withClock(contents)
 	c.control(frame.Header{Type: frame.Pong}, pong)

@@ -44,10 +44,10 @@ func (c *conn) spend(s *stream, n int64) error {
 		s.left -= n
 	}
 	if c.credit < 0 || s != nil && s.credit < 0 {
-		return foci.Errorf(foci.Protocol, "the peer sends more than it has credit for")
+		return foci.Errorf(foci.Protocol, "the peer sent more data than its flow-control credit allows")
 	}
 	if s != nil && s.left < 0 {
-		return foci.Errorf(foci.Protocol, "the peer sends more of a message than it announced")
+		return foci.Errorf(foci.Protocol, "the peer sent more bytes than the announced message size")
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (c *conn) contents(f *frame.Reader, h *frame.Header) ([]byte, error) {
 }
 
 func misplaced(h *frame.Header) error {
-	return foci.Errorf(foci.Protocol, "frame of type %d has no place here", h.Type)
+	return foci.Errorf(foci.Protocol, "unexpected frame of type %d", h.Type)
 }
 
 // onCredit grants credit to a stream, or to the channel.
@@ -138,11 +138,11 @@ func (c *conn) onCredit(h *frame.Header) error {
 	} else if s := c.streams.get(h.Stream); s != nil && s.out != nil {
 		c.sendq.grant(s.out, n)
 		if s.out.credit > frame.MaxGrant {
-			return foci.Errorf(foci.Protocol, "the peer grants more credit than there may be")
+			return foci.Errorf(foci.Protocol, "the peer granted more flow-control credit than the limit")
 		}
 	}
 	if c.sendq.credit > frame.MaxGrant {
-		return foci.Errorf(foci.Protocol, "the peer grants more credit than there may be")
+		return foci.Errorf(foci.Protocol, "the peer granted more flow-control credit than the limit")
 	}
 	c.wakeWriter()
 	return nil

@@ -298,7 +298,7 @@ func (s *stream) arriving() bool { return s.in != nil && s.body != nil && s.left
 // stall fails a request that does not arrive, unless the rest has just arrived.
 func (b *Body) stall(after time.Duration) {
 	err := &foci.Error{
-		Kind: foci.Busy, Msg: "the request was given up: no more of it came for " + after.String(), RetryAfter: time.Second,
+		Kind: foci.Busy, Msg: "the request was abandoned: no more of its data arrived for " + after.String(), RetryAfter: time.Second,
 		Fix: "send it again",
 	}
 	b.mu.Lock()

@@ -45,7 +45,7 @@ type relayStats struct {
 // the peer or its reply was lost, in which case the outcome is unknown.
 func (in *Incoming) Relay(to Sender, class foci.Class, method wire.Method, head []byte) {
 	if in.ch == nil {
-		in.Fail(foci.Errorf(foci.Invalid, "a request of this process itself is not relayed"))
+		in.Fail(foci.Errorf(foci.Invalid, "a local request cannot be relayed"))
 		return
 	}
 	cfg := in.ch.cfg
@@ -53,7 +53,7 @@ func (in *Incoming) Relay(to Sender, class foci.Class, method wire.Method, head 
 	n := int64(len(in.Head)) + r.window(in.BodyLen())
 	if !r.shares.takeRelay(r, n) {
 		r.shares.relaysFailed.Add(1)
-		in.Fail(busy("node " + cfg.Node.Short() + " relays as many requests as it may"))
+		in.Fail(busy("node " + cfg.Node.Short() + " has reached its limit of relayed requests"))
 		return
 	}
 	r.q = &Request{Class: class, Method: method, Head: head, Stream: true, Done: r.done}

@@ -33,11 +33,11 @@ func (s *Server) reply(in *Incoming, a answer) {
 	st.body = nil
 	switch {
 	case len(a.head) > wire.MaxHead || a.size-int64(len(a.head)) > wire.MaxBody:
-		a = failure(foci.Errorf(foci.TooLarge, "the answer would have %d bytes of head and %d of body", len(a.head), a.size-int64(len(a.head))))
+		a = failure(foci.Errorf(foci.TooLarge, "the response is too large: %d bytes of head and %d bytes of body", len(a.head), a.size-int64(len(a.head))))
 	case in.canceled.Load():
 		a = failure(errCanceledByPeer)
 	case s.overfills(&a):
-		a = failure(busy("too much is being sent back on this channel"))
+		a = failure(busy("too much reply data is queued on this channel"))
 	}
 	if a.source != nil {
 		unused = nil
@@ -53,7 +53,7 @@ func (s *Server) reply(in *Incoming, a answer) {
 		body.discard()
 	}
 	if flood {
-		s.Close(foci.Errorf(foci.Protocol, "the peer does not read its replies: %d bytes wait", s.cfg.ChannelBytes))
+		s.Close(foci.Errorf(foci.Protocol, "the peer does not read its replies: %d bytes are queued", s.cfg.ChannelBytes))
 	}
 }
 

@@ -241,9 +241,9 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	}
 	switch body := size - int64(len(q.Head)); {
 	case q.Class >= foci.NumClasses || q.Done == nil && q.Receiver == nil && q.answer == nil || q.Source != nil && len(q.Body) > 0:
-		return false, foci.Errorf(foci.Invalid, "request without a class or Done, or with two bodies")
+		return false, foci.Errorf(foci.Invalid, "invalid request: the class or Done is missing, or it has two bodies")
 	case len(q.Head) > wire.MaxHead || body > wire.MaxBody || body < 0:
-		return false, foci.Errorf(foci.TooLarge, "request with %d bytes of head and %d of body: at most %d and %d", len(q.Head), body, wire.MaxHead, wire.MaxBody)
+		return false, foci.Errorf(foci.TooLarge, "the request has %d bytes of head and %d of body, the limits are %d and %d", len(q.Head), body, wire.MaxHead, wire.MaxBody)
 	}
 	if q.finished.Load() {
 		return false, nil

@@ -267,7 +267,7 @@ func (s *Server) unwanted(uint32) {}
 // an error instead if nothing was sent yet. The error keeps the cause's kind,
 // because a record may turn out to be corrupt partway through.
 func (s *Server) broken(p *fragment, cause error) {
-	w := frame.EncodeError(foci.Errorf(foci.KindOf(cause), "reading a body to be sent, at byte %d: %w", p.off, cause))
+	w := frame.EncodeError(foci.Errorf(foci.KindOf(cause), "reading the body to send, at byte %d: %w", p.off, cause))
 	id := p.o.header.Stream
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -61,7 +61,7 @@ func (t *table) open() *stream {
 func (t *table) accept(id uint32) (*stream, error) {
 	slot := slotOf(id)
 	if slot >= t.limit {
-		return nil, foci.Errorf(foci.Protocol, "stream %#x is beyond the %d that were agreed", id, t.limit)
+		return nil, foci.Errorf(foci.Protocol, "stream %#x exceeds the negotiated limit of %d", id, t.limit)
 	}
 	t.grow(slot)
 	s := &t.slots[slot]

@@ -21,13 +21,13 @@ func Fenced(m *wire.Store, vote *record.Vote) error {
 	case m.Inherited:
 		return nil
 	case r.Op == record.OpAppend && vote.BaseOp.IsStrict() && vote.Base.Less(r.Version):
-		return foci.Errorf(foci.Outbid, "version %v is an append, and the object is changed by compare-and-set alone", r.Version)
+		return foci.Errorf(foci.Outbid, "version %v is an append, but the object accepts only compare-and-set", r.Version)
 	case !r.Op.IsBase() || r.Op == record.OpChunk:
 		return nil
 	case r.Op.IsStrict() && !m.Repair && r.Version.Less(vote.Newest):
 		return foci.Errorf(foci.Outbid, "version %v is older than %v", r.Version, vote.Newest)
 	case vote.BaseOp.IsFenced() && !r.Op.IsBallot() && vote.Base.Less(r.Version):
-		return foci.Errorf(foci.Outbid, "version %v would forget the fencing tokens of %v", r.Version, vote.Base)
+		return foci.Errorf(foci.Outbid, "version %v would drop the fencing tokens of %v", r.Version, vote.Base)
 	case r.Op.IsFenced() && !(m.Repair && m.Held) && vote.BaseOp != 0 && !vote.BaseOp.IsBallot() && r.Version.Less(vote.Base):
 		return foci.Errorf(foci.Outbid, "version %v has fencing tokens, and %v is newer and has none", r.Version, vote.Base)
 	}

@@ -51,7 +51,7 @@ func (t *Table) Inherit(q *wire.Bequest, now int64) (n Note, err error) {
 			continue
 		}
 		if !t.hasRoomAhead(wire.MaxAhead - len(more)) {
-			return n, foci.Errorf(foci.ClockAhead, "over %d objects are %v and more ahead of the clock and were changed by compare-and-set: set the clocks, and put these objects anew", wire.MaxAhead, time.Duration(a.Ballot.Time-now))
+			return n, foci.Errorf(foci.ClockAhead, "more than %d objects changed by compare-and-set are at least %v ahead of the clock: synchronize the clocks, and put these objects again", wire.MaxAhead, time.Duration(a.Ballot.Time-now))
 		}
 		more[a.ID] = next
 	}

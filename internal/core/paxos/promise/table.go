@@ -174,7 +174,7 @@ func (t *Table) forget(now int64) error {
 	e := t.young.Back()
 	p := e.Value.(*promised)
 	if age := time.Duration(now - p.at); age >= 0 && age < t.cfg.Keep {
-		return &foci.Error{Kind: foci.Busy, Msg: "too many objects are changed by compare-and-set", RetryAfter: t.cfg.Keep - age}
+		return &foci.Error{Kind: foci.Busy, Msg: "too many objects are being changed by compare-and-set", RetryAfter: t.cfg.Keep - age}
 	}
 	t.young.Remove(e)
 	delete(t.byID, p.id)
@@ -188,7 +188,7 @@ func (t *Table) forget(now int64) error {
 // rememberAhead promises a ballot far ahead of the clock.
 func (t *Table) rememberAhead(id foci.ID, b foci.Version, now int64) (n Note, err error) {
 	if _, has := t.ahead[id]; !has && !t.hasRoomAhead(mostAhead) {
-		return n, foci.Errorf(foci.ClockAhead, "the object is %v ahead of this replica's clock, like too many others for compare-and-set: set the clocks", time.Duration(b.Time-now))
+		return n, foci.Errorf(foci.ClockAhead, "the object is %v ahead of this replica's clock, and compare-and-set already tracks too many such objects: synchronize the clocks", time.Duration(b.Time-now))
 	}
 	return t.noteAhead(map[foci.ID]Ahead{id: {b, t.ahead[id].Taken}}), nil
 }
