@@ -122,7 +122,7 @@ has no [[backend]] entries, the backend is created inside the node's directory.
 	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
 		n, err := findNode(l, args[0])
 		if err == nil && group == 0 {
-			err = usagef("--group is missing: the group whose objects it stores a part of; foci layout show lists them")
+			err = usagef("--group is missing: give the group that the backend joins; foci layout show lists them")
 		}
 		if err != nil {
 			return nil, err
@@ -271,8 +271,8 @@ backend, and those writes would be lost.
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *request, _ []string) error {
 		q.GiveUp = b.ID
-		q.ends = fmt.Sprintf("this gives up backend %s of node %s", b.ID.Short(), b.Name)
-		a.message("Lost is what backend %s alone has: of buckets that are on group %d and no other, all that the others have not copied yet.", b.ID.Short(), b.Group)
+		q.ends = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
+		a.message("Objects that only backend %s has will be lost: these are the objects not yet copied, in buckets stored only in group %d.", b.ID.Short(), b.Group)
 		return nil
 	})
 }
@@ -300,9 +300,9 @@ includes backends that are already being refilled.
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *request, _ []string) error {
 		q.Refill, q.AcceptLoss = b.ID, accept
-		q.ends = fmt.Sprintf("this gives up the former directory of backend %s of node %s", b.ID.Short(), b.Name)
+		q.ends = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
 		if accept {
-			q.ends += ", and what no other group has"
+			q.ends += ", and accepts the loss of objects that no other group has"
 		}
 		return nil
 	})

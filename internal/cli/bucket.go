@@ -96,7 +96,7 @@ This command needs an administrator credential, such as the admin.credential tha
 }
 
 func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
-	defer a.waiting("bucket " + name + " is being created: its former groups are asked whether they have anything of it")()
+	defer a.waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
 	if err := cl.CreateBucket(ctx, name, o); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, 
 			state = "is being created"
 		}
 		if n := len(b.Groups); n%2 == 0 {
-			a.message("%d groups bear the loss of as many as %d do", n, n-1)
+			a.message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
 		}
 		return a.line("bucket %s on groups %s %s", name, layout.GroupList(b.Groups), state)
 	})
@@ -169,7 +169,7 @@ func (a *app) buckets(ctx context.Context, s *client.Session) error {
 			}
 		default:
 			if b.Unknown != "" {
-				a.message("it is not known whether bucket %s has objects: %s", b.Name, b.Unknown)
+				a.message("cannot determine whether bucket %s has objects: %s", b.Name, b.Unknown)
 			}
 			rows = append(rows, []string{b.Name, layout.GroupList(b.Groups), historyText(b.Retention), bucketState(&b)})
 		}

@@ -79,7 +79,7 @@ func (a *app) compactRow(node string, r *client.CompactionReport) []string {
 		a.message("node %s, group %d: %s", node, r.Group, r.Error)
 	}
 	if r.Left > 0 {
-		a.message("node %s, group %d: %d segments are left as they are: %s", node, r.Group, r.Left, r.Why)
+		a.message("node %s, group %d: %d segments could not be compacted: %s", node, r.Group, r.Left, r.Why)
 	}
 	state := "idle"
 	switch {

@@ -32,7 +32,7 @@ func (f *conditionFlags) parse(c *cobra.Command) (when client.Condition, err err
 	when.IfAbsent = f.absent
 	if c.Flags().Changed("if-version") {
 		if f.absent {
-			return when, usagef("--if-absent and --if-version: an object that does not exist has no version")
+			return when, usagef("--if-absent and --if-version cannot be combined: an object that does not exist has no version")
 		}
 		when.IfVersion, err = parseVersion(f.version)
 	}

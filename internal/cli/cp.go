@@ -65,7 +65,7 @@ func cpCommand(a *app) *cobra.Command {
 				return err
 			}
 			if meta != nil && !to.Remote {
-				return usagef("--meta and --content-type: DST is a local path, which keeps neither")
+				return usagef("--meta and --content-type: DST is a local path, and local files cannot store metadata")
 			}
 			if args[0] == "-" || args[1] == "-" {
 				return a.pipe(c, &r, args, meta)
@@ -122,7 +122,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	})
 	finish()
 	if many && ctx.Err() != nil { // One message replaces an error for each file.
-		a.message("%v: files that were under way may have been copied or not; run it again for the rest", context.Cause(ctx))
+		a.message("%v: files in progress may or may not have been copied; run it again to copy the rest", context.Cause(ctx))
 	}
 	err = a.print(sum, func() error {
 		if o.DryRun {

@@ -75,13 +75,13 @@ type credentialFlags struct {
 func (f *credentialFlags) run(a *app, name string) error {
 	switch {
 	case f.s3 && (f.key == "" || f.out != "" || f.node != ""):
-		return usagef("--s3 takes --key and --rights: the pair is derived from the cluster key")
+		return usagef("--s3 needs --key and cannot be used with --out or --node: the key pair is derived from the cluster key")
 	case (f.key != "") == (f.ca != "" || f.caKey != ""):
-		return usagef("from what? give --key, or --ca and --ca-key")
+		return usagef("cannot sign the credential: give either --key, or --ca and --ca-key")
 	case f.key == "" && (f.ca == "" || f.caKey == ""):
 		return usagef("certificates need both --ca and --ca-key")
 	case f.node != "" && f.key != "":
-		return usagef("--node is for certificates: with a key, a node needs the cluster key itself")
+		return usagef("--node needs --ca and --ca-key: without a CA, a node uses the cluster key itself")
 	}
 	if f.s3 {
 		return f.forS3(a, name)

@@ -56,7 +56,7 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 	}
 	for i := range reports {
 		if r := &reports[i]; r.Is == nil {
-			a.message("node %s tells nothing of its paths: %s", r.Name, r.Error)
+			a.message("node %s did not report its network paths: %s", r.Name, r.Error)
 		}
 	}
 	nodes, err := cl.Nodes(ctx)

@@ -71,7 +71,7 @@ func (a *app) events(ctx context.Context, c *client.Client, timeout time.Duratio
 			p := &all[i]
 			if p.Is == nil {
 				if !silent[p.ID] {
-					a.message("node %s tells no events: %s", p.Name, p.Error)
+					a.message("node %s did not report its events: %s", p.Name, p.Error)
 				}
 				silent[p.ID] = true
 				continue

@@ -122,7 +122,7 @@ func openInput(ctx context.Context, path string) (*os.File, error) {
 		}
 		return o.f, nil
 	case <-ctx.Done():
-		return nil, &foci.Error{Kind: foci.Canceled, Where: path, Msg: "given up before it was opened, nothing was stored", Err: context.Cause(ctx)}
+		return nil, &foci.Error{Kind: foci.Canceled, Where: path, Msg: "canceled before the file was opened; nothing was stored", Err: context.Cause(ctx)}
 	}
 }
 

@@ -133,7 +133,7 @@ func (a *app) showLayout(l *client.LayoutStatus) error {
 		nodes = append(nodes, []string{n.Name, n.ID.Short(), state, strings.Join(n.Addrs, " ")})
 	}
 	if 2*up <= len(l.Keepers) {
-		a.message("only %d of %d keepers are up: the layout stays as it is, and moves wait, until most of them are", up, len(l.Keepers))
+		a.message("only %d of %d keepers are up: the layout cannot change, and moves are paused, until a majority is up", up, len(l.Keepers))
 	}
 	if err := a.tables(
 		section{"KEEPER STATE", keepers}, section{"NODE ID STATE ADDRESSES", nodes},

@@ -90,7 +90,7 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 		case s.dry:
 			return a.printPlan(l, plan, "would move")
 		case !a.interactive():
-			return usagef("%s: say --yes to do it, or --dry-run to see what would move", q.ends)
+			return usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.ends)
 		}
 		if err := a.printPlan(l, plan, "will move"); err != nil {
 			return err
@@ -111,7 +111,7 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 
 // confirm prompts on the terminal, and returns an error unless the user answers yes.
 func (a *app) confirm(ctx context.Context, ends string) error {
-	a.message("%s. Go on? [y/N]", ends)
+	a.message("%s. Continue? [y/N]", ends)
 	answer := make(chan string, 1)
 	go func() {
 		text, _ := bufio.NewReader(a.stdin).ReadString('\n')
@@ -198,7 +198,7 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 		l, err := s.layout(ctx, cl)
 		switch {
 		case ctx.Err() != nil:
-			return foci.Errorf(foci.Canceled, "given up: %w; the moves go on: foci layout show shows them", context.Cause(ctx))
+			return foci.Errorf(foci.Canceled, "given up: %w; the moves continue in the background: see foci layout show", context.Cause(ctx))
 		case err != nil && !isTransient(err):
 			return err
 		case err == nil && l.Epoch >= done.Epoch:
@@ -276,7 +276,7 @@ func hasIDPrefix(id, text string) bool {
 func lookupError(what, text string, found int, fix string) error {
 	e := &foci.Error{Kind: foci.NotFound, Where: what + " " + foci.Clip(text), Msg: "is not in the layout", Fix: fix}
 	if found > 1 {
-		e.Kind, e.Msg, e.Fix = foci.Invalid, fmt.Sprintf("stands for %d of them", found), "write more digits of the id"
+		e.Kind, e.Msg, e.Fix = foci.Invalid, fmt.Sprintf("matches %d IDs", found), "give more digits of the ID"
 	}
 	return e
 }

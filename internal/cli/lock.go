@@ -107,7 +107,7 @@ func (l *locking) acquire(ctx context.Context, m *lock.Mutex) (*lock.Held, error
 	case l.wait <= 0:
 		return m.TryLock(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, l.wait, errors.New("the time of --wait is over"))
+	ctx, cancel := context.WithTimeoutCause(ctx, l.wait, errors.New("--wait expired"))
 	defer cancel()
 	return m.Lock(ctx)
 }
@@ -145,7 +145,7 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 				_ = cmd.Process.Signal(s) // The process may have exited already.
 			}
 		case <-lost:
-			l.message("the lock is lost, so the command is ended: this process reached too few nodes for %v", l.ttl)
+			l.message("the lock is lost, so the command is being stopped: this process could not reach enough nodes for %v", l.ttl)
 			lost = nil
 			guarded.terminate()
 			defer time.AfterFunc(killAfter, func() { _ = cmd.Process.Kill() }).Stop()

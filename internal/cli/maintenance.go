@@ -29,7 +29,7 @@ func (s *taskFlags) addTask(a *app, c *cobra.Command, show, wait string) {
 // withClient validates the flags, connects to the cluster, and calls do.
 func (s *taskFlags) withClient(c *cobra.Command, do func(context.Context, *client.Client) error) error {
 	if s.show && s.wait {
-		return usagef("--status and --wait exclude one another")
+		return usagef("--status and --wait cannot be used together")
 	}
 	return s.remoteFlags.withClient(c.Context(), do)
 }
@@ -111,11 +111,11 @@ func (t *task[R]) explain(first, last []client.ProcessStatus[[]R]) {
 	for id, now := range t.backends(last) {
 		switch was, answered := before[id]; {
 		case !answered:
-			*now.why = "it was not asked: " + cmp.Or(silent[now.node], "its node is new")
+			*now.why = "the backend did not receive the request: " + cmp.Or(silent[now.node], "its node is new")
 		case *was.why != "":
 			*now.why = *was.why
 		case was.asked && now.ended.Equal(was.ended):
-			*now.why = "it was interrupted, as by a restart of its node or a full disk: ask again"
+			*now.why = "the task was interrupted, for example by a node restart or a full disk: run the command again"
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (t *task[R]) incompleteError(all []client.ProcessStatus[[]R]) error {
 	case silent > 0:
 		return foci.Errorf(foci.Unreachable, "%d of %d nodes gave no report", silent, len(all))
 	case idle > 0:
-		return foci.Errorf(foci.NotReady, "%d backends have not done it", idle)
+		return foci.Errorf(foci.NotReady, "%d backends did not complete the task", idle)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func TestWaitTellsWhatWasNotDone(t *testing.T) {
 		{"done", scrub(client.ScrubReport{Asked: true, Ended: old}), scrub(client.ScrubReport{Ended: done}), ""},
 		{"done at once", scrub(client.ScrubReport{Ended: done}), scrub(client.ScrubReport{Ended: done}), ""},
 		{"not ready", scrub(client.ScrubReport{Error: "the log is damaged"}), scrub(client.ScrubReport{}), "the log is damaged"},
-		{"down at first", nil, scrub(client.ScrubReport{Ended: old}), "not asked: no channel"},
+		{"down at first", nil, scrub(client.ScrubReport{Ended: old}), "did not receive the request: no channel"},
 		{"down at the end", scrub(client.ScrubReport{Asked: true}), nil, "1 of 2 nodes"},
 		{"restarted", scrub(client.ScrubReport{Asked: true, Ended: old}), scrub(client.ScrubReport{Ended: old}), "interrupted"},
 	} {

@@ -63,7 +63,7 @@ share of that group. Without --group, the node stores nothing until you run foci
 		case group != 0:
 			q.AddBackends = []client.NewBackend{{Node: r.ID, Group: foci.Group(group), Dir: dir, Weight: uint32(weight)}}
 		case dir != "" || weight != 0:
-			return nil, usagef("--dir and --weight are of a backend: give its --group too")
+			return nil, usagef("--dir and --weight configure a backend: give its --group too")
 		}
 		return q, nil
 	})
@@ -100,7 +100,7 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 		case len(found) == 1:
 			return &found[0], nil
 		case len(found) > 1:
-			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("stands for %d new nodes", len(found)), Fix: "write the address with its port, or the id"}
+			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("matches %d new nodes", len(found)), Fix: "write the address with its port, or the id"}
 		case time.Now().After(late) || ctx.Err() != nil:
 			return nil, notMemberError(text, others)
 		}
@@ -112,10 +112,10 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 }
 
 func notMemberError(text string, others []client.Route) error {
-	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is no member of the cluster", Fix: "start it with foci serve --seed and the address of another node; see foci help node add"}
+	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is not a member of the cluster", Fix: "start it with foci serve --seed and the address of another node; see foci help node add"}
 	for i, r := range others {
 		if i == 0 {
-			e.Msg += "; new ones are"
+			e.Msg += "; the members that can be added are at"
 		}
 		for _, addr := range r.Addrs {
 			e.Msg += " " + addr.Addr
@@ -164,7 +164,7 @@ necessary.
 			}
 		}
 		if len(q.Remove) == 0 {
-			return &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "has no backends: nothing is to move", Fix: "foci node remove removes it"}
+			return &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "has no backends, so there is nothing to drain", Fix: "foci node remove removes it"}
 		}
 		q.ends = fmt.Sprintf("this removes all %d backends of node %s", len(q.Remove), n.Name)
 		return nil

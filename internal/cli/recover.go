@@ -113,7 +113,7 @@ func (a *app) recoverLayout(ctx context.Context, cl *client.Client, s *changeFla
 		case s.dry:
 			return a.printRecovery(plan, "would begin")
 		case !a.interactive():
-			return usagef("what only lost keepers know of the layout is given up: say --yes to do it, or --dry-run to see more")
+			return usagef("recovery discards layout changes that only the lost keepers know: pass --yes to confirm, or --dry-run for details")
 		}
 		if err := a.printRecovery(plan, "will begin"); err != nil {
 			return err
@@ -132,7 +132,7 @@ func (a *app) recoverLayout(ctx context.Context, cl *client.Client, s *changeFla
 func (a *app) printRecovery(r *client.Recovery, begin string) error {
 	return a.print(r, func() error {
 		if len(r.Silent) > 0 {
-			a.message("not asked, because they do not answer: %s; changes of the layout that only they know of are given up", strings.Join(r.Silent, ", "))
+			a.message("these nodes do not respond: %s; layout changes that only they know are discarded", strings.Join(r.Silent, ", "))
 		}
 		return a.line("keepers %s %s with the layout of node %s, epoch %d; its epoch is then %d", strings.Join(r.Keepers, ", "), begin, r.From, r.Base, r.Epoch)
 	})

@@ -35,7 +35,7 @@ func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now set
 			err = f.reload(&next)
 		}
 		if err != nil {
-			log.Error("the settings are not read again: the node goes on with the old ones", "err", err)
+			log.Error("reloading the settings failed; the node keeps its current settings", "err", err)
 			continue
 		}
 		taken, restart := now.TakeOver(&next)
@@ -45,9 +45,9 @@ func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now set
 		// files change.
 		log := log.With("in_effect", strings.Join(taken, ", "))
 		if len(restart) > 0 {
-			log.Warn("the settings are read again, but some that have changed need a restart", "restart_for", strings.Join(restart, ", "))
+			log.Warn("settings reloaded, but some changes need a restart", "restart_for", strings.Join(restart, ", "))
 			continue
 		}
-		log.Info("the settings are read again")
+		log.Info("settings reloaded")
 	}
 }

@@ -198,11 +198,11 @@ func (r *remoteFlags) dial(ctx context.Context) (*client.Client, error) {
 	c, err := client.Dial(ctx, cfg)
 	switch {
 	case r.nowhere && foci.KindOf(err) == foci.Unreachable:
-		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no cluster is selected, and none runs at " + defaultRemote, Fix: "foci up starts one there; foci context selects and adds others", Err: foci.Cause(err)}
+		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no cluster is selected, and none runs at " + defaultRemote, Fix: "run foci up to start a local cluster, or foci context to select another", Err: foci.Cause(err)}
 	case err != nil && r.used.Name != "":
 		return nil, fmt.Errorf("context %s: %w", r.used.Name, err)
 	case err != nil && r.damaged != nil:
-		return nil, fmt.Errorf("%w\nwithout what the contexts may know of this node: %w", err, r.damaged)
+		return nil, fmt.Errorf("%w\nthe saved contexts were not used, because they cannot be read: %w", err, r.damaged)
 	}
 	if err == nil {
 		r.saveMembers(c)
@@ -222,7 +222,7 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 		a.message("--ack one: this write may be lost with one disk, and reads may miss it for a while")
 	}
 	if r.read.Level == foci.One {
-		a.message("--read one: what is read may be old")
+		a.message("--read one: the result may be stale")
 	}
 	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask]}))
 	if r.traced && r.signals.Err() == nil {

@@ -59,7 +59,7 @@ func rmCommand(a *app) *cobra.Command {
 			case err != nil:
 				return err
 			case only != client.Condition{} && (recursive || len(args) > 1 || version != ""):
-				return usagef("--if-version and --fence are of the removal of one object: name one KEY, without -r and --version")
+				return usagef("--if-version and --fence apply to a single object: name one KEY, without -r and --version")
 			}
 			if recursive {
 				return a.removeBelow(c.Context(), &r, args, yes)
@@ -149,7 +149,7 @@ func notAFolder(ctx context.Context, s *client.Session, n foci.Name) error {
 	}
 	_, err := s.Stat(ctx, n)
 	if foci.KindOf(err) == foci.NotFound {
-		return foci.Errorf(foci.NotFound, "%s is no object: foci rm -r removes what is below it", printable(n.String()))
+		return foci.Errorf(foci.NotFound, "%s is not an object: use foci rm -r to remove the objects below this prefix", printable(n.String()))
 	}
 	return err
 }
@@ -157,7 +157,7 @@ func notAFolder(ctx context.Context, s *client.Session, n foci.Name) error {
 // void removes one version of an object.
 func (a *app) void(ctx context.Context, r *remoteFlags, names []foci.Name, version string) error {
 	if len(names) != 1 {
-		return usagef("--version is of one object: name one KEY")
+		return usagef("--version applies to a single object: name one KEY")
 	}
 	of, err := parseVersion(version)
 	if err != nil {
@@ -194,7 +194,7 @@ func (a *app) removeBelow(ctx context.Context, r *remoteFlags, args []string, ye
 		all = append(all, p)
 	}
 	if !yes && !a.interactive() {
-		return usagef("rm -r asks before it removes anything: say --yes where nobody can answer")
+		return usagef("rm -r needs confirmation: pass --yes when not running in a terminal")
 	}
 	return r.session(ctx, a, func(s *client.Session) error {
 		for _, p := range all {

@@ -90,7 +90,7 @@ func (a *app) warnAboutScrub(node string, r *client.ScrubReport) {
 		}
 	}
 	if r.Late {
-		a.message("node %s, group %d: the limit of %s a second is too low to scrub all in time: raise rate or every in [scrub]", node, r.Group, settings.Size(r.Limit))
+		a.message("node %s, group %d: the limit of %s a second is too low to finish the scrub on schedule: increase rate or every in [scrub]", node, r.Group, settings.Size(r.Limit))
 	}
 }
 

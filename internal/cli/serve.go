@@ -92,7 +92,7 @@ func (s *serveFlags) settings() (settings.Node, error) {
 		c.Seeds = append(c.Seeds, r)
 	}
 	if c.Dir == "" {
-		return c, usagef("no directory: give --dir, or --config with a file in it")
+		return c, usagef("no directory: give --dir, or --config with a configuration file in the node's directory")
 	}
 	if s.group > 0 {
 		c.Backends = c.OneBackend(foci.Group(s.group))

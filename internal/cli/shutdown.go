@@ -93,7 +93,7 @@ var errTimeout error = timeoutOver{}
 
 type timeoutOver struct{}
 
-func (timeoutOver) Error() string { return "the time of --timeout is over" }
+func (timeoutOver) Error() string { return "--timeout expired" }
 
 // Is makes the error match context.DeadlineExceeded, which the client checks for.
 func (timeoutOver) Is(target error) bool { return target == context.DeadlineExceeded }

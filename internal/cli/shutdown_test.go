@@ -105,7 +105,7 @@ func TestInterruptedCopy(t *testing.T) {
 	var errs bytes.Buffer
 	a := &app{stdout: io.Discard, stderr: &errs}
 	err = a.copy(ctx, transfer.Options{Objects: store, From: from, To: to, Recursive: true, Parallel: 16})
-	if text := errs.String(); !errors.Is(err, errReported) || strings.Count(text, "\n") != 1 || !strings.Contains(text, "interrupt signal received: files that were under way") {
+	if text := errs.String(); !errors.Is(err, errReported) || strings.Count(text, "\n") != 1 || !strings.Contains(text, "interrupt signal received: files in progress") {
 		t.Errorf("%v, %q", err, text)
 	}
 }

@@ -34,6 +34,6 @@ func reportToSystemd(ctx context.Context, alive func(), log *slog.Logger) {
 
 func notifySystemd(log *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		log.Warn("systemd cannot be told of this node's state", "state", state, "err", err)
+		log.Warn("cannot notify systemd of this node's state", "state", state, "err", err)
 	}
 }

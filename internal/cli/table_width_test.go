@@ -19,9 +19,9 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	const path = "/a/long/path/of/a/directory"
 	for width, want := range map[string][]string{
 		"200": {"NODE ZEROS ID DIR STATE", ""},
-		"58":  {"NODE ZEROS DIR STATE", "room: ID"},
-		"45":  {"NODE DIR STATE", "room: ID"},
-		"30":  {"NODE DIR STATE", "room: ID"},
+		"58":  {"NODE ZEROS DIR STATE", "terminal: ID"},
+		"45":  {"NODE DIR STATE", "terminal: ID"},
+		"30":  {"NODE DIR STATE", "terminal: ID"},
 	} {
 		t.Setenv("COLUMNS", width)
 		var out, messages bytes.Buffer

@@ -75,7 +75,7 @@ func (a *app) columns(rows [][]string, minors ...bool) error {
 	_, err := io.WriteString(a.stdout, lines(fitted))
 	if text := strings.Join(lacking, ", "); text != "" && text != a.leftOut { // With --watch, print the note only once.
 		a.leftOut = text
-		a.message("left out for lack of room: %s", text)
+		a.message("columns omitted to fit the terminal: %s", text)
 	}
 	return err
 }

@@ -71,6 +71,6 @@ func (r *remoteFlags) sendSpan(a *app, c *client.Client, result error) {
 	r.span.End(result)
 	steps, _ := c.Trace(ctx, r.trace) // Steps from nodes that do not respond are left out.
 	if err := otlp.Post(ctx, os.Getenv(collector), r.span, steps); err != nil {
-		a.message("the trace lacks this command: %v", err)
+		a.message("cannot export this command's span: %v", err)
 	}
 }

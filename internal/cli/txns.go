@@ -247,7 +247,7 @@ func (a *app) printTrace(ctx context.Context, c *client.Client, id foci.TraceID)
 		}
 	}
 	if err == nil && len(steps) == 0 {
-		err = foci.Errorf(foci.NotFound, "no process remembers a step of trace %v", id)
+		err = foci.Errorf(foci.NotFound, "no process has recorded steps for trace %v", id)
 	}
 	return err
 }

@@ -197,7 +197,7 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 	case !l.Key:
 		a.message("this cluster has no key: every user of this machine may read and write everything, and join it; a new --dir gets one")
 	case e.Unknown != nil:
-		a.message("commands do not find this cluster by themselves (%v): say -R %s --credential %s", e.Unknown, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
+		a.message("cannot save a context for this cluster (%v): connect with -R %s --credential %s", e.Unknown, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
 	}
 	access := s3Of(l, e.Nodes)
 	return a.print(readyEvent{e.Kind, e.Nodes, e.Context, access}, func() error {

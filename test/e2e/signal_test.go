@@ -229,7 +229,7 @@ func TestTimeoutEndsTheInput(t *testing.T) {
 	if took := time.Since(began); took > 300*time.Millisecond+endsWithin || status != 1 || out != "" {
 		t.Fatalf("%v, status %d: %s%s", took, status, out, said)
 	}
-	if !strings.Contains(said, "--timeout is over") || !strings.Contains(said, "nothing was stored") {
+	if !strings.Contains(said, "--timeout expired") || !strings.Contains(said, "nothing was stored") {
 		t.Fatal(said)
 	}
 	if _, said, status := c.run(nil, "stat", "sig/slow"); status != 3 {
