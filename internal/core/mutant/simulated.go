@@ -62,4 +62,8 @@ const (
 	NoRedial Name = "no-redial"
 	// UnverifiedListing: a read accepts a listing that differs from the resolved records.
 	UnverifiedListing Name = "unverified-listing"
+	// ForgetAttempts: only the last attempt of a write decides whether it may have been applied.
+	ForgetAttempts Name = "forget-attempts"
+	// ShortSeal: a backend merges the records of one old owner fewer than it must.
+	ShortSeal Name = "short-seal"
 )

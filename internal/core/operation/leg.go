@@ -2,6 +2,7 @@ package operation
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -121,7 +122,7 @@ func (m *Machine) ended(l *leg, o *txn.Outcome) {
 	switch {
 	case o.Err != nil:
 		a.Err, a.Epoch = m.explain(o.Peer, o.Err), o.Epoch
-		a.Stray = o.MayApply && !m.cfg.ForgetAttempts
+		a.Stray = o.MayApply && !mutant.On(mutant.ForgetAttempts)
 	case o.Stored:
 		a.Msg = &wire.StoreReply{Epoch: l.msg.(*wire.Store).Epoch, Dup: true}
 	}

@@ -27,8 +27,6 @@ type Config struct {
 	// Ended is called with the outcome of each request, under the shell's lock. It may
 	// be nil.
 	Ended func(asked codec.Message, o txn.Outcome)
-	// ForgetAttempts is a mutant of the simulator: only the last attempt counts.
-	ForgetAttempts bool
 }
 
 const (

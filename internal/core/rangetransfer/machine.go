@@ -34,8 +34,6 @@ type Config struct {
 	// loses its progress on the parts that it covers. If Parts is 0, fragments are not cut and
 	// one pull takes everything that an owner has.
 	Parts int
-	// ShortSeal is a mutant: the backend merges one old owner fewer than it must.
-	ShortSeal bool
 }
 
 // Do is the kind of a [Step].

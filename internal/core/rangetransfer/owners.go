@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // lostAfter is the number of consecutive failures, about 90 seconds' worth, after which an
@@ -20,7 +21,7 @@ func (m *Machine) needed(set []foci.Group) int {
 	switch {
 	case !m.cfg.Switched && m.passes == 0:
 		return 1
-	case m.cfg.ShortSeal:
+	case mutant.On(mutant.ShortSeal):
 		return Needed(n) - 1
 	}
 	return Needed(n)

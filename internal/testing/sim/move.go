@@ -65,7 +65,6 @@ func (n *node) handover(m *move) rangetransfer.Config {
 	}
 	return rangetransfer.Config{
 		Group: m.group, Pieces: []ring.Piece{piece}, Sets: [][]foci.Group{set}, Switched: m.switched != 0,
-		ShortSeal: n.mutant == ShortSeal,
 	}
 }
 
