@@ -163,11 +163,15 @@ func (c *Client) Close() error {
 
 // Process returns the client's underlying mesh peer. It is meant for other packages of this module,
 // which know the peer's type.
+//
+// Deprecated: The result has an internal type that other modules cannot use.
 func (c *Client) Process() any { return c.peer }
 
 // Of returns a client that runs its operations on an existing mesh peer, such as a node's. Like
 // Process, it is meant for other packages of this module. It fails with Invalid if process is not a
 // mesh peer.
+//
+// Deprecated: Use [Dial] or [Join]. Other modules cannot create a mesh peer.
 func Of(process any) (*Client, error) {
 	p, ok := process.(*peer.Peer)
 	if !ok {

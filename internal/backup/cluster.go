@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -29,7 +30,7 @@ type cluster struct {
 }
 
 func of(c *client.Client, o *Options) *cluster {
-	return &cluster{peer: c.Process().(*peer.Peer), patience: o.Patience, extends: o.defaultPatience}
+	return &cluster{peer: peerclient.Peer(c), patience: o.Patience, extends: o.defaultPatience}
 }
 
 // retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience.

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3"
@@ -96,7 +97,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	if err != nil {
 		return nil, err
 	}
-	own, err := client.Of(n.Peer())
+	own, err := peerclient.New(n.Peer())
 	if err != nil {
 		return nil, err
 	}

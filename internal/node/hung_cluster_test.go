@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -167,7 +168,7 @@ func TestHungKeeperLeaderIsReplaced(t *testing.T) {
 // TestHungDiskDoesNotBlockTheNodesOwnClient covers the S3 gateway, before the disk is reported.
 func TestHungDiskDoesNotBlockTheNodesOwnClient(t *testing.T) {
 	c := startHangingCluster(t, time.Hour)
-	own, err := client.Of(c.Nodes[1].Peer())
+	own, err := peerclient.New(c.Nodes[1].Peer())
 	c.must(err)
 	t.Cleanup(func() { c.must(own.Close()) })
 	c.disks[1].hang(t, segmentReads)

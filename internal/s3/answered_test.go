@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // TestEachCallIsTold: with its context, its name and its status, also when it is refused.
 func TestEachCallIsTold(t *testing.T) {
-	own, err := client.Of(cluster.Nodes[0].Peer())
+	own, err := peerclient.New(cluster.Nodes[0].Peer())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -55,7 +56,7 @@ func newDoor(t *testing.T) *door {
 func newDoorWith(t *testing.T, change func(*Config)) *door {
 	t.Helper()
 	n := cluster.Nodes[0]
-	own, err := client.Of(n.Peer())
+	own, err := peerclient.New(n.Peer())
 	if err != nil {
 		t.Fatal(err)
 	}

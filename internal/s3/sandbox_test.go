@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -56,7 +57,7 @@ func newSandbox(t sandboxT) *sandbox {
 	}})
 	s.check(err)
 	t.Cleanup(func() { s.check(c.Close()) })
-	own, err := client.Of(c.Nodes[0].Peer())
+	own, err := peerclient.New(c.Nodes[0].Peer())
 	s.check(err)
 	s.session = own.Session(client.SessionOptions{})
 	s.server, err = Serve(Config{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -19,7 +20,7 @@ import (
 
 func users(t *testing.T) account.Users {
 	t.Helper()
-	c, err := client.Of(cluster.Nodes[1].Peer())
+	c, err := peerclient.New(cluster.Nodes[1].Peer())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -48,6 +48,7 @@ var layers = []layer{
 	{"internal/cluster/keeper", 13},
 	{"internal/cluster/serve", 13},
 	{"internal/cluster/status", 13},
+	{"internal/cluster/peerclient", 17},
 	{"internal/cluster/peer", 15},
 	{"internal/cluster", 14},
 
@@ -102,7 +103,7 @@ var sideways = map[string]string{
 	"test/lab/upgrade -> test/*":                                 "system tests share process helpers and the lab",
 	"test/speed -> test/process":                                 "system tests share process helpers",
 	"test/deploy -> test/process":                                "system tests share process helpers",
-	"test/life -> test/process": "system tests share process helpers",
+	"test/life -> test/process":                                  "system tests share process helpers",
 	"test/hostile -> test/process":                               "system tests share process helpers",
 }
 
