@@ -6,12 +6,15 @@ import (
 	"slices"
 )
 
-// Appends checks promise P1a on every key: a get sees nothing that was not
-// written, nothing before it was written, nothing that certainly failed, and
-// nothing twice; above its base it sees appends only. An acknowledged append
-// is in every get that begins after it, unless the put or remove that the get saw may have
-// come after it; what one get has seen every later get sees, with the same
-// exception; and there is one order that all gets agree on.
+// Appends checks the guarantees for appends on every key.
+//
+// A get returns only values that were written before it returned and did not definitely fail.
+// It returns each value once, and only appends follow the base value.
+//
+// Once an append is acknowledged or seen by a get, every later get includes it, unless the put
+// or remove that the later get saw may have followed the append.
+//
+// All gets agree on one order of values.
 func Appends(h []Op) error {
 	for key, ops := range promised(h) {
 		c := appendCheck{writes: map[string]*Op{}, known: map[string]int64{}}
@@ -25,9 +28,9 @@ func Appends(h []Op) error {
 
 type appendCheck struct {
 	writes  map[string]*Op   // by value
-	appends []*Op            // of them
+	appends []*Op            // the appends among writes
 	bases   []*Op            // puts, removes and voids of the current content that may have happened
-	gets    []*Op            // that returned something
+	gets    []*Op            // gets that returned content
 	known   map[string]int64 // by value: when it was first acknowledged or seen
 }
 
@@ -40,13 +43,13 @@ func (c *appendCheck) gather(ops []Op) {
 			}
 			continue
 		}
-		if o.Refused { // a get, of what it found
+		if o.Refused { // a refused change counts as a get of the content that it found
 			if o.Read != nil {
 				c.gets = append(c.gets, o)
 			}
 			continue
 		}
-		if o.Expected != nil && o.Outcome == Acknowledged { // a get, too, of what it changed
+		if o.Expected != nil && o.Outcome == Acknowledged { // a successful conditional change also counts as a get
 			c.gets = append(c.gets, &Op{Client: o.Client, Key: o.Key, Action: Get, Read: o.Expected, Call: o.Call, Return: o.Return, TestNote: "by the condition of " + o.Value})
 		}
 		if o.Action == GetVersion || o.Action == Void && o.Stored == nil {
@@ -102,7 +105,7 @@ func (c *appendCheck) run() error {
 	return c.oneOrder()
 }
 
-// impossible says why a get cannot have seen v in place i; "" when it can.
+// impossible returns the reason why get g cannot have seen v at position i, or "" if it can.
 func (c *appendCheck) impossible(g *Op, i int, v string) string {
 	w := c.writes[v]
 	switch {
@@ -142,7 +145,7 @@ func (o *Op) isBaseOf(g *Op) bool {
 	}
 }
 
-// end is when an operation had taken effect at the latest.
+// end returns the latest time at which the operation can have taken effect.
 func (o *Op) end() int64 {
 	if o.Outcome == Acknowledged {
 		return o.Return
@@ -150,8 +153,8 @@ func (o *Op) end() int64 {
 	return math.MaxInt64
 }
 
-// oneOrder looks for an order of all values that every get agrees with: it
-// takes away, again and again, values that no remaining value stands before.
+// oneOrder checks that one order of all values is consistent with every get. It sorts the
+// values topologically and fails on a cycle.
 func (c *appendCheck) oneOrder() error {
 	before := map[string]int{}
 	after := map[string][]string{}

@@ -1,4 +1,3 @@
-// Package check holds the checkers behind the promises: given the operations of all
-// callers and their results, they report whether an invariant was broken. They are
-// pure functions; the simulator and tests of whole clusters run them.
+// Package check validates a history of client operations against Foci's documented guarantees.
+// The checkers are pure functions. The simulator and the cluster tests both use them.
 package check

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Fences checks promise K2 on every key: after a change with a fencing token took effect none
-// with a smaller token does. Versions are the order in which changes take effect.
+// Fences checks on every key that once a change with a fencing token has taken effect, no
+// change with a smaller token does. Changes take effect in version order.
 func Fences(h []Op) error {
 	for key, ops := range promised(h) {
 		var done []Op

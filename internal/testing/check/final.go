@@ -8,10 +8,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Durable checks that what was acknowledged is still there when all has
-// healed: each acknowledged put, append or remove is in one of the logs, or
-// was destroyed after every group had something newer. What only one group had
-// to acknowledge may be lost.
+// Durable checks, after all faults are healed, that no acknowledged write is lost. Each write
+// must be in a replica's log, or have been destroyed after every group held something newer.
+// Writes at level One are exempt.
 func Durable(h []Op, logged func(key string, o *Op) bool) error {
 	for i := range h {
 		o := &h[i]

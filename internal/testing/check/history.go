@@ -20,9 +20,9 @@ const (
 	Append
 	Remove
 	Get
-	Void       // of the version Of
-	GetVersion // as of the version Of
-	Swap       // a put, if the content is Expected
+	Void       // voids the version Op.Of
+	GetVersion // reads the version Op.Of
+	Swap       // puts if the content equals Op.Expected
 )
 
 var actionNames = [...]string{"put", "append", "remove", "get", "void", "get-version", "swap"}
@@ -40,9 +40,9 @@ const (
 	Failed                      // it certainly did not happen
 )
 
-// Broken is a promise that was broken.
+// Broken is the error for a violated guarantee.
 type Broken struct {
-	Promise string // as it is called in docs/concepts/promises.md
+	Promise string // the guarantee's label in docs/concepts/promises.md
 	Key     string
 	What    string
 	History []Op // of the key; may be empty
@@ -64,21 +64,21 @@ type Op struct {
 	Client  int
 	Key     string
 	Action  Action
-	Level   foci.Level // that the caller asked for
-	Value   string     // of a put or append
-	Read    []string   // of a get, of a version too: the base's value ("" = none), then the appends'
+	Level   foci.Level // requested consistency level
+	Value   string     // value written by a put or append
+	Read    []string   // result of a read: the base value ("" if none), then the appended values
 	Call    int64
 	Return  int64 // meaningless unless Acknowledged
 	Outcome Outcome
 	Version foci.Version
 
-	Of       foci.Version // of a void and a get of a version: that version
-	Stored   []string     // of a void of the current content: what took its place, as in Read; may be set though the outcome is unknown
-	Taken    []string     // and the values that were put or appended and that it took away
-	Expected []string     // of a change with a condition: what the content must be, as in Read
-	Refused  bool         // it was another one: Read, or unknown if that is nil
-	Missing  bool         // of a get of a version: there is none
-	Token    uint64       // of a change with a fence
+	Of       foci.Version // target version of a Void or GetVersion
+	Stored   []string     // content that replaced a voided current version, in the form of Read; may be set for an unknown outcome
+	Taken    []string     // values that the void removed from the current content
+	Expected []string     // content that a conditional change requires, in the form of Read
+	Refused  bool         // the condition failed; Read holds the actual content, or nil if unknown
+	Missing  bool         // GetVersion found no such version
+	Token    uint64       // fencing token; 0 if none
 
 	TestNote string // for people who read a failing history
 }
@@ -110,8 +110,8 @@ func (o *Op) String() string {
 	}
 }
 
-// promised splits a history by key, keeping the order, without the keys that
-// anybody used with level One: nothing is promised about them.
+// promised splits a history by key, preserving order. It omits keys that any client used at
+// level One, because no guarantee covers them.
 func promised(h []Op) iter.Seq2[string, []Op] {
 	m := map[string][]Op{}
 	outside := map[string]bool{}
@@ -128,7 +128,7 @@ func promised(h []Op) iter.Seq2[string, []Op] {
 	}
 }
 
-// Print is a history for people, in order of calls.
+// Print formats a history as text, ordered by call time.
 func Print(ops []Op) string {
 	ops = slices.Clone(ops)
 	slices.SortStableFunc(ops, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })

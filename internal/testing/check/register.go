@@ -23,7 +23,7 @@ var registerModel = porcupine.Model{
 			if state.(string) == in.expected {
 				return true, in.value
 			}
-			return output == nil, state // one of unknown outcome may have been refused
+			return output == nil, state // a swap with an unknown outcome may have been refused
 		}
 		if !in.read {
 			return true, in.value
@@ -42,11 +42,11 @@ var registerModel = porcupine.Model{
 	},
 }
 
-// Register checks promise P1: puts, removes and gets and swaps of each key are
-// linearizable (each takes effect at one moment between its call and its
-// return). Appends are left out here, so what a get has seen of them does not
-// count. A void of the current content is a write of what took its place. An operation of unknown outcome may take effect at any time after its
-// call, or never. A check that does not end within the limit is a failure.
+// Register checks that the puts, removes, gets and swaps of each key are linearizable: each
+// takes effect at one moment between its call and its return. Appended values are ignored. A
+// void of the current content counts as a write of the content that replaced it. An operation
+// with an unknown outcome may take effect at any time after its call, or never. Register fails
+// if the check of a key takes longer than limit.
 func Register(h []Op, limit time.Duration) error {
 	for key, ops := range promised(h) {
 		events := registerEvents(ops)

@@ -7,10 +7,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Voids checks promise V on every key. Once a void is acknowledged no get sees what it
-// took from the current content, and no get of the version, or of an append that went
-// with it, finds anything. A get of a version that was acknowledged and that no
-// client voided finds it, unless all of it was destroyed, and content that ends with it.
+// Voids checks the guarantees for voided versions on every key. After a void is acknowledged,
+// no get returns the values that it removed, and neither the version nor an append that was
+// voided with it can be read. An acknowledged version that no client voided stays readable
+// unless it was destroyed, and its content ends with that version's value.
 func Voids(h []Op, destroyed func(key string, v foci.Version) bool) error {
 	for key, ops := range promised(h) {
 		c := voidCheck{key: key, destroyed: destroyed, byVersion: map[foci.Version]*Op{}}
@@ -53,8 +53,8 @@ func (c *voidCheck) broken(g *Op) string {
 	return ""
 }
 
-// seesTaken says what a get sees that was taken away before it began; "": nothing. A
-// void that was under way at the same time may have stored it again.
+// seesTaken describes a value that g returned although it was voided before g began, or
+// returns "". A value that a concurrent void may have stored again is allowed.
 func (c *voidCheck) seesTaken(g *Op) string {
 	for _, v := range c.voids {
 		if v.Outcome != Acknowledged || v.Return >= g.Call {
@@ -72,7 +72,7 @@ func (c *voidCheck) seesTaken(g *Op) string {
 	return ""
 }
 
-// finds says why a get of a version should have found nothing, or something else.
+// finds describes what is wrong with a GetVersion that found content, or returns "".
 func (c *voidCheck) finds(g *Op) string {
 	w := c.byVersion[g.Of]
 	for _, v := range c.voids {
@@ -86,7 +86,7 @@ func (c *voidCheck) finds(g *Op) string {
 	return ""
 }
 
-// misses says why a get of a version should have found it.
+// misses describes why a GetVersion that found nothing should have succeeded, or returns "".
 func (c *voidCheck) misses(g *Op) string {
 	w := c.byVersion[g.Of]
 	if w == nil || w.Action != Put || w.Return >= g.Call || c.destroyed(c.key, g.Of) {

@@ -1,11 +1,11 @@
-// Package lint keeps the shape of this repository: which folder may import
-// which, how long a file or function may be, who may touch files and sockets,
-// which kinds of files are tracked, and that documents name things that exist. Its tests are the check:
+// Package lint enforces the structure of this repository: allowed imports, the length of files
+// and functions, which packages may use files and sockets, which kinds of files are tracked,
+// and that documents name things that exist. Run it as a test:
 //
 //	go test ./internal/testing/lint
 //
-// Every rule is a function from a [Module] to its [Finding]s, and has a test on
-// a tiny module that breaks it, so that a rule that went blind is noticed.
+// Every rule is a function from a [Module] to its [Finding]s. Each rule is tested against a
+// tiny module that violates it, so a rule that stops detecting violations is noticed.
 package lint
 
 import "fmt"

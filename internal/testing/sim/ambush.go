@@ -10,29 +10,30 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// ambush is the hardest time for compare-and-set, in a part of its runs: a put comes to one replica
-// alone, a swap gets its promises and then its process pauses, the object moves to another owner,
-// and is read once before the swap goes on. Left to chance that is one run in many thousands.
+// ambush scripts the worst case for compare-and-set, which random faults produce only once in
+// many thousands of runs. First, a put reaches only one replica. Next, a swap collects its
+// Paxos promises and its process pauses. The object then moves to another owner and is read
+// once. Finally, the swap resumes.
 //
-// Half of the ambushes are quiet. The process of the put ends, or it would make its change once more, and
-// other clients pause, or their ballots would have the swap refused.
+// Half of the ambushes are quiet. In a quiet ambush, the put's process is killed so that it
+// cannot retry, and the other clients pause so that their ballots cannot preempt the swap.
 type ambush struct {
 	rand  *rand.Rand
-	key   string // that is under way; others leave it alone
-	torn  bool   // the next put comes to one group
+	key   string // key of the current ambush; other clients avoid it
+	torn  bool   // the next put reaches only one group
 	quiet bool
 	alone map[foci.Version]foci.Group
-	swap  []func() // sends what the paused process has to send
-	late  []func() // and what did not come to the other groups
+	swap  []func() // held messages of the paused swap
+	late  []func() // held messages of the put to the other groups
 
-	// Of fencing tokens.
-	guarded bool // the next put has one
-	frozen  bool // nothing is stored but by moves
+	// The remaining fields are used by ambushes on fencing tokens.
+	guarded bool // the next put carries a token
+	frozen  bool // only range transfers store records
 }
 
 const ambushes = 4 // in a run
 
-// newAmbush draws from a random source of its own whether there is one; nil: there is none.
+// newAmbush returns the run's ambush, or nil if it has none. It uses a separate random source.
 func newAmbush(seed uint64) *ambush {
 	r := rand.New(rand.NewPCG(seed, 0x616d6273))
 	if seed < Swaps || r.IntN(4) > 0 {
@@ -41,7 +42,7 @@ func newAmbush(seed uint64) *ambush {
 	return &ambush{rand: r, quiet: rand.New(rand.NewPCG(seed, 0x64696573)).IntN(2) == 0, alone: map[foci.Version]foci.Group{}}
 }
 
-// hold returns what delays a record; nil: nothing does.
+// hold returns a function that delays the sending of m, or nil if m is not delayed.
 func (a *ambush) hold(m *wire.Store) func(send func()) {
 	if a == nil || a.key == "" || m.Record.Name.Key != a.key || m.Repair && !a.frozen {
 		return nil
@@ -77,7 +78,7 @@ func (c *cluster) lieInWait() {
 	c.strike(ambushes)
 }
 
-// strike lays one ambush after another. Other faults of nodes come after them.
+// strike runs the remaining ambushes in sequence and then starts the random faults.
 func (c *cluster) strike(left int) {
 	if c.over || left == 0 || c.Now > runTime {
 		c.disturb()
@@ -94,7 +95,7 @@ func (c *cluster) strike(left int) {
 	nothing, read := func() {}, false
 	a.key = key
 	c.steps(
-		step{100 * time.Millisecond, nothing, nil}, // what others have begun ends
+		step{100 * time.Millisecond, nothing, nil}, // let other clients' operations finish
 		step{time.Second, func() { a.torn = true; act(0, check.Put, nothing) }, func() bool { return len(a.late) > 0 }},
 		step{time.Second, func() { a.swap = []func(){}; act(1, check.Swap, nothing) }, func() bool { return len(a.swap) > 0 }},
 		step{2 * time.Second, func() { c.begin(arc, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(arc) }},
@@ -105,7 +106,7 @@ func (c *cluster) strike(left int) {
 	)
 }
 
-// bereave ends the process of a put that came to one group, in quiet runs.
+// bereave kills the client whose put reached only one group, if the ambush is quiet.
 func (c *cluster) bereave(of int) {
 	if c.ambush.quiet && !c.over {
 		c.clients[of].leave()
@@ -113,8 +114,8 @@ func (c *cluster) bereave(of int) {
 	}
 }
 
-// hurried has all nodes work by the newest layout, and reports whether a part of the ring has
-// moved by it.
+// hurried makes all running nodes adopt the newest layout, and reports whether the token range
+// has finished moving.
 func (c *cluster) hurried(arc int) bool {
 	for _, n := range c.nodes {
 		if n.up {
@@ -124,11 +125,12 @@ func (c *cluster) hurried(arc int) bool {
 	return !c.layouts[c.epoch].moving(arc)
 }
 
-// step is a part of an ambush: it begins something, and ends when that is done, or after a time.
+// step is one stage of an ambush. It calls begin, then waits until done returns true or the
+// time limit passes.
 type step struct {
 	most  time.Duration
 	begin func()
-	done  func() bool // nil: only after the time
+	done  func() bool // if nil, the step waits for the full time
 }
 
 func (c *cluster) steps(all ...step) {

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// mayBeEmptied reports whether a directory may be lost. So many of a range may be lost at a
-// time that each quorum of its groups has another one.
+// mayBeEmptied reports whether one more directory may be lost. Every quorum must keep at least
+// one intact directory.
 func (c *cluster) mayBeEmptied() bool {
 	lost := 0
 	for _, n := range c.nodes {
@@ -19,8 +19,8 @@ func (c *cluster) mayBeEmptied() bool {
 	return !c.over && lost < c.groups/2
 }
 
-// decay is the probability that the directory of a crashed node is lost. It is high for
-// those that a backend takes over from, above all for the old owner, which it asks first.
+// decay returns the probability that a crashed node loses its directory. The probability is
+// high for the sources of a range transfer, including the old owner, which is asked first.
 func (n *node) decay() float64 {
 	l := n.layouts[n.cluster.epoch]
 	if slices.ContainsFunc(l.moves, func(m move) bool { return m.from == n.at || m.switched != 0 && m.to != n.at && l.gives(n.at, m.arc) }) {
@@ -56,7 +56,8 @@ func (n *node) lost() bool {
 	return n.epoch == 0 || n.layouts[n.epoch].births[n.at] != n.birth
 }
 
-// claim has the layout take the node's new directory, and fill it with what the node owns.
+// claim proposes a layout that registers the node's new directory and refills it. It retries
+// until the layout has changed.
 func (n *node) claim() {
 	if n.claiming {
 		return
@@ -74,24 +75,24 @@ func (n *node) claim() {
 	})
 }
 
-// reclaim is the change of layout by which a lost directory is filled again, as
-// layout.Claim does it. It may overlap a switched move of another group: neither backend
-// votes, and each must be whole before it gives anything to the other.
+// reclaim is the layout change that refills a lost directory, like layout.Claim. The refill
+// may overlap a switched move in another group. Both backends are then out of quorum, and each
+// must be complete before it serves as a source for the other.
 func (n *node) reclaim(next *layout, e foci.Epoch) bool {
 	next.births[n.at] = n.birth
 	for i := range next.moves {
 		if m := &next.moves[i]; m.switched != 0 && m.from == n.at {
-			m.from = m.to // what it would give is lost
+			m.from = m.to // the source's data is lost
 		}
 	}
 	owns := slices.Contains(next.storing(), n.at)
 	for arc := range arcs {
 		m, g := next.moveTo(n.at, arc), next.groupOf(n.at, arc)
 		switch {
-		case owns && m != nil && m.switched == 0 && next.othersSwitched(n.at, arc): // which may wait for this node
+		case owns && m != nil && m.switched == 0 && next.othersSwitched(n.at, arc): // the other move may be waiting for this node
 			have := *m
 			next.moves = slices.DeleteFunc(next.moves, func(m move) bool { return m == have })
-		case owns && m != nil: // the old owner still has it
+		case owns && m != nil: // the old owner still has the data
 			m.began, m.switched = e, e
 			next.owners[arc][m.group] = n.at
 			next.change(arc, m.group, e)

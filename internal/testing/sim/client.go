@@ -15,13 +15,13 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
-// workload is what the clients of a run do.
+// workload describes the operations that the clients of a run perform.
 type workload struct {
 	keys    []string
-	actions map[string][]check.Action // on each key; the probability of each is its share here
-	swaps   bool                      // there are changes by compare-and-set
-	fenced  bool                      // some of them with fencing tokens
-	strict  bool                      // all objects are changed by compare-and-set alone, once they were
+	actions map[string][]check.Action // by key; repeating an action makes it more likely
+	swaps   bool                      // clients use compare-and-set
+	fenced  bool                      // some changes carry fencing tokens
+	strict  bool                      // after its first compare-and-set, an object accepts no plain changes
 }
 
 // Swaps is the first seed of the runs in which clients change objects by compare-and-set.
@@ -30,7 +30,7 @@ const Swaps = 1 << 32
 // Fences is the first seed of the runs in which changes have fencing tokens.
 const Fences = 2 * Swaps
 
-// Voids is the first seed of the runs in which clients take versions away from objects that are
+// Voids is the first seed of the runs in which clients void versions of objects that are
 // changed by compare-and-set.
 const Voids = 3 * Swaps
 
@@ -48,18 +48,18 @@ func workloadOf(seed uint64) *workload {
 	return &w
 }
 
-// swaps are three keys for compare-and-set beside other changes: one without appends, one
-// that is appended to, and one that is removed so often that its tombstones are destroyed.
+// swaps mixes compare-and-set with plain changes on three keys. "cell" has no appends,
+// "ledger" has appends, and "fleeting" is removed so often that its tombstones are destroyed.
 var swaps = workload{swaps: true, keys: []string{"cell", "ledger", "fleeting"}, actions: map[string][]check.Action{
 	"cell":     {check.Swap, check.Swap, check.Swap, check.Swap, check.Put, check.Remove, check.Get, check.Get, check.Get},
 	"ledger":   {check.Swap, check.Swap, check.Swap, check.Put, check.Append, check.Append, check.Append, check.Remove, check.Get, check.Get, check.Get},
 	"fleeting": {check.Swap, check.Swap, check.Put, check.Remove, check.Remove, check.Remove, check.Get, check.Get},
 }}
 
-// plain are the keys that the clients share in other runs: one that is put, got and removed, one
-// that is only appended to and got, one for everything, one that is removed so
-// often that its tombstones are destroyed, one that is used with level One too and so
-// outside P1, and one whose versions are taken away and read.
+// plain is the workload without compare-and-set. "register" has no appends, "journal" has only
+// appends and gets, and "mixed" has both. "brief" is removed so often that its tombstones are
+// destroyed. "loose" is also used at level One, so it is not linearizable. "versions"
+// exercises voids and reads of specific versions.
 var plain = workload{keys: []string{"register", "journal", "mixed", "brief", "loose", "versions"}, actions: map[string][]check.Action{
 	"register": {check.Put, check.Put, check.Remove, check.Get, check.Get, check.Get, check.Void},
 	"journal":  {check.Append, check.Append, check.Get, check.Get},
@@ -76,20 +76,20 @@ const bucket = "sim"
 
 func objectID(key string) foci.ID { return foci.ObjectID(foci.Name{Bucket: bucket, Key: key}) }
 
-// client is one caller, doing one operation after another. Now and then it
-// leaves in the middle of one and comes back as a new process.
+// client is a caller that runs operations in sequence. Occasionally its process dies during an
+// operation and restarts.
 type client struct {
 	*cluster
 	at      engine.Endpoint
-	host    *node // that it is a part of; nil: a process of its own
+	host    *node // node that embeds the client; nil for a standalone process
 	number  int
 	clock   time.Duration
-	ahead   time.Duration       // added to the error of its clock until it is corrected
-	epoch   foci.Epoch          // of the layout that it knows
-	running int                 // operations
-	own     map[string]own      // by key; gone with its process, as what follows
-	turns   map[string][]func() // swaps of a key that wait for one that runs
-	token   uint64              // under which it believes to hold the lock
+	ahead   time.Duration       // extra clock offset, until the clock is corrected
+	epoch   foci.Epoch          // epoch of the newest layout that the client knows
+	running int                 // number of operations in progress
+	own     map[string]own      // by key; lost on restart, like turns
+	turns   map[string][]func() // by key: swaps queued behind the running swap
+	token   uint64              // fencing token with which the client believes it holds the lock
 	proc    *simmesh.Process
 	shell   *shell
 }
@@ -105,8 +105,8 @@ func newClient(c *cluster, number int, host *node) *client {
 	return cl
 }
 
-// mayNotWriteBack reports whether replicas deny the client's repairs, as those of
-// a principal with the right to read alone.
+// mayNotWriteBack reports whether m is a repair that replicas deny because the client
+// simulates a read-only principal.
 func (c *client) mayNotWriteBack(m codec.Message) bool {
 	s, ok := m.(*wire.Store)
 	return ok && s.Repair && c.host == nil && c.number%3 == 2
@@ -114,7 +114,7 @@ func (c *client) mayNotWriteBack(m codec.Message) bool {
 
 func (c *client) wall() int64 { return wallStart + int64(c.Now+c.clock+c.ahead) }
 
-// config is for one operation that begins now.
+// config returns the configuration for an operation that starts at the current time.
 func (c *client) config(level foci.Level) quorum.Config {
 	patience := 3 * time.Second
 	if c.Chance(0.1) && !c.over {
@@ -134,7 +134,7 @@ func (c *client) nonce() uint64 {
 	return c.Rand.Uint64() | 1
 }
 
-// plan lists the groups in an order of the client's own.
+// plan lists the groups in random order.
 func (c *client) plan() quorum.Plan {
 	p := quorum.Plan{Epoch: c.epoch}
 	for _, g := range c.Rand.Perm(c.groups) {
@@ -198,7 +198,7 @@ func (c *client) level(key string) foci.Level {
 	return foci.Quorum
 }
 
-// leave ends the process at any point of its work and starts another.
+// leave kills the client's process, whatever it is doing, and starts a new one.
 func (c *client) leave() {
 	c.Leaves++
 	c.running, c.own, c.turns = 0, nil, nil

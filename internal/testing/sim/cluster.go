@@ -17,39 +17,39 @@ import (
 // hour slow is still positive.
 const wallStart = int64(24 * time.Hour)
 
-// cluster is everything in one run.
+// cluster holds all state of one run.
 type cluster struct {
 	*engine.Network
 	*workload
 	mesh    *simmesh.Mesh
 	mutant  Mutant
-	groups  int        // that the objects are on
-	liar    *rand.Rand // of the faults of clocks and of liars
-	ambush  *ambush    // of compare-and-set; mostly nil
+	groups  int        // number of replica groups
+	liar    *rand.Rand // random source for clock faults and forged records
+	ambush  *ambush    // scripted compare-and-set scenario; nil in most runs
 	nodes   []*node
 	clients []*client
 	layouts map[foci.Epoch]*layout
-	epoch   foci.Epoch // the newest
-	page    int        // entries in an answer to Fetch; small, so that paging is tried
+	epoch   foci.Epoch // epoch of the newest layout
+	page    int        // entries per Fetch response; small, to exercise paging
 	history []check.Op
 	dropped map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
 	removed map[foci.ID]foci.Version // the newest such tombstone
-	over    bool                     // no more faults
-	silent  time.Duration            // before this time the keepers change nothing
+	over    bool                     // faults have ended
+	silent  time.Duration            // the layout keepers accept no change before this time
 	busy    float64                  // share of requests that a node refuses
-	growth  int                      // how often a stall time doubles; mostly never, for many copies in little time
-	watches bool                     // nodes watch their clocks
+	growth  int                      // how often a stall timeout doubles; usually never, to cause many resends
+	watches bool                     // nodes detect their own clock skew
 	stuck   float64                  // share of fsyncs that take up to half a second
 	treason float64                  // share of requests that lose their relay midway
-	// kept are the requests by which a replica got a record; denied are those whose
-	// leg ended with the statement that nothing was done, nor will be.
+	// kept holds the requests that stored a record on a replica. denied holds the requests whose
+	// sender was told that they had no effect and never will.
 	kept     map[*wire.Store]bool
 	denied   []*wire.Store
 	voiding  []voiding
-	states   map[string]content // of each key, as a client saw it last
-	tokens   uint64             // of the lock, that were granted
+	states   map[string]content // content of each key, as last seen by a client
+	tokens   uint64             // number of fencing tokens granted
 	unseen   error              // the first acknowledged write that a quorum of voters lacked
-	misended error              // of the first operation that did not end exactly once by its deadline
+	misended error              // error for the first operation that did not end exactly once by its deadline
 	Counts
 }
 
@@ -65,12 +65,12 @@ const (
 	callers   = 4
 )
 
-// drawGroups draws the number of groups from a random source of its own: mostly 3.
+// drawGroups picks the number of groups, usually 3, from a separate random source.
 func drawGroups(seed uint64) int {
 	return []int{1, 2, 2, 5, 5, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3}[rand.New(rand.NewPCG(seed, 0x67727073)).IntN(16)]
 }
 
-// drawAlike draws whether all tables are equally good, from a random source of its own.
+// drawAlike decides, from a separate random source, whether all route tables are equally good.
 func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)).IntN(16) == 0 }
 
 func newCluster(seed uint64, v Mutant) *cluster {
@@ -135,12 +135,11 @@ func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	}
 }
 
-// allTables are the route tables that there are.
+// allTables lists the simulated route tables.
 var allTables = []foci.Table{0, 1}
 
-// drawTables draws which process has addresses in which table. Mostly some clients,
-// and some nodes, reach others through a relay only; at least one node is in all
-// tables.
+// drawTables assigns processes to route tables at random. In most runs, some clients and nodes
+// can reach others only through a relay. At least one node is in every table in use.
 func (c *cluster) drawTables() {
 	one := c.Chance(0.3)
 	draw := func(at engine.Endpoint) {
@@ -173,7 +172,7 @@ func (c *cluster) everybody() []*client {
 	return all
 }
 
-// skew is how far a clock is off: mostly little.
+// skew returns a random clock offset, which is usually small.
 func (c *cluster) skew() time.Duration {
 	switch c.Rand.IntN(8) {
 	case 0:
@@ -187,7 +186,7 @@ func (c *cluster) skew() time.Duration {
 	}
 }
 
-// owners are the nodes of the newest layout that own a part of the ring, by group.
+// owners returns the nodes that own a token range in the newest layout, in group order.
 func (c *cluster) owners(arc int) []*node {
 	var ns []*node
 	for _, at := range c.layouts[c.epoch].owners[arc][1 : c.groups+1] {

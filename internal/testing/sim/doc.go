@@ -1,25 +1,36 @@
-// Package sim runs whole clusters under one seed: the machines of operations,
-// paths and links (core/operation, core/path, core/link) and of objects and their
-// admission (core/object) as they are in production, on a simulated network
-// (sim/engine), between simulated processes (sim/mesh) with simulated disks.
+// Package sim is a deterministic simulator of whole clusters. It runs the production state
+// machines (core/operation, core/path, core/link and core/object) on a simulated network
+// (sim/engine), in simulated processes (sim/simmesh) with simulated disks.
 //
-// Messages are lost, delayed, doubled and reordered; connections break, fall
-// silent and end with their process; paths are cut one way or both; some nodes
-// are reached through relays only; nodes crash in the middle of an fsync, or shut
-// down, and restart; clocks jump by an hour, or begin two days ahead; clients lie about
-// times. Parts of the ring move between backends (core/handover), several at once, and
-// lost directories are filled again, under a layout that nodes and clients learn late.
-// Faults are aimed at those that a backend takes over from. Tombstones, which production
-// does not destroy yet, are destroyed here, but not in a part of the ring that moves. Each run checks the results of the callers against the promises, and the links
-// against theirs.
+// [Run] executes one seed in three steps. Clients first run random operations while faults are
+// injected. Then all faults are healed and the remaining work drains. Finally, package check
+// validates the clients' history against the documented guarantees, and simmesh validates the
+// guarantees of links.
 //
-// From seed [Swaps] on, clients also change objects under a condition (core/paxos), beside puts,
-// appends and removes; from [Fences] on with fencing tokens, while compaction drops all history that it
-// may; from [Voids] on they also take versions away. A quarter of these runs lay ambushes: an object moves
-// between a promise and the record that it is for.
+// # Faults
 //
-// The seed decides every event, so a failing run can be repeated. Rules of the protocol
-// can be switched off one by one ([Mutant]): the checks must detect each mutant. Built
-// with the tag invariants, the machines check their invariants too. There are no
+// Messages are lost, delayed, duplicated and reordered. Connections break or go silent, paths
+// are cut in one or both directions, and some nodes are reachable only through relays. Nodes
+// shut down or crash during an fsync, and restart. Clocks jump by an hour or start two days
+// ahead, and clients forge timestamps.
+//
+// Token ranges move between backends (core/rangetransfer), several at once, and lost
+// directories are refilled. Nodes and clients learn of layout changes late. Some faults target
+// the source nodes of a transfer. Unlike production, the simulator also destroys tombstones,
+// except in a range that is moving.
+//
+// # Workloads
+//
+// From seed [Swaps] on, clients also use compare-and-set (core/paxos) alongside puts, appends
+// and removes. From [Fences] on, they use fencing tokens while compaction drops as much
+// history as it may. From [Voids] on, they void versions of objects that are changed by
+// compare-and-set. A quarter of these runs script an "ambush", in which an object moves
+// between a Paxos promise and the write that it covers.
+//
+// # Reproducibility
+//
+// The seed determines every event, so a failing run can be replayed. A [Mutant] disables one
+// rule of the protocol, and the checks must detect every mutant. With the build tag
+// invariants, the state machines also check their own invariants. The package has no
 // goroutines and no locks.
 package sim

@@ -17,9 +17,9 @@ func (n *node) needsEvidence(e version.Evidence, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked
 }
 
-// inquire asks the other owners of an object, by the node's own layout and
-// channels, whether one of them holds a time as high as that of a record or ballot. With that
-// evidence the node takes the request as if it had just arrived.
+// inquire asks the object's other owners whether any of them holds a timestamp at least as
+// high as at, the time of a record or ballot. It uses the node's own layout and channels. If
+// an owner does, the node handles the request again with that evidence.
 func (n *node) inquire(m wire.Aimed, at int64, reply func(quorum.Answer), then func(version.Evidence)) {
 	n.Inquiries++
 	born, epoch, ended := n.born, n.epoch, false
@@ -46,7 +46,8 @@ func (n *node) inquire(m wire.Aimed, at int64, reply func(quorum.Answer), then f
 
 const inquiryPatience = time.Second
 
-// seenOf returns the newest version that an owner knows of, by its answer; nil when there is none.
+// seenOf returns the newest version in an owner's response, or nil if the response is
+// unusable.
 func seenOf(a *quorum.Answer, e foci.Epoch) *foci.Version {
 	if r, ok := a.Msg.(*wire.QueryReply); ok && a.Err == nil && r.Epoch == e {
 		seen := r.Seen()
@@ -73,16 +74,16 @@ func (n *node) finishInquiry(m wire.Aimed, q *object.Inquiry, reply func(quorum.
 // pingBound is the uncertainty of a peer's clock as measured by pings.
 const pingBound = 10 * time.Millisecond
 
-// astray returns an error if the node must not vote because its clock differs from
-// those of most owners. It compares the owners that it has channels to. In most runs
-// clocks are not watched, so that nodes with wrong clocks vote.
+// astray returns an error if the node's clock differs from the clocks of most owners, which
+// takes the node out of quorum. Only connected owners are compared. Most runs disable this
+// check, so that nodes with wrong clocks take part in quorums.
 func (n *node) astray(m codec.Message) error {
 	switch m.(type) {
 	case *wire.Query, *wire.Have, *wire.Store, *wire.Prepare:
 	default:
 		return nil
 	}
-	if !n.watches || !m.(wire.Aimed).Aim().Backend.IsZero() { // what moves is no vote
+	if !n.watches || !m.(wire.Aimed).Aim().Backend.IsZero() { // range transfers do not count toward a quorum
 		return nil
 	}
 	var others []version.Offset

@@ -14,7 +14,7 @@ func (c *cluster) disturb() {
 	if c.over {
 		return
 	}
-	if c.Now > 2*runTime { // little has happened: too many clocks may be wrong
+	if c.Now > 2*runTime { // the run was extended for lack of progress; too many clocks may be wrong
 		for _, n := range c.nodes {
 			n.clock = 0
 		}
@@ -49,7 +49,7 @@ func (c *cluster) disturb() {
 		}
 	case 10:
 		c.cutOff(c.allBut(cl, n), true, true, 500*time.Millisecond)
-	case 11: // other nodes can relay past it
+	case 11: // cut one client from one node; other nodes can relay
 		both, inward := c.Chance(0.5), c.Chance(0.5)
 		c.cutOff([]pair{{cl, n}}, both || inward, both || !inward, 2*time.Second)
 	case 12:
@@ -82,8 +82,8 @@ func (c *cluster) blackout() {
 	}
 }
 
-// crashFor kills a node and restarts it after d. The node may then have to compare
-// itself with others before it votes.
+// crashFor kills a node and restarts it after d. The node may then stay out of quorum for a
+// while, as if it were comparing its data with other replicas.
 func (c *cluster) crashFor(n *node, kept int, d time.Duration) {
 	n.crash(kept)
 	life := n.proc.Inc
@@ -101,9 +101,9 @@ func (c *cluster) crashFor(n *node, kept int, d time.Duration) {
 	})
 }
 
-// strikeDonors has the old owners of a move fail while a backend takes over from them: one
-// crashes, the others refuse for a while, and the keepers have no majority. So it is late
-// that the layout learns of a lost directory.
+// strikeDonors injects faults into the sources of a range transfer. One source crashes, the
+// others refuse requests for a while, and the layout keepers lose their majority. The layout
+// therefore learns late of a lost directory.
 func (c *cluster) strikeDonors() {
 	l := c.layouts[c.epoch]
 	if len(l.moves) == 0 {
@@ -127,8 +127,8 @@ type pair struct {
 	n  *node
 }
 
-// some returns the pairs of a node with most clients, which then need relays, or with
-// most clients and most other nodes.
+// some pairs a node with most clients, and half of the time also with most other nodes.
+// Clients that are cut off in this way need relays.
 func (c *cluster) some(n *node) []pair {
 	who := c.clients
 	if c.Chance(0.5) {
@@ -143,8 +143,8 @@ func (c *cluster) some(n *node) []pair {
 	return pairs
 }
 
-// allBut returns the pairs of a client with all nodes but one. In a quorum that
-// node's vote is then much older than the others.
+// allBut pairs a client with all nodes except one. Cutting these pairs makes the remaining
+// node's response much older than the other responses in a quorum.
 func (c *cluster) allBut(cl *client, but *node) []pair {
 	var pairs []pair
 	for _, n := range c.nodes {
@@ -152,7 +152,7 @@ func (c *cluster) allBut(cl *client, but *node) []pair {
 			pairs = append(pairs, pair{cl, n})
 		}
 	}
-	if c.Chance(0.7) { // and no node relays
+	if c.Chance(0.7) { // also prevent the remaining node from relaying
 		for _, other := range c.nodes {
 			pairs = append(pairs, pair{other.hints.client, but})
 		}
@@ -187,17 +187,16 @@ func (c *cluster) cutOff(pairs []pair, inward, outward bool, most time.Duration)
 	c.After(c.Between(50*time.Millisecond, most), func() { set(false) })
 }
 
-// collect destroys a tombstone once every group has voted that it holds it and nothing
-// newer, and all have the same voids in its history, at each replica at a different
-// time. A replica without a void might otherwise show a void version while those that
-// have it have destroyed it.
+// collect destroys a tombstone, at a different time on each replica. Every group must first
+// hold the tombstone, nothing newer, and the same voids. Otherwise a replica that lacks a void
+// could expose the voided version after the other replicas have destroyed the void.
 func (c *cluster) collect() {
 	if c.over {
 		return
 	}
 	pause := c.Between(20*time.Millisecond, 150*time.Millisecond)
 	if c.mutant == DestroyMoving {
-		pause /= 20 // it does harm when a tombstone goes between two pages of its object
+		pause /= 20 // the bug shows only if a tombstone is destroyed between two pages of its object
 	}
 	defer c.After(pause, c.collect)
 	if c.fenced {
@@ -243,10 +242,10 @@ func (c *cluster) collect() {
 	}
 }
 
-// destroys reports whether a node may vote for the destruction of a tombstone, and destroy
-// it, under the owners since an epoch. It may not when it knows that a backend takes over
-// from them: that pulls from one owner after the other, and would keep older records than
-// the tombstone if this was destroyed between.
+// destroys reports whether a node may agree to destroy a tombstone, and destroy it, given the
+// owners as of epoch since. It may not while it knows of a transfer of the range. The new
+// owner pulls from one source after another, and would keep records older than a tombstone
+// that was destroyed between two pulls.
 func (n *node) destroys(arc int, since foci.Epoch) bool {
 	l := n.layouts[n.epoch]
 	return n.up && !n.lost() && l.since[arc][0] == since && (!l.moving(arc) || n.mutant == DestroyMoving)

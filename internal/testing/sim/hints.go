@@ -18,15 +18,15 @@ type hint struct {
 	missed foci.Group
 }
 
-// keeper keeps a node's hints and delivers them. It is a part of the node's
-// process, by whose channels the node relays requests, too.
+// keeper stores and delivers a node's hints. It runs in the node's process, and the node also
+// relays requests over the keeper's channels.
 type keeper struct {
 	*node
 	client *client
-	kept   map[hint]object.Missed // on disk, but for what was missed
-	at     hint                   // that is being delivered; zero: none
-	again  bool                   // the same hint was given again meanwhile
-	waits  bool                   // for the time to deliver one
+	kept   map[hint]object.Missed // the keys survive a crash; the missed versions do not
+	at     hint                   // hint being delivered; zero if none
+	again  bool                   // the same hint arrived again during delivery
+	waits  bool                   // a delivery is scheduled
 }
 
 func newKeeper(n *node) *keeper {
@@ -50,9 +50,9 @@ func (k *keeper) repair(id foci.ID, from foci.Version, groups []foci.Group, done
 	})
 }
 
-// bring serves Hint with Now: it replies when the other group lacks nothing.
+// bring serves a Hint request that has Now set. It replies once the other group is up to date.
 func (k *keeper) bring(m *wire.Hint, reply func(quorum.Answer)) {
-	if m.Missed == m.Group { // what it took over is in doubt
+	if m.Missed == m.Group { // the records that this replica received by transfer are unconfirmed
 		k.confirm(m, reply)
 		return
 	}
@@ -105,7 +105,7 @@ func (k *keeper) plan() {
 	})
 }
 
-// deliver copies to one group what it lacks of one object.
+// deliver picks one hint and copies the object's missing records to the hint's group.
 func (k *keeper) deliver() {
 	if !k.up || k.at != (hint{}) {
 		k.plan()

@@ -9,18 +9,19 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// arcs is the number of parts of the ring. Each has owners of its own and moves alone.
+// arcs is the number of token ranges (arcs) in the ring. Each range has its own owners and
+// moves independently.
 const arcs = 2
 
-// arcOf returns the part of the ring that an id is in: its first bit.
+// arcOf returns the token range of an ID, which is the ID's first bit.
 func arcOf(id foci.ID) int { return int(id[0] >> 7) }
 
-// idsOf returns the ids in a part of the ring.
+// idsOf returns the bounds of a token range.
 func idsOf(arc int) ring.Arc {
 	return ring.Arc{First: uint64(arc) << 63, Last: uint64(arc)<<63 + (1<<63 - 1)}
 }
 
-// keysOf returns the keys whose objects are in a part of the ring.
+// keysOf returns the keys whose objects are in a token range.
 func (w *workload) keysOf(arc int) (some []string) {
 	for _, key := range w.keys {
 		if arcOf(objectID(key)) == arc {
@@ -30,23 +31,23 @@ func (w *workload) keysOf(arc int) (some []string) {
 	return some
 }
 
-// layout says which node owns each part of the ring in each group. It is immutable; each
-// epoch has its own.
+// layout records which node owns each token range in each group. It is immutable, and every
+// epoch has its own layout.
 type layout struct {
 	groups int
 	owners [arcs][maxGroups + 1]engine.Endpoint // by group; group 0 has none
-	since  [arcs][maxGroups + 1]foci.Epoch      // of the last change of a group's owner, or of its content; 0: of any
+	since  [arcs][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
 	moves  []move
-	births [maxGroups + spares]int // of the directory of each node
+	births [maxGroups + spares]int // disk generation of each node
 }
 
-// move is a part of a group's ring that a node takes over.
+// move is the transfer of one group's token range to a node.
 type move struct {
 	arc      int
 	group    foci.Group
-	from, to engine.Endpoint // the same: its content is lost
+	from, to engine.Endpoint // equal when a lost directory is refilled
 	began    foci.Epoch
-	switched foci.Epoch // 0: it copies
+	switched foci.Epoch // epoch at which ownership changed; 0 while copying
 }
 
 func (l *layout) clone() *layout {
@@ -55,7 +56,7 @@ func (l *layout) clone() *layout {
 	return &next
 }
 
-// groupOf returns the group whose part of the ring a node owns; 0: none.
+// groupOf returns the group in which a node owns a token range, or 0 if there is none.
 func (l *layout) groupOf(at engine.Endpoint, arc int) foci.Group {
 	for g := foci.Group(1); g <= foci.Group(l.groups); g++ {
 		if l.owners[arc][g] == at {
@@ -65,8 +66,7 @@ func (l *layout) groupOf(at engine.Endpoint, arc int) foci.Group {
 	return 0
 }
 
-// change notes that a part of the ring has another owner in a group, or one whose content
-// was lost.
+// change records that, at epoch e, the range's owner in group g was replaced or lost its data.
 func (l *layout) change(arc int, g foci.Group, e foci.Epoch) {
 	l.since[arc][0], l.since[arc][g] = e, e
 }
@@ -81,7 +81,7 @@ func (l *layout) storing() (all []engine.Endpoint) {
 	return all
 }
 
-// moveTo returns the move by which a node takes over a part of the ring, or nil.
+// moveTo returns the move that transfers a token range to a node, or nil.
 func (l *layout) moveTo(at engine.Endpoint, arc int) *move {
 	i := slices.IndexFunc(l.moves, func(m move) bool { return m.to == at && m.arc == arc })
 	if i < 0 {
@@ -90,13 +90,13 @@ func (l *layout) moveTo(at engine.Endpoint, arc int) *move {
 	return &l.moves[i]
 }
 
-// merges reports whether a node owns a part of the ring and does not vote yet.
+// merges reports whether a node already owns a token range but is still out of quorum for it.
 func (l *layout) merges(at engine.Endpoint, arc int) bool {
 	m := l.moveTo(at, arc)
 	return m != nil && m.switched != 0
 }
 
-// copying returns the move of a part of a group's ring whose old owner still owns it, or nil.
+// copying returns the move of a group's token range that has not switched owners yet, or nil.
 func (l *layout) copying(arc int, g foci.Group) *move {
 	i := slices.IndexFunc(l.moves, func(m move) bool { return m.arc == arc && m.group == g && m.switched == 0 })
 	if i < 0 {
@@ -105,30 +105,30 @@ func (l *layout) copying(arc int, g foci.Group) *move {
 	return &l.moves[i]
 }
 
-// moving reports whether a part of the ring has a move.
+// moving reports whether a token range is being transferred.
 func (l *layout) moving(arc int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.arc == arc })
 }
 
-// gives reports whether a node owns a part of the ring, or is its old owner in a move.
+// gives reports whether a node owns a token range or is the source of its transfer.
 func (l *layout) gives(at engine.Endpoint, arc int) bool {
 	return l.groupOf(at, arc) != 0 || slices.ContainsFunc(l.moves, func(m move) bool { return m.from == at && m.arc == arc })
 }
 
-// leaves reports whether a node was the owner of a part of the ring until another one
-// became it, which still takes it over.
+// leaves reports whether a node is the previous owner of a token range whose new owner is
+// still merging.
 func (l *layout) leaves(at engine.Endpoint, arc int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.arc == arc && m.from == at && m.to != at && m.switched != 0 })
 }
 
-// othersSwitched reports whether a node other than this one is taking over a part of the
-// ring and owns it already. Only one may at a time.
+// othersSwitched reports whether another node already owns the token range and is still
+// merging it. Only one node at a time may be in that state.
 func (l *layout) othersSwitched(at engine.Endpoint, arc int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.arc == arc && m.to != at && m.switched != 0 })
 }
 
-// change is a change of the layout that is to be of epoch e. It returns false if it is
-// not allowed now.
+// change edits next, the layout for epoch e. It returns false if the edit is not allowed in
+// the current state.
 type change func(next *layout, e foci.Epoch) bool
 
 // apply makes a change to the newest layout. Most nodes are told of it, at different
@@ -152,7 +152,8 @@ func (c *cluster) applyTo(from foci.Epoch, f change) bool {
 	return true
 }
 
-// learn has the node fetch the newest layout within a time, if it is up then.
+// learn makes the node fetch the newest layout after a random delay, if the node is up by
+// then.
 func (n *node) learn(within time.Duration) {
 	n.After(n.UpTo(within), func() {
 		if n.up {
@@ -169,16 +170,16 @@ func (n *node) adopt(e foci.Epoch) {
 	}
 }
 
-// adopted begins to work by the newest layout whose epoch is durable.
+// adopted switches the node to the newest layout whose epoch record is durable.
 func (n *node) adopted() {
 	n.settle()
 	n.tend()
 }
 
-// settle often drops what the node does not own by its new layout, and what is left of an
-// earlier time in a part of the ring that it takes over; in production that takes a while,
-// and may not come to its end. If the node is the old owner in another move of that part, it
-// keeps what that move may need.
+// settle cleans up after a layout change. It drops the ranges that the node does not own, and
+// stale data in ranges that the node is about to receive. It does so only half of the time,
+// because in production the cleanup is slow and may not finish. A node that is the source of
+// another transfer of the range keeps the data.
 func (n *node) settle() {
 	if n.disk.epoch == n.epoch {
 		return
@@ -195,14 +196,15 @@ func (n *node) settle() {
 	n.inspect()
 }
 
-// behind returns the refusal of a request of a newer layout, which the node fetches.
+// behind starts fetching the layout of epoch e and returns the error for a request that needs
+// it.
 func (n *node) behind(e foci.Epoch) error {
 	n.adopt(e)
 	return &foci.Error{Kind: foci.Busy, Msg: "fetching the newer layout", RetryAfter: 5 * time.Millisecond}
 }
 
-// propose asks the keepers for a change of the layout that the node has. Here they are
-// one cell that is changed by compare-and-set.
+// propose asks the layout keepers to change the node's current layout. The simulator models
+// the keepers as a single compare-and-set register.
 func (n *node) propose(f change) {
 	from := n.epoch
 	n.After(max(0, n.silent-n.Now)+n.UpTo(20*time.Millisecond), func() {
@@ -213,8 +215,8 @@ func (n *node) propose(f change) {
 	})
 }
 
-// rebalance begins to move a part of a group's ring to a node that owns none of it. If the
-// part is being copied already, it often cancels that.
+// rebalance starts moving a random token range of a random group to a node that does not own
+// the range. If the range is already being copied, rebalance may cancel that transfer instead.
 func (c *cluster) rebalance() {
 	if c.Now < c.silent {
 		return
@@ -224,8 +226,8 @@ func (c *cluster) rebalance() {
 	c.begin(arc, group, first, cancels)
 }
 
-// begin begins a move to the first node, from a given one on, that owns nothing of the part. If that
-// is being copied already, it may cancel that instead.
+// begin starts a transfer to the first eligible node at or after index first. If the range is
+// already being copied, begin starts nothing, and cancels that transfer if cancels is set.
 func (c *cluster) begin(arc int, group foci.Group, first int, cancels bool) {
 	c.apply(func(next *layout, e foci.Epoch) bool {
 		if m := next.copying(arc, group); m != nil {

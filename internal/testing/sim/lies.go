@@ -12,8 +12,8 @@ import (
 
 const twoDays = 48 * time.Hour
 
-// beginAhead has the clocks of a quarter of the runs begin two days ahead, those
-// of all nodes and clients. They are corrected one after the other.
+// beginAhead starts all clocks two days ahead in a quarter of the runs. The clocks are
+// corrected one after another.
 func (c *cluster) beginAhead() {
 	if c.liar.IntN(4) != 0 {
 		return
@@ -41,8 +41,8 @@ func (c *cluster) step(ahead *time.Duration, by, within time.Duration) {
 	})
 }
 
-// slip repeatedly sets the clock of one node, or of all, back for a moment. Nodes
-// refuse meanwhile what they would accept before and after.
+// slip repeatedly sets the clock of one node, or of all nodes, back for a moment. During that
+// moment, the nodes refuse records that they would otherwise accept.
 func (c *cluster) slip() {
 	if c.over {
 		return
@@ -58,8 +58,8 @@ func (c *cluster) slip() {
 	c.After(time.Duration(c.liar.Int64N(int64(500*time.Millisecond))), c.slip)
 }
 
-// beginLies has a client of a third of the runs lie about times, and the clocks
-// of another third slip.
+// beginLies starts forging timestamps in a third of the runs, and starts clock slips in
+// another third.
 func (c *cluster) beginLies() {
 	switch c.liar.IntN(3) {
 	case 0:
@@ -69,8 +69,8 @@ func (c *cluster) beginLies() {
 	}
 }
 
-// lie sends a forged record, whose time no owner holds: a remove that claims to have
-// seen that time, or a repair. It goes to every replica, or to one.
+// lie sends a forged record with a timestamp that no owner holds, to one replica or to all.
+// The record is either a repair or a remove that claims to have seen the timestamp.
 func (c *cluster) lie() {
 	if c.over {
 		return

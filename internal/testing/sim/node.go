@@ -18,21 +18,21 @@ type node struct {
 	*cluster
 	at     engine.Endpoint
 	proc   *simmesh.Process
-	up     bool // it serves
-	born   int  // incarnation: work begun in an earlier one never finishes
+	up     bool // the node is serving
+	born   int  // incarnation; work from an earlier incarnation never finishes
 	disk   *store
 	copied *store        // an older copy of disk; nil: none
-	epoch  foci.Epoch    // of the layout that it works by; a record in its log
-	birth  int           // of its directory
-	whole  [arcs]bool    // the directory has what an owner must have
+	epoch  foci.Epoch    // epoch of the layout in use, which is recorded in the log
+	birth  int           // disk generation
+	whole  [arcs]bool    // by token range: the directory holds everything that an owner must have
 	clock  time.Duration // how far its clock is off
 	ahead  time.Duration // added to clock until it is corrected
-	ready  time.Duration // before this time it refuses to vote
+	ready  time.Duration // the node is out of quorum until this time
 	hints  *keeper
 	held   []func() // queries that wait until the node destroys something
 
-	claiming bool         // it has asked for the place of its lost directory
-	movers   [arcs]*mover // of what it takes over
+	claiming bool         // the node has proposed registering its new directory
+	movers   [arcs]*mover // incoming transfers, by token range
 }
 
 // wall reads the node's clock.
@@ -77,7 +77,7 @@ func (n *node) start() {
 	n.tend()
 }
 
-// drain ends the process in good order.
+// drain shuts the process down gracefully.
 func (n *node) drain() {
 	if !n.up || !n.proc.Up {
 		return
@@ -135,8 +135,8 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 	}
 }
 
-// queue stores a record. While its part of the ring moves, it often waits for its turn so
-// long that the layout changes meanwhile.
+// queue stores a record. While the record's token range is moving, queue often delays the
+// write so that the layout can change in the meantime.
 func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
 	if !n.layouts[n.cluster.epoch].moving(arcOf(m.Record.ID)) || n.Chance(0.5) {
 		n.put(m, version.Evidence{}, reply)
@@ -150,8 +150,8 @@ func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
 	})
 }
 
-// refusal returns why the node does not serve a target; nil when it does. A request is
-// stale only if an owner of its part of the ring has changed since its epoch.
+// refusal returns the reason why the node cannot serve a target, or nil. A request is stale
+// only if an owner of its token range has changed since the request's epoch.
 func (n *node) refusal(t *wire.Target, id foci.ID) error {
 	arc := arcOf(id)
 	if !t.Backend.IsZero() {
@@ -175,8 +175,8 @@ func (n *node) refusal(t *wire.Target, id foci.ID) error {
 	return nil
 }
 
-// sealed returns the refusal of a record that comes to the log after the epoch of a
-// layout by which its part of the ring has other owners than its sender believes.
+// sealed returns an error if the log already holds an epoch record that changed the range's
+// owners after the sender's epoch.
 func (n *node) sealed(m *wire.Store) error {
 	if m.Epoch >= n.ownersSince(n.layouts[n.disk.logged], arcOf(m.Record.ID), m.Group) || n.mutant == SealAtDoor {
 		return nil
@@ -185,8 +185,8 @@ func (n *node) sealed(m *wire.Store) error {
 	return n.stale(n.disk.logged)
 }
 
-// ownersSince is the epoch below which requests are stale by a layout: an owner of their
-// part of the ring has changed, in whatever group.
+// ownersSince returns the epoch at which the range's owner last changed in any group. Requests
+// from earlier epochs are stale.
 func (n *node) ownersSince(l *layout, arc int, own foci.Group) foci.Epoch {
 	if n.mutant == OwnGroupOnly {
 		return l.since[arc][own]
@@ -286,7 +286,8 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 	}
 }
 
-// write appends to the log what no client sends. It reports whether it was new.
+// write appends a record that does not come from a client. It reports whether the record was
+// new.
 func (n *node) write(p *pending) bool {
 	before := len(n.disk.unsynced)
 	if !n.disk.write(p) {
@@ -298,7 +299,8 @@ func (n *node) write(p *pending) bool {
 	return true
 }
 
-// scheduleSync ends an fsync of what is written by then.
+// scheduleSync schedules an fsync, which makes a random prefix of the unsynced records
+// durable.
 func (n *node) scheduleSync() {
 	born := n.born
 	d := n.Between(100*time.Microsecond, 4*time.Millisecond)
@@ -319,8 +321,8 @@ func (n *node) scheduleSync() {
 	})
 }
 
-// hold delays a query until the node destroys something, but not for long. The vote
-// is then much younger than the other votes of its operation.
+// hold delays a query until the node destroys a tombstone, for at most a second. The response
+// is then much more recent than the operation's other responses.
 func (n *node) hold(f func()) {
 	once := false
 	release := func() {

@@ -18,25 +18,25 @@ type promises struct {
 	durable promise.Durable
 }
 
-// restart makes the table anew from what is durable.
+// restart rebuilds the promise table from its durable state.
 func (s *store) restart() {
 	d := s.durable
 	if s.mutant == PromiseInMemory {
 		d = promise.Durable{}
 	}
-	// Few and short-lived, so that promises are forgotten for others, and the mark rises.
+	// The table is tiny and its entries expire quickly, so that evictions raise its mark.
 	s.promises.Table = promise.New(promise.Config{Limit: 1, Keep: time.Millisecond, Step: 200 * time.Millisecond}, d)
 }
 
-// copied is a copy of what is durable, with a table of its own.
+// copied returns a copy of the durable state. The caller must rebuild the table.
 func (p *promises) copied() promises {
 	d := p.durable
 	d.Ahead = maps.Clone(d.Ahead)
 	return promises{durable: d}
 }
 
-// promised judges a record that the log does not have by what was promised. The note must be
-// durable with it.
+// promised validates a new record against the Paxos promises. The returned note must become
+// durable together with the record.
 func (s *store) promised(m *wire.Store, now int64) (promise.Note, error) {
 	op := m.Record.Op
 	switch {
@@ -48,13 +48,13 @@ func (s *store) promised(m *wire.Store, now int64) (promise.Note, error) {
 	return s.promises.Store(m, now)
 }
 
-// disowns reports whether the replica has a record that it does not acknowledge, as it may have
-// taken it over.
+// disowns reports whether the replica must not acknowledge a record that it holds, because the
+// record may have come from a range transfer.
 func (s *store) disowns(id foci.ID, op record.Op, v foci.Version) bool {
 	return s.mutant != InheritedAcked && s.promises.Disowns(id, op, v)
 }
 
-// askPromises asks an old owner what it has promised, and goes on with its records.
+// askPromises fetches an old owner's Paxos promises and then continues with its records.
 func (p *pull) askPromises() {
 	if !p.swaps || p.mutant == PromisesLeft {
 		p.page()
@@ -79,12 +79,13 @@ func (n *node) note(note promise.Note) {
 	}
 }
 
-// bequeath answers a backend that takes over from this one.
+// bequeath returns the handoff state to a backend that takes over a range from this node.
 func (n *node) bequeath(m *wire.Sums) quorum.Answer {
 	return quorum.Answer{Msg: &wire.SumsReply{Epoch: m.Epoch, Bequest: n.disk.promises.Bequest(m.Arcs, true)}}
 }
 
-// compared tells the heir what an old owner lacks that is here. In production their sums say so.
+// compared reports to p.heir the objects for which the old owner lacks records that this node
+// holds. Production finds these objects by comparing digests.
 func (p *pull) compared(keys []string) {
 	for _, key := range keys {
 		id := objectID(key)
@@ -96,9 +97,9 @@ func (p *pull) compared(keys []string) {
 	p.heir.Given([]wire.Arc{idsOf(p.move.arc)}, p.promised.Promised)
 }
 
-// stands reports whether something newer has taken the place of an acknowledged change. A
-// change that a promise got in the way of may be overwritten before any replica had it, and
-// content that is confirmed is in another record.
+// stands reports whether a newer base has superseded an acknowledged change. The change's own
+// record may then be missing: a change that was blocked by a Paxos promise can be overwritten
+// before any replica stores it, and confirmed content is stored in a different record.
 func (n *node) stands(id foci.ID, v foci.Version) bool {
 	return n.swaps && v.Less(n.disk.log(id).Vote().Base)
 }

@@ -21,38 +21,38 @@ type Report struct {
 	History []check.Op
 }
 
-// Counts say that something happened at all.
+// Counts records how often each kind of event occurred, so that tests can verify coverage.
 type Counts struct {
 	Ops, Acked, Unknown  int
-	Crashes, Leaves      int // of nodes, of clients
-	Switches, Moves      int // of owners; moves that were done
-	Aborted, Resumed     int // moves that were canceled; those that went on from a note after a crash
-	Emptied, PutBack     int // directories lost, and replaced by an older copy
-	Claims               int // of such directories, for their places
+	Crashes, Leaves      int // node crashes; client restarts
+	Switches, Moves      int // changes of owner; completed range transfers
+	Aborted, Resumed     int // transfers canceled; transfers resumed from a checkpoint after a crash
+	Emptied, PutBack     int // directories wiped; directories replaced by an older copy
+	Claims               int // layout changes that register such a directory
 	Rotten               int // records that an old owner could not read
-	Pulled, Sealed       int // records brought by moves; records refused because owners had changed
+	Pulled, Sealed       int // records copied by transfers; records refused because owners had changed
 	Drops                int // tombstones destroyed, at one replica
-	Lost                 int // messages
-	Resent, Asked, Found int // attempts after the first; Have asked, and answered with stored
-	Stalled, Parked      int // legs
+	Lost                 int // messages dropped by the network
+	Resent, Asked, Found int // retries; Have requests; Have responses that said "stored"
+	Stalled, Parked      int // replica requests that stalled; that were parked
 	Hinted, Delivered    int // hints kept, and delivered to their groups
-	Denied, Brought      int // write-backs of readers that may not write, and those that a replica did for them
+	Denied, Brought      int // write-backs denied to read-only clients; write-backs that a replica did for them
 	Relayed, Declined    int // requests relayed, and those that a relay declined
-	Inquiries, Vouched   int // of owners, for evidence of a time; those that found it
+	Inquiries, Vouched   int // inquiries for evidence of a timestamp; inquiries that found it
 	Ahead, Lies          int // runs whose clocks began two days ahead; forged records sent
-	Voided, Replaced     int // versions that were taken away; those of them that were current
+	Voided, Replaced     int // versions voided; voided versions that were current
 	Promised, Proposed   int // ballots; changes and reads by compare-and-set
-	Swapped, Refused     int // objects that were as expected, and not
+	Swapped, Refused     int // conditions that held; conditions that failed
 	Fenced, Outdated     int // changes with a fencing token, and those that had lost the lock
-	Followed, Reserved   int // changes by compare-and-set that needed no promises; those with the ballot of a refused one
-	Outbid, Confirmed    int // other changes, and reads, that a promise got in the way of
+	Followed, Reserved   int // conditional changes that skipped the prepare phase; that reused a refused change's ballot
+	Outbid, Confirmed    int // plain changes blocked by a Paxos promise; reads blocked by one
 	Paged, Reread        int // Paged counts page requests after the listing. Reread counts downloads whose records changed.
-	Astray               int // requests to nodes whose clock differs from most
+	Astray               int // requests refused by clock-skewed nodes
 	Steps                int
 	Links                simmesh.Counts
 }
 
-// Add adds up.
+// Add adds every counter of o to c.
 func (c *Counts) Add(o *Counts) {
 	sum, more := numbers(c), numbers(o)
 	for name, n := range sum {
@@ -60,7 +60,7 @@ func (c *Counts) Add(o *Counts) {
 	}
 }
 
-// numbers are all fields of Counts and of what is in it, by name.
+// numbers returns the integer fields of c and c.Links, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
 	for _, v := range []reflect.Value{reflect.ValueOf(c).Elem(), reflect.ValueOf(&c.Links).Elem()} {
@@ -73,7 +73,7 @@ func numbers(c *Counts) map[string]reflect.Value {
 	return all
 }
 
-// Run runs one seed and reports the first promise that was broken.
+// Run simulates one seed and returns the first violated guarantee as an error.
 func Run(seed uint64, v Mutant) (_ Report, err error) {
 	if err := v.available(); err != nil {
 		return Report{}, err
@@ -121,7 +121,7 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	return r, c.usable()
 }
 
-// violated turns a machine's panic over a violated invariant into an error.
+// violated recovers an invariant-violation panic and stores it in err.
 func violated(err *error) {
 	switch v := recover().(type) {
 	case nil:
@@ -134,10 +134,10 @@ func violated(err *error) {
 
 const (
 	runTime    = 4 * time.Second
-	maxRunTime = 20 * time.Second // when faults let little happen
+	maxRunTime = 20 * time.Second // limit for runs that are extended because few operations succeeded
 	leastOps   = 60
 	leastAcked = 20
-	maxSteps   = 200_000 // a run needs a tenth; more means that a machine loops
+	maxSteps   = 200_000 // ten times a normal run; more means that a state machine loops
 	maxDrain   = time.Minute
 )
 
@@ -148,7 +148,7 @@ func (c *cluster) heal() {
 	c.mesh.Heal()
 	for _, n := range c.nodes {
 		n.clock, n.ahead, n.ready = 0, 0, 0
-		if c.fenced || c.strict { // plain puts need promises, too, which are not waited for as long as a record
+		if c.fenced || c.strict { // plain puts need Paxos promises here, which time out sooner than writes
 			n.stuck = 0
 		}
 		if !n.up {
@@ -189,27 +189,29 @@ func (c *cluster) drain() error {
 	return nil
 }
 
-// endless is the error of something that does not end.
+// endless returns the error for work that never finishes.
 func endless(format string, args ...any) error {
 	return &check.Broken{Promise: "E", What: fmt.Sprintf(format, args...)}
 }
 
 // readBack gets every key from all groups, which makes them equal (read repair).
 func (c *cluster) readBack() error {
-	c.After(path.MaxRest, func() {}) // by then relays that had no path are tried again
+	c.After(path.MaxRest, func() {}) // wait until relays that had no path are retried
 	if err := c.drain(); err != nil {
 		return err
 	}
 	return c.must(check.Get, check.Get)
 }
 
-// usable puts, gets and removes every key: no fault of clocks or liars may make a
-// key unusable. It runs last, because it leaves nothing to compare.
+// usable puts, gets and removes every key, to check that no clock fault or forged record has
+// made a key unusable. It runs last because it overwrites the data that the other checks
+// compare.
 func (c *cluster) usable() error {
 	return c.must(check.Put, check.Get, check.Remove, check.Put)
 }
 
-// must runs actions on every key that cannot fail after all faults have ended.
+// must runs the actions on every key and requires success. Call it after all faults are
+// healed.
 func (c *cluster) must(actions ...check.Action) error {
 	for _, key := range c.keys {
 		for _, a := range actions {
@@ -243,10 +245,10 @@ func (c *cluster) verify() error {
 		}
 	}
 	least := leastAcked
-	if c.fenced { // which takes more round trips
+	if c.fenced { // fenced changes take more round trips
 		least /= 2
 	}
-	if r.Acked < least && c.ambush == nil { // which may leave little time for anything else
+	if r.Acked < least && c.ambush == nil { // ambushes may leave little time for other operations
 		return fmt.Errorf("too little traffic: %d of %d operations acknowledged", r.Acked, r.Ops)
 	}
 	if err := check.Appends(c.history); err != nil {

@@ -11,26 +11,26 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// store is the disk of one backend: a log of which only the synced part
-// survives a crash for certain. Only the synced part is visible.
+// store simulates the disk of one backend as a log. Only the synced part of the log is visible
+// and certain to survive a crash.
 type store struct {
 	promises
 	mutant    Mutant
 	objects   map[foci.ID]*object.Log
 	watermark [arcs]record.Watermark
-	told      [arcs]record.Watermark // in the last vote
+	told      [arcs]record.Watermark // watermark last reported to a client
 	unsynced  []*pending             // in log order
-	epoch     foci.Epoch             // of the newest epoch record that is durable
-	logged    foci.Epoch             // of the newest one
-	noted     [arcs]*progress        // of what is taken over; each is immutable
+	epoch     foci.Epoch             // newest durable epoch record
+	logged    foci.Epoch             // newest epoch record, synced or not
+	noted     [arcs]*progress        // checkpoints of incoming transfers; each is immutable
 }
 
 // pending is a record that was written and not yet fsynced.
 type pending struct {
 	rec    record.Record
-	epoch  foci.Epoch   // of an epoch record; then there is no other
-	note   promise.Note // of a promise; then there is no other
-	asked  foci.Epoch   // of the request of a client; 0: there was none
+	epoch  foci.Epoch   // set only for an epoch record
+	note   promise.Note // set only for a Paxos promise
+	asked  foci.Epoch   // epoch of the client's request; 0 if there was no request
 	synced []func(dup bool, err error)
 }
 
@@ -48,7 +48,7 @@ func (s *store) log(id foci.ID) *object.Log {
 	return &object.Log{}
 }
 
-// vote is the replica's vote.
+// vote returns the replica's state for an object.
 func (s *store) vote(id foci.ID) record.Vote {
 	if s.mutant == ReadBeforeSync {
 		return s.withUnsynced(id)
@@ -88,7 +88,7 @@ func (s *store) withUnsynced(id foci.ID) record.Vote {
 func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done func(dup bool, err error)) {
 	admit, watermark := *m, s.watermark[arcOf(m.Record.ID)]
 	admit.Evidence = evidence
-	admit.Evidence.Held = max(evidence.Held, s.promises.Of(m.Record.ID).Time) // that was not promised without evidence
+	admit.Evidence.Held = max(evidence.Held, s.promises.Of(m.Record.ID).Time) // a promised ballot's time was already validated
 	switch {
 	case s.mutant == SeenBelieved && !m.Repair:
 		admit.Evidence.Held = max(evidence.Held, m.Seen)
@@ -188,7 +188,7 @@ func (s *store) sync(n int) {
 	}
 }
 
-// take makes visible what was written.
+// take applies a written record, which makes it visible.
 func (s *store) take(p *pending) (bool, error) {
 	if p.epoch != 0 {
 		s.epoch = p.epoch
@@ -213,8 +213,8 @@ func (s *store) apply(r *record.Record) (bool, error) {
 	return l.Add(*r)
 }
 
-// removeVoided is what a replica of the mutant VoidRemoves does instead of taking a
-// record that takes a version away: the record of that version goes, and no more.
+// removeVoided implements the mutant VoidRemoves. It deletes the voided version's record
+// instead of storing the void.
 func (s *store) removeVoided(l *object.Log, r *record.Record) (bool, error) {
 	w, err := record.VoidOf(r.Meta)
 	if err == nil {
@@ -223,7 +223,7 @@ func (s *store) removeVoided(l *object.Log, r *record.Record) (bool, error) {
 	return false, err
 }
 
-// without is a log without some of its records.
+// without returns a copy of l without the records that gone selects.
 func without(l *object.Log, gone func(r *record.Record) bool) *object.Log {
 	left := &object.Log{}
 	for _, r := range l.From(foci.Version{}) {
@@ -249,7 +249,7 @@ func (s *store) crash(keep int) {
 	}
 }
 
-// voids are the records of an object that take versions away.
+// voids returns the versions of an object's void records.
 func (s *store) voids(id foci.ID) (all []foci.Version) {
 	for _, r := range s.log(id).From(foci.Version{}) {
 		if r.Op.Voids() {
@@ -259,8 +259,9 @@ func (s *store) voids(id foci.ID) (all []foci.Version) {
 	return all
 }
 
-// drop destroys a lone tombstone, everything older, and the voids above it, and raises
-// the watermark. It refuses when the object has changed since every group voted so.
+// drop destroys a lone tombstone, all older records and the voids above it, and raises the
+// watermark. It does nothing if the object has changed since all groups reported the state
+// voted.
 func (s *store) drop(id foci.ID, voted *record.Vote) {
 	v := s.log(id).Vote()
 	if !v.Same(voted) || s.inFlight(id) || s.guards(id) {
@@ -274,7 +275,7 @@ func (s *store) inFlight(id foci.ID) bool {
 	return slices.ContainsFunc(s.unsynced, func(p *pending) bool { return p.rec.ID == id })
 }
 
-// write appends to the log what needs no admission, unless it is there.
+// write appends a record without admission checks. It returns false for a duplicate.
 func (s *store) write(p *pending) bool {
 	if p.epoch != 0 {
 		s.logged = p.epoch
@@ -317,7 +318,7 @@ func (s *store) clone() *store {
 	return &c
 }
 
-// clear drops all records of a part of the ring.
+// clear drops all records of a token range.
 func (s *store) clear(arc int) {
 	for id := range s.objects {
 		if arcOf(id) == arc {

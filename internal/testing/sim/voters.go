@@ -10,9 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// checkVoters checks, now and a little later, that every quorum of voters sees each write
-// that was acknowledged by a quorum. Reads alone would seldom notice a loss that repair
-// soon mends.
+// checkVoters checks, immediately and again shortly after, that every quorum sees each write
+// that a quorum acknowledged. Reads alone would rarely notice a loss that is soon repaired.
 func (c *cluster) checkVoters() {
 	c.eachAcknowledged(c.checkWrite)
 	c.After(150*time.Millisecond, func() { c.eachAcknowledged(c.checkWrite) })
@@ -43,9 +42,9 @@ func (c *cluster) checkWrite(o *check.Op) {
 	}
 }
 
-// knows reports whether a node has a version of an object, or has what must be left of it:
-// when a newer tombstone is destroyed, the watermark goes on to say so. Else the next put
-// might get a version below those that others still have.
+// knows reports whether a node holds a version of an object. If the version was destroyed with
+// a newer tombstone, the node's watermark must cover it instead. Otherwise the next put could
+// get a version below those that other replicas still hold.
 func (n *node) knows(id foci.ID, v foci.Version) bool {
 	if gone := n.dropped[id]; !gone.Less(v) {
 		vote := n.disk.vote(id)
@@ -55,16 +54,16 @@ func (n *node) knows(id foci.ID, v foci.Version) bool {
 	return ok || n.stands(id, v)
 }
 
-// inspect checks, where invariants are checked, what a change of a node's layout or content
-// may break: every quorum of voters sees each acknowledged write, and the owners of at most
-// one layout can be a quorum.
+// inspect checks two invariants after a node's layout or content changes: every quorum sees
+// each acknowledged write, and the owners of at most one layout can form a quorum. It does
+// nothing unless invariants are enabled.
 func (c *cluster) inspect() {
 	if !invariant.On {
 		return
 	}
 	c.eachAcknowledged(c.checkWrite)
 	for arc := range arcs {
-		quorums, voters := 0, map[foci.Epoch]int{} // by the epoch since which they are the owners
+		quorums, voters := 0, map[foci.Epoch]int{} // voters counts owners by the epoch of the last ownership change
 		for _, n := range c.nodes {
 			if n.lost() || !n.whole[arc] {
 				continue
@@ -80,9 +79,9 @@ func (c *cluster) inspect() {
 	}
 }
 
-// inspect checks that a layout's moves of one part of the ring are disjoint: a group has
-// one that copies and one that is switched at most, and one group at a time gets another
-// owner. Lost directories are filled beside that.
+// inspect checks that the moves of one token range do not conflict. A group has at most one
+// copying move and one switched move, and only one group at a time changes its owner. Refills
+// of lost directories may overlap with moves in other groups.
 func (l *layout) inspect() {
 	for i, m := range l.moves {
 		for _, o := range l.moves[:i] {
@@ -105,8 +104,7 @@ func (n *node) inspectVote(arc int) {
 	invariant.Check(n.whole[arc], "node %d votes at epoch %d, and does not have all of part %d of the ring", n.at, n.epoch, arc)
 }
 
-// inspectContent checks that nothing is content again which a tombstone had removed that is
-// destroyed by now.
+// inspectContent checks that data removed by a destroyed tombstone has not reappeared.
 func (n *node) inspectContent(batch []*pending) {
 	if !invariant.On {
 		return
@@ -124,8 +122,8 @@ func (n *node) inspectContent(batch []*pending) {
 	}
 }
 
-// inspectLog checks what is about to be durable: behind an epoch record there is no record
-// of a client that believed in earlier owners.
+// inspectLog checks a batch that is about to become durable. No record after an epoch record
+// may come from a client that addressed the earlier owners.
 func (n *node) inspectLog(batch []*pending) {
 	if !invariant.On {
 		return

@@ -1,11 +1,11 @@
-// Package story plays stories: text files that test a machine by events and the
-// effects that each must have. In a story a line that is not indented is an event;
-// the indented lines below it are exactly what the machine must do then. Empty
-// lines and lines that begin with # are for the reader.
+// Package story runs stories, which are golden-file tests for state machines. In a story, an
+// unindented line is an event, and the indented lines below it are exactly the effects that
+// the event must have. Empty lines and lines that begin with # are ignored.
 //
-//	go test ./internal/core/txn -run Stories -update
+// To rewrite the stories with the actual effects, run the tests with -update and review the
+// diff:
 //
-// writes what happens into the stories: read the difference before you keep it.
+//	go test ./internal/core/operation -run Stories -update
 package story
 
 import (
@@ -25,9 +25,9 @@ var update = flag.Bool("update", false, "write what happens into the stories")
 // Dir is where a package keeps its stories.
 const Dir = "testdata/stories"
 
-// Run plays each story of the package. For each one begin makes a machine and
-// returns what runs an event, given by its words, and describes the effects, one a
-// line.
+// Run runs each story of the package as a subtest. For each story, begin creates a state
+// machine and returns an event function. That function takes the words of an event and returns
+// one line per effect.
 func Run(t *testing.T, begin func(*Story) (event func(words []string) []string)) {
 	files, err := filepath.Glob(filepath.Join(Dir, "*.txt"))
 	if err != nil || len(files) == 0 {
@@ -53,12 +53,12 @@ func Run(t *testing.T, begin func(*Story) (event func(words []string) []string))
 	}
 }
 
-// play returns the story with the effects that its events have.
+// play runs the story's events and returns its text with the actual effects.
 func play(text string, event func([]string) []string) string {
 	var out strings.Builder
 	for line := range strings.Lines(text) {
 		if line[0] == ' ' || line[0] == '\t' {
-			continue // an expected effect: compared with the whole
+			continue // an expected effect; Run compares the complete text
 		}
 		out.WriteString(line)
 		if words := strings.Fields(line); len(words) > 0 && line[0] != '#' {
@@ -70,14 +70,14 @@ func play(text string, event func([]string) []string) string {
 	return out.String()
 }
 
-// Story is one story that is played. Its methods read words of events, and fail the
-// test for words that mean nothing.
+// Story is the state of a running story. Its methods parse the words of events and fail the
+// test on invalid input.
 type Story struct {
 	T   *testing.T
-	Now time.Duration // of the event
+	Now time.Duration // time of the current event
 }
 
-// At begins the event of a time, which is not before that of the last one.
+// At parses an event's time and advances Now. Time must not go backward.
 func (s *Story) At(word string) time.Duration {
 	s.T.Helper()
 	now := s.Duration(word)
@@ -88,8 +88,8 @@ func (s *Story) At(word string) time.Duration {
 	return now
 }
 
-// AtWake is At for a machine with timers: the word "due" is the time of its next
-// tick, and no event may come after a tick that was due.
+// AtWake is like At for a state machine with timers. The word "due" stands for the time of the
+// next tick. AtWake fails the test if an event skips a tick that was due.
 func (s *Story) AtWake(word string, nextWake func() (time.Duration, bool)) time.Duration {
 	s.T.Helper()
 	due, ok := nextWake()
