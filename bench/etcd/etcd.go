@@ -28,7 +28,7 @@ type urls struct {
 	Cluster      string // all members with their peers' URLs, as etcd writes it
 }
 
-// members draws three, and where clients find them.
+// members picks addresses for three members and returns them with their client endpoints.
 func members() (all []urls, endpoints []string, err error) {
 	all = make([]urls, 3)
 	var initial []string

@@ -13,11 +13,11 @@ import (
 
 // store is what is measured.
 type store interface {
-	// change returns a function that changes a key by compare-and-set; only its caller changes it. A strict
-	// key is changed by compare-and-set alone, as all keys of etcd may be.
+	// change returns a function that updates a key by compare-and-set, without contention. A strict
+	// key accepts only compare-and-set writes, which etcd allows for any key.
 	change(ctx context.Context, key string, strict bool) (func() error, error)
-	// compete returns a function that changes a key by compare-and-set, again and again until it has
-	// succeeded once: others change it, too, or members are killed. Callers that are apart know nothing of each other.
+	// compete returns a function that retries a compare-and-set until it succeeds, despite other
+	// writers or killed members. If apart is set, callers share no state.
 	compete(ctx context.Context, key string, apart bool) (func() error, error)
 	// lock returns a function that locks and unlocks a lock once.
 	lock(ctx context.Context, name string) (func() error, error)
@@ -87,7 +87,7 @@ func middle[T cmp.Ordered](all []result, of func(result) T) T {
 	return values[len(values)/2]
 }
 
-// run runs a load for some time. during runs beside it; it may be nil.
+// run runs a load for the duration d. If during is not nil, it runs concurrently.
 func run(ctx context.Context, s store, l load, d time.Duration, during func() error) (r result, err error) {
 	var mu sync.Mutex
 	var all []time.Duration
@@ -131,8 +131,8 @@ func run(ctx context.Context, s store, l load, d time.Duration, during func() er
 	return result{float64(len(all)) / whole.Seconds(), all[len(all)/2], all[len(all)*99/100], all[len(all)-1]}, nil
 }
 
-// killed runs changes of eight keys for each member, which is killed in the middle, and returns the
-// longest that any took, with all that was tried again.
+// killed kills each member in turn while eight keys are being updated. It returns the longest
+// time that an update took, including retries.
 func killed(ctx context.Context, s store, d time.Duration) (most result, err error) {
 	l := load{callers: 8, begin: func(s store, ctx context.Context, i int) (func() error, error) {
 		return s.compete(ctx, fmt.Sprint("kill-", i), true)

@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// work is a load of [All]: objects are put, then read. The numbers of operations are
-// fixed, because the first ones cost more: what a load takes for each would depend on how
-// many there were time for.
+// work is one workload of [All]: objects are put, then read. The operation counts are fixed
+// because the first operations cost more, so a time limit would make the average cost depend on
+// the speed of the machine.
 type work struct {
 	size       int64
 	callers    int
@@ -34,7 +34,7 @@ type AllOptions struct {
 	LimitTime time.Duration // as in [Options]
 	Dir       string        // as in [Options]
 	Files     int           // as in [Options]
-	Progress  func(string)  // is told what is measured next; may be nil
+	Progress  func(string)  // called with the name of the next measurement; may be nil
 }
 
 // AllReport is what [All] measured.
@@ -191,7 +191,7 @@ func medians(runs [][]Work) []Work {
 	return out
 }
 
-// Median is the one of some figures, which it sorts.
+// Median sorts its argument and returns the median.
 func Median(of []float64) float64 {
 	slices.Sort(of)
 	n := len(of)

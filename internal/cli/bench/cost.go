@@ -10,9 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/base/usage"
 )
 
-// Cost is what the operations of a load took of the machines. Processor time is that of
-// all threads, user and system, in microseconds for each operation that succeeded; 0
-// means unknown.
+// Cost is the resource use of a load. CPU time is user plus system time over all threads, in
+// microseconds per successful operation; 0 means unknown.
 type Cost struct {
 	Client   float64 `json:"cpu_client_us"`       // of this process, during the load
 	Nodes    float64 `json:"cpu_nodes_us"`        // of all nodes together, until they are quiet again
@@ -22,7 +21,7 @@ type Cost struct {
 // nodeReports are what the nodes that answer report.
 type nodeReports map[foci.NodeID]*client.NodeReport
 
-// resident is the memory of the node that holds the most.
+// resident returns the largest resident memory of any node.
 func (all nodeReports) resident() (most uint64) {
 	for _, r := range all {
 		most = max(most, r.Resident)
@@ -71,8 +70,8 @@ func (m *meter) stop(ctx context.Context, results []Result) (c Cost, err error) 
 	return c, nil
 }
 
-// processorSince is the processor time of all nodes between two reports of each. It is
-// not known if a node was started or ended in between, or does not report it.
+// processorSince returns the CPU time that all nodes used between two sets of reports. The time
+// is unknown if a node started or stopped in between, or does not report it.
 func processorSince(before, after nodeReports) (total time.Duration, known bool) {
 	if len(before) != len(after) {
 		return 0, false
@@ -87,17 +86,16 @@ func processorSince(before, after nodeReports) (total time.Duration, known bool)
 	return total, true
 }
 
-// Nodes are quiet when all together use less than this part of one processor between two
-// looks. They are not waited for longer than quietWithin: they may have other clients.
+// The nodes count as idle when together they use less than this fraction of one CPU between two
+// polls. The wait ends after quietWithin, because the nodes may have other clients.
 const (
 	quietPart   = 0.1
 	quietLook   = 100 * time.Millisecond
 	quietWithin = 2 * time.Second
 )
 
-// quiet waits until the nodes have done what a load leaves behind: the last replica of
-// puts, flushes and compactions. Else the next measurement would pay for it. It returns
-// their last reports.
+// quiet waits for the background work of a load (last replica writes, flushes and compactions),
+// which would otherwise distort the next measurement. It returns the latest node reports.
 func (m *meter) quiet(ctx context.Context) (nodeReports, error) {
 	look := time.NewTicker(quietLook)
 	defer look.Stop()
@@ -122,8 +120,8 @@ func (m *meter) quiet(ctx context.Context) (nodeReports, error) {
 	return nil, err
 }
 
-// reports asks all nodes. When fewer answer than before it asks again, a few times: nodes
-// under load may be late.
+// reports fetches a report from every node. It retries a few times if fewer nodes respond than
+// earlier, because loaded nodes may be slow.
 func (m *meter) reports(ctx context.Context) (nodeReports, error) {
 	const times = 5
 	out := nodeReports{}

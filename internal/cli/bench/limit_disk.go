@@ -61,8 +61,8 @@ type commitLog struct {
 	most  int // records that one fdatasync commits
 }
 
-// load appends buf from several writers until ctx ends, or each has done so often, and
-// returns how many records were committed.
+// load appends buf from several writers until ctx ends or every writer has appended each
+// records. It returns the number of committed records.
 func (l *commitLog) load(ctx context.Context, buf []byte, writers int, each int64) (int64, error) {
 	var committer, all sync.WaitGroup
 	committer.Go(func() { l.run(ctx, buf) })
@@ -92,8 +92,8 @@ func (l *commitLog) load(ctx context.Context, buf []byte, writers int, each int6
 	return sum(counts), errors.Join(errs...)
 }
 
-// run commits until the queue is closed. Once ctx has ended it commits nothing more,
-// but for the first batch: a very slow disk has a rate, too.
+// run commits batches until the queue is closed. After ctx ends it skips all batches except the
+// first, so that even a very slow disk yields a rate.
 func (l *commitLog) run(ctx context.Context, buf []byte) {
 	var waiting []chan error
 	committed := false

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Probe measures what the machine does without Foci, with the bytes and callers of a load.
+// Probe measures the machine without Foci, using the size and concurrency of a load.
 type Probe struct {
 	Dir     string        // a directory on the disk that is measured
 	Files   int           // logs that are written at once
@@ -51,7 +51,7 @@ type Limits struct {
 	TCP   Limit `json:"limit_tcp"` // zero: not measured, the bodies are short
 }
 
-// longFrom is the size in bytes from which on the limit of one-way TCP counts.
+// longFrom is the body size in bytes at which the one-way TCP limit starts to apply.
 const longFrom = 64 << 10
 
 // rates are the limits at one time: disk, echo, one-way TCP.

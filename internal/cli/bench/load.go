@@ -62,8 +62,8 @@ func newTallies(n int) []tally {
 	return t
 }
 
-// Run returns when Count operations are done, when Time is over, or none succeeds any more, and those under way are
-// done, or when ctx ends.
+// Run starts operations until Count is reached, Time has passed or operations keep failing, and
+// then waits for those in flight. It also returns when ctx is canceled.
 func (l *Load) Run(ctx context.Context) []Result {
 	var next, failed atomic.Int64 // failed: since the last that succeeded
 	perWorker := make([][]tally, l.Concurrency)
@@ -100,8 +100,8 @@ func (l *Load) Run(ctx context.Context) []Result {
 	return out
 }
 
-// hopeless is how many operations of each worker may fail, without one that succeeds
-// meanwhile, before a load ends: each may take its whole timeout.
+// hopeless is the number of consecutive failures per worker that ends a load. It is small
+// because each failure may take a full timeout.
 const hopeless = 4
 
 // measure does an operation, and reports whether it succeeded.

@@ -174,9 +174,9 @@ func (t *target) append(ctx context.Context, i int64) error {
 	return err
 }
 
-// warm reads the first n objects once. Long ones have left the memory of the nodes soon after
-// they were put, and the limits of a get are those of the network, not of a disk. What fails
-// here fails again when it is measured.
+// warm reads the first n objects once to load the caches. Large objects are evicted soon after a
+// put, but gets are compared with the network limit, not the disk. Errors are ignored because
+// they recur in the measurement.
 func (t *target) warm(ctx context.Context, n int64, callers int) {
 	l := Load{Ops: []Op{{Do: t.get}}, Count: n, Concurrency: callers}
 	l.Run(ctx)

@@ -22,7 +22,7 @@ type S3Options struct {
 	Runs                 int           // of all rows; the figures are medians
 	Count                int64         // operations of a row at most; 0: as many as it has
 	Time                 time.Duration // of each load: no operation begins later
-	Progress             func(string)  // is told what is measured next; may be nil
+	Progress             func(string)  // called with the name of the next measurement; may be nil
 }
 
 // S3Report is what [S3] measured.
@@ -39,11 +39,11 @@ type Doors struct {
 	S3     Door   `json:"s3"`
 	// Ratio is that of the operations per second, S3 by client.
 	Ratio float64 `json:"ratio"`
-	// More is the processor time that an operation takes more by S3, in this process and the nodes.
+	// More is the extra CPU time per operation through S3, in this process and the nodes.
 	More float64 `json:"s3_more_cpu_us"`
 }
 
-// Door is what one of the two did.
+// Door holds the results for one access path: the Go client or S3.
 type Door struct {
 	PerSecond float64 `json:"ops_per_second"`
 	P50       float64 `json:"p50_us"`
@@ -61,8 +61,8 @@ func (d *Doors) figures() []*float64 {
 // s3Works are the sizes, each with how many objects are put and got.
 var s3Works = []work{{size: 1 << 10, puts: 10_000, gets: 20_000}, {size: 64 << 10, puts: 3000, gets: 6000}, {size: 4 << 20, puts: 200, gets: 400}}
 
-// S3 measures puts and gets by the Go client and by S3 in turn, so that both find the machine alike.
-// It removes the objects, unless ctx ends.
+// S3 measures puts and gets, alternating between the Go client and S3 so that both see the same
+// conditions. It removes the objects unless ctx is canceled.
 func S3(ctx context.Context, s *client.Session, o *S3Options) (*S3Report, error) {
 	d := o.dial()
 	defer d.web.CloseIdleConnections()
@@ -84,7 +84,7 @@ func S3(ctx context.Context, s *client.Session, o *S3Options) (*S3Report, error)
 	return &S3Report{o.Runs, medianRows(runs, (*Doors).figures)}, nil
 }
 
-// door is where S3 is served.
+// door is a client of an S3 endpoint.
 type door struct {
 	*S3Options
 	web    *http.Client
@@ -146,7 +146,7 @@ func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Opt
 	return rows, err
 }
 
-// s3Caller does by S3 what a target does by the Go client.
+// s3Caller performs the operations of a target through S3.
 type s3Caller struct {
 	*target
 	door *door
@@ -173,7 +173,8 @@ func (c *s3Caller) get(ctx context.Context, i int64) error {
 	return err
 }
 
-// ask makes a signed request and fails unless it succeeds. The caller closes the answer.
+// ask sends a signed request and returns an error unless it succeeds. The caller closes the
+// response body.
 func (d *door) ask(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, d.Endpoint+"/"+path, body)
 	if err != nil {

@@ -117,7 +117,8 @@ type s3Page struct {
 	next           string // token of the next page; empty: this is the last one
 }
 
-// page lists a page of 1,000. It only counts what it has: to decode XML takes longer than to list.
+// page fetches a page of 1,000 keys. It only counts the entries, because decoding the XML would
+// take longer than the listing.
 func (d *door) page(ctx context.Context, prefix, delimiter, after string) (p s3Page, err error) {
 	q := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {delimiter}}
 	if after != "" {

@@ -9,15 +9,15 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Context is a cluster as a user's commands reach it.
+// Context holds the settings that commands need to connect to one cluster.
 type Context struct {
 	Name       string   `json:"name"`                 // letters, digits, '.', '_' and '-'; 1 to 64
-	Cluster    string   `json:"cluster,omitempty"`    // name; nodes of any other refuse
+	Cluster    string   `json:"cluster,omitempty"`    // cluster name; nodes of other clusters reject it
 	Remotes    []string `json:"remotes"`              // see [route.ParseRemote]; 1 to 64
-	Members    []string `json:"members,omitempty"`    // other nodes that were met; at most 16
-	Tables     string   `json:"tables,omitempty"`     // as --tables has them
+	Members    []string `json:"members,omitempty"`    // discovered nodes; at most 16
+	Tables     string   `json:"tables,omitempty"`     // in the format of --tables
 	Credential string   `json:"credential,omitempty"` // absolute path of a file; empty: none
-	Local      bool     `json:"local,omitempty"`      // foci up made it: it ends with its directory
+	Local      bool     `json:"local,omitempty"`      // created by foci up; dropped when its directory is deleted
 }
 
 // The limits of a context and of their number.
@@ -58,7 +58,8 @@ func (c *Context) reaches(remote string) bool {
 	return want != "" && slices.ContainsFunc(slices.Concat(c.Remotes, c.Members), func(s string) bool { return place(s) == want })
 }
 
-// place is where a remote leads, whatever its family; "" for what is no remote.
+// place returns a remote in a comparable form, without its address family. It returns "" for an
+// invalid remote.
 func place(remote string) string {
 	r, err := route.ParseRemote(remote)
 	switch {
@@ -104,8 +105,8 @@ func (a *All) Reaching(remotes []string) *Context {
 	return nil
 }
 
-// Add selects a context. It takes the place of one of the same name, and of local clusters
-// that had one of its addresses.
+// Add adds and selects a context. It replaces any context of the same name. A local context also
+// replaces the local contexts that share an address with it.
 func (a *All) Add(c Context) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -130,8 +131,8 @@ func (a *All) Remove(name string) bool {
 	return len(a.Contexts) < n
 }
 
-// Met keeps the addresses of members that a command has met, without those of the context's
-// own remotes. It reports whether that changes anything.
+// Met records the addresses of discovered members, except those already in Remotes. It reports
+// whether the context changed.
 func (c *Context) Met(members []string) bool {
 	others := slices.DeleteFunc(slices.Clone(members), func(m string) bool {
 		return place(m) == "" || slices.ContainsFunc(c.Remotes, func(r string) bool { return place(r) == place(m) })

@@ -1,8 +1,7 @@
-// Package contexts keeps the clusters that a user's commands know: how each is reached, and
-// with which credential. One of them is selected: commands use it unless they are told
-// otherwise. They are a file in the user's configuration directory, which other users
-// neither read nor write.
+// Package contexts stores the clusters that a user has configured, each with its addresses and
+// credential. Commands use the selected context unless they are given another. The contexts are
+// kept in a private file in the user's configuration directory.
 //
-// A command also keeps the addresses of the members that it has met, so that the next one
-// finds the cluster while the nodes that the user has named are down.
+// Commands also record the addresses of members that they discover, so that later commands can
+// reach the cluster while the configured nodes are down.
 package contexts

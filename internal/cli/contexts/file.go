@@ -30,10 +30,10 @@ const (
 // lockSuffix is appended to the path of the file to name its lock file.
 const lockSuffix = ".lock"
 
-// Load returns the user's contexts; none where the system does not know the user's
-// configuration directory.
+// Load returns the user's contexts. The result is empty if the user has no configuration
+// directory.
 //
-// Kinds of errors: Invalid, for a file that is damaged, or that other users reach.
+// Load returns an Invalid error if the file is damaged or other users can access it.
 func Load() (*All, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -44,8 +44,8 @@ func Load() (*All, error) {
 	return load(path)
 }
 
-// Change changes the user's contexts. The file is there whole, or as it was. A damaged one is
-// replaced.
+// Change applies change to the user's contexts and replaces the file atomically. A damaged file
+// is treated as empty.
 func Change(change func(*All) error) error {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -86,7 +86,7 @@ func load(path string) (*All, error) {
 	return a, nil
 }
 
-// parse reads a file and refuses what update does not write.
+// parse decodes and validates the file. It rejects unknown fields and trailing data.
 func parse(text []byte) (*All, error) {
 	a := new(All)
 	dec := json.NewDecoder(bytes.NewReader(text))
@@ -108,8 +108,8 @@ func parse(text []byte) (*All, error) {
 	return a, nil
 }
 
-// checkOwn refuses a file that another user owns, reads or writes: who writes it
-// chooses what this user's commands send where.
+// checkOwn rejects a file that another user owns or can access. Write access would let that user
+// redirect this user's commands.
 func checkOwn(f *os.File) error {
 	info, err := f.Stat()
 	switch {
@@ -121,7 +121,8 @@ func checkOwn(f *os.File) error {
 	return checkPrivate(f, info)
 }
 
-// update changes the file. Local clusters whose directory is gone leave it.
+// update applies change under the file lock. It also drops local clusters whose credential file
+// no longer exists.
 func update(path string, change func(*All) error) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

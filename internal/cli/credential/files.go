@@ -17,7 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// File is a file to be written, and who needs it.
+// File is a file to be written. For tells the operator where to install it.
 type File struct {
 	Name string      `json:"name"`
 	For  string      `json:"for"`
@@ -117,8 +117,8 @@ func ForNode(ca *auth.Authority, id foci.NodeID, name, base string, now time.Tim
 	}, err
 }
 
-// WriteNew writes files into dir, which it makes if need be. None of them may exist: if one does,
-// none is written.
+// WriteNew writes files into dir, and creates dir if necessary. If any of the files exists,
+// WriteNew fails without writing.
 func WriteNew(op, dir string, files []File) error {
 	for _, f := range files {
 		path := filepath.Join(dir, f.Name)
@@ -137,8 +137,8 @@ func WriteNew(op, dir string, files []File) error {
 	return nil
 }
 
-// WriteFile replaces a file so that after a crash it is there whole, old or new. At
-// no time is it there with wider permissions than mode.
+// WriteFile replaces a file atomically: a crash leaves either the old or the new content. The
+// file never has wider permissions than mode.
 func WriteFile(path string, text []byte, mode fs.FileMode) (err error) {
 	create := os.CreateTemp
 	if mode&0o077 == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// silent finds nodes that answer nothing: their addresses are not examined.
+// silent finds nodes that do not respond at all. Their addresses get no separate findings.
 func (e *examination) silent() {
 	for i := range e.reports {
 		if r := &e.reports[i]; !r.Self && e.isSilent(r.ID) {
@@ -41,11 +41,11 @@ func (e *examination) isSilent(id foci.NodeID) bool {
 	return tried
 }
 
-// tried is what came of the attempts of all processes to reach one address.
+// tried collects the results of all probes of one address.
 type tried struct {
 	client.PathProbe
-	answered, refused []string // processes that it answers, and does not
-	why               string   // it does not answer the first of them
+	answered, refused []string // processes whose probe succeeded, and failed
+	why               string   // error of the first failed probe
 }
 
 // addresses finds addresses that do not answer.
@@ -64,7 +64,7 @@ func (e *examination) addresses() {
 	}
 }
 
-// packets finds tables in which large packets are lost, as a wrong MTU does.
+// packets finds tables that drop large packets, which suggests a wrong MTU.
 func (e *examination) packets() {
 	paths, whys := map[foci.Table][]string{}, map[foci.Table]string{}
 	for i := range e.reports {

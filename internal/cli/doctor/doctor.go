@@ -1,6 +1,6 @@
-// Package doctor finds what is wrong with the route tables and the nodes of a cluster, and says
-// what to do about it. [Examine] and [Health] are functions of what was asked before: they do no
-// I/O.
+// Package doctor diagnoses problems with the route tables and nodes of a cluster and suggests
+// remedies. The caller collects the reports of the nodes and passes them to [Examine] and
+// [Health], which are pure functions.
 package doctor
 
 import (
@@ -8,32 +8,32 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Finding is something that is wrong.
+// Finding describes one problem and its remedy.
 type Finding struct {
 	Kind   Kind   `json:"kind"`
-	Thing  string `json:"thing"`  // what is wrong: a node, a table, a class or an address
-	Why    string `json:"why"`    // it is wrong
+	Thing  string `json:"thing"`  // the affected node, table, class or address
+	Why    string `json:"why"`    // description of the problem
 	Remedy string `json:"remedy"` // what to do
 }
 
-// Kind is a name for findings that are alike.
+// Kind is the category of a finding.
 type Kind string
 
 // The kinds of findings.
 const (
 	Silent      Kind = "silent node"        // it does not answer at all
-	Unreachable Kind = "unreachable node"   // from a table
+	Unreachable Kind = "unreachable node"   // clients in some table cannot reach the node
 	Lone        Kind = "lone table"         // one node has an address in it
 	Class       Kind = "class table"        // a class prefers a table that nodes lack
-	Address     Kind = "unanswered address" // nothing, or another node, is there
-	Packets     Kind = "large packets"      // are lost in a table
+	Address     Kind = "unanswered address" // no node, or the wrong node, responds at the address
+	Packets     Kind = "large packets"      // a table drops large packets
 
-	Clock       Kind = "clock"       // it differs from the others
-	Layout      Kind = "layout"      // a node does not follow it, or it cannot be changed
+	Clock       Kind = "clock"       // a node's clock is skewed
+	Layout      Kind = "layout"      // a node has an old layout, or the layout cannot be changed
 	Disk        Kind = "disk"        // it is full, nearly full, failed or damaged
-	Certificate Kind = "certificate" // it ends soon
-	Files       Kind = "open files"  // their limit is too low
-	Version     Kind = "versions"    // nodes run different ones
+	Certificate Kind = "certificate" // a certificate expires soon
+	Files       Kind = "open files"  // the open file limit is too low
+	Version     Kind = "versions"    // nodes run different versions
 )
 
 // Node is a node of the cluster.
@@ -44,10 +44,10 @@ type Node struct {
 	Stores bool         // it has a backend
 }
 
-// Report is what a process says of its paths.
+// Report holds the path probes and class preferences of one process.
 type Report = client.ProcessStatus[client.PathsStatus]
 
-// Examine returns all findings, the gravest first.
+// Examine returns the network findings, most severe first.
 func Examine(nodes []Node, reports []Report) []Finding {
 	e := examination{nodes: nodes, reports: reports}
 	e.silent()

@@ -9,17 +9,17 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// What is wrong before it does harm.
+// Thresholds for early warnings.
 const (
-	clockOff  = time.Second         // of a node whose clock is compared with the others
-	certLeft  = 14 * 24 * time.Hour // certificates are renewed 30 days before their end
-	fullest   = 0.1                 // free part of a disk that Foci may fill
-	fewFiles  = 4096                // a node of a large cluster needs more
-	manyFiles = 0.8                 // of the files that a process may have open
+	clockOff  = time.Second         // clock skew relative to the other nodes
+	certLeft  = 14 * 24 * time.Hour // remaining validity; renewal starts 30 days before expiry
+	fullest   = 0.1                 // minimum free fraction of the space that Foci may use
+	fewFiles  = 4096                // minimum open file limit; large clusters need more
+	manyFiles = 0.8                 // maximum used fraction of the open file limit
 )
 
-// Health returns what is wrong with the nodes themselves, as they report it. Those that do not
-// answer are found by [Examine].
+// Health returns the problems that the nodes report about themselves. [Examine] finds the nodes
+// that do not respond.
 func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []Finding {
 	e := examination{}
 	e.keepers(l)
@@ -57,7 +57,7 @@ func (e *examination) clock(n *client.NodeStatus) {
 		"set it, and run a time service on its machine (chrony, systemd-timesyncd)")
 }
 
-// keepers finds a layout that cannot be changed.
+// keepers reports a lost keeper majority, which blocks layout changes.
 func (e *examination) keepers(l *client.LayoutStatus) {
 	var down []string
 	for i := range l.Keepers {
@@ -71,7 +71,8 @@ func (e *examination) keepers(l *client.LayoutStatus) {
 	}
 }
 
-// epoch finds nodes that do not vote although their clock is right, or work by an old layout.
+// epoch reports a node that uses an old layout, or is out of quorum although its clock is
+// correct.
 func (e *examination) epoch(n *client.NodeStatus, l *client.LayoutStatus) {
 	switch {
 	case n.Node.NotVoting != "" && n.Node.ClockOff == 0:

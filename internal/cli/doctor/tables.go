@@ -15,7 +15,7 @@ func (n *Node) has(t foci.Table) bool { return slices.Contains(n.Tables, t) }
 // shares reports whether two nodes have a table in common.
 func (n *Node) shares(o *Node) bool { return slices.ContainsFunc(n.Tables, o.has) }
 
-// tables are the nodes that have an address in each table.
+// tables maps each route table to the nodes that have an address in it.
 func (e *examination) tables() map[foci.Table][]*Node {
 	all := map[foci.Table][]*Node{}
 	for i := range e.nodes {
@@ -45,7 +45,7 @@ func (e *examination) unreachable() {
 	}
 }
 
-// lone finds tables by which nodes cannot reach each other, as there is one node in them.
+// lone finds tables that contain only one node, and so connect no nodes.
 func (e *examination) lone() {
 	tables := e.tables()
 	for _, t := range slices.Sorted(maps.Keys(tables)) {
@@ -59,15 +59,15 @@ func (e *examination) lone() {
 	}
 }
 
-// preference is the tables that a class prefers on some nodes.
+// preference records the nodes on which a class prefers the same tables.
 type preference struct {
 	class  foci.Class
 	tables []foci.Table
 	on     []string
 }
 
-// classes finds classes that prefer tables in which nodes have no address: to those the class
-// takes any other table, with the traffic that was to be kept apart.
+// classes finds nodes that have no address in any table that a class prefers. Traffic to such a
+// node falls back to another table, which defeats the intended separation.
 func (e *examination) classes() {
 	for _, p := range e.preferences() {
 		for i := range e.nodes {

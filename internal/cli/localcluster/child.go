@@ -20,11 +20,11 @@ import (
 type child struct {
 	node  Node
 	cmd   *exec.Cmd
-	stdin io.Closer // its end of file tells the child to stop, also when we are killed
+	stdin io.Closer // EOF stops the child, even if the parent is killed
 	ready chan struct{}
-	s3    string // of Node; valid once ready is closed
+	s3    string // value for Node.S3; valid once ready is closed
 	ended chan struct{}
-	err   error // of its end; valid once ended is closed
+	err   error // exit status; valid once ended is closed
 }
 
 // spawn starts a node; command makes its process. Each line that the process writes

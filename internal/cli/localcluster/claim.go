@@ -17,9 +17,9 @@ import (
 // clusterFile marks a directory as a local cluster's.
 const clusterFile = "cluster.json"
 
-// claim claims the directory for this cluster, or finds that it already has. It calls
-// ready before it makes anything: a first up that fails for want of a port may be
-// repeated with another.
+// claim marks the directory as belonging to this cluster, or checks that an existing mark
+// matches. It calls ready before it creates anything, so that a first foci up that fails on a
+// busy port can be retried with another port.
 func (l *Spec) claim(ready func() error) error {
 	refuse := func(format string, args ...any) error {
 		return &foci.Error{Kind: foci.Invalid, Op: "up", Where: l.Dir, Msg: fmt.Sprintf(format, args...), Fix: "give another --dir"}

@@ -18,8 +18,8 @@ const (
 	layoutFile = "layout.json" // also of the cluster's
 )
 
-// create writes the layout and each node's configuration where they are
-// missing: all of it the first time, the rest when that was cut short.
+// create writes any missing layout and configuration files, so it also completes an interrupted
+// first run.
 func (l *Spec) create(nodes []Node, configure func(*Spec, Node) ([]byte, error)) error {
 	if err := l.makeKey(); err != nil {
 		return err

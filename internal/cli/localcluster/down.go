@@ -14,10 +14,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// runFile has the process id of the Runner of a directory, which holds a lock on it.
+// runFile holds the process ID of the directory's Runner, which keeps the file locked.
 const runFile = "up.pid"
 
-// idle reports whether another process runs the cluster of the directory, as a Busy error.
+// idle returns a Busy error if another process is running the cluster.
 func (l *Spec) idle() error {
 	f, err := os.Open(filepath.Join(l.Dir, runFile))
 	if err != nil {
@@ -27,8 +27,8 @@ func (l *Spec) idle() error {
 	return l.lock(f)
 }
 
-// hold says that this process runs the cluster of the directory, until release is called or the
-// process ends.
+// hold locks runFile and writes this process's ID to it. The lock lasts until release is called
+// or the process exits.
 func (l *Spec) hold() (release func() error, err error) {
 	f, err := os.OpenFile(filepath.Join(l.Dir, runFile), os.O_RDWR|os.O_CREATE|noFollow, 0o600)
 	if err != nil {
@@ -55,7 +55,7 @@ func write(f *os.File, text string) error {
 	return err
 }
 
-// runner is the process that a file names; 0: none.
+// runner returns the process ID stored in f, or 0 if there is no valid ID.
 func runner(f *os.File) int {
 	var text [20]byte
 	n, _ := f.ReadAt(text[:], 0) // at its end

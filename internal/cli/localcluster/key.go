@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// makeKey makes the cluster key where it is missing, and credentials for the first
-// clients: anew at each start, because they expire.
+// makeKey creates the cluster key if it is missing. It reissues the client and admin credentials
+// on every start, because they expire.
 func (l *Spec) makeKey() error {
 	if !l.Key {
 		return nil
@@ -46,8 +46,7 @@ func (l *Spec) makeKey() error {
 	return nil
 }
 
-// remember selects this cluster for the commands of the user, and returns the name of its
-// context.
+// remember saves and selects a context for this cluster, and returns the name of the context.
 func (l *Spec) remember(nodes []Node) (string, error) {
 	c := contexts.Context{Name: l.Cluster, Cluster: l.Cluster, Local: true}
 	if first := nodes[0].Addr.Port; first != route.DefaultPort {

@@ -42,8 +42,8 @@ type Event struct {
 	Nodes []Node // all nodes for Ready, else the one
 	Err   error  // Exit: why, nil for a process that stopped; Failed: why
 
-	// Context is the name by which commands know the cluster from now on, and Unknown why they
-	// do not; nil if they do. For Ready only.
+	// Context is the name of the context that was saved for the cluster. Unknown is the error if
+	// saving failed. Both are set only for Ready.
 	Context string
 	Unknown error
 }
@@ -87,8 +87,8 @@ func (r *Runner) Run(ctx context.Context, l *Spec) error {
 	return nil
 }
 
-// prepare checks what can be checked and writes what the nodes will read. release gives the
-// directory back.
+// prepare validates the spec, locks the directory and writes the files of the nodes. The release
+// function unlocks the directory.
 func (r *Runner) prepare(l *Spec) (nodes []Node, release func() error, err error) {
 	if err := l.Validate(); err != nil {
 		return nil, nil, err
@@ -97,7 +97,7 @@ func (r *Runner) prepare(l *Spec) (nodes []Node, release func() error, err error
 		return nil, nil, err
 	}
 	nodes = l.members()
-	if err := l.idle(); err != nil { // which says more than that its ports are taken
+	if err := l.idle(); err != nil { // checked first: a clearer error than "port in use"
 		return nil, nil, err
 	}
 	if err := l.claim(func() error { return portsFree(nodes) }); err != nil {
@@ -144,7 +144,7 @@ func (r *Runner) stopping() bool {
 	return r.running == nil
 }
 
-// respawnDelay keeps a node that cannot start from taking the machine.
+// respawnDelay keeps a node that fails at startup from restarting in a busy loop.
 const respawnDelay = time.Second
 
 // watch reports the end of a node and, with Respawn, starts it again.

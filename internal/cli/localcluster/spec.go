@@ -15,7 +15,7 @@ type Spec struct {
 	Nodes   int    `json:"nodes"`
 	Groups  int    `json:"groups"`
 	Port    int    `json:"port"`          // of the first node; the next ones follow
-	Key     bool   `json:"key,omitempty"` // members and clients prove a key; false in directories that older versions made
+	Key     bool   `json:"key,omitempty"` // whether a cluster key is required; false in directories from older releases
 
 	Dir string `json:"-"` // of the cluster; absolute
 	S3  string `json:"-"` // IP:port at which the first node serves S3 clients, if it is free; empty: nowhere
@@ -54,7 +54,7 @@ func (l *Spec) Validate() error {
 	return nil
 }
 
-// members are the nodes, dealt to the groups in turn.
+// members returns the nodes, assigned to the groups round-robin.
 func (l *Spec) members() []Node {
 	nodes := make([]Node, l.Nodes)
 	for i := range nodes {

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// credentials are what the settings have a node prove itself with, and what they
-// deny; nil is nothing.
+// credentials loads the node's credentials and attaches the deny list. It returns nil if no
+// authentication is configured.
 func (c *Node) credentials(log *slog.Logger) (*auth.Credentials, error) {
 	proof, err := c.proof(event.Of(log, event.Certificate))
 	if err != nil || proof == nil {
@@ -25,7 +25,7 @@ func (c *Node) credentials(log *slog.Logger) (*auth.Credentials, error) {
 // denyFile is the name of the deny list in a node's directory.
 const denyFile = "deny"
 
-// Keys are the cluster keys; nil without any.
+// Keys loads the cluster keys. It returns nil if no key file is configured.
 func (c *Node) Keys(log *slog.Logger) (*auth.Keys, error) {
 	if c.Key == "" {
 		return nil, nil
@@ -33,7 +33,7 @@ func (c *Node) Keys(log *slog.Logger) (*auth.Keys, error) {
 	return auth.LoadKeys(files.OS(), c.Key, log)
 }
 
-// proof are the credentials themselves.
+// proof loads the node's credentials without the deny list.
 func (c *Node) proof(log *slog.Logger) (*auth.Credentials, error) {
 	keys, err := c.Keys(log)
 	if err != nil {

@@ -67,14 +67,14 @@ func (c *Node) Complete() error {
 	return c.checkBackends()
 }
 
-// Bounds of Retention.Age. A number without a unit is nanoseconds, by which history
-// would be lost: 3600 is below the least.
+// Bounds of Retention.Age. A bare number is read as nanoseconds, so the minimum rejects a
+// mistake such as 3600, which would discard history.
 const (
 	minAge = time.Millisecond
 	maxAge = 10 * 366 * 24 * time.Hour
 )
 
-// checkSpace checks how the space of what was replaced is given back.
+// checkSpace validates the [retention] and [compaction] sections.
 func (c *Node) checkSpace() error {
 	r, k := &c.Retention, &c.Compaction
 	versions, age := r.history()
@@ -155,12 +155,12 @@ func (c *Node) checkBackends() error {
 	return nil
 }
 
-// OneBackend is what --group stands for.
+// OneBackend returns the single backend that the --group flag configures.
 func (c *Node) OneBackend(g foci.Group) []Backend {
 	return []Backend{{Dir: filepath.Join(c.Dir, "data"), Group: g}}
 }
 
-// binds are the addresses with what to listen on.
+// binds returns the advertised addresses, each with its listen address.
 func (c *Node) binds() ([]route.Bind, error) {
 	binds := make([]route.Bind, 0, len(c.Addresses))
 	addrs := make([]route.Address, 0, len(c.Addresses))

@@ -5,28 +5,27 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Class is what is particular to the connections of one class.
+// Class holds the settings of one traffic class.
 type Class struct {
 	// DSCP marks the class's packets for the network, 0 to 63. 0: as usual.
 	DSCP int `toml:"dscp,omitempty"`
 
-	// Compress is zstd, which makes smaller, or lz4, which is faster: for bodies
-	// over 4 KiB, while that takes off a tenth at least. It pays on networks of
-	// less than some Gbit/s. Empty: off.
+	// Compress is zstd (smaller), lz4 (faster) or off, the default. It applies to bodies over 4 KiB
+	// as long as it saves at least 10 %, and helps on networks slower than a few Gbit/s.
 	Compress string `toml:"compress,omitempty"`
 
-	// Tables are the route tables by which the class goes, best first; the others
-	// serve when none of these does. Those in a list of their own are equally good, as 0
-	// and 1 in [[0, 1], 2]: bulk and recovery use them together, each by its measured
-	// rate. Empty: in the order of a node's addresses.
+	// Tables lists the preferred route tables, best first. Other tables are used only if none of
+	// these works. Tables in a nested list have equal rank, like 0 and 1 in [[0, 1], 2]: bulk and
+	// recovery use them together, in proportion to their measured rates. The default is the order of
+	// a node's addresses.
 	Tables []any `toml:"tables,omitempty"`
 
-	// Queue is the most bytes of the class's requests that are under way, or wait
-	// to be, to one peer; over it the caller gets Busy. Empty: 128MiB.
+	// Queue limits the bytes of queued and in-flight requests to one peer. Further requests fail
+	// with Busy. The default is 128MiB.
 	Queue Size `toml:"queue,omitempty"`
 }
 
-// mesh is what the settings mean to a node, by class.
+// mesh converts the settings of each class to its mesh configuration.
 func (c *Classes) mesh() (all [foci.NumClasses]mesh.ClassConfig, err error) {
 	for class, s := range c.perClass() {
 		if all[class], err = s.mesh(); err != nil {

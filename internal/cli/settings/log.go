@@ -13,7 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 )
 
-// Logger returns the log of the node, the events that are taken from it, and its filter.
+// Logger returns the node's logger, the ring of recent events that it feeds, and its level
+// filter.
 func (c *Node) Logger(w io.Writer) (*slog.Logger, *event.Ring, *event.Filter) {
 	ring, filter, opts := new(event.Ring), new(event.Filter), &slog.HandlerOptions{Level: slog.Level(math.MinInt), ReplaceAttr: shown}
 	filter.Set(c.Log)
@@ -23,7 +24,7 @@ func (c *Node) Logger(w io.Writer) (*slog.Logger, *event.Ring, *event.Filter) {
 	return slog.New(ring.Keep(slog.NewTextHandler(w, opts), filter)), ring, filter
 }
 
-// shown is an attribute as a person reads it.
+// shown formats durations and errors in a log attribute as readable text.
 func shown(_ []string, a slog.Attr) slog.Attr {
 	if d, ok := a.Value.Any().(time.Duration); ok { // else JSON has nanoseconds, without saying so
 		a.Value = slog.StringValue(d.String())
@@ -34,8 +35,8 @@ func shown(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// TakeOver sets what may change while a node runs to that of the next settings, and returns the keys
-// of what has changed: what was taken over, and what takes effect when the node starts.
+// TakeOver copies the reloadable settings from next into c. It returns the keys that changed:
+// taken lists those that were applied, and restart lists those that need a restart.
 func (c *Node) TakeOver(next *Node) (taken, restart []string) {
 	if !reflect.DeepEqual(c.Log, next.Log) {
 		c.Log, taken = next.Log, append(taken, "log")
@@ -63,7 +64,7 @@ func (c *Node) TakeOver(next *Node) (taken, restart []string) {
 	return taken, restart
 }
 
-// checkSeen checks how the node is watched.
+// checkSeen validates the settings for tracing, logging and profiling.
 func (c *Node) checkSeen() error {
 	if c.Traces != "" {
 		if err := otlp.CheckEndpoint(c.Traces); err != nil {

@@ -7,21 +7,20 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Mesh is [mesh].
+// Mesh is the [mesh] section of the configuration file.
 type Mesh struct {
-	// Links is what the loss of one connection means for the others to the same
-	// node. "independent" (also when empty): nothing, what was on it is sent again
-	// on another. "linked": they are closed too, and all that was on them fails;
-	// simpler to reason about, and weaker on a network that loses connections.
+	// Links selects how the loss of a connection affects the other connections to the same node.
+	// With "independent", the default, its requests are resent on another connection. With "linked",
+	// all the connections are closed and their requests fail, which is simpler to reason about but
+	// less robust on a network that drops connections.
 	Links string `toml:"links,omitempty"`
 
-	// Eager opens all connections to a node at once. False: the others than those
-	// for pings and state when they are first used, which spares idle ones.
+	// Eager opens all connections to a node at once. By default, only the ping and state connections
+	// open at once and the rest open on first use, which avoids idle connections.
 	Eager bool `toml:"eager,omitempty"`
 
-	// Return is how long a route table that has failed must be healthy before the
-	// classes that prefer it return to it, so that a path that comes and goes does not
-	// take them along each time. 0: 10 s.
+	// Return is how long a failed route table must stay healthy before the classes that prefer it
+	// switch back. The delay keeps traffic off a flapping path. The default is 10s.
 	Return Duration `toml:"return,omitempty"`
 }
 
@@ -34,14 +33,15 @@ type Classes struct {
 	Recovery Class `toml:"recovery,omitempty"`
 }
 
-// perClass are the settings by class.
+// perClass returns the settings, indexed by class.
 func (c *Classes) perClass() [foci.NumClasses]*Class {
 	return [foci.NumClasses]*Class{
 		foci.Ping: &c.Ping, foci.State: &c.State, foci.Reg: &c.Reg, foci.Bulk: &c.Bulk, foci.Recovery: &c.Recovery,
 	}
 }
 
-// checkTables refuses tables that the types of the file's values let pass.
+// checkTables validates the tables settings, which the TOML decoder accepts with any element
+// type.
 func (c *Classes) checkTables() error {
 	for class, s := range c.perClass() {
 		if _, err := ranked(s.Tables); err != nil {
@@ -51,8 +51,8 @@ func (c *Classes) checkTables() error {
 	return nil
 }
 
-// Bounds of Mesh.Return: a table is not left and taken again with every lost ping, nor
-// for ever.
+// Bounds of Mesh.Return. The minimum prevents a switch on every lost ping, and the maximum
+// ensures that a recovered table is used again.
 const (
 	minReturn = time.Second
 	maxReturn = 24 * time.Hour

@@ -13,11 +13,11 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// maxConfig bounds a configuration file, in bytes: reading one by mistake that
-// is no configuration must not fill the memory.
+// maxConfig is the size limit of a configuration file in bytes. It keeps a wrong path from
+// exhausting memory.
 const maxConfig = 1 << 20
 
-// Read reads foci.toml. Relative directories become relative to it.
+// Read reads foci.toml and resolves relative paths against the directory of the file.
 func Read(path string) (Node, error) {
 	text, err := files.ReadTextFile(files.OS(), path, maxConfig)
 	if errors.Is(err, files.ErrTooLong) {
@@ -62,7 +62,7 @@ func Parse(text []byte) (Node, error) {
 	return Node{}, foci.Errorf(foci.Invalid, "%w", err)
 }
 
-// anchor makes directories relative to base.
+// anchor resolves the relative paths in c against base.
 func (c *Node) anchor(base string) {
 	at := func(p string) string {
 		if filepath.IsAbs(p) {

@@ -23,7 +23,8 @@ type S3 struct {
 	Key  string `toml:"key,omitempty"`
 }
 
-// check refuses an address beyond loopback where nothing proves who asks.
+// check validates the section. It allows a non-loopback address only if proved is true, which
+// means that a cluster key or insecure is set.
 func (s *S3) check(proved bool) error {
 	switch host, port, err := net.SplitHostPort(s.Listen); {
 	case s.Listen == "" && *s != (S3{}):

@@ -1,13 +1,11 @@
-// Package transfer copies files into the store, out of it and within it: it plans the files
-// of a copy, moves several at a time, tries again those whose failure may pass,
-// and goes on past the others. It prints nothing; what happened to each file is an
-// [Event].
+// Package transfer copies files to, from and within the store. [New] plans a copy. [Copy.Run]
+// copies several files at a time, retries transient failures and continues after other failures.
+// The package prints nothing; it reports an [Event] for each file.
 //
-// No key becomes a path outside of the target: keys are checked by themselves, and
-// files are created below a target that is opened as a root, so that links inside
-// it lead nowhere else. A file appears under its name only when it is whole.
+// A key can never write outside the target directory. Keys are validated, and the target is
+// opened as an [os.Root], so that symbolic links cannot escape it. A file gets its final name
+// only when it is complete.
 //
-// Run starts as many workers as files may be copied at a time and returns when all
-// have ended. The only lock is Copy.mu, under which onFile runs; nothing is
-// locked inside it.
+// Run starts Options.Parallel workers and waits for them. The only lock is Copy.mu, which is
+// held while onFile runs.
 package transfer

@@ -48,10 +48,10 @@ func notRegular(path string, mode os.FileMode) error {
 	return &foci.Error{Kind: foci.Invalid, Op: "cp", Where: path, Msg: "is " + what + ", not a regular file", Fix: "foci put KEY FILE stores what a pipe or device gives"}
 }
 
-// Create opens what will become the file path. Commit takes the error of writing
-// it, closes the file, and renames it to path, or removes it after an error. What
-// is there and no regular file (a pipe, a device) is written in place. A new file has the
-// permissions that the umask allows, one that is replaced keeps its own.
+// Create opens a temporary file that will replace path. Call commit with the result of writing:
+// commit closes the file and renames it to path, or removes it after an error. An existing pipe
+// or device is written in place. A new file gets the permissions that the umask allows, and a
+// replaced file keeps its permissions.
 func Create(path string) (f *os.File, commit func(error) error, err error) {
 	info, err := os.Stat(path)
 	there := err == nil
@@ -72,7 +72,7 @@ func Create(path string) (f *os.File, commit func(error) error, err error) {
 	}
 	commit = func(err error) error {
 		if there {
-			err = errors.Join(err, f.Chmod(mode)) // the umask took from it
+			err = errors.Join(err, f.Chmod(mode)) // restore the bits that the umask cleared
 		}
 		if err = errors.Join(err, f.Close()); err == nil {
 			err = os.Rename(f.Name(), path)
@@ -85,5 +85,5 @@ func Create(path string) (f *os.File, commit func(error) error, err error) {
 	return f, commit, nil
 }
 
-// partName is the name of a file until it is whole.
+// partName returns a random name for an incomplete file.
 func partName() string { return ".foci-" + rand.Text()[:12] }

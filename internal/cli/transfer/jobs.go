@@ -25,8 +25,8 @@ type job struct {
 	extra bool        // the target has it, and the source has not: it is removed
 }
 
-// uploads yields every regular file below a folder, in the order of their keys. What is neither
-// file nor folder (links, devices, sockets) is skipped, as an object could not give it back.
+// uploads yields a job for each file below root, in key order. Links, devices and sockets are
+// marked as skipped, because an object cannot represent them.
 func uploads(root string, to Place) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		walk(root, func(f found) bool {
@@ -57,8 +57,8 @@ func (j *job) fill(root string, to Place, d fs.DirEntry) {
 	}
 }
 
-// listed yields every key below a prefix. A failed listing ends it with a job that carries the
-// error: what came before is copied all the same.
+// listed yields a job for each key below a prefix. If the listing fails, the last job carries
+// the error, and the earlier jobs are still copied.
 func listed(ctx context.Context, o Objects, from Place) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		prefix := from.Prefix()
@@ -75,7 +75,7 @@ func listed(ctx context.Context, o Objects, from Place) iter.Seq[job] {
 	}
 }
 
-// downloads gives what was listed its paths below the target.
+// downloads sets the path of each job, relative to the target directory.
 func downloads(jobs iter.Seq[job]) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		for j := range jobs {
@@ -92,8 +92,8 @@ func downloads(jobs iter.Seq[job]) iter.Seq[job] {
 	}
 }
 
-// some fails with NotFound if there is no job: the prefix is a mistake. Else stop must be called
-// if the jobs are not run.
+// some returns jobs if the sequence is not empty, and otherwise NotFound, because the prefix is
+// probably wrong. The caller must either iterate over the result or call stop.
 func some(jobs iter.Seq[job], from Place) (all iter.Seq[job], stop func(), err error) {
 	next, stop := iter.Pull(jobs)
 	first, found := next()

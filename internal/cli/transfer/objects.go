@@ -30,14 +30,14 @@ type Listed struct {
 	Hash     [16]byte // of content and metadata; zero: unknown
 }
 
-// Through returns the objects of a session's cluster.
+// Through returns an Objects that uses the session s.
 func Through(s *client.Session) Objects { return session{s: s} }
 
-// Describing is Through, but gives what it stores other metadata, unless that is nil.
+// Describing is like [Through], but stores meta with each object unless meta is nil.
 func Describing(s *client.Session, meta []byte) Objects { return session{s: s, meta: meta} }
 
-// Described are the options of a put with metadata; nil: with none, for which the content is
-// read only once.
+// Described returns the options for a put with the given metadata. With nil metadata, the put
+// reads the content only once.
 func Described(meta []byte) client.PutOptions {
 	if meta == nil {
 		return client.PutOptions{}
@@ -47,7 +47,7 @@ func Described(meta []byte) client.PutOptions {
 
 type session struct {
 	s    *client.Session
-	meta []byte // of files and copies; nil: files have none, copies that of their sources
+	meta []byte // metadata to store; if nil, uploads get none and copies keep the source's
 
 	progress *Progress // nil: it is not counted
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Options say what is copied where.
+// Options describes a copy.
 type Options struct {
 	Objects   Objects
 	From, To  Place // one of them is remote, or both
 	Move      bool  // from one place of the store to another: the source is removed
 	Recursive bool  // all files below From
-	Sync      bool  // of all files below From those that differ
+	Sync      bool  // copy only the files below From that differ
 	Delete    bool  // with Sync: what only To has is removed
 	DryRun    bool  // with Sync: nothing is changed, and events say what would be
 	Parallel  int   // files at a time

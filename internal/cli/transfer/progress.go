@@ -6,18 +6,19 @@ import (
 	"sync/atomic"
 )
 
-// Progress counts content while it passes, for a user who waits.
+// Progress counts transferred bytes for a progress display.
 type Progress struct {
 	size, moved atomic.Int64
 }
 
-// Size is how many bytes the files have that were begun.
+// Size returns the total size of the files whose transfer has started.
 func (p *Progress) Size() int64 { return p.size.Load() }
 
-// Moved is how many of these have passed.
+// Moved returns the number of bytes transferred.
 func (p *Progress) Moved() int64 { return p.moved.Load() }
 
-// Watched returns the objects of [Through] or [Describing], which then count what they move.
+// Watched returns a copy of o that reports to p. The argument o must come from [Through] or
+// [Describing]; any other value is returned unchanged.
 func Watched(o Objects, p *Progress) Objects {
 	if s, ok := o.(session); ok {
 		s.progress = p
@@ -26,7 +27,7 @@ func Watched(o Objects, p *Progress) Objects {
 	return o
 }
 
-// passing is one file. It may be read in any order, and parts of it again.
+// passing tracks the progress of one file, which may be read out of order or repeatedly.
 type passing struct {
 	of   *Progress
 	file *os.File
@@ -39,7 +40,7 @@ func (p *Progress) begin(file *os.File, size int64) *passing {
 	return &passing{of: p, file: file, size: size}
 }
 
-// end takes back what did not count, as the file may be tried again.
+// end subtracts a failed file from the totals, because the file may be retried.
 func (f *passing) end(err error) {
 	if err != nil {
 		f.of.size.Add(-f.size)

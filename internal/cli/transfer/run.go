@@ -24,7 +24,7 @@ type Summary struct {
 	Took    time.Duration `json:"took_ns"`
 }
 
-// Event is the end of one file: copied, removed, skipped or failed.
+// Event reports the outcome for one file: copied, removed, skipped or failed.
 type Event struct {
 	Path    string // the file, or the object where no path can be named
 	Bytes   int64  // copied
@@ -78,8 +78,8 @@ func (c *Copy) Run(ctx context.Context, onFile func(Event)) (Summary, error) {
 	return c.sum, c.first
 }
 
-// tries is how often a file is copied when the reason of its failure may pass.
-// Sending a whole file again cannot double anything.
+// tries is the number of attempts for a file after transient errors. Copying a complete file is
+// idempotent.
 const tries = 3
 
 func (c *Copy) one(ctx context.Context, j job) {

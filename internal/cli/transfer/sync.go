@@ -13,11 +13,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// errSame ends a job whose target has the content already.
+// errSame reports that the target already has the same content.
 var errSame = errors.New("nothing to copy")
 
-// planSync plans the copy of what differs, and with Delete the removal of what only the target
-// has. Both sides are listed in the order of keys, so that memory does not grow with them.
+// planSync plans to copy the files that differ and, with Delete, to remove those that exist only
+// in the target. Both sides are streamed in key order, so memory use does not grow with the
+// listing.
 func (c *Copy) planSync(ctx context.Context, o *Options) error {
 	if o.From.Remote == o.To.Remote {
 		return badArgument("one of SRC and DST must be %sbucket/prefix, the other a local folder", Scheme)
@@ -73,15 +74,15 @@ func present(folder string) iter.Seq[job] {
 	}
 }
 
-// merge joins what source and target have under the same relative name, and yields what the
-// source has; with extras also what only the target has. After an error of either side there are no
-// more extras: what seems to be missing may be there.
+// merge joins two sorted sequences by relative name and yields every source job. If extras is
+// set, it also yields the entries that exist only in the target. It yields no more extras after
+// a listing error, because an entry that seems to be missing from the source may exist.
 func merge(source, target iter.Seq[job], extras bool) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		next, stop := iter.Pull(target)
 		defer stop()
 		other, more := next()
-		failed := func() bool { // of the target, which cannot be compared with
+		failed := func() bool { // reports a target listing error, which ends the merge
 			if more && other.err != nil && other.rel == "" {
 				yield(other)
 				return true
@@ -145,8 +146,9 @@ func unlessSame(o *Options, path func(job) string, do func(context.Context, job)
 	}
 }
 
-// same reports whether a file and an object have the same content: by size, and by hash as far as an
-// object is one record. Larger ones are the same if the target is not older.
+// same reports whether a file and an object have the same content. The sizes must match. An
+// object that fits in one record is then compared by hash. If the object is larger or has no
+// hash, the two count as equal unless the target is older.
 func same(ctx context.Context, o *Options, j *job, path string) (bool, error) {
 	if j.file.Size() != j.item.Size {
 		return false, nil

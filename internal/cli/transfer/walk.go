@@ -8,16 +8,17 @@ import (
 	"strings"
 )
 
-// found is what a walk meets below a folder: anything but a folder, or why one cannot be read.
+// found is one result of a walk: an entry that is not a directory, or the error from reading a
+// directory.
 type found struct {
 	path  string
 	entry fs.DirEntry // nil with err
 	err   error
 }
 
-// walk calls yield for all below a folder, until it returns false. The order is that of keys, so
-// that it can be compared with a listing: a.txt comes before a/b. A folder that the user
-// names may be a symbolic link; others are not followed.
+// walk calls yield for each entry below folder until yield returns false. Entries come in key
+// order (a.txt before a/b), so that they can be merged with a listing. Only folder itself may be
+// a symbolic link; other links are not followed.
 func walk(folder string, yield func(found) bool) (more bool) {
 	entries, err := os.ReadDir(folder)
 	if err != nil && !yield(found{path: folder, err: err}) {

@@ -34,7 +34,7 @@ func (c *Copy) planWithin(ctx context.Context, o *Options) error {
 	return err
 }
 
-// renamed gives what was listed its names below another prefix.
+// renamed sets the destination of each job to its relative name below to.
 func renamed(jobs iter.Seq[job], to Place) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		for j := range jobs {
@@ -49,7 +49,7 @@ func renamed(jobs iter.Seq[job], to Place) iter.Seq[job] {
 	}
 }
 
-// checkWithin completes a copy within the store.
+// checkWithin sets j.path and validates the source and destination of a copy within the store.
 func checkWithin(j *job) error {
 	j.path = quoted(j.name.String())
 	if j.name == j.to {
