@@ -56,7 +56,7 @@ func TestTwoLayoutsOfOneEpoch(t *testing.T) {
 	if _, err := conn.ChangeLayout(t.Context(), &client.LayoutChange{Weights: map[foci.BackendID]uint32{c.Layout.Backends[0].ID: 50}}); !errors.Is(err, foci.NotReady) {
 		t.Errorf("a change: %v", err)
 	}
-	if _, err := conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "another one of epoch 5") {
+	if _, err := conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "uses a different layout of epoch 5") {
 		t.Errorf("a recovery without a choice: %v", err)
 	}
 	if _, err := conn.RecoverLayout(t.Context(), c.Layout.Nodes[1].ID, false, "test"); err != nil {
@@ -112,7 +112,7 @@ func TestNobodyHasTheLayout(t *testing.T) {
 		}
 	}
 	conn = dial()
-	if _, err := conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "has worked by one of epoch 2 that the node has lost") {
+	if _, err := conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "has used a layout of epoch 2 that the node has lost") {
 		t.Errorf("a recovery without a choice: %v", err)
 	}
 	if _, err := conn.RecoverLayout(t.Context(), c.Layout.Nodes[1].ID, false, "test"); err != nil {

@@ -49,7 +49,7 @@ func (c *cluster) retry(ctx context.Context, what func() string, f func(attempt 
 		case time.Since(began) > c.patience:
 			return &foci.Error{
 				Kind: foci.KindOf(err), Where: what(), Err: err, Msg: "it failed for " + c.patience.String(),
-				Fix: "see foci nodes for what is down, then run the command again: it goes on where it was",
+				Fix: "run foci nodes to see which nodes are down, then run the command again: it resumes where it stopped",
 			}
 		}
 		if epoch := peer.StaleEpoch(err); epoch > 0 {

@@ -39,7 +39,7 @@ func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 // logsOf splits a response into logs and validates their records.
 func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 	if len(m.Logs) == 0 || len(m.Logs) > len(ids) {
-		return nil, foci.Errorf(foci.Protocol, "%d logs of %d objects", len(m.Logs), len(ids))
+		return nil, foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(m.Logs), len(ids))
 	}
 	all := make([]log, len(m.Logs))
 	for i := range m.Logs {
@@ -76,7 +76,7 @@ func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 			return err
 		}
 		if len(m.Logs) == 0 || len(m.Logs) > len(all) {
-			return foci.Errorf(foci.Protocol, "%d logs of %d objects", len(m.Logs), len(all))
+			return foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(m.Logs), len(all))
 		}
 		for i := range m.Logs {
 			entries := outlineOf(&m.Logs[i])

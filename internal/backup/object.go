@@ -102,7 +102,7 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		switch {
 		case foci.KindOf(err) == foci.NotFound && err != nil:
 			if lost++; lost > mostLost {
-				return &foci.Error{Kind: foci.Corrupt, Where: o.name.String(), Msg: "a version cannot be read", Err: err, Fix: "see foci scrub; foci rm --version takes the version away"}
+				return &foci.Error{Kind: foci.Corrupt, Where: o.name.String(), Msg: "a version cannot be read", Err: err, Fix: "check foci scrub, or delete the version with foci rm --version"}
 			}
 			select { // it may be being removed
 			case <-ctx.Done():

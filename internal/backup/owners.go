@@ -143,7 +143,7 @@ func (p *page) add(m *wire.ObjectsReply, after foci.ID) error {
 		return nil
 	}
 	if len(m.Objects) == 0 || bytes.Compare(m.Objects[len(m.Objects)-1].ID[:], after[:]) <= 0 {
-		return foci.Errorf(foci.Protocol, "a page of objects that does not go on")
+		return foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
 	}
 	if last := m.Objects[len(m.Objects)-1].ID; !p.more || bytes.Compare(last[:], p.upTo[:]) < 0 {
 		p.more, p.upTo = true, last

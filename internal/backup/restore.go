@@ -102,7 +102,7 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	switch {
 	case r.done == nil:
 	case r.done.Backup != r.m.Backup || len(r.done.Done) != (len(r.m.Files)+7)/8:
-		return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the restore of another backup, " + r.done.Backup.String() + ", has begun in this cluster", Fix: "finish that one, or found a new cluster"}
+		return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the restore of another backup, " + r.done.Backup.String() + ", has begun in this cluster", Fix: "finish that restore, or create a new cluster"}
 	default:
 		return nil
 	}
@@ -139,7 +139,7 @@ func (r *restoring) empty(ctx context.Context) error {
 			what = got.Logs[0].Name.String()
 		}
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it has " + what, Fix: "restore into a newly founded cluster; a removed object counts, too"}
+	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it has " + what, Fix: "restore into a newly founded cluster; a cluster with deleted objects is not empty"}
 }
 
 // all loads the files that are not loaded yet.
@@ -205,8 +205,8 @@ func (r *restoring) count(ctx context.Context) error {
 	})
 	if want := r.m.Total.Live + r.m.Total.Chunks; err == nil && n < want {
 		err = &foci.Error{
-			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after all were stored, the backup %d", n, want),
-			Fix: "something has removed objects meanwhile: found a new cluster and restore again",
+			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after the restore, but the backup has %d", n, want),
+			Fix: "objects were deleted during the restore: create a new cluster and restore again",
 		}
 	}
 	return err

@@ -103,7 +103,7 @@ func (b *saving) resume(ctx context.Context) error {
 		case err != nil:
 			return &foci.Error{Kind: foci.KindOf(err), Where: b.fs.PathJoin(b.dir, name), Msg: "the file of an interrupted backup cannot be used", Err: err, Fix: "name a new directory"}
 		case h.Cluster != l.Cluster || l.Node(h.Node) == nil || len(b.files) > 0 && h.Backup != b.id:
-			return &foci.Error{Kind: foci.Invalid, Where: b.fs.PathJoin(b.dir, name), Msg: "the file is of another backup", Fix: "name a new directory"}
+			return &foci.Error{Kind: foci.Invalid, Where: b.fs.PathJoin(b.dir, name), Msg: "the file belongs to another backup", Fix: "name a new directory"}
 		}
 		if at := time.Unix(0, h.Time); at.Before(b.began) {
 			b.began = at

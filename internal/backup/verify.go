@@ -61,7 +61,7 @@ func verifyFile(ctx context.Context, m *archive.Manifest, i int, dir string, o *
 		return context.Cause(ctx)
 	})
 	if err == nil && (h.Backup != m.Backup || got != *want) {
-		err = foci.Errorf(foci.Corrupt, "it is another file than the manifest lists")
+		err = foci.Errorf(foci.Corrupt, "the file does not match its entry in the manifest")
 	}
 	switch {
 	case err == nil:

@@ -226,10 +226,10 @@ func (n *Node) checkPlaces(next *layout.Layout) error {
 		case dir == "":
 			return &foci.Error{
 				Kind: foci.Invalid, Where: "node " + n.NameOf(n.id.Node), Msg: "has no free directory for group " + groupText(b.Group),
-				Fix: "name one, foci backend add --dir, or add a [[backend]] to its foci.toml and restart it",
+				Fix: "name a directory with foci backend add --dir, or add a [[backend]] to the node's foci.toml and restart the node",
 			}
 		case taken[dir], store.Exists(n.cfg.FS, dir):
-			return &foci.Error{Kind: foci.Invalid, Where: dir + " of node " + n.NameOf(n.id.Node), Msg: "holds another backend", Fix: "name another directory, or empty this one if nothing needs its content any more"}
+			return &foci.Error{Kind: foci.Invalid, Where: dir + " of node " + n.NameOf(n.id.Node), Msg: "holds another backend", Fix: "name another directory, or empty this one if its content is no longer needed"}
 		}
 		taken[dir] = true
 	}
@@ -261,14 +261,14 @@ func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened,
 		what, _ := n.whatIsIn(dir)
 		return opened{}, &foci.Error{
 			Kind: foci.NotReady, Where: dir, Msg: "held backend " + lb.ID.String() + " and " + what,
-			Fix: "mount its disk; if that is lost, empty the directory, start the node, and have it filled by foci backend refill " + lb.ID.Short(),
+			Fix: "mount its disk; if the disk is lost, empty the directory, start the node, and run foci backend refill " + lb.ID.Short(),
 		}
 	}
 	if l, held := n.layout.Load(), store.Held(n.cfg.FS, dir); held != lb.ID && l.Backend(held) != nil {
 		return opened{}, &foci.Error{
 			Kind: foci.Denied, Where: dir,
 			Msg: fmt.Sprintf("is the directory of backend %s of node %s, not of %s of node %s", held.Short(), n.NameOf(l.Backend(held).Node), lb.ID.Short(), n.NameOf(lb.Node)),
-			Fix: "give each backend its own disk again: nothing was changed on it",
+			Fix: "mount each backend's disk at its own directory again: nothing was changed on this disk",
 		}
 	}
 	disk := n.newDisk(dir)
@@ -316,7 +316,7 @@ func (n *Node) whatIsIn(dir string) (what string, others bool) {
 	case len(names) == 0:
 		return "is empty now", false
 	}
-	return fmt.Sprintf("has no backend's identity (the file %s) now, though it holds %d other files or directories", store.IdentityFile, len(names)), true
+	return fmt.Sprintf("has no backend identity (the file %s) now, though it holds %d other files or directories", store.IdentityFile, len(names)), true
 }
 
 // adoptLayout makes a backend reject writes that layout s makes stale. If the backend is read-only
@@ -330,7 +330,7 @@ func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 		return
 	}
 	if err := b.Adopt(s.Epoch, s.OwnedSince); err != nil {
-		n.log.Warn("the backend has not adopted the layout", "backend", b.ID(), "epoch", s.Epoch, "err", err)
+		n.log.Warn("the backend could not adopt the layout", "backend", b.ID(), "epoch", s.Epoch, "err", err)
 	}
 }
 

@@ -35,9 +35,9 @@ func (n *Node) checkClock() {
 	}
 	switch was := n.skew.Swap(now); {
 	case now != nil && was == nil:
-		event.Of(n.log, event.Role).Error("this node does not vote: its clock is wrong", "why", now.Err())
+		event.Of(n.log, event.Role).Error("this node is out of quorum: its clock is wrong", "why", now.Err())
 	case now == nil && was != nil:
-		event.Of(n.log, event.Role).Warn("this node votes again: its clock agrees with the others")
+		event.Of(n.log, event.Role).Warn("this node is back in quorum: its clock agrees with the others")
 	}
 }
 

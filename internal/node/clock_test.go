@@ -119,7 +119,7 @@ func TestOnlyTheWrongClockStops(t *testing.T) {
 			t.Errorf("with all clocks right these stop: %v", got)
 		}
 		for i, log := range c.logs {
-			stops, again := log.count("does not vote: its clock"), log.count("votes again: its clock")
+			stops, again := log.count("is out of quorum: its clock"), log.count("is back in quorum: its clock")
 			if want := i / 2; stops != want || again != want {
 				t.Errorf("node %d has logged %d stops and %d ends of one, want %d", i, stops, again, want)
 			}

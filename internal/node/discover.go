@@ -29,7 +29,7 @@ func (n *Node) remembered() []route.Remote {
 	text, err := vfs.ReadTextFile(n.home.FS(), path, maxPeers)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			n.log.Warn("the peers of the last run cannot be read", "path", path, "err", err)
+			n.log.Warn("cannot read the peers saved by the last run", "path", path, "err", err)
 		}
 		return nil
 	}
@@ -56,7 +56,7 @@ func (n *Node) remember(peers []route.Remote) {
 	}
 	path := filepath.Join(n.cfg.Dir, peersFile)
 	if err := vfs.WriteFile(n.home.FS(), path, text); err != nil {
-		n.log.Warn("the known peers cannot be remembered", "path", path, "err", err)
+		n.log.Warn("cannot save the known peers", "path", path, "err", err)
 	}
 }
 
@@ -67,7 +67,7 @@ func (n *Node) announce(p *peer.Peer) error {
 	}
 	keys := n.cfg.Auth.Keys()
 	if keys == nil {
-		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: foci init makes one; name it by key or --key")
+		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: foci init makes one; pass it with the key setting or --key")
 	}
 	b, err := beacon.New(beacon.Config{
 		Group: n.cfg.Multicast, Keys: func() [][32]byte { return keys.Derive(beacon.KeyLabel, time.Now()) }, Cluster: n.cfg.Cluster, Node: n.id.Node,

@@ -41,8 +41,8 @@ type doubt struct {
 
 func (q *inquiries) init() {
 	q.begin = make(chan doubt, maxInquiries)
-	q.slots = newSlots(maxInquiries, "too many records wait for evidence of their times", inquiryRetry)
-	q.slots.full.Fix = "set the clocks"
+	q.slots = newSlots(maxInquiries, "too many records are waiting for their timestamps to be validated", inquiryRetry)
+	q.slots.full.Fix = "synchronize the clocks"
 }
 
 // add takes a slot for a record and queues it.

@@ -33,13 +33,13 @@ func TestFarFutureStart(t *testing.T) {
 	if ahead := incarnation(today + 10*year); ahead < first+1e9 {
 		t.Fatalf("%d, then %d", first, ahead)
 	}
-	if strings.Contains(said.String(), "does not count") {
+	if strings.Contains(said.String(), "ahead of the clock and is ignored") {
 		t.Fatalf("nothing was wrong yet: %s", &said)
 	}
 	if back := incarnation(today); back != first+1 {
 		t.Errorf("the clock is right again: incarnation %d, the first was %d", back, first)
 	}
-	if !strings.Contains(said.String(), "does not count") {
+	if !strings.Contains(said.String(), "ahead of the clock and is ignored") {
 		t.Errorf("no word of it: %s", &said)
 	}
 	if next := incarnation(today); next != first+2 {

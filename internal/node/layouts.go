@@ -148,7 +148,7 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	}
 	if do { // concurrent recoveries would start two lineages
 		if !n.recovering.CompareAndSwap(false, true) {
-			return nil, refuse(foci.Busy, "they are being recovered by another request", "see in foci layout history what it did")
+			return nil, refuse(foci.Busy, "they are being recovered by another request", "run foci layout history to see the result")
 		}
 		defer n.recovering.Store(false)
 	}
@@ -158,9 +158,9 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	}
 	l := n.layout.Load()
 	if o.Works {
-		return nil, refuse(foci.Denied, "a majority of them answers: there is nothing to recover", "if changes fail, see why with foci layout show")
+		return nil, refuse(foci.Denied, "a majority of the keepers responds: there is nothing to recover", "if changes fail, see why with foci layout show")
 	}
-	known := fmt.Sprintf("node %s works by the layout of epoch %d", n.NameOf(n.id.Node), l.Epoch)
+	known := fmt.Sprintf("node %s uses the layout of epoch %d", n.NameOf(n.id.Node), l.Epoch)
 	var others []layout.Ended
 	for i, a := range o.Apart {
 		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && n.divergence() == nil {
@@ -171,13 +171,13 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 		switch {
 		case i >= maxShown:
 		case a.Lost:
-			known += fmt.Sprintf(", a backend of node %s has worked by one of epoch %d that the node has lost", n.NameOf(a.Node), a.Epoch)
+			known += fmt.Sprintf(", a backend of node %s has used a layout of epoch %d that the node has lost", n.NameOf(a.Node), a.Epoch)
 		default:
-			known += fmt.Sprintf(", node %s by another one of epoch %d", n.NameOf(a.Node), a.Epoch)
+			known += fmt.Sprintf(", node %s uses a different layout of epoch %d", n.NameOf(a.Node), a.Epoch)
 		}
 	}
 	if len(others) > 0 && !q.Recover.Chosen {
-		return nil, refuse(foci.Invalid, known, "say with --from NODE whose is to hold: the one by which most objects were written last")
+		return nil, refuse(foci.Invalid, known, "use --from NODE to choose the layout to keep: pick the one under which most objects were last written")
 	}
 	next, err := l.Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, others, rand.Reader)
 	if err != nil {
@@ -236,13 +236,13 @@ func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.L
 	case b.Backend == nil && r.why != nil:
 		return nil, r.why
 	case b.Backend == nil:
-		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve it", Fix: "see why in its log"}
+		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve it", Fix: "check the node's log for the reason"}
 	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (n.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Birth()):
 		return l.AcceptLoss(q.Refill)
 	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Birth():
-		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "is being filled already", Fix: "foci layout show tells how far it is"}
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "is being filled already", Fix: "run foci layout show to see the progress"}
 	case n.lost(q.Refill) == nil:
-		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "its directory is not lost", Fix: "foci repair run brings what a replica lacks"}
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "its directory is not lost", Fix: "use foci repair run to copy the records that a replica lacks"}
 	}
 	return l.Claim(q.Refill, b.Birth(), q.AcceptLoss)
 }
@@ -269,7 +269,7 @@ func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error)
 		return false, nil
 	}
 	if n.emptied(r.dir, id) == nil {
-		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "is not empty any more", Fix: "restart the node: it serves the backend if it is there"}
+		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "is not empty any more", Fix: "restart the node: it serves the backend if the directory contains it"}
 	}
 	if _, err := n.claimAnew(l, id, accept); err != nil {
 		return false, err

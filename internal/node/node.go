@@ -87,7 +87,7 @@ func New(cfg Config) (*Node, error) {
 		reads:      readSlots(maxReads),
 		reports:    readSlots(maxReports),
 		awaiting:   watchlist.New(watchlist.MostWaiting),
-		writeBacks: newSlots(maxWriteBacks, "too many write-backs for readers run here", 20*time.Millisecond),
+		writeBacks: newSlots(maxWriteBacks, "too many read repairs are running on this node", 20*time.Millisecond),
 	}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())
@@ -224,7 +224,7 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 		n.log.Warn("another node's layout is refused", "epoch", now.Epoch, "other", l.Epoch, "err", err)
 	case n.markDiverged(err, l.Epoch):
 		if err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.RefusedFile, l); err != nil {
-			n.log.Warn("after a restart this node votes until it meets the other layout again", "err", err)
+			n.log.Warn("cannot save the layout conflict: after a restart this node counts toward quorums until it sees the other layout again", "err", err)
 		}
 	}
 	return err
@@ -236,7 +236,7 @@ func (n *Node) markDiverged(err error, other foci.Epoch) bool {
 	if !n.diverged.CompareAndSwap(nil, &diverged{err, other}) {
 		return false
 	}
-	event.Of(n.log, event.Role).Error("this node does not vote: its layout may not be that of the cluster", "epoch", n.layout.Epoch(), "other", other, "err", err)
+	event.Of(n.log, event.Role).Error("this node is out of quorum: its layout may differ from the cluster's", "epoch", n.layout.Epoch(), "other", other, "err", err)
 	return true
 }
 
@@ -246,7 +246,7 @@ func (n *Node) refuseAgain() {
 	now := n.layout.Load()
 	switch {
 	case err != nil:
-		n.log.Warn("this node votes until it meets other layouts", "err", err)
+		n.log.Warn("this node counts toward quorums until it sees a conflicting layout", "err", err)
 	case l != nil && now != nil && l.Epoch >= now.Epoch && !identity.SameLayout(l, now.Layout):
 		_ = n.refuseLayout(l) // refuseLayout logs the reason
 	}

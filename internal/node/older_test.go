@@ -56,7 +56,7 @@ func TestNothingIsForgottenByAnOlderLayout(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if why := again(recovered).Status().NotVoting; !strings.Contains(why, "recovered from the layout of epoch 1, but a backend here has worked by that of epoch 4") {
+		if why := again(recovered).Status().NotVoting; !strings.Contains(why, "recovered from the layout of epoch 1, but a backend on this node has used the layout of epoch 4") {
 			t.Errorf("the node votes, or says: %q", why)
 		}
 		if n.Collects() {

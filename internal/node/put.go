@@ -110,7 +110,7 @@ func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	}
 	bucket, named := m.Within(m.ID)
 	if !named || !access.MayRead(serve.Asker(in), &m.Scope, m.ID) {
-		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "a condition on an object takes the right to read its bucket, too", Fix: "use a credential with the rights to read and write"})
+		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "a conditional write also requires the right to read the bucket", Fix: "use a credential with the rights to read and write"})
 		return
 	}
 	write := n.beginWrite(b)

@@ -33,7 +33,7 @@ func (n *Node) hint(in *mesh.Incoming, m *wire.Hint) {
 		return
 	}
 	if _, _, known := n.layout.Load().Owner(m.Missed, m.ID); !known || m.Missed == m.Group && !m.Now {
-		in.Fail(foci.Errorf(foci.Invalid, "hint for group %d: no other group of the layout", m.Missed))
+		in.Fail(foci.Errorf(foci.Invalid, "hint for group %d: it is not another group in the layout", m.Missed))
 		return
 	}
 	id := visible(in, b, &m.Scope, m.ID)
@@ -68,7 +68,7 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 	switch {
 	case err != nil:
 	case vote.Newest.IsZero():
-		err = foci.Errorf(foci.NotFound, "backend %s has nothing of object %s", b.ID().Short(), id.Short())
+		err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", b.ID().Short(), id.Short())
 	case m.Missed != m.Group && !p.Reachable(m.Missed, id):
 		err = foci.Errorf(foci.Unreachable, "group %d cannot be reached from here", m.Missed)
 	}

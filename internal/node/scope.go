@@ -74,7 +74,7 @@ func (n *Node) foreign(m *wire.Store) error {
 func stray(bucket string, g foci.Group) error {
 	return &foci.Error{
 		Kind: foci.Invalid, Msg: "bucket " + foci.Clip(bucket) + " does not live in group " + groupText(g),
-		Fix: "send to the groups that the layout has for the bucket",
+		Fix: "send the request to the groups that the layout assigns to the bucket",
 	}
 }
 

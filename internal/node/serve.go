@@ -43,7 +43,7 @@ func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	n.tasks.Go(func() {
 		free := func() { pool.release(slot) }
 		if in.Canceled() { // a resend replaced the request, or the requester is gone
-			in.Fail(foci.Errorf(foci.Canceled, "no longer wanted"))
+			in.Fail(foci.Errorf(foci.Canceled, "the request was canceled"))
 			free()
 			return
 		}
@@ -78,7 +78,7 @@ var everything = []ring.Arc{{First: 0, Last: math.MaxUint64}}
 
 // merging is the response of a new owner that has not received all of its token range yet. Either
 // the other replicas form a quorum, or the sender retries.
-var merging = &foci.Error{Kind: foci.Busy, Msg: "the backend takes over this part of the ring, and does not have all of it yet", RetryAfter: 100 * time.Millisecond}
+var merging = &foci.Error{Kind: foci.Busy, Msg: "the backend is taking over this token range and has not copied all of it yet", RetryAfter: 100 * time.Millisecond}
 
 // holder is [Node.backend] for replica comparisons. It also fails the request unless the backend is
 // known to be complete in the given token ranges, because other replicas must not synchronize with
@@ -165,7 +165,7 @@ func (n *Node) usable(in *mesh.Incoming, which foci.BackendID, g foci.Group, s *
 		n.fetchLayout()
 		in.Fail(&foci.Error{
 			Kind: foci.Busy, Where: "backend " + which.Short(), RetryAfter: 50 * time.Millisecond,
-			Msg: fmt.Sprintf("works by the layout of epoch %d, this node has that of epoch %d", e, s.Epoch), Fix: "start a node that has it",
+			Msg: fmt.Sprintf("uses the layout of epoch %d, but this node has the layout of epoch %d", e, s.Epoch), Fix: "start a node that has that layout",
 		})
 		return nil
 	}

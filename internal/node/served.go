@@ -86,7 +86,7 @@ func (n *Node) retire(id foci.BackendID) {
 	saveErr := n.save()
 	b.disk.Apply(func() {
 		if err := errors.Join(b.Close(), saveErr); err != nil {
-			n.log.Warn("a backend that has left the layout is not closed well", "backend", id.Short(), "dir", b.dir, "err", err)
+			n.log.Warn("cannot cleanly close a backend that has left the layout", "backend", id.Short(), "dir", b.dir, "err", err)
 			return
 		}
 		event.Of(n.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)

@@ -33,7 +33,7 @@ func newSlots(limit int64, msg string, again time.Duration) *slots {
 }
 
 func readSlots(limit int64) *slots {
-	return newSlots(limit, "too many reads run here", 20*time.Millisecond)
+	return newSlots(limit, "too many reads are running on this node", 20*time.Millisecond)
 }
 
 // take acquires a slot, or fails with Busy.

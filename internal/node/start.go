@@ -68,7 +68,7 @@ func (n *Node) save() error {
 	err := n.id.Save(n.home.FS(), n.cfg.Dir)
 	if err == nil {
 		if err := identity.MakeSpare(n.home.FS(), n.cfg.Dir); err != nil {
-			n.log.Warn("the node has no spare file: it could not start on a full disk", "err", err)
+			n.log.Warn("the node has no spare file: it will not be able to start on a full disk", "err", err)
 		}
 		return nil
 	}
@@ -101,7 +101,7 @@ func (n *Node) identify() error {
 		id = id.Newer(spare)
 	}
 	if found && id.Cluster != n.cfg.Cluster {
-		return &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "belongs to cluster " + id.Cluster + ", not to " + n.cfg.Cluster, Fix: "name another directory, or that cluster by --cluster or in foci.toml"}
+		return &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "belongs to cluster " + id.Cluster + ", not to " + n.cfg.Cluster, Fix: "name another directory, or select that cluster with --cluster or in foci.toml"}
 	}
 	l, err := n.newestLayout()
 	if err != nil {
@@ -147,7 +147,7 @@ func (n *Node) begin(id *identity.Identity) {
 	}
 	next, reset := route.NextIncarnation(past, n.cfg.Now())
 	if reset {
-		n.log.Warn("the stored incarnation is more than a day ahead of the clock and does not count: the clock was wrong when this node was last started, or is wrong now",
+		n.log.Warn("the stored incarnation is more than a day ahead of the clock and is ignored: the clock was wrong when this node was last started, or is wrong now",
 			"stored", id.Incarnation, "now", next)
 	}
 	id.Incarnation, id.Earlier = next, past
@@ -172,7 +172,7 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 		best = given
 	case !identity.SameLayout(given, kept):
 		return nil, &foci.Error{
-			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("keeps another layout of epoch %d than the one given", kept.Epoch),
+			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("holds a layout of epoch %d that differs from the given layout", kept.Epoch),
 			Fix: "foci init was run twice: name the directory that belongs to this layout, or give none",
 		}
 	}
@@ -180,7 +180,7 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 		return nil, nil
 	}
 	if best.Cluster != n.cfg.Cluster {
-		return nil, &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the layout is of cluster " + best.Cluster + ", not of " + n.cfg.Cluster, Fix: "name another directory, or that cluster by --cluster or in foci.toml"}
+		return nil, &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the layout is of cluster " + best.Cluster + ", not of " + n.cfg.Cluster, Fix: "name another directory, or select that cluster with --cluster or in foci.toml"}
 	}
 	s, err := layout.NewSnapshot(best)
 	if err != nil {

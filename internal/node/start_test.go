@@ -148,7 +148,7 @@ var damagedStarts = []refusal{
 		if err := cfg.FS.Remove(filepath.Join(backendDir(t, cfg.FS, cfg.Dir), "backend.json")); err != nil {
 			t.Fatal(err)
 		}
-	}, foci.NotReady, []string{"/data/backend-", "has no backend's identity", "other files"}},
+	}, foci.NotReady, []string{"/data/backend-", "has no backend identity", "other files"}},
 	{"backend of no configured directory", func(_ *testing.T, cfg *node.Config) {
 		cfg.Dir, cfg.Backends = "/new", []node.Backend{{Dir: "/disk", Group: 9}}
 	}, foci.Invalid, []string{"group 1", "[[backend]]"}},

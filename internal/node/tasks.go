@@ -34,7 +34,7 @@ func (n *Node) task(name string, start bool) (any, error) {
 		}
 		return n.repairer.Status(), nil
 	}
-	return nil, foci.Errorf(foci.Invalid, "%.80q is no task of a node", name)
+	return nil, foci.Errorf(foci.Invalid, "%.80q is not a node task", name)
 }
 
 // SetRates changes the ScrubRate, FillRate and CompactRate limits, including for work in progress.

@@ -106,10 +106,10 @@ func (m *Manifest) check() error {
 		f := &m.Files[i]
 		first, last, ok := parseName(f.Name)
 		if !ok || first != uint64(f.First) || last != uint64(f.Last) {
-			return damaged("file %d has another name than its range", i+1)
+			return damaged("the name of file %d does not match its range", i+1)
 		}
 		if over || first != next {
-			return damaged("the files before and from %s on do not join", f.Name)
+			return damaged("the range of file %s does not start where the previous file ends", f.Name)
 		}
 		next, over = last+1, last == end
 		total.Add(&f.Counts)
@@ -118,7 +118,7 @@ func (m *Manifest) check() error {
 		return damaged("no file reaches the end of the ring")
 	}
 	if total != m.Total {
-		return damaged("the totals are not those of the files")
+		return damaged("the totals do not match the listed files")
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func ReadManifest(fsys vfs.FS, dir string) (*Manifest, error) {
 	b, err := vfs.ReadTextFile(fsys, fsys.PathJoin(dir, ManifestName), maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &foci.Error{
-			Kind: foci.NotFound, Where: dir, Msg: "there is no " + ManifestName + ": it is no whole backup",
+			Kind: foci.NotFound, Where: dir, Msg: "there is no " + ManifestName + ": the directory is not a complete backup",
 			Fix: "if foci backup was interrupted there, run it again with the same directory",
 		}
 	}
@@ -155,7 +155,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 		return nil, damaged("%w", err)
 	}
 	if m.Format > format {
-		return nil, foci.Errorf(foci.Invalid, "it is of a later version of foci: use that one")
+		return nil, foci.Errorf(foci.Invalid, "it was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()
 	if err != nil || !sameJSON(again, b) {

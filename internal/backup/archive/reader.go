@@ -38,7 +38,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	case string(start[frameStart:][:len(magic)]) != magic:
 		return nil, foci.Errorf(foci.Corrupt, "it is not a file of a backup")
 	case binary.LittleEndian.Uint32(start[frameStart+len(magic):]) > format:
-		return nil, &foci.Error{Kind: foci.Invalid, Msg: "it is of a later version of foci", Fix: "use that one"}
+		return nil, &foci.Error{Kind: foci.Invalid, Msg: "it was written by a later version of foci", Fix: "use that version of foci"}
 	}
 	kind, head, _, err := r.frame(true)
 	if err == nil && kind != frameHeader {
@@ -89,7 +89,7 @@ func (r *Reader) finish(head []byte) error {
 	}
 	r.last = binary.LittleEndian.Uint64(head)
 	if string(appendEnd(nil, r.last, &r.tally.counts)) != string(head) {
-		return damaged("the end mark counts other records than there are")
+		return damaged("the record count in the end mark does not match the file")
 	}
 	if r.last < r.Header.First || r.tally.object.Prefix() > r.last {
 		return damaged("it has objects beyond its range")

@@ -133,7 +133,7 @@ func failed(err error) error {
 	case err == nil || errors.As(err, &known):
 		return err
 	case vfs.IsFull(err):
-		return &foci.Error{Kind: foci.ReadOnly, Msg: "the disk is full", Err: err, Fix: "make space and run the command again: it goes on where it was"}
+		return &foci.Error{Kind: foci.ReadOnly, Msg: "the disk is full", Err: err, Fix: "free disk space and run the command again: it resumes where it stopped"}
 	}
-	return &foci.Error{Kind: foci.Internal, Msg: "the disk failed", Err: err, Fix: "run the command again: it goes on where it was"}
+	return &foci.Error{Kind: foci.Internal, Msg: "the disk failed", Err: err, Fix: "run the command again: it resumes where it stopped"}
 }

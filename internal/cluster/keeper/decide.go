@@ -64,7 +64,7 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 	case k.slots <- struct{}{}:
 		defer func() { <-k.slots }()
 	default:
-		return refused(foci.Errorf(foci.Busy, "the leader of the keepers works on %d other proposals", maxProposals))
+		return refused(foci.Errorf(foci.Busy, "the keepers' leader is busy with %d other proposals", maxProposals))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat) // the proposer retries
 	defer cancel()
@@ -121,7 +121,7 @@ func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layou
 		if id, _ := parseServerID(srv.ID); !known[id.node] {
 			return &foci.Error{
 				Kind: foci.Busy, Msg: "node " + id.node.String() + " is still one of the keepers, so it cannot leave the layout",
-				Fix: "make other nodes keepers first; it is free some seconds later",
+				Fix: "make other nodes keepers first, then retry after a few seconds",
 			}
 		}
 	}

@@ -94,7 +94,7 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	if sent && v.kind == foci.StaleLayout {
 		return &foci.Error{
 			Kind: foci.OutcomeUnknown, Op: "change", Where: "the layout",
-			Msg: "the keepers did not answer at first, and have another layout by now: " + v.msg, Fix: "look at the present layout",
+			Msg: "the keepers did not answer the first request, and the layout has changed since: " + v.msg, Fix: "check the current layout with foci layout show",
 		}
 	}
 	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Fix: v.fix}
@@ -160,12 +160,12 @@ func (k *Keeper) undecided(views []view, sent bool, cause error) error {
 	switch {
 	case sent:
 		e.Kind, e.RetryAfter = foci.OutcomeUnknown, 0
-		e.Msg = "the leader of the keepers did not answer whether the layout was changed, and now " + msg
-		e.Fix = "look at the present layout before you try again"
+		e.Msg = "the keepers' leader did not answer whether the layout was changed, and now " + msg
+		e.Fix = "check the current layout with foci layout show before you try again"
 	case 2*(len(silent)+len(empty)) >= len(all):
 		e.Kind, e.RetryAfter = foci.Unreachable, 0
 		e.Msg += "; nothing was changed"
-		e.Fix = "start the nodes that are down, or mend the network between them; reads and writes of objects do not need the keepers"
+		e.Fix = "start the nodes that are down, or repair the network between them; reads and writes of objects do not need the keepers"
 	}
 	return e
 }

@@ -88,7 +88,7 @@ func (k *Keeper) step() time.Duration {
 // stuck records why the server does not run, and returns wait.
 func (k *Keeper) stuck(level slog.Level, wait time.Duration, why string) time.Duration {
 	if old := k.trouble.Swap(&why); old == nil || *old != why {
-		k.c.Log.Log(k.ctx, level, "this node's keeper does not run", "reason", why)
+		k.c.Log.Log(k.ctx, level, "this node's keeper is not running", "reason", why)
 	}
 	return wait
 }

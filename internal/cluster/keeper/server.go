@@ -69,7 +69,7 @@ func openServer(c *Config, dir string, lineage foci.Birth, closing <-chan struct
 func (s *server) lost(err error) {
 	s.trans.cut()
 	if s.failure.CompareAndSwap(nil, &err) {
-		s.log.Error("the keeper's directory failed; this node is no keeper until it is restarted", "err", err)
+		s.log.Error("the keeper's directory failed; restart this node to make it a keeper again", "err", err)
 		s.failed()
 	}
 }

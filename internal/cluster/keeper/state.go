@@ -69,14 +69,14 @@ func stale(base, present foci.Epoch) error {
 	if base > present {
 		return &foci.Error{
 			Kind: foci.NotReady, Op: "change", Where: "the layout",
-			Msg: "the cluster works by layout " + epochText(base) + ", but its keepers know only " + epochText(present) + ": their directories were restored from an older copy",
-			Fix: "foci layout recover has keepers begin with the layout of the cluster",
+			Msg: "the cluster uses layout " + epochText(base) + ", but its keepers know only " + epochText(present) + ": their directories were restored from an older copy",
+			Fix: "run foci layout recover to restart the keepers from the cluster's layout",
 		}
 	}
 	return &foci.Error{
 		Kind: foci.StaleLayout, Op: "change", Where: "the layout",
-		Msg: "the change was made from layout " + epochText(base) + ", and the present one is " + epochText(present),
-		Fix: "make the change again from the present layout",
+		Msg: "the change was made from layout " + epochText(base) + ", but the current layout is " + epochText(present),
+		Fix: "make the change again from the current layout",
 	}
 }
 

@@ -77,13 +77,13 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 	where := "bucket " + foci.Clip(name)
 	switch {
 	case rights.IsReserved(name):
-		return nil, refuse(foci.Invalid, where, "names that begin so are the cluster's own", "use another name")
+		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another name")
 	case now.Creating != nil:
-		return nil, refuse(foci.Busy, where, "it is being created already", "foci bucket stat shows what it waits for; foci bucket rm gives it up")
+		return nil, refuse(foci.Busy, where, "it is being created already", "run foci bucket stat to see what it waits for, or foci bucket rm to cancel the creation")
 	case known && !now.Removed:
 		return nil, refuse(foci.Invalid, where, "it exists, on groups "+GroupList(now.Groups), "use another name, or remove it first: foci bucket rm")
 	case !known && len(next.Buckets) >= MaxBuckets:
-		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets, removed ones included", "let it come into being with its first object")
+		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets, removed ones included", "do not create the bucket explicitly: storing its first object creates it")
 	}
 	have := next.GroupsOf(name)
 	if len(groups) == 0 {
@@ -93,7 +93,7 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 	b := Bucket{Groups: slices.Clone(have), Retention: now.Retention, Since: now.Since}
 	if !sameGroups(groups, have) || !sameRetention(r, now.Retention) {
 		if len(next.CreatingBuckets()) >= MaxCreating {
-			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they are")
+			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
 		}
 		b.Removed = now.Removed
 		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}

@@ -106,7 +106,7 @@ func TestBucketIsRefused(t *testing.T) {
 		want   string
 	}{
 		{"there", nil, nil, foci.Invalid, "exists, on groups 1,2,3"},
-		{"soon", []foci.Group{1}, nil, foci.Busy, "foci bucket rm gives it up"},
+		{"soon", []foci.Group{1}, nil, foci.Busy, "foci bucket rm to cancel the creation"},
 		{"No", nil, nil, foci.Invalid, "bucket"},
 		{"foci.own", nil, nil, foci.Invalid, "the cluster's own"},
 		{"new", []foci.Group{1, 4}, nil, foci.Invalid, "group 4 has no backend"},

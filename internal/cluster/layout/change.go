@@ -85,10 +85,10 @@ func (l *Layout) add(c *Change, random io.Reader, touched map[foci.Group]bool) e
 	}
 	for _, b := range c.AddBackends {
 		if len(b.Points) > 0 || !b.Birth.IsZero() {
-			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "it has points or a birth", "leave them out: both are given to it")
+			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "it has points or a birth", "leave them out: both are assigned automatically")
 		}
 		if slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.ID == b.Node && n.Leaving }) {
-			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "the node leaves", "give it to another node")
+			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "the node is leaving the cluster", "give it to another node")
 		}
 		if b.ID.IsZero() {
 			id, err := foci.NewUUID(random)
@@ -145,12 +145,12 @@ func (l *Layout) checkRedraw(ids []foci.BackendID, leaving map[foci.BackendID]bo
 			return err
 		}
 		if leaving[id] {
-			return refuse(foci.Invalid, l.name(id), "to be removed and redrawn", "name it once")
+			return refuse(foci.Invalid, l.name(id), "the change both removes and redraws it", "name it once")
 		}
 		touched[b.Group] = true
 		alone := !slices.ContainsFunc(l.Backends, func(o Backend) bool { return o.Group == b.Group && o.ID != id && !leaving[o.ID] })
 		if alone {
-			return refuse(foci.Invalid, l.name(id), "it owns all of its group, whatever its points are", "add a backend to the group first")
+			return refuse(foci.Invalid, l.name(id), "it owns all of its group, so redrawing its points has no effect", "add a backend to the group first")
 		}
 	}
 	return nil
@@ -199,7 +199,7 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 	}
 	for i := range after {
 		if n := len(after[i].Points); n > foci.MaxPoints {
-			return refuse(foci.TooLarge, l.name(after[i].ID), "it would have more points than a backend may", "redraw its points first")
+			return refuse(foci.TooLarge, l.name(after[i].ID), "it would exceed the limit of points per backend", "redraw its points first")
 		}
 	}
 	return l.addMoves(g, before, after)

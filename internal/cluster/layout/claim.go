@@ -27,7 +27,7 @@ func (l *Layout) Claim(id foci.BackendID, birth foci.Birth, accept bool) (*Layou
 	case birth.IsZero():
 		return nil, refuse(foci.Invalid, next.name(id), "a claim without a birth", "name the birth of the new directory")
 	case b.Birth == birth:
-		return nil, refuse(foci.Invalid, next.name(id), "nothing to claim: the directory has the place already", "none is needed")
+		return nil, refuse(foci.Invalid, next.name(id), "nothing to claim: the directory is already assigned to this backend", "no action is needed")
 	}
 	b.Birth = birth
 	lost := next.loseCopies(id)
@@ -46,7 +46,7 @@ func (l *Layout) Claim(id foci.BackendID, birth foci.Birth, accept bool) (*Layou
 		lost = true
 	}
 	if set, alone := next.alone(b.Group); lost && alone && !accept {
-		return nil, refuse(foci.Invalid, next.name(id), "the content of its directory is lost: "+set+" has no other group", "--accept-loss begins with an empty directory")
+		return nil, refuse(foci.Invalid, next.name(id), "the content of its directory is lost: "+set+" has no other group", "use --accept-loss to continue with an empty directory")
 	}
 	next.dropLeavers()
 	return next.valid()
@@ -61,7 +61,7 @@ func (l *Layout) AcceptLoss(to foci.BackendID) (*Layout, error) {
 		return nil, err
 	}
 	if m.Accepted {
-		return nil, refuse(foci.Invalid, next.name(to), "its loss is accepted already", "foci layout show tells how far it is")
+		return nil, refuse(foci.Invalid, next.name(to), "its loss is accepted already", "run foci layout show to see the progress")
 	}
 	m.Accepted = true
 	return next.valid()
@@ -92,7 +92,7 @@ func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 		arcs = append(arcs, m.Arcs...)
 	}
 	if len(arcs) == 0 {
-		return nil, refuse(foci.Invalid, next.name(id), "nothing moves from it", "have others take over first: foci backend remove")
+		return nil, refuse(foci.Invalid, next.name(id), "nothing moves from it", "first move its data to other backends with foci backend remove")
 	}
 	next.loseCopies(id)
 	next.remember(arcs)

@@ -61,7 +61,7 @@ func (l *eventList) UnmarshalJSON(b []byte) error {
 func (l *arcList) UnmarshalJSON(b []byte) error {
 	return decodeInto(b, (*[]Arc)(l), MaxArcs, "arcs", func(a fileArc) (Arc, error) {
 		if a.From == nil || a.End == nil {
-			return Arc{}, foci.Errorf(foci.Invalid, "an arc without from or end")
+			return Arc{}, foci.Errorf(foci.Invalid, "a token range lacks from or end")
 		}
 		return Arc{From: *a.From, End: *a.End, Owner: a.Owner}, nil
 	})

@@ -49,17 +49,17 @@ func (l *Layout) Follows(now *Layout) error {
 	}
 	switch {
 	case branched > 0:
-		return divergedError(fmt.Sprintf("the layout of epoch %d was not made from that of epoch %d, which this node has: there are two of epoch %d, because the keepers were put back from an older copy", l.Epoch, now.Epoch, branched))
+		return divergedError(fmt.Sprintf("the layout of epoch %d does not descend from this node's layout of epoch %d: there are two layouts of epoch %d, because the keepers were restored from an older copy", l.Epoch, now.Epoch, branched))
 	case l.Lineage == now.Lineage && l.Epoch > now.Epoch, l.Lineage != now.Lineage && now.Epoch <= end:
 		return nil
 	case l.Lineage == now.Lineage && (!l.Lineage.IsZero() || l.hasNodeOf(now)):
-		return divergedError(fmt.Sprintf("there are two different layouts of epoch %d: the keepers were put back from an older copy", l.Epoch))
+		return divergedError(fmt.Sprintf("there are two different layouts of epoch %d: the keepers were restored from an older copy", l.Epoch))
 	case end > 0:
-		return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but this node knows that of epoch %d", end, now.Epoch))
+		return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but this node has the layout of epoch %d", end, now.Epoch))
 	case slices.ContainsFunc(l.Ended, func(e Ended) bool { return now.Ends(e.Lineage) > 0 }):
 		return divergedError("the keepers were recovered twice, each time without some of the nodes")
 	}
-	return refuse(foci.Denied, "layout", fmt.Sprintf("that of epoch %d is of another cluster with the same name", l.Epoch),
+	return refuse(foci.Denied, "layout", fmt.Sprintf("the layout of epoch %d belongs to another cluster with the same name", l.Epoch),
 		"foci init was run twice: give all nodes the same layout")
 }
 
@@ -82,7 +82,7 @@ func (l *Layout) Forgets(e foci.Epoch) error {
 	if e/Span >= l.Epoch/Span || e <= last {
 		return nil
 	}
-	return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but a backend here has worked by that of epoch %d", last, e))
+	return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but a backend on this node has used the layout of epoch %d", last, e))
 }
 
 // lastBefore returns the ended lineage with the highest last epoch among those
@@ -106,7 +106,7 @@ func (l *Layout) Unknown(e foci.Epoch) Ended {
 }
 
 func divergedError(msg string) error {
-	return refuse(foci.NotReady, "layout", msg, "foci layout recover shows which nodes have which layout, and makes one of them hold")
+	return refuse(foci.NotReady, "layout", msg, "run foci layout recover to see which nodes have which layout and to choose one")
 }
 
 // Recover returns a copy of l that starts a new lineage, with keepers chosen

@@ -61,11 +61,11 @@ func TestFollows(t *testing.T) {
 		{"another one of the same epoch", ten, at(first, 10), "two different layouts"},
 		{"recovered", one, nine, ""},
 		{"recovered, and changed since", at(one, one.Epoch+5), first, ""},
-		{"recovered without a node that knows more", one, ten, "recovered from the layout of epoch 9, but this node knows that of epoch 10"},
+		{"recovered without a node that knows more", one, ten, "recovered from the layout of epoch 9, but this node has the layout of epoch 10"},
 		{"recovered twice", two, one, "recovered twice"},
 		{"recovered again, with the one that knew more", after, ten, ""},
 		{"recovered again, from the first recovery", after, at(one, one.Epoch+3), ""},
-		{"recovered again, and the first recovery went on", after, at(one, one.Epoch+4), "this node knows that of"},
+		{"recovered again, and the first recovery went on", after, at(one, one.Epoch+4), "this node has the layout of"},
 		{"of another cluster", at(other, 10), nine, "another cluster"},
 		{"of another cluster, without lineages", namesake, old, "another cluster"},
 		{"another one of the same epoch, without lineages", older(first), old, "two different layouts"},
@@ -163,7 +163,7 @@ func TestBranches(t *testing.T) {
 	}
 	ours := step(first, "heavier", 200)
 	theirs := step(step(first, "lighter", 50), "heavier again", 150)
-	if err := theirs.Follows(ours); err == nil || !strings.Contains(err.Error(), "two of epoch 2") || foci.KindOf(err) != foci.NotReady {
+	if err := theirs.Follows(ours); err == nil || !strings.Contains(err.Error(), "two layouts of epoch 2") || foci.KindOf(err) != foci.NotReady {
 		t.Errorf("another branch: %v", err)
 	}
 	unnamed := step(first, "heavier", 50) // the switches alone tell

@@ -83,7 +83,7 @@ func (l *Layout) checkSets() error {
 		}
 		numbers[n] = groups
 		if len(numbers) > MaxSets {
-			return foci.Errorf(foci.TooLarge, "buckets are on more than %d different sets of groups: use one that another bucket is on", MaxSets)
+			return foci.Errorf(foci.TooLarge, "buckets are on more than %d different sets of groups: use a set that another bucket already uses", MaxSets)
 		}
 		return nil
 	}

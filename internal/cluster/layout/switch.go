@@ -86,7 +86,7 @@ func (l *Layout) FinishMove(to foci.BackendID, birth foci.Birth) (*Layout, error
 		return nil, err
 	}
 	if m.Switched == 0 {
-		return nil, refuse(foci.Invalid, next.name(to), "its move still copies", "switch the move first")
+		return nil, refuse(foci.Invalid, next.name(to), "its move is still copying data", "switch the move first")
 	}
 	b, err := next.backend(to)
 	if err != nil {

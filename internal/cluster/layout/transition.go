@@ -99,7 +99,7 @@ func (l *Layout) DropNodes() (*Layout, error) {
 		return n.Leaving && !slices.ContainsFunc(next.Backends, func(b Backend) bool { return b.Node == n.ID })
 	})
 	if len(next.Nodes) == len(l.Nodes) {
-		return nil, refuse(foci.Invalid, "layout", "no node is to leave it now", "foci node remove lets one leave")
+		return nil, refuse(foci.Invalid, "layout", "no node is waiting to leave", "use foci node remove to remove a node")
 	}
 	return next.valid()
 }

@@ -61,10 +61,10 @@ func (l *Layout) checkNodes() (map[foci.NodeID]bool, error) {
 			return nil, err
 		}
 		if n.ID.IsZero() || ids[n.ID] {
-			return nil, foci.Errorf(foci.Invalid, "node %s: id %v is zero or another node's", n.Name, n.ID)
+			return nil, foci.Errorf(foci.Invalid, "node %s: id %v is zero or used by another node", n.Name, n.ID)
 		}
 		if names[n.Name] {
-			return nil, foci.Errorf(foci.Invalid, "node %s: the name is another node's", n.Name)
+			return nil, foci.Errorf(foci.Invalid, "node %s: the name is used by another node", n.Name)
 		}
 		ids[n.ID], names[n.Name] = true, true
 		if err := checkNodeAddrs(n, taken); err != nil {
@@ -90,7 +90,7 @@ func checkNodeAddrs(n *Node, taken map[route.Address]string) error {
 			return foci.Errorf(foci.Invalid, "address %v is not in its usual form, %v", a, again)
 		}
 		if owner, ok := taken[a]; ok {
-			return foci.Errorf(foci.Invalid, "address %v is node %s's", a, owner)
+			return foci.Errorf(foci.Invalid, "address %v belongs to node %s", a, owner)
 		}
 		taken[a] = n.Name
 	}
@@ -113,7 +113,7 @@ func (l *Layout) checkBackends(nodes map[foci.NodeID]bool) (map[foci.Group]bool,
 		at := place{b.Node, b.Dir}
 		switch {
 		case b.ID.IsZero() || ids[b.ID]:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: the id is zero or another backend's", b.ID)
+			return nil, foci.Errorf(foci.Invalid, "backend %v: the id is zero or used by another backend", b.ID)
 		case !nodes[b.Node]:
 			return nil, foci.Errorf(foci.Invalid, "backend %v: node %v is not in the layout", b.ID, b.Node)
 		case b.Group == 0:

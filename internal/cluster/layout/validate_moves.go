@@ -123,7 +123,7 @@ func (l *Layout) checkOwners(r *ring.Ring) error {
 // overlap.
 func checkArcs(arcs []Arc) error {
 	if len(arcs) == 0 || len(arcs) > MaxArcs {
-		return foci.Errorf(foci.Invalid, "%d arcs, want 1 to %d", len(arcs), MaxArcs)
+		return foci.Errorf(foci.Invalid, "%d token ranges, want 1 to %d", len(arcs), MaxArcs)
 	}
 	return disjoint(arcs)
 }
@@ -132,7 +132,7 @@ func disjoint(arcs []Arc) error {
 	flat := ringArcs(arcs)
 	for i := 1; i < len(flat); i++ {
 		if flat[i].First <= flat[i-1].Last {
-			return foci.Errorf(foci.Invalid, "two arcs overlap at %016x", flat[i].First)
+			return foci.Errorf(foci.Invalid, "two token ranges overlap at %016x", flat[i].First)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ type layoutWaiter struct {
 // NoLayout returns the error for an action that needs a layout before one is
 // known.
 func NoLayout() error {
-	return &foci.Error{Kind: foci.NotReady, Msg: "no layout is known yet", Fix: "foci init makes one; members send theirs to new members"}
+	return &foci.Error{Kind: foci.NotReady, Msg: "no layout is known yet", Fix: "create a layout with foci init, or wait for a cluster member to send its layout"}
 }
 
 // isNewLayout reports whether a peer's layout is newer than ours, or has the same
@@ -74,7 +74,7 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 		return nil
 	}
 	if want := l.mesh.Cluster(); want != "" && v.Cluster != want {
-		return foci.Errorf(foci.Denied, "a layout of cluster %q, this is %q", v.Cluster, want)
+		return foci.Errorf(foci.Denied, "the layout belongs to cluster %q, but this cluster is %q", v.Cluster, want)
 	}
 	s, err := layout.NewSnapshot(v)
 	if err != nil {

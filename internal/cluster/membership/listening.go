@@ -21,7 +21,7 @@ func (m *Members) Listening(open []bool) {
 		return
 	}
 	if err := m.view.move(addrs, m.cfg.Wall()); err != nil {
-		m.log.Warn("other nodes are not told of the changed addresses", "err", err)
+		m.log.Warn("cannot announce the changed addresses to other nodes", "err", err)
 		return
 	}
 	m.gossip.wake()

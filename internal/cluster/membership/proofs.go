@@ -54,7 +54,7 @@ func (p *proofs) sign(e *wire.Route) wire.RouteProof {
 	cert, sig, err := p.prover.Sign(e.Signed())
 	if err == nil && (len(cert) > wire.MaxProofCert || len(sig) > wire.MaxProofSig) {
 		err = &foci.Error{
-			Kind: foci.TooLarge, Msg: "the certificate or its signatures are too long to travel with a route", Fix: "use a certificate as foci init makes it: its own key P-256 or Ed25519, and at most 2 KiB",
+			Kind: foci.TooLarge, Msg: "the certificate or its signatures are too long to be sent with a route", Fix: "use a certificate like those from foci init: a P-256 or Ed25519 key, and at most 2 KiB",
 		}
 	}
 	if err != nil {
@@ -131,7 +131,7 @@ func (p *proofs) verify(from *mesh.Identity, e *wire.Route, now time.Time) error
 		if from.Node == e.Node && from.Protocol < protocolProofs && from.Principal.IsNode() {
 			return nil
 		}
-		return foci.Errorf(foci.Denied, "there is no signature of its node")
+		return foci.Errorf(foci.Denied, "it is not signed by its node")
 	}
 	signer, err := p.prover.VerifyMember(e.Proof.Cert, e.Signed(), e.Proof.Sig, now)
 	switch {

@@ -52,7 +52,7 @@ func (q *quota) admit(in *mesh.Incoming) bool {
 	ok := !q.by.Overdrawn(w, q.clock())
 	q.mu.Unlock()
 	if !ok {
-		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "too many questions about routes from " + string(w.Principal), RetryAfter: time.Second})
+		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "too many route requests from " + string(w.Principal), RetryAfter: time.Second})
 	}
 	return ok
 }

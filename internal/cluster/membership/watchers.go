@@ -72,7 +72,7 @@ func (w *watchers) park(n *watcher) {
 	defer w.slots.Leave(n.slot)
 	if !w.slots.Take(n.slot, 1) {
 		n.in.Fail(&foci.Error{
-			Kind: foci.Busy, Msg: "too many clients watch here: " + w.slots.Why(n.slot, 1), RetryAfter: 10 * time.Second,
+			Kind: foci.Busy, Msg: "too many clients are watching this node: " + w.slots.Why(n.slot, 1), RetryAfter: 10 * time.Second,
 			Fix: "watch another node, or fewer at a time",
 		})
 		return

@@ -53,11 +53,11 @@ func (r *Runner) AdmitPayload(p *Payload, bytes int64) error {
 
 func (l *limits) take(bytes int64) error {
 	if !l.ops.TryAcquire(1) {
-		return busy("as many operations as are allowed are running")
+		return busy("the limit of concurrent operations is reached")
 	}
 	if !l.held.TryAcquire(bytes) {
 		l.ops.Release(1)
-		return busy("the operations that run hold as much payload as is allowed")
+		return busy("running operations have reached the payload memory limit")
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec
 		return err
 	}
 	if err := json.Unmarshal(r.Body, v); err != nil {
-		return foci.Errorf(foci.Protocol, "node %s: its answer to %q: %w", node.Short(), m, err)
+		return foci.Errorf(foci.Protocol, "node %s: invalid response to %q: %w", node.Short(), m, err)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.Cha
 	case err != nil:
 		return nil, err
 	case len(text) > wire.MaxChange:
-		return nil, foci.Errorf(foci.TooLarge, "a change of the layout takes %d bytes, want at most %d: make several", len(text), wire.MaxChange)
+		return nil, foci.Errorf(foci.TooLarge, "a change of the layout takes %d bytes, want at most %d: split it into several changes", len(text), wire.MaxChange)
 	}
 	s := new(status.Change)
 	err = p.ask(ctx, node, wire.MethodChange, &wire.Change{Plan: plan, Request: text}, s)

@@ -121,7 +121,7 @@ func (r *Renewal) renew(ctx context.Context, links []*mesh.Link) error {
 	if r.certs.Issues() {
 		return r.certs.RenewOwn(q)
 	}
-	err = foci.Errorf(foci.Unreachable, "no node is reachable that could renew it")
+	err = foci.Errorf(foci.Unreachable, "no node that could renew the certificate is reachable")
 	rand.Shuffle(len(links), func(i, j int) { links[i], links[j] = links[j], links[i] })
 	asked := 0
 	for _, l := range links {

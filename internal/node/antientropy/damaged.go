@@ -26,12 +26,12 @@ func (c *Repairer) replaceDamaged(ctx context.Context) {
 				log.Debug("bad record cannot be replaced yet", "err", err)
 				continue
 			}
-			log.Info("bad record replaced by that of another group")
+			log.Info("bad record replaced with a copy from another group")
 			replaced++
 		}
 		if more && replaced > 0 {
 			if err := b.Scrub(); err != nil {
-				c.cfg.Log.Warn("more records are bad than are listed", "backend", lb.ID.Short(), "err", err)
+				c.cfg.Log.Warn("there are more bad records than the list can hold", "backend", lb.ID.Short(), "err", err)
 			}
 		}
 	})

@@ -60,7 +60,7 @@ func (c *Repairer) comparable(t *task) error {
 	}
 	hints, err := t.store.Hints(store.Hint{Group: t.other.Group}, 1)
 	if err == nil && len(hints) > 0 && hints[0].Group == t.other.Group {
-		err = foci.Errorf(foci.Busy, "hints for group %d are delivered first", t.other.Group)
+		err = foci.Errorf(foci.Busy, "hints for group %d must be delivered first", t.other.Group)
 	}
 	return err
 }
@@ -105,7 +105,7 @@ func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, 
 			return nil, false, err
 		}
 		if n := len(page.Objects); page.More && (n == 0 || bytes.Compare(page.Objects[n-1].ID[:], q.After[:]) <= 0) {
-			return nil, false, foci.Errorf(foci.Protocol, "a page of objects that does not go on")
+			return nil, false, foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
 		}
 		pairing := digest.Pair(page.Objects, most-len(found))
 		last := len(page.Objects) - 1

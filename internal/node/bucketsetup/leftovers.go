@@ -44,7 +44,7 @@ func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, 
 	}
 	slices.SortFunc(arcs, func(a, b ring.Arc) int { return cmp.Compare(a.First, b.First) })
 	n, err := b.Forget(ctx, slices.Compact(arcs), now.Epoch, func(int) {})
-	log.Info("objects were forgotten that were never acknowledged: their buckets have been created since", "backend", b.ID().Short(), "objects", n, "err", err)
+	log.Info("dropped objects that were never acknowledged: their buckets have since been created", "backend", b.ID().Short(), "objects", n, "err", err)
 }
 
 // keysOf returns single-token ranges for up to most of a bucket's objects in a backend.

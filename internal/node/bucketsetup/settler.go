@@ -167,7 +167,7 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 		a := <-answers
 		switch {
 		case a.err != nil:
-			s.cfg.Log.Debug("a group does not say whether it has objects of a bucket", "bucket", name, "err", a.err)
+			s.cfg.Log.Debug("a group did not report whether it has objects of a bucket", "bucket", name, "err", a.err)
 		case a.keys > 0:
 			return true, true
 		default:

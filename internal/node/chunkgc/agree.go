@@ -38,10 +38,10 @@ func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all [
 		}
 		yes, err := c.verdicts(ctx, t, about[0].object(), question(t, about))
 		if err == nil && len(yes) != len(about) {
-			err = foci.Errorf(foci.Protocol, "%d verdicts on %d questions", len(yes), len(about))
+			err = foci.Errorf(foci.Protocol, "the response has %d results for %d queries", len(yes), len(about))
 		}
 		if err != nil {
-			c.cfg.Log.Debug("it is not known what may be freed", "group", t.Group, "backend", t.Backend.Short(), "err", err)
+			c.cfg.Log.Debug("cannot determine which chunks may be freed", "group", t.Group, "backend", t.Backend.Short(), "err", err)
 		}
 		for k, i := range slices.Backward(at) {
 			if err != nil || !yes[k] {

@@ -112,7 +112,7 @@ func (c *Collector) round(ctx context.Context) {
 	before := c.unnamed
 	c.unnamed = map[foci.UploadID]bool{}
 	if restoring, err := c.cfg.Host.Restoring(ctx, timeout); err != nil || restoring {
-		c.cfg.Log.Debug("nothing is freed now", "restoring", restoring, "err", err)
+		c.cfg.Log.Debug("chunk garbage collection is skipped", "restoring", restoring, "err", err)
 		return
 	}
 	now, day := c.cfg.Now(), c.cfg.Age/margin
@@ -121,7 +121,7 @@ func (c *Collector) round(ctx context.Context) {
 		for after != last && ctx.Err() == nil {
 			heads, next, err := b.Old(after, last, now-int64(c.cfg.Age+day), now-int64(day))
 			if err != nil {
-				c.cfg.Log.Debug("what is stored cannot be read", "backend", lb.ID.Short(), "err", err)
+				c.cfg.Log.Debug("cannot read the stored objects", "backend", lb.ID.Short(), "err", err)
 				return
 			}
 			for some := range slices.Chunk(uploadsOf(c.cfg.Host.Layout(), lb.Group, heads), wire.MaxUploads) {

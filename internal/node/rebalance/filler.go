@@ -147,14 +147,14 @@ func (f *Filler) tend(ctx context.Context, w *filling) {
 		l := f.cfg.Host.Layout()
 		if m := l.MoveTo(id); m != nil {
 			if !filled {
-				log.Info("the backend takes over a part of its group's ring")
+				log.Info("the backend starts taking over token ranges of its group")
 			}
 			filled = true
 			f.stage(ctx, w, l, m)
 			continue
 		}
 		if filled {
-			log.Info("the backend has all that it takes over", "objects", w.moved.Load(), "took", time.Since(w.began).Round(time.Millisecond))
+			log.Info("the backend has copied all token ranges that it takes over", "objects", w.moved.Load(), "took", time.Since(w.began).Round(time.Millisecond))
 			return
 		}
 		f.forget(ctx, w, l)

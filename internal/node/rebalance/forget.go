@@ -38,11 +38,11 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 		last = time.Now()
 	})
 	if objects > 0 {
-		f.cfg.Log.Info("the backend has forgotten objects that others own by now", "backend", id.Short(), "objects", objects)
+		f.cfg.Log.Info("the backend has dropped objects that other backends now own", "backend", id.Short(), "objects", objects)
 	}
 	if err != nil && foci.KindOf(err) != foci.Corrupt { // unreadable records stay
 		if ctx.Err() == nil {
-			f.cfg.Log.Warn("the backend cannot forget what others own by now", "backend", id.Short(), "err", err)
+			f.cfg.Log.Warn("the backend cannot drop objects that other backends now own", "backend", id.Short(), "err", err)
 			w.pause(ctx, forgetAgain)
 		}
 		return

@@ -102,7 +102,7 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 		if err := p.remove(ctx, s); err != nil {
 			return err
 		}
-		p.cfg.Log.Info("an object was removed everywhere else, and is now here", "backend", p.to.ID().Short(), "object", s.name)
+		p.cfg.Log.Info("removed an object that was already removed on the other replicas", "backend", p.to.ID().Short(), "object", s.name)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspec
 			return err
 		}
 		if len(reply.Logs) == 0 || len(reply.Logs) > len(q.IDs) {
-			return foci.Errorf(foci.Protocol, "%d logs of %d objects", len(reply.Logs), len(q.IDs))
+			return foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(reply.Logs), len(q.IDs))
 		}
 		for i := range reply.Logs {
 			var oldest foci.Version

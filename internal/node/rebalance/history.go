@@ -67,7 +67,7 @@ func (p *puller) earlier(ctx context.Context) error {
 			}
 		}
 		if n := len(page.Objects); page.More && (n == 0 || bytes.Compare(page.Objects[n-1].ID[:], q.After[:]) <= 0) {
-			return foci.Errorf(foci.Protocol, "a page of objects that does not go on")
+			return foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
 		} else if page.More {
 			q.After = page.Objects[n-1].ID
 		}
@@ -95,7 +95,7 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 		return 0, err
 	}
 	if len(reply.Logs) == 0 || len(reply.Logs) > len(ids) {
-		return 0, foci.Errorf(foci.Protocol, "%d logs of %d objects", len(reply.Logs), len(ids))
+		return 0, foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(reply.Logs), len(ids))
 	}
 	var more []foci.ID
 	for i := range reply.Logs {

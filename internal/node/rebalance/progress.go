@@ -77,6 +77,6 @@ func (f *Filler) note(w *filling, at *stage, cautious bool) {
 		err = w.to.NoteProgress(text)
 	}
 	if err != nil {
-		f.cfg.Log.Debug("the progress of a backend is not noted", "backend", w.to.ID().Short(), "err", err)
+		f.cfg.Log.Debug("cannot save the rebalance progress of a backend", "backend", w.to.ID().Short(), "err", err)
 	}
 }

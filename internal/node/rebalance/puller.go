@@ -196,7 +196,7 @@ func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bo
 			last = page.Objects[n-1].ID
 		}
 		if page.More && bytes.Compare(last[:], q.After[:]) <= 0 {
-			return foci.Errorf(foci.Protocol, "a page of objects that does not go on")
+			return foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
 		}
 		pairing := digest.PairLacking(page.Objects)
 		if both {
@@ -230,7 +230,7 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 		}
 		began := time.Now() // excludes the request, whose duration depends on network latency
 		if len(reply.Logs) == 0 || len(reply.Logs) > len(q.IDs) {
-			return foci.Errorf(foci.Protocol, "%d logs of %d objects", len(reply.Logs), len(q.IDs))
+			return foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(reply.Logs), len(q.IDs))
 		}
 		if err := p.store(ctx, q.IDs, reply, body); err != nil {
 			return err
@@ -241,7 +241,7 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 		if !last.More {
 			q.IDs = q.IDs[1:]
 		} else if n := len(last.Entries); n == 0 {
-			return foci.Errorf(foci.Protocol, "a log that does not go on")
+			return foci.Errorf(foci.Protocol, "the object's log does not advance to the next page")
 		} else {
 			q.From = last.Entries[n-1].Version.Next()
 		}

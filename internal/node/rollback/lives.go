@@ -195,11 +195,11 @@ func (r *Lives) Refusal(id foci.BackendID) error {
 		e.Msg = "its directory is new, and it is not known yet whether the backend had another one before"
 		e.Fix = "start the other nodes"
 	case diskgen.Older:
-		e.Kind, e.Msg = foci.NotReady, "its directory was put back from an older copy: other nodes know of later records"
-		e.Fix = "put the latest content back if there is still some; else it is filled from the other groups"
+		e.Kind, e.Msg = foci.NotReady, "its directory was restored from an older copy: other nodes know of later records"
+		e.Fix = "restore the latest content if it still exists; otherwise the backend is refilled from the other groups"
 	default:
 		e.Kind, e.Msg = foci.NotReady, "its directory was emptied or replaced: the backend had another one before"
-		e.Fix = "put that back if it still exists; else this one is filled from the other groups"
+		e.Fix = "restore the original directory if it still exists; otherwise the backend is refilled from the other groups"
 	}
 	return e
 }

@@ -86,7 +86,7 @@ func (r *Lives) save() bool {
 		err = vfs.WriteFile(r.cfg.FS, r.path(), append(b, '\n'))
 	}
 	if err != nil {
-		r.cfg.Log.Warn("what other nodes store cannot be remembered", "path", r.path(), "err", err)
+		r.cfg.Log.Warn("cannot save the state of other nodes' backends for rollback detection", "path", r.path(), "err", err)
 	}
 	return err == nil
 }
@@ -102,7 +102,7 @@ func (r *Lives) load() diskgen.Memory {
 		err = json.Unmarshal(b, &m)
 	}
 	if err != nil || m == nil {
-		r.cfg.Log.Warn("what other nodes store is forgotten: the file cannot be read", "path", r.path(), "err", err)
+		r.cfg.Log.Warn("the saved state of other nodes' backends is discarded: the file cannot be read", "path", r.path(), "err", err)
 		return diskgen.Memory{}
 	}
 	return m

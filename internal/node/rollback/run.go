@@ -74,7 +74,7 @@ func (r *Lives) reportLoop(ctx context.Context, n foci.NodeID, up <-chan struct{
 	for {
 		next := reportEvery
 		if err := r.report(ctx, n); err != nil {
-			r.cfg.Log.Debug("a node is not told of the backends here yet", "node", n.Short(), "err", err)
+			r.cfg.Log.Debug("cannot report this node's backends to another node yet", "node", n.Short(), "err", err)
 			next, again = again, min(2*again, maxAgain)
 		} else {
 			again = reportRetry
@@ -179,7 +179,7 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 		o.reported = false
 		if l := r.cfg.Layout(); o.New() && (l == nil || !isMoving(l, id)) {
 			if err := o.Settle(); err != nil {
-				r.cfg.Log.Warn("a new directory votes, but the next start will not know that", "backend", id.Short(), "err", err)
+				r.cfg.Log.Warn("a new directory counts toward quorums, but this cannot be saved for the next start", "backend", id.Short(), "err", err)
 			}
 		}
 	}
@@ -189,7 +189,7 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 // the next start, before another node could contradict it.
 func (r *Lives) rebirth(id foci.BackendID, o *own) bool {
 	if err := o.Rebirth(); err != nil {
-		r.cfg.Log.Warn("a lost backend would vote at the next start", "backend", id.Short(), "err", err)
+		r.cfg.Log.Warn("cannot mark a backend as lost: it would count toward quorums at the next start", "backend", id.Short(), "err", err)
 		return false
 	}
 	r.mu.Lock()

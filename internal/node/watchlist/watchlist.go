@@ -62,7 +62,7 @@ func (r *Room) enter(who share.Who, w *Waiting, wait time.Duration) error {
 	defer r.slots.Leave(w.slot)
 	if !r.slots.Take(w.slot, 1) {
 		return &foci.Error{
-			Kind: foci.Busy, Msg: "too many requests wait here for changes of objects: " + r.slots.Why(w.slot, 1), RetryAfter: time.Second,
+			Kind: foci.Busy, Msg: "too many requests are waiting on this node for object changes: " + r.slots.Why(w.slot, 1), RetryAfter: time.Second,
 			Fix: "watch fewer objects at a time",
 		}
 	}

@@ -32,7 +32,7 @@ func (x *Index) damaged(o *Options, what error) {
 // Distrust makes the next start rebuild the index.
 func (x *Index) Distrust(o *Options) {
 	if err := vfs.WriteFile(o.FS, o.note(), nil); err != nil {
-		x.log.Error("the note that the index is damaged cannot be written: remove the directory before the restart", "err", err)
+		x.log.Error("cannot mark the index as damaged: remove the index directory before you restart the node", "err", err)
 	}
 }
 
@@ -54,7 +54,7 @@ func discardDamaged(o *Options, files *vfs.Waiting) error {
 func (x *Index) troubled(err error) {
 	why := "the index cannot write: " + err.Error()
 	if x.trouble.Swap(&why) == nil {
-		x.log.Error("index cannot write; no records are taken until it can", "err", err)
+		x.log.Error("index cannot write; writes are rejected until it can", "err", err)
 	}
 }
 
@@ -91,6 +91,6 @@ func (x *Index) Fatalf(format string, args ...any) {
 func (x *Index) failed(what string) {
 	why := "the index has failed, restart the node: " + what
 	x.trouble.Store(&why)
-	x.log.Error("index failed; the backend takes no records until the node is restarted", "err", why)
+	x.log.Error("index failed; the backend rejects writes until the node is restarted", "err", why)
 	x.Abandon()
 }

@@ -172,9 +172,9 @@ func (x *Index) belongsTo(backend foci.BackendID) error {
 		}
 		return errors.Join(rows.Commit(), rows.Close())
 	case !bytes.HasPrefix(whose, backend[:]):
-		return errors.New("it is of another backend")
+		return errors.New("it belongs to another backend")
 	case !bytes.Equal(whose, want):
-		return errors.New("its rows are of another format")
+		return errors.New("its rows have a different format")
 	}
 	return nil
 }

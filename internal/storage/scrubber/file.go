@@ -38,7 +38,7 @@ func appendChecksum(b []byte) []byte { return codec.AppendU32(b, crc32.Checksum(
 func (d *saved) parse(b []byte) error {
 	n := len(b) - 4
 	if n < len(magic) || string(b[:len(magic)]) != magic {
-		return foci.Errorf(foci.Corrupt, "not the position of a scrub")
+		return foci.Errorf(foci.Corrupt, "not a scrub position file")
 	}
 	if codec.NewReader(b[n:]).U32() != crc32.Checksum(b[:n], castagnoli) {
 		return foci.Errorf(foci.Corrupt, "the position of the scrub does not match its checksum")
@@ -70,10 +70,10 @@ func (s *Scrubber) load() scrub.State {
 		err = d.parse(b)
 	}
 	if err == nil && d.backend != s.cfg.Backend {
-		err = foci.Errorf(foci.Corrupt, "it is of backend %v", d.backend)
+		err = foci.Errorf(foci.Corrupt, "it belongs to backend %v", d.backend)
 	}
 	if err != nil {
-		s.cfg.Log.Warn("the position of the scrub is lost, a pass begins again", "err", err)
+		s.cfg.Log.Warn("the position of the scrub is lost; the pass starts over", "err", err)
 		return scrub.State{}
 	}
 	listed, over := d.bad.All()
@@ -88,7 +88,7 @@ func (s *Scrubber) save() {
 	s.m.Saved(s.now(), true)
 	s.mu.Unlock()
 	if err := vfs.WriteFile(s.cfg.FS, s.path(), d.append(nil)); err != nil {
-		s.cfg.Log.Warn("the position of the scrub is not saved: should the node end now, the pass goes on from an earlier one", "err", err)
+		s.cfg.Log.Warn("the position of the scrub is not saved: after a restart the pass resumes from an earlier position", "err", err)
 		s.mu.Lock()
 		s.m.Saved(s.now(), false)
 		s.mu.Unlock()

@@ -127,7 +127,7 @@ func (p *part) list() {
 		from = 0
 	}
 	for _, r := range p.s.cfg.Damage.Replace(p.number, from, p.at, p.found) {
-		p.s.cfg.Log.Error("bad record: it answers Corrupt until it is repaired from another group", "segment", r.Segment, "offset", r.Offset, "id", r.ID.Short(), "version", r.Version)
+		p.s.cfg.Log.Error("bad record: reads return Corrupt until it is repaired from another group", "segment", r.Segment, "offset", r.Offset, "id", r.ID.Short(), "version", r.Version)
 	}
 }
 

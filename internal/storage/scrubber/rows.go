@@ -108,7 +108,7 @@ func (s *Scrubber) dangling(r *row) {
 		if _, over := s.cfg.Damage.All(); over > 0 {
 			return // the record may be damaged but missing from the full list
 		}
-		s.damaged(foci.Errorf(foci.Corrupt, "the row for version %v of %s points to %d of segment %d, which is no record of it",
+		s.damaged(foci.Errorf(foci.Corrupt, "the row for version %v of %s points to offset %d of segment %d, which holds no record of that version",
 			r.Entry.Version, r.id.Short(), r.Loc.Offset, r.Loc.Segment))
 	}
 }

@@ -222,7 +222,7 @@ func (s *Scrubber) begin() func(time.Duration) {
 		s.m.Begun(now, scrub.Place(end), total)
 		s.cfg.Log.Debug("scrub begins", "pass", s.m.State().Pass, "bytes", total, "limit", s.m.Limit())
 		if s.m.Late(now) {
-			s.cfg.Log.Warn("the log cannot be scrubbed in its period: the limit of the rate is too low", "bytes", total, "limit", s.m.Limit(), "every", s.cfg.Every)
+			s.cfg.Log.Warn("the log cannot be scrubbed in its period: the rate limit is too low", "bytes", total, "limit", s.m.Limit(), "every", s.cfg.Every)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (s *File) ReadHead(loc Loc) (*Head, error) {
 // head reads the record's head and extra bytes after it.
 func (s *File) head(loc Loc, extra uint32, from Lender) (*Head, []byte, error) {
 	if loc.Head > MaxHead || loc.Length > foci.MaxPayload {
-		return nil, nil, s.damaged(loc.Offset, "the index says that it is longer than any may be")
+		return nil, nil, s.damaged(loc.Offset, "its length in the index exceeds the maximum record size")
 	}
 	var b []byte
 	if from != nil {

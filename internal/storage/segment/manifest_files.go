@@ -60,7 +60,7 @@ func readManifest(fsys vfs.FS, dir string, backend foci.BackendID) (best list, s
 	case slices.ContainsFunc(errs[:], isOfDisk):
 		return best, false, foci.Errorf(foci.ReadOnly, "read the manifest of segments: %w", err)
 	default:
-		return best, false, foci.Errorf(foci.Corrupt, "no copy of the manifest of segments is sound: %w", err)
+		return best, false, foci.Errorf(foci.Corrupt, "no copy of the manifest of segments is valid: %w", err)
 	}
 }
 

@@ -36,7 +36,7 @@ func (b *Backend) enter(batch *commitBatch) error {
 func (b *Backend) settle(batch *commitBatch, err error) {
 	if err != nil {
 		err = b.stop(&foci.Error{
-			Kind: foci.ReadOnly, Op: "index", Where: b.opts.Dir, Msg: "no more records are taken", Err: err,
+			Kind: foci.ReadOnly, Op: "index", Where: b.opts.Dir, Msg: "writes are rejected", Err: err,
 			Fix: "restart the node: what is in the log will be indexed again",
 		})
 	}

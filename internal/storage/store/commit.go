@@ -241,7 +241,7 @@ func (c *committer) note(end segment.Pos) error {
 func (c *committer) broken(err error) error {
 	if segment.IsSyncError(err) {
 		return c.b.stop(&foci.Error{
-			Kind: foci.ReadOnly, Op: "commit", Where: c.b.opts.Dir, Msg: "no more records are taken", Err: err,
+			Kind: foci.ReadOnly, Op: "commit", Where: c.b.opts.Dir, Msg: "writes are rejected", Err: err,
 			Fix: "check the disk and restart the node; if it happens again, replace the disk",
 		})
 	}

@@ -40,7 +40,7 @@ func (o *originals) read() {
 		err = json.Unmarshal(text, &o.noted)
 	}
 	if err != nil {
-		o.b.log.Warn("removed objects keep their tombstones until all segments of now are compacted", "file", o.name(), "err", err)
+		o.b.log.Warn("removed objects keep their tombstones until all current segments are compacted", "file", o.name(), "err", err)
 		o.noted = nil
 		for _, e := range o.manifest.Entries() {
 			o.noted = append(o.noted, e.Number)

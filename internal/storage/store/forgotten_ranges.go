@@ -113,7 +113,7 @@ func (b *Backend) readLeft() (*left, error) {
 	if err != nil {
 		return nil, &foci.Error{
 			Kind: foci.ReadOnly, Op: "open backend", Where: name, Msg: "the file cannot be read", Err: err,
-			Fix: "remove it, unless the index is lost, too: then objects may come back that were removed on other backends",
+			Fix: "remove the file, unless the index is also lost: in that case objects that were removed on other backends may reappear",
 		}
 	}
 	return l, nil

@@ -88,7 +88,7 @@ func (b *Backend) hint(k Hint, v foci.Version, by share.Who, done func(error)) e
 	defer b.leaveUse()
 	if _, found, err := b.index.Object(&k.ID); err != nil || !found {
 		if err == nil {
-			err = foci.Errorf(foci.NotFound, "backend %s has nothing of object %s", b.id.Short(), k.ID.Short())
+			err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", b.id.Short(), k.ID.Short())
 		}
 		return err
 	}
@@ -137,7 +137,7 @@ func (b *Backend) keep(k Hint, by share.Who) {
 	if why, ok := h.count(by); !ok {
 		h.kept(k, true, &foci.Error{
 			Kind: foci.TooLarge, Where: "backend " + b.id.Short(), Msg: "its hints are at the limit: " + why,
-			Fix: "start the group that is unreachable; a comparison of groups finds what hints miss",
+			Fix: "start the group that is unreachable; anti-entropy repairs the writes that have no hint",
 		})
 		return
 	}

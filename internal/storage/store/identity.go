@@ -81,8 +81,8 @@ func identify(o *Options) (identity, error) {
 	var have identity
 	if err := json.Unmarshal(b, &have); err != nil || have.Backend.IsZero() {
 		return have, &foci.Error{
-			Kind: foci.Corrupt, Op: "open backend", Where: path, Msg: "not the description of a backend", Err: err,
-			Fix: "restore the file, or give the node an empty directory: a new backend that will be filled from the others",
+			Kind: foci.Corrupt, Op: "open backend", Where: path, Msg: "not a valid backend identity file", Err: err,
+			Fix: "restore the file, or give the node an empty directory, which is filled from the other groups as a new backend",
 		}
 	}
 	refuse := func(msg string) (identity, error) {
@@ -95,9 +95,9 @@ func identify(o *Options) (identity, error) {
 	case have.Format < 1 || have.Format > have.keeping(have.KeepHistory).Format:
 		return refuse("its format is not known to this program")
 	case have.Cluster != o.Cluster:
-		return refuse("it belongs to cluster " + quote(have.Cluster) + ", this node is of " + quote(o.Cluster))
+		return refuse("it belongs to cluster " + quote(have.Cluster) + ", but this node belongs to " + quote(o.Cluster))
 	case !o.ID.IsZero() && o.ID != have.Backend:
-		return refuse("it is backend " + have.Backend.String() + ", expected is " + o.ID.String())
+		return refuse("it is backend " + have.Backend.String() + ", expected " + o.ID.String())
 	}
 	return have, nil
 }

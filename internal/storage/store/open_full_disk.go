@@ -131,8 +131,8 @@ func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 		return err
 	}
 	b.install(r, chain.Len())
-	b.inMemory.Store(b.noSpace("the disk is full, or takes no files of the index"))
-	b.log.Error("the backend serves reads, and takes records when it can write its index", "err", b.inMemory.Load())
+	b.inMemory.Store(b.noSpace("the disk is full, or index files cannot be created on it"))
+	b.log.Error("the backend serves reads, but rejects writes until it can write its index", "err", b.inMemory.Load())
 	return nil
 }
 
@@ -148,7 +148,7 @@ func (b *Backend) promote(a *attempt) {
 	}
 	if r.err != nil {
 		why := b.stop(&foci.Error{
-			Kind: foci.ReadOnly, Op: "open index", Where: b.opts.Dir, Msg: "no records are taken", Err: r.err,
+			Kind: foci.ReadOnly, Op: "open index", Where: b.opts.Dir, Msg: "writes are rejected", Err: r.err,
 			Fix: "restart the node",
 		})
 		if r.index != nil {
@@ -166,7 +166,7 @@ func (b *Backend) promote(a *attempt) {
 	b.start(r)
 	b.inMemory.Store(nil)
 	old.Close()
-	b.log.Info("there is space again: records are taken")
+	b.log.Info("there is space again: writes are accepted")
 }
 
 // refuseQueued fails all queued items of a backend whose workers never started. The queue must

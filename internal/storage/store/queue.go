@@ -99,7 +99,7 @@ func (q *queue) put(items ...item) error {
 		return errClosed()
 	}
 	if full := q.records+len(items) > q.maxRecords || q.bytes+bytes > q.maxBytes; full && items[0].seal == nil {
-		return foci.Errorf(foci.Busy, "%d records of %d MiB wait for their fsync already", q.records, q.bytes/mib)
+		return foci.Errorf(foci.Busy, "%d records of %d MiB are already waiting for fsync", q.records, q.bytes/mib)
 	}
 	q.records += len(items)
 	q.bytes += bytes

@@ -77,7 +77,7 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 		b.log.Warn("the manifest of segments is written again: a copy was missing, damaged or outdated")
 	}
 	if _, err := chain.Noted(); err != nil && b.format >= dirFormat {
-		b.log.Warn("the length note is written again: records that are missing at the end of the log were not noticed at this start", "reason", err)
+		b.log.Warn("the length note is written again: this start could not detect records missing at the end of the log", "reason", err)
 	}
 	r, tail, err := b.replay(x, chain, nil)
 	if err == nil && r.lost != nil {
@@ -215,7 +215,7 @@ func (r *replayer) bad(number uint64, from, to uint32) error {
 		r.index.Distrust(r.b.indexOptions())
 	}
 	if r.lost == nil {
-		r.lost = foci.Errorf(foci.Corrupt, "bytes %d to %d of segment %d had been synced, and are no record", from, to, number)
+		r.lost = foci.Errorf(foci.Corrupt, "bytes %d to %d of segment %d had been synced, but are not a valid record", from, to, number)
 	}
 	r.b.log.Error("log is damaged", "segment", number, "from", from, "to", to)
 	r.b.bad.Add(damage.Record{Segment: number, Offset: from, End: to, Seen: r.b.opts.Now()})
@@ -270,7 +270,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	}
 	if found {
 		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
-			r.b.log.Error("log holds a version twice, the first one counts", "id", rec.ID.Short(), "err", err)
+			r.b.log.Error("log holds a version twice; the first copy is used", "id", rec.ID.Short(), "err", err)
 		} else if rec.Copy || r.chain.Removing(at.Loc.Segment) {
 			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}})
 		}

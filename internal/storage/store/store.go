@@ -200,7 +200,7 @@ func (b *Backend) damaged(x *index.Index, err error) {
 	b.index = x
 	b.notReady = &foci.Error{
 		Kind: foci.NotReady, Op: "open backend", Where: b.opts.Dir, Msg: "the log is damaged", Err: err,
-		Fix: "bring back the files that are missing, if they still are somewhere; a replaced disk is a new backend and needs a new layout",
+		Fix: "restore the missing files if you have a copy; a replaced disk is a new backend and needs a new layout",
 	}
 	b.log.Error("backend does not answer", "err", b.notReady)
 	close(b.ended)
@@ -340,7 +340,7 @@ func (b *Backend) Close() error {
 	}
 	b.closed = true
 	if err := b.sums.Save(); err != nil {
-		b.log.Warn("digest sums are not saved: the next start takes them from the index", "err", err)
+		b.log.Warn("digest sums are not saved: the next start rebuilds them from the index", "err", err)
 	}
 	b.index.Close()
 	return errors.Join(b.files.Close(), b.lock.Close())

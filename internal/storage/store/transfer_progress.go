@@ -52,7 +52,7 @@ func (b *Backend) Progress() (progress []byte, age time.Duration) {
 	if t == nil {
 		var err error
 		if t, err = b.readTakeover(); err != nil {
-			b.log.Warn("the backend begins again with what it takes over", "file", takeoverFile, "err", err)
+			b.log.Warn("the backend restarts its range transfer from the beginning", "file", takeoverFile, "err", err)
 		}
 		if t == nil {
 			return nil, 0

@@ -78,7 +78,7 @@ func (k *Keeper) whole(w digest.Which, q *digest.Question, arcs []ring.Arc) (sum
 			k.asked = time.Now()
 		}
 		return nil, nil, 0, &foci.Error{
-			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are taken from the index", Fix: "wait", RetryAfter: askAgain,
+			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are being rebuilt from the index", Fix: "wait", RetryAfter: askAgain,
 		}
 	}
 	sums, parts, err = k.tree.Answer(w, q, arcs)

@@ -34,7 +34,7 @@ func (k *Keeper) run() {
 			case errors.Is(err, errStopped):
 				return
 			case err != nil:
-				k.cfg.Log.Warn("digest sums cannot be taken from the index", "err", err)
+				k.cfg.Log.Warn("digest sums cannot be rebuilt from the index", "err", err)
 				if !k.pause(scanRetry) {
 					return
 				}
