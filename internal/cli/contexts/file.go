@@ -58,7 +58,7 @@ func load(path string) (*All, error) {
 	refuse := func(err error) error {
 		return &foci.Error{
 			Kind: foci.Invalid, Op: "contexts", Where: path, Msg: "cannot be used", Err: vfs.Cause(err),
-			Fix: "remove it, and foci up or foci context add makes a new one; or name the cluster with --remote and --credential",
+			Fix: "remove it, then recreate it with foci up or foci context add, or specify the cluster with --remote and --credential",
 		}
 	}
 	f, err := os.OpenFile(path, os.O_RDONLY|noFollow|syscall.O_NONBLOCK, 0)
@@ -95,7 +95,7 @@ func parse(text []byte) (*All, error) {
 		return nil, err
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("there is more than one value in it")
+		return nil, errors.New("unexpected data after the JSON value")
 	}
 	if len(a.Contexts) > maxAll {
 		return nil, fmt.Errorf("%d contexts, at most %d", len(a.Contexts), maxAll)
@@ -116,7 +116,7 @@ func checkOwn(f *os.File) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return errors.New("it is no regular file")
+		return errors.New("it is not a regular file")
 	}
 	return checkPrivate(f, info)
 }

@@ -123,11 +123,11 @@ func WriteNew(op, dir string, files []File) error {
 	for _, f := range files {
 		path := filepath.Join(dir, f.Name)
 		if _, err := os.Lstat(path); err == nil {
-			return &foci.Error{Kind: foci.Invalid, Op: op, Where: path, Msg: "the file exists", Fix: "what is in use must not be lost: remove it if that is meant, or name another place"}
+			return &foci.Error{Kind: foci.Invalid, Op: op, Where: path, Msg: "the file exists", Fix: "the file may be in use: remove it if you want to replace it, or choose another location"}
 		}
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return &foci.Error{Kind: foci.ReadOnly, Op: op, Where: dir, Msg: "the folder cannot be made", Err: vfs.Cause(err)}
+		return &foci.Error{Kind: foci.ReadOnly, Op: op, Where: dir, Msg: "the folder cannot be created", Err: vfs.Cause(err)}
 	}
 	for _, f := range files {
 		if err := WriteFile(filepath.Join(dir, f.Name), f.Text, f.Mode); err != nil {

@@ -14,7 +14,7 @@ import (
 func (e *examination) silent() {
 	for i := range e.reports {
 		if r := &e.reports[i]; !r.Self && e.isSilent(r.ID) {
-			e.add(Silent, r.Name, "it does not answer, by any of its addresses: "+r.Error, "start it, or see its log")
+			e.add(Silent, r.Name, "it does not answer, by any of its addresses: "+r.Error, "start the node, or check its log")
 		}
 	}
 }
@@ -60,7 +60,7 @@ func (e *examination) addresses() {
 		}
 		e.add(Address, t.Addr,
 			fmt.Sprintf("%s advertises it, but it does not answer %s%s: %s", name, strings.Join(t.refused, ", "), others, t.why),
-			fmt.Sprintf("correct the address or its table in the foci.toml of %s, or let port %s through the firewall or NAT before it", name, port(t.Addr)))
+			fmt.Sprintf("correct the address or its table in the foci.toml of %s, or open port %s in the firewall or NAT in front of that node", name, port(t.Addr)))
 	}
 }
 
@@ -82,7 +82,7 @@ func (e *examination) packets() {
 	for _, t := range slices.Sorted(maps.Keys(paths)) {
 		e.add(Packets, fmt.Sprintf("table %d", t),
 			fmt.Sprintf("small packets are answered and large ones seem to be lost, %s: %s", strings.Join(paths[t], ", "), whys[t]),
-			"give the interfaces of these nodes in that network the MTU that the network carries (ip link set dev … mtu …), or let ICMP \"fragmentation needed\" pass")
+			"set the interfaces of these nodes to the MTU of that network (ip link set dev … mtu …), or let ICMP \"fragmentation needed\" pass")
 	}
 }
 

@@ -54,7 +54,7 @@ func (e *examination) clock(n *client.NodeStatus) {
 		votes = ", so it takes no part in reads and writes"
 	}
 	e.add(Clock, n.Name, fmt.Sprintf("its clock is %v %s the others%s", off.Abs().Round(time.Millisecond), way, votes),
-		"set it, and run a time service on its machine (chrony, systemd-timesyncd)")
+		"set the clock, and run a time service on that machine (chrony, systemd-timesyncd)")
 }
 
 // keepers reports a lost keeper majority, which blocks layout changes.
@@ -67,7 +67,7 @@ func (e *examination) keepers(l *client.LayoutStatus) {
 	}
 	if 2*len(down) >= len(l.Keepers) && len(down) > 0 {
 		e.add(Layout, "keepers", fmt.Sprintf("%d of %d are down (%s): the layout cannot be changed, and buckets cannot be created", len(down), len(l.Keepers), strings.Join(down, ", ")),
-			"start them; if they are lost for ever, foci layout recover replaces them")
+			"start them; if they are permanently lost, replace them with foci layout recover")
 	}
 }
 
@@ -79,7 +79,7 @@ func (e *examination) epoch(n *client.NodeStatus, l *client.LayoutStatus) {
 		e.add(Layout, n.Name, n.Node.NotVoting, "see foci layout show and foci layout history")
 	case n.Node.Epoch < l.Epoch:
 		e.add(Layout, n.Name, fmt.Sprintf("it works by layout %d, the newest is %d", n.Node.Epoch, l.Epoch),
-			"if it stays so, the node does not hear the keepers: see foci mesh --node "+n.Name)
+			"if this persists, the node is not receiving updates from the keepers: see foci mesh --node "+n.Name)
 	}
 }
 
@@ -90,14 +90,14 @@ func (e *examination) disks(n *client.NodeStatus) {
 		switch free, used := float64(b.Free), float64(b.LogBytes); {
 		case b.Hung: // reported by hungDisks
 		case b.NotReady != "":
-			e.add(Disk, thing, "it is not served: "+b.NotReady, "mount or repair the disk and restart the node; foci backend add and remove replace a lost one")
+			e.add(Disk, thing, "it is not served: "+b.NotReady, "mount or repair the disk and restart the node; replace a lost disk with foci backend add and foci backend remove")
 		case b.ReadOnly != "":
-			e.add(Disk, thing, "it takes no writes: "+b.ReadOnly, "if the disk is full make room: foci compact, foci rm, or foci backend add on another disk; else replace it")
+			e.add(Disk, thing, "it takes no writes: "+b.ReadOnly, "if the disk is full make room: foci compact, foci rm, or foci backend add on another disk; otherwise replace the disk")
 		case free > 0 && free/(free+used) < fullest:
 			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), "make room: foci compact, foci rm, or foci backend add on another disk")
 		}
 		if b.Damaged > 0 || b.IndexWrong != "" {
-			e.add(Disk, thing, fmt.Sprintf("it has returned wrong bytes: %d damaged records", b.Damaged), "other replicas repair them; if more come, replace the disk: see foci scrub --status")
+			e.add(Disk, thing, fmt.Sprintf("the disk returned corrupt data: %d damaged records", b.Damaged), "the records are repaired from other replicas; if the count grows, replace the disk: see foci scrub --status")
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (l *Spec) claim(ready func() error) error {
 	old.Dir, old.S3 = l.Dir, l.S3
 	switch {
 	case old.Key && !l.Key:
-		return refuse("holds a cluster with a key, which --insecure cannot take away")
+		return refuse("holds a cluster with a key, which --insecure cannot disable")
 	case l.Key && !old.Key:
 		l.Key = false // the cluster was made without a key and stays so
 	}

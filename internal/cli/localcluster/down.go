@@ -70,7 +70,7 @@ func runner(f *os.File) int {
 //
 // Kinds of errors: NotFound if none runs there.
 func Down(ctx context.Context, dir string) error {
-	none := &foci.Error{Kind: foci.NotFound, Op: "down", Where: dir, Msg: "no cluster of foci up runs here", Fix: "name its --dir"}
+	none := &foci.Error{Kind: foci.NotFound, Op: "down", Where: dir, Msg: "no cluster of foci up runs here", Fix: "pass the cluster's directory with --dir"}
 	f, err := os.OpenFile(filepath.Join(dir, runFile), os.O_RDWR|noFollow|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return none
@@ -89,7 +89,7 @@ func Down(ctx context.Context, dir string) error {
 	for again := time.NewTicker(50 * time.Millisecond); !locked(f); {
 		select {
 		case <-ctx.Done():
-			return foci.Errorf(foci.Canceled, "the nodes of %s still end: %w", dir, context.Cause(ctx))
+			return foci.Errorf(foci.Canceled, "the nodes of %s are still stopping: %w", dir, context.Cause(ctx))
 		case <-again.C:
 		}
 	}

@@ -46,7 +46,7 @@ func (c *Node) Complete() error {
 	}
 	for class, n := range c.Connections.perClass() {
 		if n < 0 || n > maxConnections {
-			return foci.Errorf(foci.Invalid, "connections_per_node.%v = %d: want 1 to %d, or 0 for the usual number", foci.Class(class), n, maxConnections)
+			return foci.Errorf(foci.Invalid, "connections_per_node.%v = %d: want 1 to %d, or 0 for the default", foci.Class(class), n, maxConnections)
 		}
 	}
 	if err := c.Txn.check(); err != nil {
@@ -82,7 +82,7 @@ func (c *Node) checkSpace() error {
 	case versions < 0 || versions > compaction.MaxVersions:
 		return foci.Errorf(foci.Invalid, "retention.versions = %d: want 0 to %d", versions, compaction.MaxVersions)
 	case age > 0 && age < minAge, age > maxAge:
-		return foci.Errorf(foci.Invalid, "retention.age = %v: want \"%v\" to \"%v\", or \"-1s\" for not at all", age, minAge, maxAge)
+		return foci.Errorf(foci.Invalid, "retention.age = %v: want \"%v\" to \"%v\", or \"-1s\" to keep no versions by age", age, minAge, maxAge)
 	case r.Uploads > 0 && time.Duration(r.Uploads) < time.Minute, time.Duration(r.Uploads) > maxAge:
 		return foci.Errorf(foci.Invalid, "retention.uploads = %v: want \"%v\" to \"%v\", or \"-1s\" for never", time.Duration(r.Uploads), time.Minute, maxAge)
 	case k.Garbage != 0 && (k.Garbage < 5 || k.Garbage > 95):
@@ -105,7 +105,7 @@ const (
 func (s *Scrub) check() error {
 	switch every := time.Duration(s.Every); {
 	case every > 0 && every < minScrubEvery, every > maxScrubEvery:
-		return foci.Errorf(foci.Invalid, "scrub.every = %v: want %v to %v, or -1s for only when asked", every, minScrubEvery, maxScrubEvery)
+		return foci.Errorf(foci.Invalid, "scrub.every = %v: want %v to %v, or -1s for manual runs only", every, minScrubEvery, maxScrubEvery)
 	case s.Rate < 0 || s.Rate > maxScrubRate:
 		return foci.Errorf(foci.Invalid, "scrub.rate = %v: want up to 1TiB, or 0 for 5 %% of the measured rate", s.Rate)
 	}
@@ -115,7 +115,7 @@ func (s *Scrub) check() error {
 func (r *Repair) check() error {
 	switch every := time.Duration(r.Every); {
 	case every > 0 && every < time.Second, every > maxScrubEvery:
-		return foci.Errorf(foci.Invalid, "repair.every = %v: want 1s to %v, or -1s for only when asked", every, maxScrubEvery)
+		return foci.Errorf(foci.Invalid, "repair.every = %v: want 1s to %v, or -1s for manual runs only", every, maxScrubEvery)
 	case r.Rate < 0 || r.Rate > maxScrubRate:
 		return foci.Errorf(foci.Invalid, "repair.rate = %v: want up to 1TiB, or 0 for an eighth of the time", r.Rate)
 	}
@@ -130,7 +130,7 @@ func (c *Node) checkMulticast() error {
 		return err
 	}
 	if c.Key == "" {
-		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: foci init makes one; name it by key or --key")
+		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: foci init makes one; set key in foci.toml or pass --key")
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (c *Node) checkMulticast() error {
 func (c *Node) checkBackends() error {
 	if c.Role != foci.RoleData.String() {
 		if len(c.Backends) > 0 {
-			return foci.Errorf(foci.Invalid, "role %s stores nothing: remove [[backend]], or make it data", c.Role)
+			return foci.Errorf(foci.Invalid, "role %s stores nothing: remove [[backend]], or set role to data", c.Role)
 		}
 		return nil
 	}
@@ -148,7 +148,7 @@ func (c *Node) checkBackends() error {
 		case b.Dir == "":
 			return foci.Errorf(foci.Invalid, "[[backend]] number %d has no dir", i+1)
 		case seen[filepath.Clean(b.Dir)]:
-			return foci.Errorf(foci.Invalid, "[[backend]] number %d: dir %.200q is another's", i+1, b.Dir)
+			return foci.Errorf(foci.Invalid, "[[backend]] number %d: dir %.200q is another's; give each backend its own directory", i+1, b.Dir)
 		}
 		seen[filepath.Clean(b.Dir)] = true
 	}
@@ -179,7 +179,7 @@ func (t *Txn) check() error {
 	case stall != 0 && (stall < MinStall || stall > MaxStall):
 		return foci.Errorf(foci.Invalid, "txn.stall = %v: want %v to %v", stall, MinStall, MaxStall)
 	case t.Resends < -1 || t.Resends > MaxResends:
-		return foci.Errorf(foci.Invalid, "txn.resends = %d: want 1 to %d, -1 for never, or 0 for the usual 5", t.Resends, MaxResends)
+		return foci.Errorf(foci.Invalid, "txn.resends = %d: want 1 to %d, -1 for never, or 0 for the default of 5", t.Resends, MaxResends)
 	case deadline != 0 && (deadline < MinStall || deadline > maxDeadline):
 		return foci.Errorf(foci.Invalid, "txn.deadline = %v: want %v to %v", deadline, MinStall, maxDeadline)
 	}

@@ -40,7 +40,7 @@ func (s *Class) mesh() (m mesh.ClassConfig, err error) {
 	case s.DSCP < 0 || s.DSCP > mesh.MaxDSCP:
 		return m, foci.Errorf(foci.Invalid, "dscp = %d: want 0 to %d", s.DSCP, mesh.MaxDSCP)
 	case s.Queue < 0 || s.Queue > 0 && s.Queue < leastQueue:
-		return m, foci.Errorf(foci.Invalid, "queue = %v: want at least %v, or 0 for the usual size", s.Queue, Size(leastQueue))
+		return m, foci.Errorf(foci.Invalid, "queue = %v: want at least %v, or 0 for the default", s.Queue, Size(leastQueue))
 	}
 	m = mesh.ClassConfig{DSCP: uint8(s.DSCP), QueueBytes: int64(s.Queue)}
 	if m.Tables, err = ranked(s.Tables); err != nil {
@@ -62,7 +62,7 @@ func ranked(list []any) (foci.Tables, error) {
 		for _, v := range alike {
 			n, ok := v.(int64)
 			if !ok || n < 0 || n >= foci.MaxTable {
-				return nil, foci.Errorf(foci.Invalid, "tables: %.40v, want numbers below %d, the best first; equally good ones in a list of their own, like [[0, 1], 2]", v, foci.MaxTable)
+				return nil, foci.Errorf(foci.Invalid, "tables: %.40v, want numbers below %d, best first; put tables of equal rank in a nested list, like [[0, 1], 2]", v, foci.MaxTable)
 			}
 			rank = append(rank, foci.Table(n))
 		}

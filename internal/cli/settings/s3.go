@@ -36,7 +36,7 @@ func (s *S3) check(proved bool) error {
 	case (s.Cert == "") != (s.Key == ""):
 		return foci.Errorf(foci.Invalid, "[s3] needs both cert and key, or none")
 	case !proved && !netip.MustParseAddr(hostOr(host, "0.0.0.0")).Unmap().IsLoopback():
-		return foci.Errorf(foci.Denied, "s3.listen %s can be reached from other machines, and there is no cluster key to make the clients' keys: name it by key, or say insecure", s.Listen)
+		return foci.Errorf(foci.Denied, "s3.listen %s can be reached from other machines, and there is no cluster key to authenticate clients: set key, or set insecure to allow anyone access", s.Listen)
 	}
 	return nil
 }

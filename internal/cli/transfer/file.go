@@ -45,7 +45,7 @@ func notRegular(path string, mode os.FileMode) error {
 	case mode&os.ModeSocket != 0:
 		what = "a socket"
 	}
-	return &foci.Error{Kind: foci.Invalid, Op: "cp", Where: path, Msg: "is " + what + ", not a regular file", Fix: "foci put KEY FILE stores what a pipe or device gives"}
+	return &foci.Error{Kind: foci.Invalid, Op: "cp", Where: path, Msg: "is " + what + ", not a regular file", Fix: "use foci put KEY FILE to upload from a pipe or device"}
 }
 
 // Create opens a temporary file that will replace path. Call commit with the result of writing:

@@ -168,7 +168,7 @@ func download(o Objects, target *os.Root) func(context.Context, job) (int64, err
 			return n, err
 		}
 		if info, e := target.Lstat(j.path); e == nil && info.IsDir() {
-			return n, &fs.PathError{Op: "write", Path: j.path, Err: errors.New("is a folder: another key ends below it")}
+			return n, &fs.PathError{Op: "write", Path: j.path, Err: errors.New("is a folder: another key uses this name as a prefix")}
 		}
 		return n, target.Rename(part, j.path)
 	}

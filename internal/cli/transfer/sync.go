@@ -29,7 +29,7 @@ func (c *Copy) planSync(ctx context.Context, o *Options) error {
 			return err
 		}
 		if !info.IsDir() {
-			return badArgument("%s is no folder: foci cp copies files", o.From.Path)
+			return badArgument("%s is not a folder: use foci cp to copy a file", o.From.Path)
 		}
 		c.jobs = merge(uploads(o.From.Path, o.To), listed(ctx, o.Objects, o.To), o.Delete)
 		c.do = unlessSame(o, func(j job) string { return j.path }, upload(o.Objects), func(ctx context.Context, j job) error { return o.Objects.Remove(ctx, j.name) })

@@ -27,7 +27,7 @@ func (c *Copy) planWithin(ctx context.Context, o *Options) error {
 		return nil
 	}
 	if o.From.Bucket == o.To.Bucket && strings.HasPrefix(o.To.Prefix(), o.From.Prefix()) {
-		return badArgument("DST is below SRC: what is copied would be copied again")
+		return badArgument("DST is below SRC: the copies would be copied again")
 	}
 	jobs, _, err := some(listed(ctx, o.Objects, o.From), o.From)
 	c.jobs = renamed(jobs, o.To)
@@ -53,7 +53,7 @@ func renamed(jobs iter.Seq[job], to Place) iter.Seq[job] {
 func checkWithin(j *job) error {
 	j.path = quoted(j.name.String())
 	if j.name == j.to {
-		return foci.Errorf(foci.Invalid, "%s is source and target", j.path)
+		return foci.Errorf(foci.Invalid, "%s is both the source and the target", j.path)
 	}
 	if err := j.name.Validate(); err != nil {
 		return err
