@@ -2,117 +2,120 @@ package mutant
 
 // These mutants are caught by the tests that package test/mutants lists.
 const (
-	// YoungHistory: history is dropped as soon as a newer base has replaced it.
+	// YoungHistory drops history as soon as a newer base replaces it.
 	YoungHistory Name = "young-history"
-	// BaseBeforeOlder: a base is dropped while an older record of its object is left.
+	// BaseBeforeOlder drops a base while an older record of its object remains.
 	BaseBeforeOlder Name = "base-before-older"
-	// VoidForgotten: a record that takes a version away is dropped like any other.
+	// VoidForgotten drops a void record like any other record.
 	VoidForgotten Name = "void-forgotten"
-	// VoidsUndelivered: the delivery of a hint compares the current content alone.
+	// VoidsUndelivered makes hint delivery compare only the current content, so it misses voids.
 	VoidsUndelivered Name = "voids-undelivered"
-	// NewestMissed: of two records that a group has missed only the one that was missed first is delivered.
+	// NewestMissed delivers only the first of two records that a group missed.
 	NewestMissed Name = "newest-missed"
-	// VoidByClock: what takes the place of a void version gets its version by the clock.
+	// VoidByClock takes the version of a voided version's replacement from the clock.
 	VoidByClock Name = "void-by-clock"
-	// NamelessReplicas: an error of too few replicas does not say which failed, and how.
+	// NamelessReplicas omits from a quorum error which replicas failed, and why.
 	NamelessReplicas Name = "nameless-replicas"
-	// ProtocolAsUnreachable: a client that every node refuses for its version calls them
-	// unreachable.
+	// ProtocolAsUnreachable makes a client report nodes as unreachable when they all reject its
+	// protocol version.
 	ProtocolAsUnreachable Name = "protocol-as-unreachable"
-	// AnyRouteIncarnation: an entry of the route table may have any incarnation.
+	// AnyRouteIncarnation accepts any incarnation in a route table entry.
 	AnyRouteIncarnation Name = "any-route-incarnation"
-	// AnyRouteCounter: an entry of the route table may have any counter.
+	// AnyRouteCounter accepts any counter in a route table entry.
 	AnyRouteCounter Name = "any-route-counter"
-	// RaisePastBound: a node raises its own entry beyond what others accept.
+	// RaisePastBound lets a node raise its own entry beyond the bound that other nodes accept.
 	RaisePastBound Name = "raise-past-bound"
-	// AnyStoredIncarnation: a far-future incarnation of an earlier start counts for ever.
+	// AnyStoredIncarnation keeps a far-future incarnation from an earlier start forever.
 	AnyStoredIncarnation Name = "any-stored-incarnation"
-	// PrincipalShare: one principal may hold all of a limit of the process.
+	// PrincipalShare lets one principal use all of a process-wide limit.
 	PrincipalShare Name = "principal-share"
-	// MembersReserve: clients may hold the quarter that is kept for members.
+	// MembersReserve lets clients use the quarter of a limit that is reserved for members.
 	MembersReserve Name = "members-reserve"
-	// WriterStats: a read asks for votes as a write does, so that the right to write
-	// is enough to find out that an object is there.
+	// WriterStats makes a read query replicas as a write does, so that write permission is enough
+	// to learn that an object exists.
 	WriterStats Name = "writer-stats"
-	// BroughtUnasked: a reader that had the write-back done by a voter answers
-	// without asking for votes again.
+	// BroughtUnasked lets a reader that delegated its write-back to a replica return without
+	// querying the replicas again.
 	BroughtUnasked Name = "brought-unasked"
-	// LogsComparedWhole: a hint for one append has all appends of the object compared.
+	// LogsComparedWhole compares all appends of an object to deliver a hint for one append.
 	LogsComparedWhole Name = "logs-compared-whole"
-	// NeverOverdrawn: clients may cause work at any rate, by questions about routes or by hints.
+	// NeverOverdrawn removes the rate limit on clients' route queries and hints.
 	NeverOverdrawn Name = "never-overdrawn"
-	// SeenBelieved: what a sender claims to have seen is evidence.
+	// SeenBelieved accepts a sender's claim to have seen a timestamp as evidence.
 	SeenBelieved Name = "seen-believed"
-	// RepairUnchecked: the time of a repair is not checked.
+	// RepairUnchecked skips validating the timestamp of a repair.
 	RepairUnchecked Name = "repair-unchecked"
-	// ChunkTimeUnchecked: the time of a chunk is not checked.
+	// ChunkTimeUnchecked skips validating the timestamp of a chunk.
 	ChunkTimeUnchecked Name = "chunk-time-unchecked"
-	// GhostsStay: a backend that has merged keeps what was removed and destroyed everywhere.
+	// GhostsStay lets a backend keep, after a merge, objects that were removed and destroyed
+	// everywhere else.
 	GhostsStay Name = "ghosts-stay"
-	// EmptyVotes: a directory that was emptied, or put back from an older copy, votes.
+	// EmptyVotes lets a directory that was wiped or restored from an older copy join quorums.
 	EmptyVotes Name = "empty-votes"
-	// SilenceIsNo: an owner that could not be asked counts as one without evidence.
+	// SilenceIsNo treats an unreachable owner as an owner without evidence.
 	SilenceIsNo Name = "silence-is-no"
-	// ArrivingIsLate: a group whose answer arrives counts as late.
+	// ArrivingIsLate treats a group as late while its response is still arriving.
 	ArrivingIsLate Name = "arriving-is-late"
-	// NewestMovesOnly: a leg whose older attempt moves is taken for stalled.
+	// NewestMovesOnly treats a replica request as stalled although an older attempt is making
+	// progress.
 	NewestMovesOnly Name = "newest-moves-only"
-	// QueueIsSilence: a body that waits for its turn on a channel that moves is
-	// taken for stalled.
+	// QueueIsSilence treats a body as stalled while it is queued on a channel that is making
+	// progress.
 	QueueIsSilence Name = "queue-is-silence"
-	// ResendsFeed: a read that is sent again leaves its earlier copies at work.
+	// ResendsFeed leaves the earlier attempts of a resent read running.
 	ResendsFeed Name = "resends-feed"
-	// StallIsFixed: the stall time of a leg does not grow with its stalls.
+	// StallIsFixed keeps a replica request's stall timeout from growing after each stall.
 	StallIsFixed Name = "stall-is-fixed"
-	// WorkIsSilence: an answer that a change is being stored costs a resend.
+	// WorkIsSilence counts a "still storing" response against the resend limit.
 	WorkIsSilence Name = "work-is-silence"
-	// EndlessWork: a replica that says without end that it is storing a change
-	// keeps its leg until the deadline.
+	// EndlessWork lets a replica that keeps responding "still storing" hold its request until the
+	// deadline.
 	EndlessWork Name = "endless-work"
-	// NoSendWindow: all long payloads are sent at once, however many the peer has not answered.
+	// NoSendWindow sends all large payloads at once, however many are still unanswered.
 	NoSendWindow Name = "no-send-window"
-	// EndlessLinger: a replica that never answers keeps the leg of a write until
-	// its deadline although the caller was answered, and gets its hint only then.
+	// EndlessLinger keeps a write's request to a silent replica open until the deadline, even
+	// after the caller has its result. The hint is delayed until then.
 	EndlessLinger Name = "endless-linger"
-	// SlowIsMissed: a replica that is still receiving a body is given up soon after
-	// the caller was answered, and gets the body again by its hint.
+	// SlowIsMissed abandons a replica that is still receiving a body soon after the caller has its
+	// result, so that a hint must send the body again.
 	SlowIsMissed Name = "slow-is-missed"
-	// HealthByPeer: while one path to a peer is healthy, all count as healthy.
+	// HealthByPeer treats all paths to a peer as healthy while any one of them is.
 	HealthByPeer Name = "health-by-peer"
-	// HastyReturn: a class returns to its table with the first answer to a ping.
+	// HastyReturn moves a class back to its route table after the first ping response.
 	HastyReturn Name = "hasty-return"
-	// FirstTable: a channel stays in the table in which it was dialled.
+	// FirstTable keeps a channel in the route table in which it was dialed.
 	FirstTable Name = "first-table"
-	// FailoverForgets: a refusal of a request that was sent again, by another channel or
-	// table, is taken for both copies.
+	// FailoverForgets applies a refusal to both copies of a request that was resent over another
+	// channel or route table.
 	FailoverForgets Name = "failover-forgets"
-	// EqualShares: tables that a class uses together get equal shares, whatever they carry.
+	// EqualShares splits a class's traffic equally among its route tables, regardless of their
+	// throughput.
 	EqualShares Name = "equal-shares"
-	// BadTableShares: a table that has failed gets its share.
+	// BadTableShares keeps sending a share of traffic to a failed route table.
 	BadTableShares Name = "bad-table-shares"
-	// LastRemote: a client prefers the table of the remote that answers last.
+	// LastRemote makes a client prefer the route table of the remote that responds last.
 	LastRemote Name = "last-remote"
-	// RestlessRelays: a relay that refused a request is used again at once.
+	// RestlessRelays reuses a relay immediately after it refused a request.
 	RestlessRelays Name = "restless-relays"
-	// ManyProbes: when the rest of a relay ends, all that wait try it.
+	// ManyProbes lets all waiting requests probe a relay when its backoff ends.
 	ManyProbes Name = "many-probes"
-	// LongChoice: that all relays rest is believed beyond the end of a rest.
+	// LongChoice keeps assuming that all relays are backing off after a backoff has ended.
 	LongChoice Name = "long-choice"
-	// TombstonesInDigest: a lone tombstone counts in the sums of anti-entropy.
+	// TombstonesInDigest includes lone tombstones in anti-entropy digests.
 	TombstonesInDigest Name = "tombstones-in-digest"
-	// HistoryInDigest: what a newer base has made history stays in the sums.
+	// HistoryInDigest keeps records that a newer base superseded in the digests.
 	HistoryInDigest Name = "history-in-digest"
-	// PagesUnbounded: merged pages do not end where the shortest one ends.
+	// PagesUnbounded lets merged pages extend past the end of the shortest page.
 	PagesUnbounded Name = "pages-unbounded"
-	// WitnessUnread: a common prefix is shown for a witness on which the groups do
-	// not agree.
+	// WitnessUnread lists a common prefix although the groups disagree on its witness, the object
+	// that proves that the prefix exists.
 	WitnessUnread Name = "witness-unread"
-	// WitnessOnly: a common prefix is not searched when its witnesses are removed.
+	// WitnessOnly skips searching a common prefix after its witnesses are removed.
 	WitnessOnly Name = "witness-only"
-	// TagUnchecked: a tag is shown although it is of other content than the vote counts.
+	// TagUnchecked lists a tag that describes different content than the replica state does.
 	TagUnchecked Name = "tag-unchecked"
-	// ScrubsFreely: a scrub reads as fast as the disk does.
+	// ScrubsFreely removes the rate limit of a scrub.
 	ScrubsFreely Name = "scrubs-freely"
-	// ScrubsPatiently: each step of a scrub waits a second for the end of regular work.
+	// ScrubsPatiently makes each scrub step wait a second for regular work to end.
 	ScrubsPatiently Name = "scrubs-patiently"
 )

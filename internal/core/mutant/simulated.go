@@ -2,65 +2,70 @@ package mutant
 
 // These mutants are caught by the simulator.
 const (
-	// OneRound: a write takes its version from the clock, without asking.
+	// OneRound makes a write take its version from the clock without querying replicas.
 	OneRound Name = "one-round"
-	// NoWriteBack: a read answers although votes differ.
+	// NoWriteBack lets a read return although replica states differ.
 	NoWriteBack Name = "no-write-back"
-	// NewestOnly: votes are compared by their newest version alone.
+	// NewestOnly compares replica states by their newest version only.
 	NewestOnly Name = "newest-only"
-	// KeepVotes: a phase keeps its votes when the layout changes.
+	// KeepVotes makes a phase keep its responses when the layout changes.
 	KeepVotes Name = "keep-votes"
-	// HintVotes: a hint for a group counts as its acknowledgement.
+	// HintVotes counts a hint for a group as that group's acknowledgement.
 	HintVotes Name = "hint-votes"
-	// UnsettledWatermarks: a read believes votes that may be older than another one's watermark.
+	// UnsettledWatermarks makes a read trust a replica state that may be older than another
+	// replica's watermark.
 	UnsettledWatermarks Name = "unsettled-watermarks"
-	// ReadsUnconfirmed: a read answers although a replica refuses the write-back for a promise.
+	// ReadsUnconfirmed lets a read return although a replica refused the write-back because of a
+	// Paxos promise.
 	ReadsUnconfirmed Name = "reads-unconfirmed"
-	// InheritedCounts: a vote counts although the replica took over what old owners did not agree on.
+	// InheritedCounts counts a replica toward a quorum although it received records on which the
+	// old owners disagreed.
 	InheritedCounts Name = "inherited-counts"
-	// StrictUnseen: a plain change does not look whether the object is changed by compare-and-set alone.
+	// StrictUnseen makes a plain change skip the check whether the object accepts only
+	// compare-and-set.
 	StrictUnseen Name = "strict-unseen"
-	// HeldByFewer: a repair says of too few owners that every quorum has counted the record.
+	// HeldByFewer lowers by one the number of holders that proves that every quorum has seen a
+	// record.
 	HeldByFewer Name = "held-by-fewer"
-	// JudgedAfresh: a change that was outbid is forgotten, and made again.
+	// JudgedAfresh retries a preempted change as if it had never been sent.
 	JudgedAfresh Name = "judged-afresh"
-	// NoUnconfirmed: what the replicas do not agree on is answered.
+	// NoUnconfirmed returns a result based on content on which the replicas disagree.
 	NoUnconfirmed Name = "no-unconfirmed"
-	// OwnUnderWay: a "no" does not look whether an own record is still under way.
+	// OwnUnderWay refuses a change while one of its own records may still take effect.
 	OwnUnderWay Name = "own-under-way"
-	// AppendsUnnamed: content that is confirmed does not list its appends.
+	// AppendsUnnamed omits the list of appends from confirmed content.
 	AppendsUnnamed Name = "appends-unnamed"
-	// NewestIsState: content is the same if its newest transaction is.
+	// NewestIsState compares content by its newest transaction only.
 	NewestIsState Name = "newest-is-state"
-	// BlindByBallot: which of two puts is newer is said by the ballots that confirmed them.
+	// BlindByBallot orders two puts by the ballots that confirmed them.
 	BlindByBallot Name = "blind-by-ballot"
-	// FenceOfOne: a fencing token is compared with those that one replica knows.
+	// FenceOfOne compares a fencing token with the tokens of only one replica.
 	FenceOfOne Name = "fence-of-one"
-	// RemovesUnfence: a remove forgets the tokens.
+	// RemovesUnfence makes a remove discard the fencing tokens.
 	RemovesUnfence Name = "removes-unfence"
-	// FollowsPlain: an object that takes plain changes, too, is changed again without new promises.
+	// FollowsPlain skips the prepare phase for an object that also accepts plain changes.
 	FollowsPlain Name = "follows-plain"
-	// RefusedLate: a change is refused by one that had begun before it was asked for.
+	// RefusedLate refuses a change based on a change that began before it was requested.
 	RefusedLate Name = "refused-late"
-	// PromiseForgotten: a promise that leaves the table leaves no trace.
+	// PromiseForgotten forgets a Paxos promise that is evicted from the table.
 	PromiseForgotten Name = "promise-forgotten"
-	// OnePhase: nothing is promised: replicas compare when a record arrives.
+	// OnePhase skips the prepare phase, so that replicas compare only when a record arrives.
 	OnePhase Name = "one-phase"
-	// LoseWaiting: a failed dial forgets the requests that wait for it.
+	// LoseWaiting makes a failed dial drop the requests that wait for it.
 	LoseWaiting Name = "lose-waiting"
-	// MoveFixed: a fixed request is sent twice.
+	// MoveFixed resends a request that must not be sent twice.
 	MoveFixed Name = "move-fixed"
-	// MoveForEver: the moves of a request are not limited.
+	// MoveForEver lets a request move between channels without limit.
 	MoveForEver Name = "move-for-ever"
-	// KeepBoth: two channels may have one slot.
+	// KeepBoth lets two channels share a slot.
 	KeepBoth Name = "keep-both"
-	// KeepStale: a new incarnation of the peer resets nothing.
+	// KeepStale resets nothing when the peer has a new incarnation.
 	KeepStale Name = "keep-stale"
-	// FailAtOnce: a lost channel fails its requests.
+	// FailAtOnce fails the requests of a lost channel instead of moving them.
 	FailAtOnce Name = "fail-at-once"
-	// NoRedial: a peer that is down is not dialled.
+	// NoRedial never redials a peer that is down.
 	NoRedial Name = "no-redial"
-	// UnverifiedListing: a read accepts a listing that differs from the resolved records.
+	// UnverifiedListing makes a read accept a listing that differs from the resolved records.
 	UnverifiedListing Name = "unverified-listing"
 	// ForgetAttempts: only the last attempt of a write decides whether it may have been applied.
 	ForgetAttempts Name = "forget-attempts"

@@ -13,16 +13,17 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// fences are three keys that are changed by holders of a lock, and by others: one that is put,
-// one that is removed so often that its tombstones would be destroyed, and one with appends.
+// fences is the workload in which lock holders and other clients change three keys. "guarded"
+// has no appends, "fleeting" is removed so often that its tombstones would be destroyed, and
+// "ledger" has appends.
 var fences = workload{swaps: true, fenced: true, keys: []string{"guarded", "fleeting", "ledger"}, actions: map[string][]check.Action{
 	"guarded":  {check.Put, check.Put, check.Put, check.Put, check.Remove, check.Get, check.Get},
 	"fleeting": {check.Put, check.Put, check.Remove, check.Remove, check.Remove, check.Get},
 	"ledger":   {check.Put, check.Put, check.Append, check.Append, check.Remove, check.Get, check.Get},
 }}
 
-// lockOf is the lock that guards a key: one for all, or, where objects are strict, one of the
-// object's own name.
+// lockOf returns the lock that guards a key. Strict objects each have a lock named after the
+// object. Otherwise all keys share one lock.
 func (w *workload) lockOf(key string) record.LockID {
 	if w.strict {
 		return record.LockIDOf(foci.Name{Bucket: bucket, Key: key}.String())
@@ -30,8 +31,8 @@ func (w *workload) lockOf(key string) record.LockID {
 	return record.LockIDOf("sim/lock")
 }
 
-// fence makes a put or remove with the token that the client has. Now and then it acquires the
-// lock; it never hears that another one has.
+// fence runs a put or remove with the client's fencing token. The client occasionally acquires
+// the lock again, and never learns that another client has taken it.
 func (c *client) fence(i int, level foci.Level, then func()) {
 	if c.token == 0 || c.Chance(0.2) {
 		c.tokens++
@@ -53,7 +54,7 @@ func (c *client) fence(i int, level foci.Level, then func()) {
 		switch foci.KindOf(err) {
 		case foci.PreconditionFailed:
 			c.Outdated++
-			c.Acked++ // it was answered
+			c.Acked++ // a refusal counts as a response
 		default:
 			c.Fenced++
 		}
@@ -73,9 +74,10 @@ func (c *client) guards(a check.Action, key string) bool {
 	return c.Chance(0.6)
 }
 
-// strikeFences lays an ambush on each of some objects, which nothing has changed yet. Its first change
-// with a token and a newer plain put come to different replicas, the put to one alone. These move, and
-// lose their history. Then an earlier holder of the lock writes.
+// strikeFences runs an ambush on each key, which must not have been changed yet. The key's
+// first fenced change and a newer plain put reach different replicas, and the put reaches only
+// one. The replicas then move, and compaction drops their history. Finally, an earlier lock
+// holder writes.
 func (c *cluster) strikeFences(keys []string) {
 	if c.over || len(keys) == 0 || c.Now > runTime {
 		c.disturb()
@@ -112,7 +114,7 @@ func (c *cluster) strikeFences(keys []string) {
 	)...)
 }
 
-// reclaim has nodes drop the history that compaction may drop, as if it were old.
+// reclaim compacts the nodes' logs as if all history had expired.
 func (c *cluster) reclaim(nodes ...*node) {
 	for _, n := range nodes {
 		for id, l := range n.disk.objects {
@@ -129,7 +131,7 @@ func (c *cluster) reclaim(nodes ...*node) {
 	}
 }
 
-// guards reports whether an object has tokens in its history alone.
+// guards reports whether an object has fencing tokens that only its history holds.
 func (s *store) guards(id foci.ID) bool {
 	var f compaction.Fenced
 	for _, r := range s.log(id).From(foci.Version{}) {
@@ -150,7 +152,8 @@ func (s *store) base(id foci.ID) *record.Vote {
 	return &v
 }
 
-// addFenced is what a backend does in Prepare.
+// addFenced adds the newest fenced record below a plain base to a Prepare response, as a real
+// backend does.
 func (n *node) addFenced(id foci.ID, rep *wire.PrepareReply) {
 	if op := rep.Vote.BaseOp; op == 0 || op.IsBallot() {
 		return

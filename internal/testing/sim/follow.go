@@ -9,13 +9,14 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// own is what a client's last swap of a key has left.
+// own is the result of a client's last swap of a key.
 type own struct {
 	last paxos.Last
-	read []string // nil: nothing
+	read []string // resulting content; nil if unknown
 }
 
-// mine is a key that the client changes once more, as if it were alone; mostly none.
+// mine picks a key that the client has just swapped, to simulate an uncontended writer. It
+// usually returns "".
 func (c *client) mine() string {
 	for _, key := range c.keys {
 		if _, ok := c.own[key]; ok && !c.fenced && c.Chance(0.5) {
@@ -25,7 +26,8 @@ func (c *client) mine() string {
 	return ""
 }
 
-// inTurn runs a swap when the client's earlier ones of the key have ended, as a session does.
+// inTurn runs a swap after the client's earlier swaps of the key have ended, as a real client
+// does.
 func (c *client) inTurn(key string, run func()) {
 	if waiting, busy := c.turns[key]; busy {
 		c.turns[key] = append(waiting, run)
@@ -49,8 +51,9 @@ func (c *client) turnEnds(key string) {
 	waiting[0]()
 }
 
-// follow has a swap go on from the client's last one, mostly under the condition that nothing has
-// changed since. It returns what is expected then; nil: what was expected before.
+// follow makes a swap continue from the client's last swap, usually on condition that nothing
+// has changed since. It returns the new expected content, or nil if the expectation is
+// unchanged.
 func (c *client) follow(i int, change *paxos.Change) (expected []string) {
 	key := c.history[i].Key
 	o, ok := c.own[key]
@@ -73,7 +76,7 @@ func (c *client) follow(i int, change *paxos.Change) (expected []string) {
 	return o.read
 }
 
-// stored notes what a swap has left.
+// stored saves the result of a successful swap for the client's next swap.
 func (c *client) stored(o *check.Op, change *paxos.Change, p *paxos.Proposer) {
 	last := p.Last()
 	if _, err := p.Result(); err != nil || last.Promises == nil {
@@ -103,7 +106,7 @@ func (c *client) keep(key string, o own) {
 	c.own[key] = o
 }
 
-// unfenced reports whether a mutant takes an operation that does not go with a strict object.
+// unfenced reports whether a mutant accepts an operation that a strict object must refuse.
 func (s *store) unfenced(op record.Op) bool {
 	return s.mutant == StrictAppends && op == record.OpAppend || s.mutant == StrictBelow && op.IsStrict()
 }

@@ -13,22 +13,23 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// mover carries out a move at the node that takes over, until the layout has changed the
-// move or the node's process ends.
+// mover runs a range transfer on the receiving node. It stops when the layout changes the move
+// or the node's process ends.
 type mover struct {
 	*node
 	move    move
-	life    int // of the node
+	life    int // incarnation of the node
 	machine *rangetransfer.Machine
-	had     map[foci.Version]int // what the old owners have that were pulled from: how many
+	had     map[foci.Version]int // by version: how many of the pulled sources hold the record
 	heir    promise.Heir
-	below   foci.Version // their newest watermark
+	below   foci.Version // newest watermark among the pulled sources
 }
 
-// haste is how much faster than in production the machine's time goes.
+// haste is the factor by which the transfer machine's clock runs faster than virtual time.
 const haste = 10
 
-// tend begins the node's moves by its layout. A lost directory must be claimed before.
+// tend starts the transfers that the node's layout assigns to it. A node with a lost directory
+// claims its place in the layout first.
 func (n *node) tend() {
 	switch {
 	case !n.up || n.epoch == 0:
@@ -48,7 +49,7 @@ func (n *node) tend() {
 	}
 }
 
-// handover describes a move to the machine.
+// handover returns the rangetransfer configuration for a move.
 func (n *node) handover(m *move) rangetransfer.Config {
 	piece := ring.Piece{Arcs: []ring.Arc{idsOf(m.arc)}}
 	set := make([]foci.Group, n.groups)
@@ -116,9 +117,9 @@ func (m *mover) complete() {
 	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
 }
 
-// destroy drops what no old owner has and what is not newer than their watermark: its
-// tombstone is destroyed. The copy may have been of one that was lost before it gave the
-// tombstone, too.
+// destroy drops the records that no old owner holds and that are not newer than the old
+// owners' watermark, because their tombstone has been destroyed. Such records can come from a
+// source that was lost before it sent the tombstone.
 func (m *mover) destroy() {
 	if m.mutant == UnionMerge {
 		return
@@ -144,7 +145,7 @@ func (m *mover) switchOver(next *layout, e foci.Epoch) bool {
 	return true
 }
 
-// finish makes the node vote.
+// finish removes the move from the layout, which lets the node join quorums.
 func (m *mover) finish(next *layout, _ foci.Epoch) bool {
 	before := len(next.moves)
 	next.moves = slices.DeleteFunc(next.moves, func(have move) bool { return have == m.move })
@@ -152,20 +153,20 @@ func (m *mover) finish(next *layout, _ foci.Epoch) bool {
 	return len(next.moves) < before
 }
 
-// pull brings all records of a part of the ring from one old owner, a page at a time.
+// pull copies all records of a token range from one old owner, a page at a time.
 type pull struct {
 	*mover
 	from     ring.Member
-	keys     []string // that are not done
+	keys     []string // keys that remain to be copied
 	after    foci.Version
 	moved    int
 	had      []foci.Version
-	below    foci.Version // its watermark
+	below    foci.Version // the source's watermark
 	promised wire.Bequest
 }
 
-// begin asks for the watermark. The answer also says that the owner is sealed: it has
-// adopted the layout of the request.
+// begin requests the source's watermark. A response also proves that the source is sealed,
+// which means that it has adopted the request's layout.
 func (p *pull) begin() {
 	id := objectID(p.keys[0])
 	p.ask(&wire.Query{Target: p.target(), ID: id}, func(a *quorum.Answer) {
@@ -182,7 +183,7 @@ func (p *pull) target() wire.Target {
 	return wire.Target{Epoch: p.epoch, Group: p.from.Group, Backend: p.from.Backend}
 }
 
-// page brings a page of the first key that is not done.
+// page copies one page of the first remaining key.
 func (p *pull) page() {
 	if len(p.keys) == 0 {
 		p.pulledAll()
@@ -213,7 +214,7 @@ func (p *pull) page() {
 	})
 }
 
-// ask sends a request to the old owner; then is called with an answer that is no error.
+// ask sends a request to the old owner. It calls then on success and ends the pull on error.
 func (p *pull) ask(m wire.Aimed, then func(*quorum.Answer)) {
 	q := quorum.NewSingle(p.from.Group, m)
 	p.hints.client.runAmong(q, p.Now+time.Second, nil, func() {
@@ -247,9 +248,9 @@ func (p *pull) end(err error) {
 	p.next()
 }
 
-// refusesPull returns why the node does not give its records to a backend that takes
-// over a part of the ring; nil when it does. It gives them only by a layout that it has
-// adopted: so it is sealed.
+// refusesPull returns the reason why the node cannot serve as the source of a transfer, or
+// nil. The node serves only layouts that it has adopted, so it is sealed against writes from
+// earlier layouts.
 func (n *node) refusesPull(t *wire.Target, arc int) error {
 	l := n.layouts[n.epoch]
 	switch {

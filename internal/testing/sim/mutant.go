@@ -7,7 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
-// Mutant is a protocol with one rule turned off. Each was once believed harmless.
+// Mutant names a variant of the protocol with one rule disabled. The simulator must detect
+// each mutant, which shows that the rule is needed and that the checks work.
 type Mutant string
 
 // The mutants.
@@ -15,20 +16,20 @@ const (
 	Correct             Mutant = ""
 	AckBeforeSync       Mutant = "ack-before-sync"       // one replica acknowledges before its fsync
 	ReadBeforeSync      Mutant = "read-before-sync"      // a record can be read before its fsync
-	NoWriteBack         Mutant = "no-write-back"         // a read returns although votes differ
+	NoWriteBack         Mutant = "no-write-back"         // a read returns although replica states differ
 	OneRound            Mutant = "one-round"             // last writer wins, by the clock
 	SharedVersions      Mutant = "shared-versions"       // two transactions may draw the same nonce
-	NewestOnly          Mutant = "newest-only"           // votes are compared by newest version
-	TwoEpochs           Mutant = "two-epochs"            // votes of two layouts in one quorum
-	NoContentHash       Mutant = "no-content-hash"       // equal versions are taken for equal content
+	NewestOnly          Mutant = "newest-only"           // replica states are compared by their newest version only
+	TwoEpochs           Mutant = "two-epochs"            // one quorum mixes responses from two layouts
+	NoContentHash       Mutant = "no-content-hash"       // equal versions are assumed to have equal content
 	RepairPastWatermark Mutant = "repair-past-watermark" // write-backs do not carry the watermark
-	UnsettledWatermarks Mutant = "unsettled-watermarks"  // a vote may be older than the watermark beside it
-	ForgetAttempts      Mutant = "forget-attempts"       // only the last sending of a record counts
+	UnsettledWatermarks Mutant = "unsettled-watermarks"  // a replica's state may be older than another replica's watermark
+	ForgetAttempts      Mutant = "forget-attempts"       // only the last attempt to send a record counts
 	HintIsVote          Mutant = "hint-is-vote"          // a hint counts as the acknowledgement of the group that it is for
-	RelayAcks           Mutant = "relay-acks"            // a relay acknowledges a request that it has only sent on
-	LossIsRefusal       Mutant = "loss-is-refusal"       // a relay that loses the owner says that nothing was done
-	MovedIsOnce         Mutant = "moved-is-once"         // a refusal of a request that was sent twice is taken for both copies
-	SeenBelieved        Mutant = "seen-believed"         // what a sender claims to have seen is evidence for its version's time
+	RelayAcks           Mutant = "relay-acks"            // a relay acknowledges a request that it has only forwarded
+	LossIsRefusal       Mutant = "loss-is-refusal"       // a relay that loses the owner reports that the request had no effect
+	MovedIsOnce         Mutant = "moved-is-once"         // a refusal of a resent request is applied to both copies
+	SeenBelieved        Mutant = "seen-believed"         // a sender's claim to have seen a timestamp counts as evidence
 	RepairUnchecked     Mutant = "repair-unchecked"      // the time of a repair is not checked
 	OwnersNotAsked      Mutant = "owners-not-asked"      // a replica without evidence does not ask the other owners
 	VoidRemoves         Mutant = "void-removes"          // a void of the current content only removes the record of the version
@@ -37,77 +38,77 @@ const (
 	VersionOfOne        Mutant = "version-of-one"        // a read by version asks one replica
 	UnverifiedListing   Mutant = "unverified-listing"    // a get reads a log that differs from the resolved records
 
-	SealAtDoor       Mutant = "seal-at-door"      // a record's epoch is checked when it arrives, not in the order of the log
+	SealAtDoor       Mutant = "seal-at-door"      // a record's epoch is checked on arrival, not in log order
 	SealForgotten    Mutant = "seal-forgotten"    // a crash forgets the epoch record
-	ShortSeal        Mutant = "short-seal"        // a backend takes over from one old owner fewer
-	EmptyDirVotes    Mutant = "empty-dir-votes"   // a lost directory has no new birth
-	SnapshotVotes    Mutant = "snapshot-votes"    // nor has one that was replaced by an older copy
-	VoteBeforeDone   Mutant = "vote-before-done"  // a backend votes when it becomes the owner
+	ShortSeal        Mutant = "short-seal"        // a range transfer pulls from one old owner too few
+	EmptyDirVotes    Mutant = "empty-dir-votes"   // a wiped directory keeps its disk generation
+	SnapshotVotes    Mutant = "snapshot-votes"    // a directory restored from an older copy keeps its disk generation
+	VoteBeforeDone   Mutant = "vote-before-done"  // a backend joins quorums as soon as it becomes the owner
 	OverlappingMoves Mutant = "overlapping-moves" // two groups of a range are switched at once
-	DestroyMoving    Mutant = "destroy-moving"    // tombstones are destroyed while a backend takes over from their owners
-	AmnesicDonor     Mutant = "amnesic-donor"     // a lost directory gives what it has to a backend that takes over
-	UnreadyDonor     Mutant = "unready-donor"     // so does a backend that takes over itself
+	DestroyMoving    Mutant = "destroy-moving"    // tombstones are destroyed during a range transfer
+	AmnesicDonor     Mutant = "amnesic-donor"     // a lost directory serves as the source of a transfer
+	UnreadyDonor     Mutant = "unready-donor"     // a backend that is still merging serves as the source of a transfer
 	CorruptDonor     Mutant = "corrupt-donor"     // an old owner leaves out records that it cannot read
-	MergeNewestOnly  Mutant = "merge-newest-only" // a backend does not pull records older than the newest it has of an object
+	MergeNewestOnly  Mutant = "merge-newest-only" // a transfer skips records older than the newest local record of the object
 	OwnGroupOnly     Mutant = "own-group-only"    // a request is stale only if the owner in its own group has changed
-	EpochUnchecked   Mutant = "epoch-unchecked"   // the keepers take a layout that was made from an older one
-	ProgressAhead    Mutant = "progress-ahead"    // a backend notes what it has taken over before that is durable
-	HintsLeft        Mutant = "hints-left"        // a node keeps hints of what has moved away from it
+	EpochUnchecked   Mutant = "epoch-unchecked"   // the keepers accept a layout derived from an outdated layout
+	ProgressAhead    Mutant = "progress-ahead"    // a transfer checkpoints records before they are durable
+	HintsLeft        Mutant = "hints-left"        // a node keeps hints for ranges that it does not own
 
-	WatermarksLeft  Mutant = "watermarks-left"   // a backend takes over without the watermark
-	TombstonesLeft  Mutant = "tombstones-left"   // a backend takes over without the tombstones
+	WatermarksLeft  Mutant = "watermarks-left"   // a transfer omits the watermark
+	TombstonesLeft  Mutant = "tombstones-left"   // a transfer omits tombstones
 	BelowWatermark  Mutant = "below-watermark"   // a replica takes any record at or below its watermark
-	UnionMerge      Mutant = "union-merge"       // a backend keeps what it had copied and no old owner has any more: not in Mutants, see TestLeftoversOfALostOwner
+	UnionMerge      Mutant = "union-merge"       // a backend keeps copied records that no old owner holds; not in Mutants, see TestLeftoversOfALostOwner
 	DestroyOnQuorum Mutant = "destroy-on-quorum" // a tombstone is destroyed when a quorum has it
 
-	// Of compare-and-set, in the runs from seed [Swaps] on.
+	// Mutants of compare-and-set, for runs from seed [Swaps] on.
 
-	JudgedAfresh          Mutant = "judged-afresh"           // a swap that was outbid is made again as if it had never been sent
-	OnePhase              Mutant = "one-phase"               // nothing is promised: a swap reads, and stores above that
-	OutbidAnew            Mutant = "outbid-anew"             // so is a put
-	PrepareOvertakes      Mutant = "prepare-overtakes"       // a promise does not wait for what was written before it
-	AppendsUnnamed        Mutant = "appends-unnamed"         // content that is confirmed does not list its appends
-	PutsIgnorePromises    Mutant = "puts-ignore-promises"    // a replica takes puts that are older than its promise
-	AppendsIgnorePromises Mutant = "appends-ignore-promises" // and appends
-	RepairsIgnorePromises Mutant = "repairs-ignore-promises" // and repairs, held or not
-	HeldByFewer           Mutant = "held-by-fewer"           // and repairs that one owner fewer holds than every quorum has asked
-	PromiseForgotten      Mutant = "promise-forgotten"       // a promise that leaves the table leaves no trace
-	PromiseInMemory       Mutant = "promise-in-memory"       // nor does one after a crash
-	NoUnconfirmed         Mutant = "no-unconfirmed"          // a swap is refused for what may not stay
-	ReadUnconfirmed       Mutant = "read-unconfirmed"        // a get returns what may not stay
-	PromisesOfTwoEpochs   Mutant = "promises-of-two-epochs"  // promises of two layouts in one quorum
-	BlindByBallot         Mutant = "blind-by-ballot"         // which put is newer is said by the ballots that confirmed them
+	JudgedAfresh          Mutant = "judged-afresh"           // a preempted swap is retried as if it had never been sent
+	OnePhase              Mutant = "one-phase"               // a swap skips the prepare phase: it reads and then writes
+	OutbidAnew            Mutant = "outbid-anew"             // a preempted put is retried as if it had never been sent
+	PrepareOvertakes      Mutant = "prepare-overtakes"       // a promise does not wait for earlier writes to become durable
+	AppendsUnnamed        Mutant = "appends-unnamed"         // confirmed content does not list its appends
+	PutsIgnorePromises    Mutant = "puts-ignore-promises"    // a replica accepts puts older than its promise
+	AppendsIgnorePromises Mutant = "appends-ignore-promises" // a replica accepts appends older than its promise
+	RepairsIgnorePromises Mutant = "repairs-ignore-promises" // a replica accepts any repair older than its promise
+	HeldByFewer           Mutant = "held-by-fewer"           // a repair overrides a promise with one holder too few
+	PromiseForgotten      Mutant = "promise-forgotten"       // a promise evicted from the table is forgotten
+	PromiseInMemory       Mutant = "promise-in-memory"       // a crash forgets all promises
+	NoUnconfirmed         Mutant = "no-unconfirmed"          // a swap is refused because of unconfirmed content
+	ReadUnconfirmed       Mutant = "read-unconfirmed"        // a get returns unconfirmed content
+	PromisesOfTwoEpochs   Mutant = "promises-of-two-epochs"  // one quorum mixes promises from two layouts
+	BlindByBallot         Mutant = "blind-by-ballot"         // puts are ordered by the ballots that confirmed them
 	SwapBeforeSync        Mutant = "swap-before-sync"        // one replica acknowledges before its fsync
-	InheritedAcked        Mutant = "inherited-acked"         // a backend acknowledges what it took over, whatever was promised
-	InheritedCounts       Mutant = "inherited-counts"        // and votes for it
-	PromisesLeft          Mutant = "promises-left"           // a backend takes over without the promises
+	InheritedAcked        Mutant = "inherited-acked"         // a backend acknowledges transferred records regardless of promises
+	InheritedCounts       Mutant = "inherited-counts"        // unconfirmed transferred records count toward a quorum
+	PromisesLeft          Mutant = "promises-left"           // a transfer omits the promises
 	OwnUnderWay           Mutant = "own-under-way"           // a swap is refused while a record of its own may still take effect
-	NewestIsState         Mutant = "newest-is-state"         // content is the same if its newest transaction is
+	NewestIsState         Mutant = "newest-is-state"         // content is compared by its newest transaction only
 
-	// Of objects that are changed by compare-and-set alone.
+	// Mutants of strict objects, which accept only compare-and-set.
 
-	FollowsPlain  Mutant = "follows-plain"  // any object is changed again without new promises
-	FollowsTwice  Mutant = "follows-twice"  // and twice by those of one change
-	StrictAppends Mutant = "strict-appends" // replicas take plain appends all the same
-	StrictBelow   Mutant = "strict-below"   // and swaps below an append
-	RefusedLate   Mutant = "refused-late"   // a swap is refused by one that had begun before it was asked for
+	FollowsPlain  Mutant = "follows-plain"  // the prepare phase is also skipped for objects that are not strict
+	FollowsTwice  Mutant = "follows-twice"  // the promises of one change are reused twice
+	StrictAppends Mutant = "strict-appends" // replicas accept plain appends to a strict object
+	StrictBelow   Mutant = "strict-below"   // replicas accept a swap older than an append
+	RefusedLate   Mutant = "refused-late"   // a swap is refused based on a change that began before the swap was requested
 
-	// Of fencing tokens, in the runs from seed [Fences] on.
+	// Mutants of fencing tokens, for runs from seed [Fences] on.
 
 	FenceOfOne     Mutant = "fence-of-one"    // a token is compared with what one replica knows
 	FenceDestroyed Mutant = "fence-destroyed" // a tombstone with tokens is destroyed like others
 	FenceRemoved   Mutant = "fence-removed"   // a remove leaves a tombstone without tokens
-	FenceHistory   Mutant = "fence-history"   // a replica tells the tokens of its base alone
-	FenceReclaimed Mutant = "fence-reclaimed" // compaction drops them below a plain base
+	FenceHistory   Mutant = "fence-history"   // a replica reports only the tokens of its base
+	FenceReclaimed Mutant = "fence-reclaimed" // compaction drops tokens below a plain base
 
-	LateReply     Mutant = "late-reply"      // a lost channel still delivers what comes
+	LateReply     Mutant = "late-reply"      // a lost channel still delivers responses
 	LoseWaiting   Mutant = "lose-waiting"    // a failed dial forgets the requests that waited for it
-	MoveHandedOut Mutant = "move-handed-out" // a reply that the caller has begun to read is asked for again
+	MoveHandedOut Mutant = "move-handed-out" // a request is resent after the caller began to read its response
 	MoveFixed     Mutant = "move-fixed"      // a request that must not be sent twice is sent twice
-	MoveForEver   Mutant = "move-for-ever"   // there is no limit to moves
-	KeepBoth      Mutant = "keep-both"       // two channels may have one slot
+	MoveForEver   Mutant = "move-for-ever"   // a request may move between channels without limit
+	KeepBoth      Mutant = "keep-both"       // two channels may share a slot
 	KeepStale     Mutant = "keep-stale"      // a new incarnation resets nothing
-	FailAtOnce    Mutant = "fail-at-once"    // a lost channel fails what was on it
+	FailAtOnce    Mutant = "fail-at-once"    // a lost channel fails its requests instead of moving them
 	NoRedial      Mutant = "no-redial"       // a peer that is down is not dialled again
 )
 
@@ -123,7 +124,7 @@ var Mutants = []Mutant{
 	LateReply, LoseWaiting, MoveHandedOut, MoveFixed, MoveForEver, KeepBoth, KeepStale, FailAtOnce, NoRedial,
 }
 
-// SwapMutants lists those of compare-and-set.
+// SwapMutants lists the mutants of compare-and-set.
 var SwapMutants = []Mutant{
 	JudgedAfresh, OnePhase, OutbidAnew, PrepareOvertakes, AppendsUnnamed, PutsIgnorePromises, AppendsIgnorePromises, RepairsIgnorePromises, HeldByFewer,
 	PromiseForgotten, PromiseInMemory, NoUnconfirmed, ReadUnconfirmed, PromisesOfTwoEpochs, BlindByBallot, SwapBeforeSync,
@@ -131,7 +132,7 @@ var SwapMutants = []Mutant{
 	FollowsPlain, FollowsTwice, StrictAppends, StrictBelow, RefusedLate,
 }
 
-// FenceMutants lists those of fencing tokens.
+// FenceMutants lists the mutants of fencing tokens.
 var FenceMutants = []Mutant{FenceOfOne, FenceDestroyed, FenceRemoved, FenceHistory, FenceReclaimed}
 
 // inCore maps each mutant that changes a state machine of internal/core to the rules that it

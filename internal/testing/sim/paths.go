@@ -31,7 +31,7 @@ func (n *node) receive(p *parcel, reply func(quorum.Answer)) {
 	n.handle(p.msg, func(a quorum.Answer) { reply(n.signed(a)) })
 }
 
-// signed names the node as an error's author.
+// signed marks the node as the origin of the response's error.
 func (n *node) signed(a quorum.Answer) quorum.Answer {
 	if a.Err != nil {
 		a.Err = &authoredError{n.at, a.Err}
@@ -76,8 +76,8 @@ func (n *node) decline(reply func(quorum.Answer), k foci.Kind, retry time.Durati
 	reply(n.signed(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "not passed on", RetryAfter: retry}}))
 }
 
-// betray breaks a relay in the middle of a request: the relay crashes, or is cut off
-// from the client after the owner has received the request.
+// betray breaks a relay in the middle of a request. The relay either crashes or is cut off
+// from the client.
 func (n *node) betray(from *client) {
 	if n.Chance(0.5) {
 		n.crashFor(n, n.unsyncedKept(), n.Between(10*time.Millisecond, time.Second))
@@ -127,13 +127,13 @@ func (n network) Load(node foci.NodeID) int64 {
 	return 0
 }
 
-// RTT is not measured: the order of groups is drawn.
+// RTT returns 0, because the simulator orders groups at random.
 func (n network) RTT(foci.NodeID) time.Duration { return 0 }
 
 // peerUp handles the opening of the first channel to a node.
 func (s *shell) peerUp(n *node) {
 	s.paths.Up(n.id())
-	// Legs that wait for other nodes may use this one as a relay.
+	// Replica requests that wait for other nodes may use this node as a relay.
 	s.do(s.machine.RouteChanged(s.machine.PeerUp(nil, s.Now, n.id()), s.Now))
 	if s.host != nil {
 		s.host.tell(n)
@@ -146,7 +146,7 @@ func (s *shell) peerDown(n *node) {
 	s.do(s.machine.PeerDown(nil, s.Now, n.id()))
 }
 
-// rerouted makes legs without a path look for one again.
+// rerouted retries path selection for replica requests that have no path.
 func (s *shell) rerouted() {
 	s.do(s.machine.RouteChanged(nil, s.Now))
 }

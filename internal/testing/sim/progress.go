@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// progress is the note of a move in a backend's directory. After a crash the node goes on from it.
+// progress is the checkpoint of a range transfer. After a crash, the node resumes from it.
 type progress struct {
 	move     move
 	cfg      rangetransfer.Config
@@ -20,7 +20,7 @@ type progress struct {
 	below    foci.Version
 }
 
-// begin makes the machine of a move, which goes on where the note of that move says.
+// begin creates the transfer's state machine and resumes from a matching checkpoint, if any.
 func (m *mover) begin() {
 	cfg := m.handover(&m.move)
 	m.machine, m.had = rangetransfer.New(cfg), map[foci.Version]int{}
@@ -33,8 +33,9 @@ func (m *mover) begin() {
 	m.Resumed++
 }
 
-// noteProgress makes durable what was pulled. All of it is durable itself. A cautious note has all
-// owners pulled from again, as a part of the ring is one piece here.
+// noteProgress writes a checkpoint. The pulled records must already be durable. Resuming from
+// a cautious checkpoint pulls from all owners again, because the simulator transfers a token
+// range as a single piece.
 func (m *mover) noteProgress(cautious bool) {
 	p := &progress{
 		move: m.move, cfg: m.handover(&m.move), done: m.machine.Note(cautious), promised: slices.Clone(m.heir.Promised),
@@ -55,7 +56,8 @@ func (m *mover) noteProgress(cautious bool) {
 	})
 }
 
-// pulledAll ends a pull when all that it has brought is durable. The mutant notes it before.
+// pulledAll ends a pull once all of its records are durable. The mutant ProgressAhead does not
+// wait.
 func (p *pull) pulledAll() {
 	if p.mutant == ProgressAhead {
 		p.end(nil)

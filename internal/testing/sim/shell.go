@@ -13,22 +13,22 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// shell is the operation machine of one life of a client, with the code that carries
-// out the machine's effects: it sends requests to nodes and returns the answers over
-// the process's links.
+// shell drives the operation machine for one incarnation of a client. It carries out the
+// machine's effects by sending requests over the process's links and feeding the responses
+// back.
 type shell struct {
 	*client
 	machine *operation.Machine
 	paths   *path.Machine
-	wake    time.Duration // when the machine is ticked next; 0: not at all
+	wake    time.Duration // time of the next tick; 0 if none is scheduled
 	closed  bool          // the process has ended
 }
 
 // call is an operation, as its caller sees it.
 type call struct {
-	limit  time.Duration // when it must have ended
+	limit  time.Duration // deadline
 	among  []foci.Group  // the only groups to ask; nil: all of the layout
-	prompt foci.Group    // when not 0, the only group whose votes are not held back
+	prompt foci.Group    // if not 0, the only group whose responses are not delayed
 	done   func()
 	ends   int
 	idle   bool
@@ -36,7 +36,7 @@ type call struct {
 
 const (
 	stall     = 150 * time.Millisecond
-	lateStall = 2 * time.Second // of operations whose votes are kept back for long
+	lateStall = 2 * time.Second // stall timeout for operations whose responses are deliberately delayed
 )
 
 func newShell(c *client) *shell {
@@ -59,7 +59,7 @@ func newShell(c *client) *shell {
 			s.peerDown(c.nodes[to])
 		}
 	}
-	if c.host != nil { // it reaches itself
+	if c.host != nil { // a node can always reach itself
 		s.do(s.machine.PeerUp(nil, c.Now, c.host.id()))
 	}
 	return s
@@ -143,7 +143,7 @@ func (s *shell) answer(o *operation.Operation) {
 	}
 }
 
-// idle records that the machine has finished an operation with all of its legs.
+// idle records that an operation and all of its replica requests have finished.
 func (s *shell) idle(o *operation.Operation) {
 	r := o.Ref.(*call)
 	if r.ends != 1 || r.idle {
@@ -165,7 +165,7 @@ func (s *shell) replan(o *operation.Operation) {
 	s.do(s.machine.Replan(nil, s.Now, o, p))
 }
 
-// ended records a change whose leg ended with the statement that nothing was done.
+// ended records a write whose replica request was reported to have had no effect.
 func (s *shell) ended(asked codec.Message, o txn.Outcome) {
 	if m, ok := asked.(*wire.Store); ok && o.Err != nil && !o.MayApply {
 		s.denied = append(s.denied, m)

@@ -16,12 +16,12 @@ import (
 // content is what a client read of a key.
 type content struct {
 	state   record.State
-	version foci.Version // of one record that is all of it; else zero
+	version foci.Version // set if a single record holds all of the content; otherwise zero
 	read    []string
 }
 
-// swap changes an object if it is still what a client read last, or if it is absent. Mostly it
-// puts a new value in the place of the old one; it may remove that, or append to it.
+// swap changes an object on condition that it is absent or still holds the content that a
+// client read last. The change is usually a put, and sometimes a remove or an append.
 func (c *client) swap(i int, level foci.Level, then func()) {
 	o := &c.history[i]
 	change := paxos.Change{If: paxos.Condition{Absent: true}}
@@ -33,7 +33,7 @@ func (c *client) swap(i int, level foci.Level, then func()) {
 		}
 		o.Expected = known.read
 	}
-	if c.strict && !c.fenced { // else tokens have gone on
+	if c.strict && !c.fenced { // fenced runs have already moved past token 1
 		change.If.Fence = record.Fence{Lock: c.lockOf(o.Key), Token: 1}
 	}
 	if expected := c.follow(i, &change); expected != nil {
@@ -55,7 +55,7 @@ func (c *client) swap(i int, level foci.Level, then func()) {
 		switch {
 		case err == nil:
 			c.Swapped++
-			if op == record.OpPut && !c.Chance(0.3) { // or the next swap is refused
+			if op == record.OpPut && !c.Chance(0.3) { // otherwise the cached state goes stale and the next swap is refused
 				c.states[c.history[i].Key] = content{record.State{Newest: v}, v, []string{c.history[i].Value}}
 			}
 		case foci.KindOf(err) == foci.PreconditionFailed:
@@ -69,7 +69,8 @@ func (c *client) swap(i int, level foci.Level, then func()) {
 	})
 }
 
-// refused notes what a swap found instead of what it was to replace, if that is one value.
+// refused marks a swap as refused and records the content that it found, if that content is a
+// single value.
 func (c *client) refused(i int, p *paxos.Proposer) {
 	o := &c.history[i]
 	o.Refused = true
@@ -83,7 +84,7 @@ func (c *client) refused(i int, p *paxos.Proposer) {
 	})
 	if at >= 0 && !state.Several {
 		o.Read = []string{c.history[at].Value}
-		if last := p.Last(); last.Lost && !last.Ballot.IsZero() { // the next swap can have the ballot of this one
+		if last := p.Last(); last.Lost && !last.Ballot.IsZero() { // the next swap can reuse this swap's ballot
 			c.keep(o.Key, own{last, o.Read})
 		}
 	}
@@ -103,7 +104,8 @@ func (c *client) propose(cfg *quorum.Config, change paxos.Change) *paxos.Propose
 	return paxos.New(*cfg, change)
 }
 
-// settleWrite goes on with a put, append or remove that a replica has refused for a promise.
+// settleWrite completes, through Paxos, a put, append or remove that a replica refused because
+// of a promise.
 func (c *client) settleWrite(i int, rec record.Record, tried foci.Version, cfg *quorum.Config, then func()) {
 	c.Outbid++
 	change := paxos.Change{Record: rec, Tried: tried}
@@ -118,8 +120,8 @@ func (c *client) settleWrite(i int, rec record.Record, tried foci.Version, cfg *
 	})
 }
 
-// confirm serves Hint with Now when it takes a compare-and-set. It replies when a quorum holds
-// the content, though the other group may not be among them.
+// confirm serves a Hint request with Now set that needs a Paxos round. It replies once a
+// quorum holds the content. That quorum may not include the hinted group.
 func (k *keeper) confirm(m *wire.Hint, reply func(quorum.Answer)) {
 	born := k.born
 	k.read(m.ID, foci.Quorum, []foci.Group{m.Missed}, func(err error) {
@@ -133,7 +135,8 @@ func (k *keeper) confirm(m *wire.Hint, reply func(quorum.Answer)) {
 	})
 }
 
-// read reads an object by compare-and-set, which confirms the content. It asks some groups first.
+// read reads an object through Paxos, which confirms its content. The groups in first are
+// asked first.
 func (k *keeper) read(id foci.ID, level foci.Level, first []foci.Group, done func(error)) {
 	k.Confirmed++
 	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })
@@ -147,9 +150,9 @@ func (k *keeper) read(id foci.ID, level foci.Level, first []foci.Group, done fun
 	})
 }
 
-// settle makes two groups agree on one object. If one has promised to take nothing as old as
-// what it lacks, it takes it from a reader of all groups, who can say that enough of them
-// hold it; if they do not, the content is confirmed.
+// settle makes two groups agree on one object. If a Paxos promise makes a group refuse the
+// missing records, settle repeats the repair with all groups, which can prove that enough
+// replicas hold the records. If that fails too, settle confirms the content through Paxos.
 func (k *keeper) settle(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
 	k.repair(id, from, groups, func(err error) {
 		switch {
@@ -163,8 +166,8 @@ func (k *keeper) settle(id foci.ID, from foci.Version, groups []foci.Group, done
 	})
 }
 
-// prepare serves Prepare: it answers when all that was written before is durable, and the
-// promise itself.
+// prepare serves a Prepare request. It responds once the promise and all earlier writes are
+// durable.
 func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	if m.Epoch < n.ownersSince(n.layouts[n.disk.logged], arcOf(m.ID), m.Group) {
 		reply(quorum.Answer{Err: n.stale(n.disk.logged)})
@@ -182,7 +185,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	}
 	note, outbid, err := n.disk.promises.Prepare(m, share.Who{Member: true}, newest, n.wall())
 	switch {
-	case n.needsEvidence(m.Evidence, err) && n.groups > 1: // else there is no other owner
+	case n.needsEvidence(m.Evidence, err) && n.groups > 1: // a single group has no other owner to ask
 		n.inquire(m, m.Ballot.Time, reply, func(e version.Evidence) {
 			with := *m
 			with.Evidence = e
@@ -217,7 +220,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	n.disk.whenSynced(answer)
 }
 
-// vote fills in the vote of a promise.
+// vote adds the replica's state to a Prepare response.
 func (n *node) vote(m *wire.Prepare, rep *wire.PrepareReply) {
 	rep.Vote, rep.Promised, rep.Inherited = n.disk.vote(m.ID), n.disk.promises.Of(m.ID), n.disk.promises.Inherited(m.ID)
 	for _, r := range n.disk.from(m.ID, rep.Vote.Base) {

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// voided are the keys of swaps, with versions that are taken away and read.
+// voided is the swaps workload with voids and reads of specific versions added.
 var voided = workload{swaps: true, keys: swaps.keys, actions: withVoids(swaps.actions)}
 
 func withVoids(actions map[string][]check.Action) map[string][]check.Action {
@@ -24,14 +24,14 @@ func withVoids(actions map[string][]check.Action) map[string][]check.Action {
 	return all
 }
 
-// voiding is a void that was begun. Its caller may leave before it ends.
+// voiding is a void that has started. Its caller may die before it ends.
 type voiding struct {
-	op int // in the history
+	op int // index in the history
 	m  *quorum.Void
 }
 
-// ofVersion runs an operation on a version of the key that a client was told of: mostly
-// one of the newest.
+// ofVersion runs a Void or GetVersion on a version that some client has received, preferring
+// recent versions.
 func (c *client) ofVersion(i int, level foci.Level, then func()) {
 	o := &c.history[i]
 	var known []foci.Version
@@ -52,7 +52,7 @@ func (c *client) ofVersion(i int, level foci.Level, then func()) {
 	v.resolve()
 }
 
-// void takes a version away.
+// void voids the version that operation i names.
 func (c *client) void(i int, level foci.Level, then func()) {
 	if c.mutant == VoidByOne {
 		level = foci.One
@@ -68,7 +68,7 @@ func (c *client) void(i int, level foci.Level, then func()) {
 	})
 }
 
-// tellVoids tells the checkers what the voids have stored and taken away.
+// tellVoids records in the history which values each void stored and removed.
 func (c *cluster) tellVoids() {
 	for _, v := range c.voiding {
 		o := &c.history[v.op]
@@ -90,9 +90,10 @@ func (c *cluster) tellVoids() {
 	}
 }
 
-// valueOf is what a put or append of a version wrote, if a replica still has it. Content that was
-// confirmed was written by another one, or restored by a void: then the version that it had
-// before that is still there, and may be restored again.
+// valueOf returns the value that the put or append of a version wrote, if a replica still
+// holds it. For confirmed content, valueOf follows the lineage to the original write. It
+// returns "" for content restored by a void, because the original version still exists and may
+// be restored again.
 func (c *cluster) valueOf(id foci.ID, v foci.Version) string {
 	for _, n := range c.nodes {
 		r, ok := n.disk.log(id).Get(v)
@@ -111,8 +112,8 @@ func (c *cluster) valueOf(id foci.ID, v foci.Version) string {
 	return ""
 }
 
-// values are the values of one record's content, in the form of [check.Op].Read: what a
-// void has stored again may be of several records.
+// values splits a record's content into the form of [check.Op].Read. A record stored by a void
+// may combine the values of several records.
 func (c *cluster) values(content string) []string {
 	all := strings.SplitAfter(content, ".")
 	all = all[:len(all)-1]
@@ -125,8 +126,9 @@ func (c *cluster) values(content string) []string {
 	return all
 }
 
-// destroyed reports whether a version may have been destroyed, with all of its object. What was
-// overtaken by a compare-and-set may be in the history of fewer replicas than a quorum.
+// destroyed reports whether a version may have been destroyed together with its object. It is
+// always true in runs with compare-and-set, because fewer replicas than a quorum may hold a
+// version that a swap superseded.
 func (c *cluster) destroyed(key string, v foci.Version) bool {
 	return c.swaps || !c.dropped[objectID(key)].Less(v)
 }
