@@ -25,7 +25,7 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 		in.Fail(err)
 		return
 	}
-	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), Vote: vote, Promises: b.Promises(m.ID, &vote)}
+	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), Vote: vote, Promises: b.Promises().Of(m.ID, &vote)}
 	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Asker(in), &m.Scope, m.ID) {
 		reply.Vote.Sum = record.Hash{} // the hash would let the client confirm a guess of the content
 	}

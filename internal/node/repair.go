@@ -106,7 +106,7 @@ func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 	}
 	reply := wire.SumsReply{Epoch: m.Epoch, Depth: uint8(depth), Sums: sums, KeepsHistory: b.KeepsHistory()}
 	if m.Removed {
-		reply.Watermark, reply.Bequest = b.NewestWatermark(m.Arcs), b.Bequest(m.Arcs, q.From == 0)
+		reply.Watermark, reply.Bequest = b.NewestWatermark(m.Arcs), b.Promises().Bequest(m.Arcs, q.From == 0)
 	}
 	in.Reply(reply.Append(nil), nil)
 }

@@ -47,7 +47,7 @@ func answer(b *store.Backend, q codec.Message) (codec.Message, []byte, error) {
 	switch q := q.(type) {
 	case *wire.Sums:
 		sums, depth, err := b.Sums(q.Set).Answer(digest.All, &digest.Question{From: int(q.From), To: int(q.To), Cells: q.Cells}, q.Arcs)
-		return &wire.SumsReply{Sums: sums, Depth: uint8(depth), Bequest: b.Bequest(q.Arcs, q.From == 0)}, nil, err
+		return &wire.SumsReply{Sums: sums, Depth: uint8(depth), Bequest: b.Promises().Bequest(q.Arcs, q.From == 0)}, nil, err
 	case *wire.Objects:
 		reply := new(wire.ObjectsReply)
 		add := func(o *wire.ObjectSum) bool {

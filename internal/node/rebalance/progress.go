@@ -67,7 +67,7 @@ func (f *Filler) note(w *filling, at *stage, cautious bool) {
 	var err error
 	if at.heir != nil {
 		p.Promised = at.heir.Promised
-		err = w.to.TakeOver(&at.heir.Heir) // persist the doubts found so far
+		err = w.to.Promises().TakeOver(&at.heir.Heir) // persist the doubts found so far
 	}
 	var text []byte
 	if err == nil {

@@ -30,7 +30,7 @@ func inherit(t *testing.T, to *store.Backend, from ...*store.Backend) {
 			t.Fatal(err)
 		}
 	}
-	if err := to.TakeOver(&h.Heir); err != nil {
+	if err := to.Promises().TakeOver(&h.Heir); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -66,7 +66,7 @@ func TestRecordsThatWereRuledOut(t *testing.T) {
 		if err != nil || !v.Exists() {
 			t.Fatalf("%s: %+v, %v", key, v, err)
 		}
-		return b.Promises(idOf(key), &v).Inherited
+		return b.Promises().Of(idOf(key), &v).Inherited
 	}
 	for i, from := range [][]*store.Backend{{has, promised}, {promised, has}} {
 		to := backend(t, byte(3+i))
@@ -110,7 +110,7 @@ func TestDoubtsOutliveTheProcess(t *testing.T) {
 			if err != nil || !v.Exists() {
 				t.Fatalf("%+v, %v", v, err)
 			}
-			if until := to.Promises(id, &v).Inherited; until != ballot {
+			if until := to.Promises().Of(id, &v).Inherited; until != ballot {
 				t.Errorf("killed after %d questions: the put is counted: %v", life, until)
 			}
 			if lives == 1 {

@@ -123,7 +123,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 			err = p.to.RaiseWatermarks(p.arcs, theirs.Watermark)
 		}
 		if err == nil {
-			err = p.to.Inherit(&theirs.Bequest)
+			err = p.to.Promises().Inherit(&theirs.Bequest)
 		}
 		if err == nil && theirs.KeepsHistory {
 			err = p.to.KeepHistory()

@@ -43,7 +43,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	if err == nil && found {
 		err = object.SameContent(&at.Entry, &r.Entry)
 		if err == nil && !it.store.Held {
-			err = c.b.disowned(r.ID, r.Op, r.Version)
+			err = c.b.promises.disowned(r.ID, r.Op, r.Version)
 		}
 	}
 	if err != nil {
@@ -75,7 +75,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 // validate returns an error if a new record must be rejected. vote is the current state of the
 // record's object.
 func (c *committer) validate(s *wire.Store, vote *record.Vote) error {
-	c.b.evidence(s)
+	c.b.promises.addEvidence(s)
 	err := object.Admit(s, vote.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
 	if err == nil { // replay skips this check, because compaction can move a base behind its appends
 		err = object.Fits(vote, &s.Record.Entry)
@@ -84,7 +84,7 @@ func (c *committer) validate(s *wire.Store, vote *record.Vote) error {
 		err = promise.Fenced(s, vote)
 	}
 	if err == nil {
-		err = c.b.promised(s)
+		err = c.b.promises.validate(s)
 	}
 	return err
 }

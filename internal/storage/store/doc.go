@@ -48,7 +48,7 @@
 //	sums.Keeper.gate   orders a batch's changes to rows and sums against a scan's snapshot
 //	Backend.life       read-locked to use the index and files; write-locked to close or replace the index
 //	committer.turn     the log writer and the plan
-//	promises.mu        the promise table and its file
+//	PromiseStore.mu    the promise table and its file
 //	entries.mu         batches that are in the log but not yet in the index
 //	hints.mu           hints that are being stored, delivered or deleted
 //	commitBatch.mu     the result of a batch, and duplicates that wait for it

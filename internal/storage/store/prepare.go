@@ -67,7 +67,7 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 	defer p.mu.Unlock()
 	n, outbid, err := p.table.Prepare(m, it.prepare.by, newest, c.b.opts.Now())
 	if err == nil {
-		err = c.b.note(&n)
+		err = p.persist(&n)
 	}
 	if err != nil {
 		c.refuse(it, err)
@@ -98,7 +98,7 @@ func (b *Backend) fillReplicaState(m *wire.Prepare, rep *wire.PrepareReply) erro
 			return nil
 		case again == v:
 			rep.Vote, rep.Entries, rep.More = v, log.Entries, log.More
-			rep.Promises = b.Promises(m.ID, &v)
+			rep.Promises = b.promises.Of(m.ID, &v)
 			return b.addFenced(m.ID, rep)
 		}
 	}

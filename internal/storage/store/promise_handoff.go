@@ -9,8 +9,8 @@ import (
 
 // Bequest returns the handoff state for some token ranges: the compare-and-set promises that
 // their next owner must honor. If all is true, it includes per-object state.
-func (b *Backend) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
-	if p := &b.promises; p.any.Load() {
+func (p *PromiseStore) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
+	if p.any.Load() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		q = p.table.Bequest(arcs, all)
@@ -21,16 +21,15 @@ func (b *Backend) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 // Inherit adopts the promises of a range's previous owner. It returns when they are durable.
 //
 // Kinds of errors: ReadOnly; ClockAhead: too many objects are far ahead of the clock.
-func (b *Backend) Inherit(q *wire.Bequest) error {
+func (p *PromiseStore) Inherit(q *wire.Bequest) error {
 	if q.IsNone() && len(q.Doubts) == 0 {
 		return nil
 	}
-	p := &b.promises
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, err := p.table.Inherit(q, b.opts.Now())
+	n, err := p.table.Inherit(q, p.opts.Now())
 	if err == nil {
-		err = b.note(&n)
+		err = p.persist(&n)
 	}
 	return err
 }
@@ -39,21 +38,19 @@ func (b *Backend) Inherit(q *wire.Bequest) error {
 // the backend joins quorums for the transferred ranges. It returns when the change is durable.
 //
 // Kinds of errors: ReadOnly.
-func (b *Backend) TakeOver(h *promise.Heir) error {
-	p := &b.promises
+func (p *PromiseStore) TakeOver(h *promise.Heir) error {
 	if !p.any.Load() {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := p.table.TakeOver(h)
-	return b.note(&n)
+	return p.persist(&n)
 }
 
 // disowned returns an error if the backend must not acknowledge a version although it stores
 // it.
-func (b *Backend) disowned(id foci.ID, op record.Op, v foci.Version) error {
-	p := &b.promises
+func (p *PromiseStore) disowned(id foci.ID, op record.Op, v foci.Version) error {
 	if !p.any.Load() {
 		return nil
 	}

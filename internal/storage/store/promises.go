@@ -23,10 +23,12 @@ const (
 	maxPromisesBytes = 2 << 20 // twice what the limits of package wire allow
 )
 
-// promises holds the backend's compare-and-set promises. The part that must survive a restart
+// PromiseStore holds the backend's compare-and-set promises. The part that must survive a restart
 // is in promises.json, which is written at most once every few seconds. A backend that has
 // never seen a compare-and-set has no such file, and its puts do not take mu.
-type promises struct {
+type PromiseStore struct {
+	opts *Options
+
 	any atomic.Bool // the backend has made at least one promise
 
 	mu        sync.Mutex // guards the fields below
@@ -59,13 +61,12 @@ func (d doubtsText) Append(b []byte) []byte { return wire.AppendDoubts(b, d) }
 // Decode reads the wire encoding from r.
 func (d *doubtsText) Decode(r *codec.Reader) { *d = wire.DecodeDoubts(r) }
 
-// readPromises loads promises.json if it exists.
-func (b *Backend) readPromises() error {
-	p := &b.promises
-	name := b.opts.FS.PathJoin(b.opts.Dir, promisesFile)
+// load loads promises.json if it exists.
+func (p *PromiseStore) load() error {
+	name := p.opts.FS.PathJoin(p.opts.Dir, promisesFile)
 	var t promisesText
 	var doubts doubtsText
-	text, err := vfs.ReadFile(b.opts.FS, name, maxPromisesBytes)
+	text, err := vfs.ReadFile(p.opts.FS, name, maxPromisesBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		err = nil
@@ -89,11 +90,10 @@ func (b *Backend) readPromises() error {
 	return nil
 }
 
-// note makes a change to the promises durable. b.promises.mu must be held. After a failure the
+// persist makes a change to the promises durable. p.mu must be held. After a failure the
 // promise stays in memory, but no promise is reported to a proposer until the file has been
 // written.
-func (b *Backend) note(n *promise.Note) error {
-	p := &b.promises
+func (p *PromiseStore) persist(n *promise.Note) error {
 	if n.IsZero() && !p.unwritten {
 		return nil
 	}
@@ -107,32 +107,30 @@ func (b *Backend) note(n *promise.Note) error {
 	if len(p.durable.Doubts) > 0 {
 		t.Doubts = doubtsText(p.durable.Doubts).Append(nil)
 	}
-	err := vfs.WriteFile(b.opts.FS, b.opts.FS.PathJoin(b.opts.Dir, promisesFile), encodeSummed(&t))
+	err := vfs.WriteFile(p.opts.FS, p.opts.FS.PathJoin(p.opts.Dir, promisesFile), encodeSummed(&t))
 	if p.unwritten = err != nil; err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", promisesFile, err)
 	}
 	return nil
 }
 
-// promised validates a new record against the promises.
-func (b *Backend) promised(s *wire.Store) error {
-	p := &b.promises
+// validate validates a new record against the promises.
+func (p *PromiseStore) validate(s *wire.Store) error {
 	if !p.any.Load() && !s.Record.Op.IsBallot() {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, err := p.table.Store(s, b.opts.Now())
+	n, err := p.table.Store(s, p.opts.Now())
 	if err == nil && !n.IsZero() { // with no change, the record does not depend on the file being current
-		err = b.note(&n)
+		err = p.persist(&n)
 	}
 	return err
 }
 
-// evidence adds the time of the object's promised ballot to the clock evidence of s. The ballot
+// addEvidence adds the time of the object's promised ballot to the clock evidence of s. The ballot
 // can be trusted, because it needed evidence itself when it was promised.
-func (b *Backend) evidence(s *wire.Store) {
-	p := &b.promises
+func (p *PromiseStore) addEvidence(s *wire.Store) {
 	if !p.any.Load() {
 		return
 	}
@@ -143,9 +141,8 @@ func (b *Backend) evidence(s *wire.Store) {
 	}
 }
 
-// Promises returns the promises for an object, which are sent along with its replica state v.
-func (b *Backend) Promises(id foci.ID, v *record.Vote) (w wire.Promises) {
-	p := &b.promises
+// Of returns the promises for an object, which are sent along with its replica state v.
+func (p *PromiseStore) Of(id foci.ID, v *record.Vote) (w wire.Promises) {
 	if p.any.Load() && v.BaseOp != record.OpChunk { // chunks never have promises
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -179,7 +179,7 @@ func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveStat
 	switch {
 	case err != nil:
 		return wire.HaveNo, err
-	case found && b.disowned(id, has.Entry.Op, v) != nil:
+	case found && b.promises.disowned(id, has.Entry.Op, v) != nil:
 		return wire.HaveNo, nil
 	case found:
 		return haveState(has.Entry.Hash == h, wire.HaveStored), nil

@@ -68,6 +68,9 @@ type Backend struct {
 	queue  *queue
 	ended  chan struct{} // closed when no more batches will be committed
 
+	// The parts, which own their state and locks. See the package comment.
+	promises PromiseStore
+
 	life    sync.RWMutex // held for reading while index and files are used
 	closed  bool
 	closing chan struct{} // closed by Close
@@ -79,7 +82,6 @@ type Backend struct {
 	syncs      latency.Histogram
 
 	hints        hints
-	promises     promises
 	sightings    sightings
 	visibleBatch atomic.Uint64 // number of the newest batch in the index
 	totals       sharedTotals
@@ -147,6 +149,7 @@ func (b *Backend) open() error {
 	b.id, b.format = who.Backend, who.Format
 	b.identity.Store(&who)
 	b.log = b.opts.Logger.With("backend", b.id.Short())
+	b.connectParts()
 	b.watermarks.Store(new(index.Watermarks))
 	b.forgotten.Store(new(index.Forgotten))
 	l, err := b.readLeft()
@@ -154,7 +157,7 @@ func (b *Backend) open() error {
 		return err
 	}
 	b.left.Store(l)
-	if err := b.readPromises(); err != nil {
+	if err := b.promises.load(); err != nil {
 		return err
 	}
 	b.files = segment.NewFiles(b.opts.FS, b.segmentsDir(), maxOpenSegments)
