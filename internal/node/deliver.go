@@ -92,7 +92,7 @@ func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) boo
 			l := n.layout.Load()
 			if lb := l.Backend(b.ID()); lb != nil && b.Epoch() <= l.Epoch && !l.Needs(lb, k.ID.Prefix()) {
 				// Drop the hint: anti-entropy on the object's current owner repairs the other group.
-				if _, end := b.Follow(k.Hint); end != nil {
+				if _, end := b.Hints().BeginDelivery(k.Hint); end != nil {
 					end(true)
 				}
 				continue
@@ -182,7 +182,7 @@ func (n *Node) target(k store.Hint) foci.BackendID {
 // unreachable groups, which can accumulate very many hints over a long time.
 func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint, error) {
 	for {
-		page, err := b.Hints(after, hintPage)
+		page, err := b.Hints().List(after, hintPage)
 		if err != nil || len(page) == 0 || n.peer.Load().GroupReachable(page[0].Group) {
 			return page, err
 		}
@@ -193,7 +193,7 @@ func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint,
 // deliver delivers one hint: it repairs the object in the hint's group.
 func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, r *round) {
 	k := given.Hint
-	from, end := b.Follow(k)
+	from, end := b.Hints().BeginDelivery(k)
 	if end == nil {
 		<-r.tokens
 		return

@@ -23,7 +23,7 @@ func (n *Node) ClockOffsets() []version.Offset {
 // KeepHint keeps a hint in the node's only backend, and has it delivered.
 func (n *Node) KeepHint(g foci.Group, id foci.ID, done func(error)) {
 	for _, b := range n.served.list() {
-		b.Hint(store.Hint{Group: g, ID: id}, foci.Version{}, share.Who{Member: true}, func(err error) {
+		b.Hints().Add(store.Hint{Group: g, ID: id}, foci.Version{}, share.Who{Member: true}, func(err error) {
 			n.deliverSoon()
 			done(err)
 		})

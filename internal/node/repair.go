@@ -45,7 +45,7 @@ func (n *Node) hint(in *mesh.Incoming, m *wire.Hint) {
 		n.writeBack(in, b, m)
 		return
 	}
-	b.Hint(store.Hint{Group: m.Missed, ID: id}, m.Version, in.From.Who(), func(err error) {
+	b.Hints().Add(store.Hint{Group: m.Missed, ID: id}, m.Version, in.From.Who(), func(err error) {
 		if err != nil {
 			in.Fail(err)
 			return

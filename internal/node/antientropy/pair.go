@@ -58,7 +58,7 @@ func (c *Repairer) comparable(t *task) error {
 	if !c.cfg.Host.Reachable(t.other.Group, anyOf(t)) {
 		return foci.Errorf(foci.Unreachable, "node %s is unreachable", t.node)
 	}
-	hints, err := t.store.Hints(store.Hint{Group: t.other.Group}, 1)
+	hints, err := t.store.Hints().List(store.Hint{Group: t.other.Group}, 1)
 	if err == nil && len(hints) > 0 && hints[0].Group == t.other.Group {
 		err = foci.Errorf(foci.Busy, "hints for group %d must be delivered first", t.other.Group)
 	}

@@ -159,7 +159,7 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 	row, err := b.index.Hint(k.Group, &k.ID)
 	if err != nil || row == nil && w.oldest() {
 		w.settled = true
-		b.droppedHint(k, m, err)
+		b.hints.endDeletion(k, m, err)
 		return true, err
 	}
 	kind := segment.Hint
@@ -175,7 +175,7 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 		if row != nil {
 			b.hints.carried(k, m)
 		} else {
-			b.droppedHint(k, m, err)
+			b.hints.endDeletion(k, m, err)
 		}
 	}
 	if err = w.send(item{rec: rec, done: end}); err != nil {

@@ -185,7 +185,7 @@ func TestHintsAreNoGarbage(t *testing.T) {
 	if s = b.CompactionStats(); s.Removed > before+1 {
 		t.Errorf("%d segments were compacted, then %d", before, s.Removed)
 	}
-	if hints, err := b.Hints(Hint{}, 1000); err != nil || len(hints) != 250 {
+	if hints, err := b.Hints().List(Hint{}, 1000); err != nil || len(hints) != 250 {
 		t.Errorf("%d hints, %v", len(hints), err)
 	}
 	closeIt(t, b)
@@ -283,7 +283,7 @@ func TestDeliveredHintStaysDelivered(t *testing.T) {
 	closeIt(t, b)
 	for i, disk := range taken {
 		b := open(t, compactOptions(disk))
-		if all, err := b.Hints(Hint{}, 10); err != nil || len(all) > 0 {
+		if all, err := b.Hints().List(Hint{}, 10); err != nil || len(all) > 0 {
 			t.Errorf("after crash %d of %d: %v, %v", i, len(taken), all, err)
 		}
 		closeIt(t, b)

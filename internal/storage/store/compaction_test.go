@@ -184,7 +184,7 @@ func (c *compacting) fill(t *testing.T, b *Backend, n int) {
 		case 9:
 			giveHint(t, b, Hint{Group: foci.Group(1 + i%3), ID: r.ID})
 		case 11:
-			if all, err := b.Hints(Hint{}, 10); err != nil || len(all) == 0 {
+			if all, err := b.Hints().List(Hint{}, 10); err != nil || len(all) == 0 {
 				t.Fatal(all, err)
 			} else {
 				follow(t, b, all[c.rng.IntN(len(all))].Hint, true)
@@ -193,7 +193,7 @@ func (c *compacting) fill(t *testing.T, b *Backend, n int) {
 	}
 	c.watermark = b.Watermark(foci.ID{})
 	var err error
-	if c.hints, err = b.Hints(Hint{}, 1000); err != nil {
+	if c.hints, err = b.Hints().List(Hint{}, 1000); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -223,7 +223,7 @@ func (c *compacting) holds(t *testing.T, b *Backend) string {
 	if w := b.Watermark(foci.ID{}); w != c.watermark {
 		t.Fatalf("watermark %+v, want %+v", w, c.watermark)
 	}
-	if hints, err := b.Hints(Hint{}, 1000); err != nil || !slices.Equal(hints, c.hints) {
+	if hints, err := b.Hints().List(Hint{}, 1000); err != nil || !slices.Equal(hints, c.hints) {
 		t.Fatalf("hints %v, %v, want %v", hints, err, c.hints)
 	}
 	if want := foci.Epoch((len(c.records)-1)/20*20 + 5); b.Epoch() != want {

@@ -237,7 +237,7 @@ func (w *crashRun) hint(b *Backend, wg *sync.WaitGroup, before int) {
 	k := Hint{Group: foci.Group(w.rng.IntN(2)), ID: w.hist.sent[w.rng.IntN(before)].ID}
 	if w.rng.IntN(3) == 0 {
 		w.changeHint(k, false)
-		if _, end := b.Follow(k); end != nil {
+		if _, end := b.Hints().BeginDelivery(k); end != nil {
 			end(true)
 		}
 		return
@@ -245,7 +245,7 @@ func (w *crashRun) hint(b *Backend, wg *sync.WaitGroup, before int) {
 	n := w.changeHint(k, true)
 	wg.Add(1)
 	note := w.acknowledge(wg, func() { w.hist.hints[k][n].acked = true })
-	b.Hint(k, foci.Version{}, share.Who{Member: true}, func(err error) { note(false, err) })
+	b.Hints().Add(k, foci.Version{}, share.Who{Member: true}, func(err error) { note(false, err) })
 }
 
 // changeHint notes that a hint is about to be kept or dropped.

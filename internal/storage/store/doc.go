@@ -37,7 +37,7 @@
 // The compactor and packages sums and scrubber each run a goroutine from the start of the
 // workers until Close. They read the index like any other reader.
 //
-// The done callbacks of Put and Hint run on one of these goroutines, or before the call
+// The done callbacks of Put and HintStore.Add run on one of these goroutines, or before the call
 // returns. They may run with committer.turn held or Backend.life read-locked, so a callback
 // must be quick and must not call Close.
 //
@@ -50,7 +50,7 @@
 //	committer.turn     the log writer and the plan
 //	PromiseStore.mu    the promise table and its file
 //	entries.mu         batches that are in the log but not yet in the index
-//	hints.mu           hints that are being stored, delivered or deleted
+//	HintStore.mu       hints that are being stored, delivered or deleted
 //	commitBatch.mu     the result of a batch, and duplicates that wait for it
 //	queue.mu           records that are accepted but not yet visible
 //	sharedLive.mu      live record counts per segment

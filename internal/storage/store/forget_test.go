@@ -116,7 +116,7 @@ func TestForget(t *testing.T) {
 		if got := holding(t, b); got != want {
 			t.Errorf("the backend holds %s, a fresh one %s", got, want)
 		}
-		if hints, err := b.Hints(Hint{}, 9); err != nil || len(hints) != 1 || hints[0].Hint != hint {
+		if hints, err := b.Hints().List(Hint{}, 9); err != nil || len(hints) != 1 || hints[0].Hint != hint {
 			t.Errorf("hints: %v, %v", hints, err)
 		}
 		st := scrubbed(t, b)

@@ -149,7 +149,7 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 	if err := storetest.Compare(withoutWatermark{b}, m); err != nil {
 		return err
 	}
-	hints, err := b.Hints(Hint{}, 9)
+	hints, err := b.Hints().List(Hint{}, 9)
 	if want := (Hint{2, format1Records()[0].ID}); err != nil || len(hints) != 1 || hints[0].Hint != want {
 		return fmt.Errorf("hints %v, %w", hints, err)
 	}

@@ -39,7 +39,7 @@ func giver(w share.Who) share.Who {
 }
 
 // count charges one hint to a peer's quota, or returns why the quota is exhausted.
-func (h *hints) count(w share.Who) (why string, ok bool) {
+func (h *HintStore) count(w share.Who) (why string, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.pool.Join(giver(w))
@@ -52,7 +52,7 @@ func (h *hints) count(w share.Who) (why string, ok bool) {
 }
 
 // uncount returns one hint to a peer's quota.
-func (h *hints) uncount(w share.Who) {
+func (h *HintStore) uncount(w share.Who) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.pool.Join(giver(w))

@@ -32,10 +32,13 @@ func LastHint(g foci.Group) Hint {
 	return k
 }
 
-// hints is the in-memory state of a backend's hints, whose rows are in the index. It ensures
-// that a hint that arrives again during delivery is not lost, and that a repeat at any other
-// time costs no write.
-type hints struct {
+// HintStore stores a backend's hints. The hints are rows in the index; the HintStore holds their
+// in-memory state. It ensures that a hint that arrives again during delivery is not lost, and
+// that a repeat at any other time costs no write.
+type HintStore struct {
+	backend host
+	queue   *queue
+
 	mu      sync.Mutex  // guards the fields below
 	pool    *share.Pool // counts stored and pending hints per sender
 	refused uint64      // hints rejected by the quota
@@ -55,58 +58,58 @@ type movingHint struct {
 	brings   foci.Version  // oldest version that the current delivery covers
 }
 
-func (h *hints) init(most int) {
+func (h *HintStore) init(most int) {
 	h.pool, h.moving, h.missed = share.New(int64(most)), map[Hint]*movingHint{}, map[Hint]foci.Version{}
 }
 
-func (h *hints) stats() (n int, refused uint64) {
+func (h *HintStore) stats() (n int, refused uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return int(h.pool.Used()), h.refused
 }
 
-// Hint stores a hint from a peer and calls done once, with nil when the hint is durable. v is
+// Add stores a hint from a peer and calls done once, with nil when the hint is durable. v is
 // the transaction that the group missed, or zero if unknown. Hints for the same object and
 // group are merged and charged to the first peer.
 //
 // Kinds of errors: NotFound (this backend has nothing of the object), TooLarge
 // (too many hints are kept, of all or of this peer's), Busy, ReadOnly, NotReady,
 // Corrupt, Closed.
-func (b *Backend) Hint(k Hint, v foci.Version, by share.Who, done func(error)) {
-	if err := b.hint(k, v, by, done); err != nil {
+func (h *HintStore) Add(k Hint, v foci.Version, by share.Who, done func(error)) {
+	if err := h.add(k, v, by, done); err != nil {
 		done(err)
 	}
 }
 
-func (b *Backend) hint(k Hint, v foci.Version, by share.Who, done func(error)) error {
-	if err := b.refusal(); err != nil {
+func (h *HintStore) add(k Hint, v foci.Version, by share.Who, done func(error)) error {
+	if err := h.backend.refusal(); err != nil {
 		return err
 	}
-	if err := b.enterUse(); err != nil {
+	if err := h.backend.enterUse(); err != nil {
 		return err
 	}
-	defer b.leaveUse()
-	if _, found, err := b.index.Object(&k.ID); err != nil || !found {
+	defer h.backend.leaveUse()
+	if _, found, err := h.backend.currentIndex().Object(&k.ID); err != nil || !found {
 		if err == nil {
-			err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", b.id.Short(), k.ID.Short())
+			err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", h.backend.ID().Short(), k.ID.Short())
 		}
 		return err
 	}
-	if wait := b.hints.give(k, v, by, done); !wait {
+	if wait := h.give(k, v, by, done); !wait {
 		return nil
 	}
-	row, err := b.index.Hint(k.Group, &k.ID)
+	row, err := h.backend.currentIndex().Hint(k.Group, &k.ID)
 	if err != nil || row != nil {
-		b.hints.kept(k, false, err)
+		h.kept(k, false, err)
 		return nil
 	}
-	b.keep(k, by)
+	h.write(k, by)
 	return nil
 }
 
-// give registers a caller of Hint and reports whether that caller must store the hint. If not,
+// give registers a caller of Add and reports whether that caller must store the hint. If not,
 // done has been called or will be called by the operation in progress.
-func (h *hints) give(k Hint, v foci.Version, by share.Who, done func(error)) bool {
+func (h *HintStore) give(k Hint, v foci.Version, by share.Who, done func(error)) bool {
 	h.mu.Lock()
 	m := h.moving[k]
 	if m == nil {
@@ -131,19 +134,18 @@ func (h *hints) give(k Hint, v foci.Version, by share.Who, done func(error)) boo
 	return false
 }
 
-// keep writes a hint.
-func (b *Backend) keep(k Hint, by share.Who) {
-	h := &b.hints
+// write writes a hint.
+func (h *HintStore) write(k Hint, by share.Who) {
 	if why, ok := h.count(by); !ok {
 		h.kept(k, true, &foci.Error{
-			Kind: foci.TooLarge, Where: "backend " + b.id.Short(), Msg: "its hints are at the limit: " + why,
+			Kind: foci.TooLarge, Where: "backend " + h.backend.ID().Short(), Msg: "its hints are at the limit: " + why,
 			Fix: "start the group that is unreachable; anti-entropy repairs the writes that have no hint",
 		})
 		return
 	}
 	rec := hintRecord(segment.Hint, k)
 	rec.Meta = senderTag(by)
-	err := b.queue.put(item{rec: rec, done: func(_ bool, err error) {
+	err := h.queue.put(item{rec: rec, done: func(_ bool, err error) {
 		if err != nil {
 			h.uncount(by)
 		}
@@ -156,7 +158,7 @@ func (b *Backend) keep(k Hint, by share.Who) {
 }
 
 // kept runs the callbacks that wait for a hint. anew means that the hint had no row before.
-func (h *hints) kept(k Hint, anew bool, err error) {
+func (h *HintStore) kept(k Hint, anew bool, err error) {
 	h.mu.Lock()
 	m := h.moving[k]
 	delete(h.moving, k)
@@ -169,12 +171,12 @@ func (h *hints) kept(k Hint, anew bool, err error) {
 	}
 }
 
-// maxMissed bounds the entries in hints.missed, which take about 100 bytes each.
+// maxMissed bounds the entries in HintStore.missed, which take about 100 bytes each.
 const maxMissed = 16 << 10
 
 // note records, in memory only, the oldest version that a hint's group has missed. anew means
 // that the group had missed nothing earlier. h.mu must be held.
-func (h *hints) note(k Hint, m object.Missed, anew bool) {
+func (h *HintStore) note(k Hint, m object.Missed, anew bool) {
 	from, known := h.missed[k]
 	switch {
 	case !m.Any, !known && (!anew || len(h.missed) >= maxMissed):
@@ -187,19 +189,18 @@ func (h *hints) note(k Hint, m object.Missed, anew bool) {
 	}
 }
 
-// Follow starts the delivery of a hint. The group has missed nothing older than from. The
+// BeginDelivery starts the delivery of a hint. The group has missed nothing older than from. The
 // caller must call end afterwards. Passing true means that the group now has everything since
 // from, and deletes the hint.
 //
 // end is nil if another operation is using the hint, or if the hint has been deleted since it
 // was listed.
-func (b *Backend) Follow(k Hint) (from foci.Version, end func(brought bool)) {
-	if b.enterUse() != nil {
+func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(brought bool)) {
+	if h.backend.enterUse() != nil {
 		return from, nil
 	}
-	defer b.leaveUse()
-	h := &b.hints
-	m := new(movingHint) // while its row is looked up, callers of Hint wait
+	defer h.backend.leaveUse()
+	m := new(movingHint) // while its row is looked up, callers of Add wait
 	h.mu.Lock()
 	if h.moving[k] != nil {
 		h.mu.Unlock()
@@ -207,9 +208,9 @@ func (b *Backend) Follow(k Hint) (from foci.Version, end func(brought bool)) {
 	}
 	h.moving[k] = m
 	h.mu.Unlock()
-	row, err := b.index.Hint(k.Group, &k.ID)
+	row, err := h.backend.currentIndex().Hint(k.Group, &k.ID)
 	if err != nil || row == nil {
-		b.droppedHint(k, m, err)
+		h.endDeletion(k, m, err)
 		return from, nil
 	}
 	h.mu.Lock()
@@ -222,13 +223,12 @@ func (b *Backend) Follow(k Hint) (from foci.Version, end func(brought bool)) {
 	for _, done := range given {
 		done(nil) // its row stays
 	}
-	return from, func(brought bool) { b.followed(k, m, brought) }
+	return from, func(brought bool) { h.endDelivery(k, m, brought) }
 }
 
-// followed finishes a delivery. It deletes the hint if the delivery was complete and the hint
+// endDelivery finishes a delivery. It deletes the hint if the delivery was complete and the hint
 // did not arrive again meanwhile.
-func (b *Backend) followed(k Hint, m *movingHint, brought bool) {
-	h := &b.hints
+func (h *HintStore) endDelivery(k Hint, m *movingHint, brought bool) {
 	h.mu.Lock()
 	m.followed = false
 	if !brought || m.again {
@@ -245,16 +245,15 @@ func (b *Backend) followed(k Hint, m *movingHint, brought bool) {
 		if err == nil {
 			h.uncount(m.row)
 		}
-		b.droppedHint(k, m, err)
+		h.endDeletion(k, m, err)
 	}
-	if err := b.queue.put(item{rec: hintRecord(segment.Unhint, k), done: dropped}); err != nil {
+	if err := h.queue.put(item{rec: hintRecord(segment.Unhint, k), done: dropped}); err != nil {
 		dropped(false, err)
 	}
 }
 
-// droppedHint finishes a deletion. It stores the hint again if it arrived during the deletion.
-func (b *Backend) droppedHint(k Hint, m *movingHint, err error) {
-	h := &b.hints
+// endDeletion finishes a deletion. It stores the hint again if it arrived during the deletion.
+func (h *HintStore) endDeletion(k Hint, m *movingHint, err error) {
 	h.mu.Lock()
 	wanted, by := len(m.waiting) > 0, m.by
 	if !wanted {
@@ -266,13 +265,13 @@ func (b *Backend) droppedHint(k Hint, m *movingHint, err error) {
 	case err != nil: // the row may or may not exist, so fail the waiting callers
 		h.kept(k, false, err)
 	default:
-		b.keep(k, by)
+		h.write(k, by)
 	}
 }
 
 // carry reserves a hint so that compaction can rewrite it or its deletion. moving reports that
 // another operation is using the hint.
-func (h *hints) carry(k Hint) (m *movingHint, moving bool) {
+func (h *HintStore) carry(k Hint) (m *movingHint, moving bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.moving[k] != nil {
@@ -284,7 +283,7 @@ func (h *hints) carry(k Hint) (m *movingHint, moving bool) {
 }
 
 // carried releases the reservation of carry for a hint that still exists.
-func (h *hints) carried(k Hint, m *movingHint) {
+func (h *HintStore) carried(k Hint, m *movingHint) {
 	h.mu.Lock()
 	delete(h.moving, k)
 	h.note(k, m.missed, false)
@@ -295,16 +294,16 @@ func (h *hints) carried(k Hint, m *movingHint) {
 	}
 }
 
-// Hints returns up to limit hints that sort after the given hint, ordered by group and id. Pass
+// List returns up to limit hints that sort after the given hint, ordered by group and id. Pass
 // the zero Hint to start at the beginning.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Hints(after Hint, limit int) (list []GivenHint, err error) {
-	if err := b.enterUse(); err != nil {
+func (h *HintStore) List(after Hint, limit int) (list []GivenHint, err error) {
+	if err := h.backend.enterUse(); err != nil {
 		return nil, err
 	}
-	defer b.leaveUse()
-	err = b.index.Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, row []byte) bool {
+	defer h.backend.leaveUse()
+	err = h.backend.currentIndex().Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, row []byte) bool {
 		list = append(list, GivenHint{Hint{g, id}, senderOf(row)})
 		return len(list) < limit
 	})

@@ -30,7 +30,7 @@ func hint(b *Backend, k Hint) error { return hintFor(b, k, foci.Version{}, share
 // hintFor keeps a hint of a peer for a transaction that the group has missed.
 func hintFor(b *Backend, k Hint, v foci.Version, by share.Who) error {
 	done := make(chan error, 1)
-	b.Hint(k, v, by, func(err error) { done <- err })
+	b.Hints().Add(k, v, by, func(err error) { done <- err })
 	return <-done
 }
 
@@ -39,7 +39,7 @@ func wantHints(t *testing.T, b *Backend, want ...Hint) {
 	t.Helper()
 	var got []Hint
 	for after := (Hint{}); ; after = got[len(got)-1] {
-		page, err := b.Hints(after, 2)
+		page, err := b.Hints().List(after, 2)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +61,7 @@ func wantHints(t *testing.T, b *Backend, want ...Hint) {
 // follow follows a hint to its end and waits until it is dropped.
 func follow(t *testing.T, b *Backend, k Hint, brought bool) {
 	t.Helper()
-	_, end := b.Follow(k)
+	_, end := b.Hints().BeginDelivery(k)
 	if end == nil {
 		t.Fatalf("hint %v cannot be followed", k)
 	}
@@ -131,8 +131,8 @@ func TestHintGivenWhileFollowed(t *testing.T) {
 	if err := hint(b, k); err != nil {
 		t.Fatal(err)
 	}
-	_, end := b.Follow(k)
-	if _, again := b.Follow(k); again != nil {
+	_, end := b.Hints().BeginDelivery(k)
+	if _, again := b.Hints().BeginDelivery(k); again != nil {
 		t.Error("two follow one hint")
 	}
 	if err := hint(b, k); err != nil {
@@ -163,7 +163,7 @@ func TestHintDroppedSinceListed(t *testing.T) {
 		}
 	}
 	follow(t, b, k, true) // somebody has it in a list from before
-	_, end := b.Follow(k)
+	_, end := b.Hints().BeginDelivery(k)
 	if end != nil {
 		t.Error("a hint that is not kept is followed")
 	}
@@ -188,12 +188,12 @@ func TestHintGivenWhileDropped(t *testing.T) {
 		if err := hint(b, k); err != nil {
 			t.Fatal(err)
 		}
-		_, end := b.Follow(k)
+		_, end := b.Hints().BeginDelivery(k)
 		for end == nil { // still being answered
-			_, end = b.Follow(k)
+			_, end = b.Hints().BeginDelivery(k)
 		}
 		again := make(chan error, 1)
-		go func() { b.Hint(k, foci.Version{}, share.Who{Member: true}, func(err error) { again <- err }) }()
+		go func() { b.Hints().Add(k, foci.Version{}, share.Who{Member: true}, func(err error) { again <- err }) }()
 		end(true)
 		if err := <-again; err != nil {
 			t.Fatal(err)

@@ -24,7 +24,7 @@ func TestMissedSinceWhen(t *testing.T) {
 	}
 	from := func(want foci.Version) (end func(bool)) {
 		t.Helper()
-		v, end := b.Follow(k)
+		v, end := b.Hints().BeginDelivery(k)
 		if end == nil || v != want {
 			t.Fatalf("followed from %v, want %v (%t)", v, want, end != nil)
 		}
@@ -61,7 +61,7 @@ func TestMissedSinceWhen(t *testing.T) {
 
 // TestMissedIsBounded: of one hint more anything may be missing.
 func TestMissedIsBounded(t *testing.T) {
-	var h hints
+	var h HintStore
 	h.init(1)
 	var m object.Missed
 	m.Add(foci.Version{Time: 1})

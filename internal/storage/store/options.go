@@ -24,7 +24,7 @@ type Options struct {
 	MaxBatchBytes   int64 // bytes committed by one fsync; 0: 16 MiB
 	MaxQueueRecords int   // records waiting for fsync before Put returns Busy; 0: 8192
 	MaxQueueBytes   int64 // bytes waiting for fsync before Put returns Busy; 0: 64 MiB
-	MaxHints        int   // stored hints before Hint returns TooLarge; 0: 1,048,576
+	MaxHints        int   // stored hints before HintStore.Add returns TooLarge; 0: 1,048,576
 	ReserveBytes    int64 // free space that writes leave on the disk; 0: 64 MiB; negative: none
 	CacheBytes      int64 // the index's block cache; 0: 16 MiB
 	MemTableBytes   int64 // size of the index's memtable, kept small because searches in it miss the CPU cache; 0: 4 MiB

@@ -1,9 +1,35 @@
 package store
 
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/index"
+)
+
+// host is the view that a part has of its backend.
+type host interface {
+	ID() foci.BackendID
+	// refusal returns why the backend rejects writes: ReadOnly or NotReady. It returns nil if the
+	// backend accepts writes.
+	refusal() error
+	// enterUse keeps the index and the segment files open until leaveUse. It fails with Closed or
+	// NotReady.
+	enterUse() error
+	leaveUse()
+	// currentIndex returns the index. Call it between enterUse and leaveUse, because a backend
+	// that was opened on a full disk replaces its index.
+	currentIndex() *index.Index
+}
+
+func (b *Backend) currentIndex() *index.Index { return b.index }
+
 // connectParts gives each part its dependencies. Open calls it before any goroutine starts.
 func (b *Backend) connectParts() {
 	b.promises.opts = &b.opts
+	b.hints.backend, b.hints.queue = b, b.queue
 }
 
 // Promises returns the backend's compare-and-set promises.
 func (b *Backend) Promises() *PromiseStore { return &b.promises }
+
+// Hints returns the backend's hint store.
+func (b *Backend) Hints() *HintStore { return &b.hints }

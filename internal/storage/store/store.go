@@ -70,6 +70,7 @@ type Backend struct {
 
 	// The parts, which own their state and locks. See the package comment.
 	promises PromiseStore
+	hints    HintStore
 
 	life    sync.RWMutex // held for reading while index and files are used
 	closed  bool
@@ -81,7 +82,6 @@ type Backend struct {
 	segments   atomic.Uint64
 	syncs      latency.Histogram
 
-	hints        hints
 	sightings    sightings
 	visibleBatch atomic.Uint64 // number of the newest batch in the index
 	totals       sharedTotals
