@@ -36,7 +36,7 @@ func MakeSettled(cfg *Config, id foci.BackendID) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(b.Settle(), b.Close())
+	return errors.Join(b.Directory().ClearNew(), b.Close())
 }
 
 // Seal has the node's backends refuse every store of its layout, as those that wait

@@ -237,14 +237,14 @@ func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.L
 		return nil, r.why
 	case b.Backend == nil:
 		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve it", Fix: "check the node's log for the reason"}
-	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (n.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Birth()):
+	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (n.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
 		return l.AcceptLoss(q.Refill)
-	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Birth():
+	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Directory().Birth():
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "is being filled already", Fix: "run foci layout show to see the progress"}
 	case n.lost(q.Refill) == nil:
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "its directory is not lost", Fix: "use foci repair run to copy the records that a replica lacks"}
 	}
-	return l.Claim(q.Refill, b.Birth(), q.AcceptLoss)
+	return l.Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
 }
 
 // claimAnew returns the layout that gives a backend a new disk generation (a Birth), for a
@@ -365,10 +365,10 @@ func (n *Node) reclaim(id foci.BackendID) {
 				if b.Backend == nil { // the loss was detected before the backend is served
 					return nil, errStarting
 				}
-				if lb := l.Backend(id); lb == nil || lb.Birth == b.Birth() {
+				if lb := l.Backend(id); lb == nil || lb.Birth == b.Directory().Birth() {
 					return nil, errClaimed
 				}
-				return l.Claim(id, b.Birth(), false)
+				return l.Claim(id, b.Directory().Birth(), false)
 			})
 			if err == nil || errors.Is(err, errClaimed) || n.running.Err() != nil {
 				return

@@ -104,7 +104,7 @@ func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 		in.Fail(err)
 		return
 	}
-	reply := wire.SumsReply{Epoch: m.Epoch, Depth: uint8(depth), Sums: sums, KeepsHistory: b.KeepsHistory()}
+	reply := wire.SumsReply{Epoch: m.Epoch, Depth: uint8(depth), Sums: sums, KeepsHistory: b.Directory().KeepsHistory()}
 	if m.Removed {
 		reply.Watermark, reply.Bequest = b.NewestWatermark(m.Arcs), b.Promises().Bequest(m.Arcs, q.From == 0)
 	}

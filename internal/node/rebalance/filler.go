@@ -210,7 +210,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 				w.pause(ctx, proposeAgain)
 				continue
 			}
-			f.propose(ctx, w, now, func() (*layout.Layout, error) { return now.FinishMove(m.To, w.to.Birth()) })
+			f.propose(ctx, w, now, func() (*layout.Layout, error) { return now.FinishMove(m.To, w.to.Directory().Birth()) })
 		case rangetransfer.Wait:
 			w.pause(ctx, step.After)
 		}

@@ -126,7 +126,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 			err = p.to.Promises().Inherit(&theirs.Bequest)
 		}
 		if err == nil && theirs.KeepsHistory {
-			err = p.to.KeepHistory()
+			err = p.to.Directory().KeepHistory()
 		}
 		if err == nil && !p.sealed {
 			p.promised, p.sealed = theirs.Promised, true

@@ -98,8 +98,8 @@ func newOwn(b *store.Backend, dir string) *own {
 	if b.Stats().NotReady != "" {
 		return nil
 	}
-	o := &own{Backend: b, dir: dir, life: wire.Life{Backend: b.ID(), Birth: b.Birth(), New: b.New()}}
-	o.life.Began.Segment, o.life.Began.Offset = b.Began()
+	o := &own{Backend: b, dir: dir, life: wire.Life{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
+	o.life.Began.Segment, o.life.Began.Offset = b.Directory().LogEndAtOpen()
 	return o
 }
 

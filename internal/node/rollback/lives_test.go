@@ -94,7 +94,7 @@ func TestNodeOfAnEarlierVersion(t *testing.T) {
 	}
 	up.Store(true)
 	soon(t, "the backend votes", func() bool { return r.Refusal(id) == nil })
-	soon(t, "that is durable", func() bool { return !cfg.Backends[id].New() })
+	soon(t, "that is durable", func() bool { return !cfg.Backends[id].Directory().IsNew() })
 }
 
 // TestLossIsReportedOnce: a directory that had voted gets a new birth before its loss is
@@ -102,21 +102,21 @@ func TestNodeOfAnEarlierVersion(t *testing.T) {
 func TestLossIsReportedOnce(t *testing.T) {
 	cfg, id := node(t, vfs.NewCrashable())
 	b := cfg.Backends[id]
-	if err := b.Settle(); err != nil {
+	if err := b.Directory().ClearNew(); err != nil {
 		t.Fatal(err)
 	}
-	first := b.Birth()
+	first := b.Directory().Birth()
 	cfg.Tell = func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error) {
 		return &wire.LivesReply{Known: []wire.Life{{Backend: id, Birth: first, End: wire.LogPos{Segment: 99}}}}, nil
 	}
 	lost := make(chan foci.Birth, 9)
-	cfg.Lost = func(foci.BackendID) { lost <- b.Birth() }
+	cfg.Lost = func(foci.BackendID) { lost <- b.Directory().Birth() }
 	r := New(cfg)
 	if v := r.Judge(id); v != diskgen.Votes {
 		t.Errorf("before anybody contradicts: %v", v)
 	}
 	run(t, r)
-	if birth := <-lost; birth == first || birth != b.Birth() || !b.New() {
+	if birth := <-lost; birth == first || birth != b.Directory().Birth() || !b.Directory().IsNew() {
 		t.Errorf("its birth was %v when its loss was reported, %v before", birth, first)
 	}
 	if err := r.Refusal(id); r.Judge(id) != diskgen.Older || foci.KindOf(err) != foci.NotReady {

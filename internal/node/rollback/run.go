@@ -121,7 +121,7 @@ func (r *Lives) reportToAll() {
 // starts a segment.
 func (r *Lives) newest() (sum uint64) {
 	for _, o := range *r.own.Load() {
-		segment, _ := o.End()
+		segment, _ := o.Directory().LogEnd()
 		sum += segment
 	}
 	return sum
@@ -132,8 +132,8 @@ func (r *Lives) lives() []wire.Life {
 	all := make([]wire.Life, 0, len(*r.own.Load()))
 	for _, o := range *r.own.Load() {
 		l := o.life
-		l.Birth, l.New = o.Birth(), o.New()
-		l.End.Segment, l.End.Offset = o.End()
+		l.Birth, l.New = o.Directory().Birth(), o.Directory().IsNew()
+		l.End.Segment, l.End.Offset = o.Directory().LogEnd()
 		all = append(all, l)
 	}
 	return all
@@ -167,7 +167,7 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 		if o.reported {
 			return
 		}
-		if !o.New() && !r.rebirth(id, o) {
+		if !o.Directory().IsNew() && !r.rebirth(id, o) {
 			return
 		}
 		o.reported = true
@@ -177,8 +177,8 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 		}
 	case v == diskgen.Votes:
 		o.reported = false
-		if l := r.cfg.Layout(); o.New() && (l == nil || !isMoving(l, id)) {
-			if err := o.Settle(); err != nil {
+		if l := r.cfg.Layout(); o.Directory().IsNew() && (l == nil || !isMoving(l, id)) {
+			if err := o.Directory().ClearNew(); err != nil {
 				r.cfg.Log.Warn("a new directory counts toward quorums, but this cannot be saved for the next start", "backend", id.Short(), "err", err)
 			}
 		}
@@ -188,13 +188,13 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 // rebirth gives a lost directory a new disk generation. Otherwise the backend would join quorums at
 // the next start, before another node could contradict it.
 func (r *Lives) rebirth(id foci.BackendID, o *own) bool {
-	if err := o.Rebirth(); err != nil {
+	if err := o.Directory().Rebirth(); err != nil {
 		r.cfg.Log.Warn("cannot mark a backend as lost: it would count toward quorums at the next start", "backend", id.Short(), "err", err)
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.judge.Reborn(id, o.Birth())
+	r.judge.Reborn(id, o.Directory().Birth())
 	r.forgetVerdicts()
 	return true
 }

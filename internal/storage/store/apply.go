@@ -25,7 +25,7 @@ func (b *Backend) enter(batch *commitBatch) error {
 	b.visibleSegment.Store(batch.end.Segment)
 	b.visibleBytes.Store(uint64(batch.end.Offset))
 	end := batch.end
-	b.reached.Store(&end)
+	b.dir.reached.Store(&end)
 	f := batch.watermarks // copied because the batch is reused
 	b.watermarks.Store(&f)
 	b.epoch.Store(uint64(batch.epoch))

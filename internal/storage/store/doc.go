@@ -55,7 +55,7 @@
 //	queue.mu           records that are accepted but not yet visible
 //	sharedLive.mu      live record counts per segment
 //	sightingSlot.mu    one slot of the lookup cache
-//	Backend.naming     writes to backend.json and left.json
+//	Directory.fileMu   writes to backend.json and left.json
 //
 // Everything else belongs to one goroutine, is set before the backend is shared, or
 // is atomic.

@@ -122,8 +122,8 @@ func (b *Backend) readLeft() (*left, error) {
 // noteLeft adds an entry to left.json unless the entry exists. It does so even if this run
 // deleted nothing, because an earlier run may have stopped before writing the file.
 func (b *Backend) noteLeft(arcs []ring.Arc, before foci.Epoch) error {
-	b.naming.Lock()
-	defer b.naming.Unlock()
+	b.dir.fileMu.Lock()
+	defer b.dir.fileMu.Unlock()
 	was, now := b.left.Load(), leavingOf(arcs, before)
 	noted := was != nil && slices.ContainsFunc(was.Times, func(t leaving) bool { return t.Before >= before && slices.Equal(t.Arcs, now.Arcs) })
 	if len(arcs) == 0 || noted {

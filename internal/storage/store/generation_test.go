@@ -12,13 +12,13 @@ import (
 
 // began is where the backend's log ended when it was opened.
 func began(b *Backend) (p wire.LogPos) {
-	p.Segment, p.Offset = b.Began()
+	p.Segment, p.Offset = b.Directory().LogEndAtOpen()
 	return p
 }
 
 // ended is what the backend's log has reached.
 func ended(b *Backend) (p wire.LogPos) {
-	p.Segment, p.Offset = b.End()
+	p.Segment, p.Offset = b.Directory().LogEnd()
 	return p
 }
 
@@ -33,28 +33,28 @@ func TestBirth(t *testing.T) {
 		return open(t, testOptions(disk))
 	}
 	b := reopen(nil)
-	first := b.Birth()
-	if first.IsZero() || !b.New() {
-		t.Fatalf("a directory that was just made has birth %v, is new: %v", first, b.New())
+	first := b.Directory().Birth()
+	if first.IsZero() || !b.Directory().IsNew() {
+		t.Fatalf("a directory that was just made has birth %v, is new: %v", first, b.Directory().IsNew())
 	}
-	if b = reopen(b); b.Birth() != first || !b.New() {
-		t.Errorf("opened again it has birth %v, is new: %v", b.Birth(), b.New())
+	if b = reopen(b); b.Directory().Birth() != first || !b.Directory().IsNew() {
+		t.Errorf("opened again it has birth %v, is new: %v", b.Directory().Birth(), b.Directory().IsNew())
 	}
-	if err := b.Settle(); err != nil {
+	if err := b.Directory().ClearNew(); err != nil {
 		t.Fatal(err)
 	}
-	if b = reopen(b); b.Birth() != first || b.New() {
-		t.Errorf("settled it has birth %v, is new: %v", b.Birth(), b.New())
+	if b = reopen(b); b.Directory().Birth() != first || b.Directory().IsNew() {
+		t.Errorf("settled it has birth %v, is new: %v", b.Directory().Birth(), b.Directory().IsNew())
 	}
-	if err := b.Rebirth(); err != nil {
+	if err := b.Directory().Rebirth(); err != nil {
 		t.Fatal(err)
 	}
-	second := b.Birth()
-	if b = reopen(b); b.Birth() != second || second == first || !b.New() {
-		t.Errorf("after a rebirth it has birth %v, before %v, is new: %v", b.Birth(), first, b.New())
+	second := b.Directory().Birth()
+	if b = reopen(b); b.Directory().Birth() != second || second == first || !b.Directory().IsNew() {
+		t.Errorf("after a rebirth it has birth %v, before %v, is new: %v", b.Directory().Birth(), first, b.Directory().IsNew())
 	}
 	closeIt(t, b)
-	if b = open(t, testOptions(vfs.NewCrashable())); b.Birth() == first || b.Birth() == second {
+	if b = open(t, testOptions(vfs.NewCrashable())); b.Directory().Birth() == first || b.Directory().Birth() == second {
 		t.Error("two directories have one birth")
 	}
 	closeIt(t, b)
@@ -65,8 +65,8 @@ func TestNoBirth(t *testing.T) {
 	disk := format1(t, "closed")
 	for range 2 { // the first start migrates it
 		b := open(t, testOptions(disk))
-		if !b.Birth().IsZero() || b.New() {
-			t.Errorf("birth %v, new: %v", b.Birth(), b.New())
+		if !b.Directory().Birth().IsZero() || b.Directory().IsNew() {
+			t.Errorf("birth %v, new: %v", b.Directory().Birth(), b.Directory().IsNew())
 		}
 		closeIt(t, b)
 	}
@@ -108,11 +108,11 @@ func TestIdentityOnAFullDisk(t *testing.T) {
 		return nil
 	})
 	b = open(t, testOptions(fails))
-	before := b.Birth()
-	wantKind(t, b.Settle(), foci.ReadOnly)
-	wantKind(t, b.Rebirth(), foci.ReadOnly)
-	if b.Birth() != before || !b.New() {
-		t.Errorf("it has birth %v, had %v, is new: %v", b.Birth(), before, b.New())
+	before := b.Directory().Birth()
+	wantKind(t, b.Directory().ClearNew(), foci.ReadOnly)
+	wantKind(t, b.Directory().Rebirth(), foci.ReadOnly)
+	if b.Directory().Birth() != before || !b.Directory().IsNew() {
+		t.Errorf("it has birth %v, had %v, is new: %v", b.Directory().Birth(), before, b.Directory().IsNew())
 	}
 	closeIt(t, b)
 }

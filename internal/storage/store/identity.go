@@ -33,9 +33,9 @@ type identity struct {
 	Backend foci.BackendID `json:"backend"`
 	Cluster string         `json:"cluster"`
 	Birth   foci.Birth     `json:"birth,omitzero"` // disk generation; zero if created by a release without them
-	New     bool           `json:"new,omitempty"`  // see [Backend.New]
+	New     bool           `json:"new,omitempty"`  // see [Directory.IsNew]
 
-	// KeepHistory is the durable form of [Backend.KeepsHistory].
+	// KeepHistory is the durable form of [Directory.KeepsHistory].
 	KeepHistory bool `json:"keep_history,omitempty"`
 }
 

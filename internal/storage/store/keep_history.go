@@ -25,23 +25,23 @@ var forever = compaction.Retention{Age: math.MaxInt64}
 
 // KeepsHistory reports whether the backend keeps all history, because it holds data that was
 // written without a retention and none is configured.
-func (b *Backend) KeepsHistory() bool { return b.keepsHistory.Load() }
+func (d *Directory) KeepsHistory() bool { return d.keepsHistory.Load() }
 
 // KeepHistory makes the backend keep all history, unless a retention is configured. Call it
 // before storing records from a backend that keeps all history. It returns when the change is
 // durable.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
-func (b *Backend) KeepHistory() error {
-	if b.opts.retentionSet || b.KeepsHistory() {
+func (d *Directory) KeepHistory() error {
+	if d.opts.retentionSet || d.KeepsHistory() {
 		return nil
 	}
-	err := b.rename(func(id *identity) error {
+	err := d.updateIdentity(func(id *identity) error {
 		*id = id.keeping(true)
 		return nil
 	})
 	if err == nil {
-		b.keepsHistory.Store(true)
+		d.keepsHistory.Store(true)
 	}
 	return err
 }
@@ -55,35 +55,35 @@ func (id identity) keeping(history bool) identity {
 }
 
 // decideHistory decides at start whether the backend keeps all history.
-func (b *Backend) decideHistory(chain *segment.Chain) {
-	if !b.opts.retentionSet && (b.identity.Load().KeepHistory || chain.HasFormat(1)) {
-		b.keepsHistory.Store(true)
+func (d *Directory) decideHistory(chain *segment.Chain) {
+	if !d.opts.retentionSet && (d.identity.Load().KeepHistory || chain.HasFormat(1)) {
+		d.keepsHistory.Store(true)
 	}
 }
 
 // migrate updates backend.json before the first segment of the current format is written and
 // before compaction starts. Existing segments are not changed. The manifest has been written
 // already; if the process ends before backend.json is replaced, the next start writes it again.
-func (b *Backend) migrate(fs vfs.FS) error {
-	was := *b.identity.Load()
-	id, path := was.keeping(b.KeepsHistory()), fs.PathJoin(b.opts.Dir, IdentityFile)
+func (d *Directory) migrate(fs vfs.FS) error {
+	was := *d.identity.Load()
+	id, path := was.keeping(d.KeepsHistory()), fs.PathJoin(d.opts.Dir, IdentityFile)
 	switch {
 	case id == was:
 		return nil
 	case was.KeepHistory && !id.KeepHistory:
 		// The operator may have configured the retention to free a full disk, so this write
 		// must neither wait for space nor fail the start.
-		if err := id.write(b.opts.FS, path); err != nil {
-			b.log.Warn("the configured retention applies, but the directory remains marked as keeping all history", "err", err)
+		if err := id.write(d.opts.FS, path); err != nil {
+			d.log.Warn("the configured retention applies, but the directory remains marked as keeping all history", "err", err)
 			return nil
 		}
 	default:
-		b.log.Info("the directory is migrated to a new format; older programs cannot open it any more",
+		d.log.Info("the directory is migrated to a new format; older programs cannot open it any more",
 			"from", was.Format, "to", id.Format, "keeps_history", id.KeepHistory)
 		if err := id.write(fs, path); err != nil {
 			return err
 		}
 	}
-	b.identity.Store(&id)
+	d.identity.Store(&id)
 	return nil
 }

@@ -130,7 +130,7 @@ func TestConfiguredRetentionOverridesKeepHistory(t *testing.T) {
 	o.HistoryAge = time.Minute
 	b := open(t, o)
 	defer closeIt(t, b)
-	if err := b.KeepHistory(); err != nil || !dropsHistory(t, b, "k") {
+	if err := b.Directory().KeepHistory(); err != nil || !dropsHistory(t, b, "k") {
 		t.Errorf("the configured retention is not applied (%v)", err)
 	}
 	wantIdentity(t, o.FS, `"format":2`)

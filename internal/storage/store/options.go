@@ -49,7 +49,7 @@ type Options struct {
 
 	Logger *slog.Logger // nil: slog.Default
 
-	retentionSet bool // HistoryVersions or HistoryAge was given; see [Backend.KeepsHistory]
+	retentionSet bool // HistoryVersions or HistoryAge was given; see [Directory.KeepsHistory]
 
 	scrubDelay time.Duration // delay before scrubbing resumes after startup; 0: a minute
 	spaceRetry time.Duration // retry interval of index writes on a full disk; 0: 100 ms

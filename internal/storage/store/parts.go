@@ -26,6 +26,7 @@ func (b *Backend) currentIndex() *index.Index { return b.index }
 func (b *Backend) connectParts() {
 	b.promises.opts = &b.opts
 	b.hints.backend, b.hints.queue = b, b.queue
+	b.dir.backend, b.dir.opts, b.dir.log = b, &b.opts, b.log
 }
 
 // Promises returns the backend's compare-and-set promises.
@@ -33,3 +34,6 @@ func (b *Backend) Promises() *PromiseStore { return &b.promises }
 
 // Hints returns the backend's hint store.
 func (b *Backend) Hints() *HintStore { return &b.hints }
+
+// Directory returns the identity and disk generation of the backend's directory.
+func (b *Backend) Directory() *Directory { return &b.dir }

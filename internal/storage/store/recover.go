@@ -45,7 +45,7 @@ func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() erro
 	if err != nil {
 		return nil, segment.Tail{}, err
 	}
-	b.decideHistory(chain)
+	b.dir.decideHistory(chain)
 	horizons := chain.Horizons()
 	b.dropped.Store(&horizons)
 	r := &replayer{b: b, index: x, chain: chain, plan: newPlan(x, live, b.setOf), after: after, segments: chain.Len()}
@@ -58,7 +58,7 @@ func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() erro
 	r.from = r.meta.Cursor
 	tail, err := chain.Replay(r.from, r.record, r.bad)
 	if err == nil && r.lost == nil {
-		b.noteBegan(chain.Newest(), &tail)
+		b.dir.noteLogEndAtOpen(chain.Newest(), &tail)
 	}
 	if errors.Is(err, segment.ErrRemoved) { // the index is older than the removal
 		err = index.Damaged(err)
@@ -90,7 +90,7 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 	}
 	manifest, err := chain.Manifest()
 	if err == nil {
-		err = b.migrate(fs)
+		err = b.dir.migrate(fs)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -8,7 +8,7 @@ import (
 
 // retention is how much history the backend keeps, unless a bucket has its own.
 func (b *Backend) retention() compaction.Retention {
-	if b.KeepsHistory() {
+	if b.dir.KeepsHistory() {
 		return forever
 	}
 	return compaction.Retention{Versions: b.opts.HistoryVersions, Age: max(b.opts.HistoryAge, 0)}

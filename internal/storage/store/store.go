@@ -51,7 +51,7 @@ type Stats struct {
 	Dropped   uint64 // records of history that it has dropped, since the start
 	Left      int    // segments that cannot be compacted because of read errors
 
-	KeepsHistory bool // see [Backend.KeepsHistory]
+	KeepsHistory bool // see [Directory.KeepsHistory]
 
 	Syncs latency.Counts // fsync latency of the commit batches
 }
@@ -71,6 +71,7 @@ type Backend struct {
 	// The parts, which own their state and locks. See the package comment.
 	promises PromiseStore
 	hints    HintStore
+	dir      Directory
 
 	life    sync.RWMutex // held for reading while index and files are used
 	closed  bool
@@ -94,18 +95,12 @@ type Backend struct {
 	left         atomic.Pointer[left]              // content of left.json, for index rebuilds; nil: none
 	scrub        atomic.Pointer[scrubber.Scrubber] // nil: not started
 	compaction   atomic.Pointer[compactor]
-	keepsHistory atomic.Bool
 	scrubRate    atomic.Int64                 // as in the options, unless SetRates has changed it
 	compactRate  atomic.Int64                 // likewise
 	takeover     atomic.Pointer[takeoverText] // progress saved since Open; nil: none
 
 	visibleSegment atomic.Uint64 // all records of the segments before it are in the index
 	visibleBytes   atomic.Uint64 // indexed bytes of visibleSegment
-
-	naming   sync.Mutex               // held while the identity, or left.json, is written
-	identity atomic.Pointer[identity] // as it stands on the disk
-	began    atomic.Pointer[segment.Pos]
-	reached  atomic.Pointer[segment.Pos]
 
 	notReady error                      // the log is damaged; set once, by Open
 	stopped  atomic.Pointer[foci.Error] // why the backend is read-only until it is reopened
@@ -147,7 +142,7 @@ func (b *Backend) open() error {
 		return err
 	}
 	b.id, b.format = who.Backend, who.Format
-	b.identity.Store(&who)
+	b.dir.identity.Store(&who)
 	b.log = b.opts.Logger.With("backend", b.id.Short())
 	b.connectParts()
 	b.watermarks.Store(new(index.Watermarks))
@@ -313,7 +308,7 @@ func (b *Backend) Stats() Stats {
 	s.LiveSum, s.AllSum = b.sums.Roots()
 	b.addScrub(&s)
 	b.addCompaction(&s)
-	s.KeepsHistory = b.KeepsHistory()
+	s.KeepsHistory = b.dir.KeepsHistory()
 	if b.notReady != nil {
 		s.NotReady = b.notReady.Error()
 	}

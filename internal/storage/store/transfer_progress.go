@@ -32,7 +32,7 @@ func (b *Backend) NoteProgress(progress []byte) error {
 		return err
 	}
 	t := takeoverText{At: b.opts.Now(), Progress: progress}
-	t.Segment, t.Offset = b.End()
+	t.Segment, t.Offset = b.dir.LogEnd()
 	text := encodeSummed(&t)
 	if len(text) > maxTakeoverBytes {
 		return foci.Errorf(foci.TooLarge, "%s: %d bytes, limit %d", takeoverFile, len(text), maxTakeoverBytes)
@@ -57,7 +57,7 @@ func (b *Backend) Progress() (progress []byte, age time.Duration) {
 		if t == nil {
 			return nil, 0
 		}
-		if segment, offset := b.Began(); segment < t.Segment || segment == t.Segment && offset < t.Offset {
+		if segment, offset := b.dir.LogEndAtOpen(); segment < t.Segment || segment == t.Segment && offset < t.Offset {
 			return nil, 0
 		}
 	}
