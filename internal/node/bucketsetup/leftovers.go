@@ -43,7 +43,7 @@ func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, 
 		return
 	}
 	slices.SortFunc(arcs, func(a, b ring.Arc) int { return cmp.Compare(a.First, b.First) })
-	n, err := b.Forget(ctx, slices.Compact(arcs), now.Epoch, func(int) {})
+	n, err := b.Ranges().Forget(ctx, slices.Compact(arcs), now.Epoch, func(int) {})
 	log.Info("dropped objects that were never acknowledged: their buckets have since been created", "backend", b.ID().Short(), "objects", n, "err", err)
 }
 

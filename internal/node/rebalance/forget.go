@@ -31,7 +31,7 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	arcs, last, p := l.Left(b), time.Now(), pace{}
-	objects, err := w.to.Forget(ctx, arcs, l.Epoch+1, func(int) {
+	objects, err := w.to.Ranges().Forget(ctx, arcs, l.Epoch+1, func(int) {
 		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || p.rest(ctx, 0, time.Since(last)) != nil {
 			cancel()
 		}

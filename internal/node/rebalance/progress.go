@@ -44,7 +44,7 @@ func stageOf(m *layout.Move, cfg *rangetransfer.Config) []byte {
 // resume restores a new state machine from the backend's checkpoint, if the checkpoint is of the
 // same stage.
 func (f *Filler) resume(w *filling, at *stage) {
-	text, age := w.to.Progress()
+	text, age := w.to.Ranges().TransferProgress()
 	var p progress
 	if text != nil && json.Unmarshal(text, &p) == nil && bytes.Equal(p.Of, at.of) {
 		at.machine.Resume(&p.Done, age)
@@ -74,7 +74,7 @@ func (f *Filler) note(w *filling, at *stage, cautious bool) {
 		text, err = json.Marshal(p)
 	}
 	if err == nil {
-		err = w.to.NoteProgress(text)
+		err = w.to.Ranges().SaveTransferProgress(text)
 	}
 	if err != nil {
 		f.cfg.Log.Debug("cannot save the rebalance progress of a backend", "backend", w.to.ID().Short(), "err", err)

@@ -13,7 +13,7 @@
 //
 // After [Backend.Adopt], a backend rejects writes that were routed by an outdated layout. The
 // cutoff is a position in the log, so a token range can move to another backend without losing
-// a write. [Backend.Forget] then deletes the local copy of the range.
+// a write. [Ranges.Forget] then deletes the local copy of the range.
 //
 // Two types from other packages appear throughout: a [record.Vote] is this replica's state of
 // one object, and a [ring.Arc] is a token range.

@@ -77,16 +77,16 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 // Otherwise a scrub would report the missing rows as damage.
 func (c *committer) noteErased(batch *commitBatch) error {
 	end := c.log.End()
-	return batch.rows.SetForgotten(c.b.changeForgotten(func(f *index.Forgotten) index.Forgotten {
+	return batch.rows.SetForgotten(c.b.ranges.changeForgotten(func(f *index.Forgotten) index.Forgotten {
 		return index.Forgotten{Until: end, Arcs: f.Arcs}
 	}))
 }
 
-func (b *Backend) changeForgotten(change func(*index.Forgotten) index.Forgotten) *index.Forgotten {
+func (r *Ranges) changeForgotten(change func(*index.Forgotten) index.Forgotten) *index.Forgotten {
 	for {
-		before := b.forgotten.Load()
+		before := r.forgotten.Load()
 		after := change(before)
-		if b.forgotten.CompareAndSwap(before, &after) {
+		if r.forgotten.CompareAndSwap(before, &after) {
 			return &after
 		}
 	}

@@ -28,12 +28,12 @@ const forgetStep = 256
 //
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.
-func (b *Backend) Forget(ctx context.Context, arcs []ring.Arc, before foci.Epoch, pace func(objects int)) (objects int, err error) {
-	if err := b.refusal(); err != nil {
+func (r *Ranges) Forget(ctx context.Context, arcs []ring.Arc, before foci.Epoch, pace func(objects int)) (objects int, err error) {
+	if err := r.backend.refusal(); err != nil {
 		return 0, err
 	}
-	b.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(arcs) })
-	f := &forgetting{b: b, ctx: ctx, pace: pace}
+	r.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(arcs) })
+	f := &forgetting{ranges: r, ctx: ctx, pace: pace}
 	var canceled error
 	for _, a := range arcs {
 		if err := f.arc(a); foci.KindOf(err) == foci.Canceled && err != nil {
@@ -43,23 +43,23 @@ func (b *Backend) Forget(ctx context.Context, arcs []ring.Arc, before foci.Epoch
 			return f.objects, err
 		}
 	}
-	if err := b.enterUse(); err != nil {
+	if err := r.backend.enterUse(); err != nil {
 		return f.objects, err
 	}
-	defer b.leaveUse()
-	if err := b.flushIndex(); err != nil {
+	defer r.backend.leaveUse()
+	if err := r.backend.flushIndex(); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
-	if err := b.noteLeft(f.gone, before); err != nil {
+	if err := r.noteLeft(f.gone, before); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
-	b.wakeCompaction()
+	r.backend.wakeCompaction()
 	return f.objects, cmp.Or(canceled, f.left)
 }
 
 // forgetting is one run of Forget.
 type forgetting struct {
-	b       *Backend
+	ranges  *Ranges
 	ctx     context.Context
 	pace    func(objects int)
 	objects int
@@ -70,7 +70,7 @@ type forgetting struct {
 func (f *forgetting) arc(a ring.Arc) error {
 	after, last := a.IDs()
 	for {
-		ids, err := f.b.idsAfter(after, last)
+		ids, err := f.ranges.idsAfter(after, last)
 		if err == nil && len(ids) == 0 {
 			f.gone = append(f.gone, a)
 		}
@@ -91,12 +91,12 @@ func (f *forgetting) arc(a ring.Arc) error {
 }
 
 // idsAfter returns the next objects and chunks in a range.
-func (b *Backend) idsAfter(after, last foci.ID) (ids []foci.ID, err error) {
-	if err := b.enterUse(); err != nil {
+func (r *Ranges) idsAfter(after, last foci.ID) (ids []foci.ID, err error) {
+	if err := r.backend.enterUse(); err != nil {
 		return nil, err
 	}
-	defer b.leaveUse()
-	err = b.index.Objects(after, last, func(id foci.ID, _ *index.Summary) bool {
+	defer r.backend.leaveUse()
+	err = r.backend.currentIndex().Objects(after, last, func(id foci.ID, _ *index.Summary) bool {
 		if id != after {
 			ids = append(ids, id)
 		}
@@ -116,7 +116,7 @@ func (f *forgetting) step(ids []foci.ID) (n int, err error) {
 	for i := range ids {
 		var r *record.Record
 		var seen sighting
-		r, seen, err = f.b.anyRecord(&ids[i])
+		r, seen, err = f.ranges.backend.anyRecord(&ids[i])
 		if foci.KindOf(err) == foci.Corrupt {
 			f.left, err = cmp.Or(f.left, err), nil
 			continue
@@ -148,10 +148,10 @@ func (f *forgetting) send(it item) error {
 		if err := f.ctx.Err(); err != nil {
 			return foci.Errorf(foci.Canceled, "%w", err)
 		}
-		if err := f.b.queue.put(it); foci.KindOf(err) != foci.Busy {
+		if err := f.ranges.queue.put(it); foci.KindOf(err) != foci.Busy {
 			return err
 		}
-		if !sleep(fullQueue, f.b.closing) {
+		if !sleep(fullQueue, f.ranges.closing) {
 			return errClosed()
 		}
 	}

@@ -70,7 +70,7 @@ func modelsOf(t *testing.T, all []record.Record) (whole, stays *storetest.Model)
 
 func forgetMoved(t *testing.T, b *Backend, pace func(int)) int {
 	t.Helper()
-	n, err := b.Forget(context.Background(), movedAway, 1, pace)
+	n, err := b.Ranges().Forget(context.Background(), movedAway, 1, pace)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestForgetCanBeCanceled(t *testing.T) {
 	putAll(t, b, manyObjects(1000))
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	n, err := b.Forget(ctx, movedAway, 1, func(int) { cancel() })
+	n, err := b.Ranges().Forget(ctx, movedAway, 1, func(int) { cancel() })
 	wantKind(t, err, foci.Canceled)
 	if n == 0 || n > forgetStep {
 		t.Errorf("%d objects forgotten", n)

@@ -97,9 +97,9 @@ func (t *leaving) arcs() (all []ring.Arc) {
 }
 
 // readLeft reads left.json. It returns nil if the file does not exist, which is the usual case.
-func (b *Backend) readLeft() (*left, error) {
-	name := b.opts.FS.PathJoin(b.opts.Dir, leftFile)
-	text, err := vfs.ReadFile(b.opts.FS, name, maxLeftBytes)
+func (r *Ranges) readLeft() (*left, error) {
+	name := r.opts.FS.PathJoin(r.opts.Dir, leftFile)
+	text, err := vfs.ReadFile(r.opts.FS, name, maxLeftBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -121,10 +121,10 @@ func (b *Backend) readLeft() (*left, error) {
 
 // noteLeft adds an entry to left.json unless the entry exists. It does so even if this run
 // deleted nothing, because an earlier run may have stopped before writing the file.
-func (b *Backend) noteLeft(arcs []ring.Arc, before foci.Epoch) error {
-	b.dir.fileMu.Lock()
-	defer b.dir.fileMu.Unlock()
-	was, now := b.left.Load(), leavingOf(arcs, before)
+func (r *Ranges) noteLeft(arcs []ring.Arc, before foci.Epoch) error {
+	r.dir.fileMu.Lock()
+	defer r.dir.fileMu.Unlock()
+	was, now := r.left.Load(), leavingOf(arcs, before)
 	noted := was != nil && slices.ContainsFunc(was.Times, func(t leaving) bool { return t.Before >= before && slices.Equal(t.Arcs, now.Arcs) })
 	if len(arcs) == 0 || noted {
 		return nil
@@ -134,11 +134,11 @@ func (b *Backend) noteLeft(arcs []ring.Arc, before foci.Epoch) error {
 	l.Sum = &sum
 	text, err := json.Marshal(l)
 	if err == nil {
-		err = vfs.WriteFile(b.opts.FS, b.opts.FS.PathJoin(b.opts.Dir, leftFile), text)
+		err = vfs.WriteFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, leftFile), text)
 	}
 	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", leftFile, err)
 	}
-	b.left.Store(l)
+	r.left.Store(l)
 	return nil
 }

@@ -46,7 +46,7 @@ func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
 	all := []ring.Arc{{First: 0, Last: math.MaxUint64}}
 	forget := func(before foci.Epoch) {
 		t.Helper()
-		if _, err := b.Forget(context.Background(), all, before, func(int) {}); err != nil {
+		if _, err := b.Ranges().Forget(context.Background(), all, before, func(int) {}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,7 +80,7 @@ func TestForgetNotesWhatIsGoneWhenCanceled(t *testing.T) {
 	storeUnder(t, b, 1, 3*forgetStep)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	_, err := b.Forget(ctx, []ring.Arc{{First: 0, Last: math.MaxUint64}}, 2, func(int) { cancel() })
+	_, err := b.Ranges().Forget(ctx, []ring.Arc{{First: 0, Last: math.MaxUint64}}, 2, func(int) { cancel() })
 	wantKind(t, err, foci.Canceled)
 	want := b.Stats().Objects
 	b = withoutIndex(t, b, disk)
@@ -96,7 +96,7 @@ func TestLeftIsChecked(t *testing.T) {
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
-	if _, err := b.Forget(context.Background(), movedAway, 1234, func(int) {}); err != nil {
+	if _, err := b.Ranges().Forget(context.Background(), movedAway, 1234, func(int) {}); err != nil {
 		t.Fatal(err)
 	}
 	const name = "/backend/" + leftFile
@@ -110,7 +110,7 @@ func TestLeftIsChecked(t *testing.T) {
 		if err := vfs.WriteFile(disk, name, text); err != nil {
 			t.Fatal(err)
 		}
-		if l, err := b.readLeft(); err == nil && !reflect.DeepEqual(l.Times, b.left.Load().Times) {
+		if l, err := b.ranges.readLeft(); err == nil && !reflect.DeepEqual(l.Times, b.ranges.left.Load().Times) {
 			t.Fatalf("%s is read", text)
 		}
 	}

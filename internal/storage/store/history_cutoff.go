@@ -19,7 +19,7 @@ func (b *Backend) since(f *wire.Fetch) (foci.Version, error) {
 // mayLack reports whether a record may legitimately have no index row, because compaction,
 // Forget or Destroy deleted it.
 func (b *Backend) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
-	if b.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !b.Watermark(*id).Version.Less(e.Version) {
+	if b.ranges.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !b.Watermark(*id).Version.Less(e.Version) {
 		return true, nil
 	}
 	cut, err := b.cut(id, e.Version, b.horizons)

@@ -27,6 +27,7 @@ func (b *Backend) connectParts() {
 	b.promises.opts = &b.opts
 	b.hints.backend, b.hints.queue = b, b.queue
 	b.dir.backend, b.dir.opts, b.dir.log = b, &b.opts, b.log
+	b.ranges = Ranges{backend: b, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, closing: b.closing}
 }
 
 // Promises returns the backend's compare-and-set promises.
@@ -37,3 +38,6 @@ func (b *Backend) Hints() *HintStore { return &b.hints }
 
 // Directory returns the identity and disk generation of the backend's directory.
 func (b *Backend) Directory() *Directory { return &b.dir }
+
+// Ranges returns the part that handles token ranges that move to or from the backend.
+func (b *Backend) Ranges() *Ranges { return &b.ranges }

@@ -151,7 +151,7 @@ func (b *Backend) install(r *replayer, segments int) {
 	b.visibleSegment.Store(r.meta.Cursor.Segment)
 	b.visibleBytes.Store(uint64(r.meta.Cursor.Offset))
 	b.watermarks.Store(&r.meta.Watermarks)
-	b.forgotten.Store(&r.forgotten)
+	b.ranges.forgotten.Store(&r.forgotten)
 	b.epoch.Store(uint64(r.meta.Epoch))
 	b.hints.mu.Lock()
 	b.hints.pool = r.hints
@@ -253,7 +253,7 @@ func (r *replayer) watermark(rec *segment.Record) {
 // acknowledged one and stays, with two exceptions that update the location: the new record is a
 // copy, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
-	if l := r.b.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
+	if l := r.b.ranges.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), Arcs: r.forgotten.Arcs}
 		if !r.leaves {
 			r.leaves, r.forgotten = true, r.forgotten.With(l.arcs())

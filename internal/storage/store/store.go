@@ -72,6 +72,7 @@ type Backend struct {
 	promises PromiseStore
 	hints    HintStore
 	dir      Directory
+	ranges   Ranges
 
 	life    sync.RWMutex // held for reading while index and files are used
 	closed  bool
@@ -91,13 +92,10 @@ type Backend struct {
 	bad          damage.List
 	dropped      atomic.Pointer[[]segment.Horizon] // what history compaction may have dropped
 	unlogged     atomic.Pointer[seal]              // the newest seal that could not be written to the log; nil: none
-	forgotten    atomic.Pointer[index.Forgotten]   // what Forget has removed
-	left         atomic.Pointer[left]              // content of left.json, for index rebuilds; nil: none
 	scrub        atomic.Pointer[scrubber.Scrubber] // nil: not started
 	compaction   atomic.Pointer[compactor]
-	scrubRate    atomic.Int64                 // as in the options, unless SetRates has changed it
-	compactRate  atomic.Int64                 // likewise
-	takeover     atomic.Pointer[takeoverText] // progress saved since Open; nil: none
+	scrubRate    atomic.Int64 // as in the options, unless SetRates has changed it
+	compactRate  atomic.Int64 // likewise
 
 	visibleSegment atomic.Uint64 // all records of the segments before it are in the index
 	visibleBytes   atomic.Uint64 // indexed bytes of visibleSegment
@@ -146,12 +144,12 @@ func (b *Backend) open() error {
 	b.log = b.opts.Logger.With("backend", b.id.Short())
 	b.connectParts()
 	b.watermarks.Store(new(index.Watermarks))
-	b.forgotten.Store(new(index.Forgotten))
-	l, err := b.readLeft()
+	b.ranges.forgotten.Store(new(index.Forgotten))
+	l, err := b.ranges.readLeft()
 	if err != nil {
 		return err
 	}
-	b.left.Store(l)
+	b.ranges.left.Store(l)
 	if err := b.promises.load(); err != nil {
 		return err
 	}

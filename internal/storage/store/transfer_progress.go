@@ -23,49 +23,49 @@ type takeoverText struct {
 	summed
 }
 
-// NoteProgress saves the progress of a range transfer, replacing the previous value. All data
+// SaveTransferProgress saves the progress of a range transfer, replacing the previous value. All data
 // that progress covers must already be durable.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed, TooLarge.
-func (b *Backend) NoteProgress(progress []byte) error {
-	if err := b.refusal(); err != nil {
+func (r *Ranges) SaveTransferProgress(progress []byte) error {
+	if err := r.backend.refusal(); err != nil {
 		return err
 	}
-	t := takeoverText{At: b.opts.Now(), Progress: progress}
-	t.Segment, t.Offset = b.dir.LogEnd()
+	t := takeoverText{At: r.opts.Now(), Progress: progress}
+	t.Segment, t.Offset = r.dir.LogEnd()
 	text := encodeSummed(&t)
 	if len(text) > maxTakeoverBytes {
 		return foci.Errorf(foci.TooLarge, "%s: %d bytes, limit %d", takeoverFile, len(text), maxTakeoverBytes)
 	}
-	if err := vfs.WriteFile(b.opts.FS, b.opts.FS.PathJoin(b.opts.Dir, takeoverFile), text); err != nil {
+	if err := vfs.WriteFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, takeoverFile), text); err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", takeoverFile, err)
 	}
-	b.takeover.Store(&t)
+	r.takeover.Store(&t)
 	return nil
 }
 
-// Progress returns the value saved by NoteProgress and its age, or nil if there is no usable
+// TransferProgress returns the value saved by SaveTransferProgress and its age, or nil if there is no usable
 // value. A value from an earlier run is ignored if it is ahead of the log, which means that the
 // log was rolled back or truncated.
-func (b *Backend) Progress() (progress []byte, age time.Duration) {
-	t := b.takeover.Load()
+func (r *Ranges) TransferProgress() (progress []byte, age time.Duration) {
+	t := r.takeover.Load()
 	if t == nil {
 		var err error
-		if t, err = b.readTakeover(); err != nil {
-			b.log.Warn("the backend restarts its range transfer from the beginning", "file", takeoverFile, "err", err)
+		if t, err = r.readTakeover(); err != nil {
+			r.log.Warn("the backend restarts its range transfer from the beginning", "file", takeoverFile, "err", err)
 		}
 		if t == nil {
 			return nil, 0
 		}
-		if segment, offset := b.dir.LogEndAtOpen(); segment < t.Segment || segment == t.Segment && offset < t.Offset {
+		if segment, offset := r.dir.LogEndAtOpen(); segment < t.Segment || segment == t.Segment && offset < t.Offset {
 			return nil, 0
 		}
 	}
-	return t.Progress, time.Duration(b.opts.Now() - t.At)
+	return t.Progress, time.Duration(r.opts.Now() - t.At)
 }
 
-func (b *Backend) readTakeover() (*takeoverText, error) {
-	text, err := vfs.ReadFile(b.opts.FS, b.opts.FS.PathJoin(b.opts.Dir, takeoverFile), maxTakeoverBytes)
+func (r *Ranges) readTakeover() (*takeoverText, error) {
+	text, err := vfs.ReadFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, takeoverFile), maxTakeoverBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -15,18 +15,18 @@ func TestProgress(t *testing.T) {
 	o := testOptions(disk)
 	o.Now = func() int64 { return now }
 	b := open(t, o)
-	if p, _ := b.Progress(); p != nil {
+	if p, _ := b.Ranges().TransferProgress(); p != nil {
 		t.Errorf("a new backend has %q", p)
 	}
 	for _, text := range []string{"half", "all but one"} {
-		if err := b.NoteProgress([]byte(text)); err != nil {
+		if err := b.Ranges().SaveTransferProgress([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	o.FS = disk.Clone(vfs.Crash{Unit: vfs.Page})
 	now += int64(time.Minute)
 	for what, b := range map[string]*Backend{"the same start": b, "the next start": open(t, o)} {
-		if p, age := b.Progress(); string(p) != "all but one" || age != time.Minute {
+		if p, age := b.Ranges().TransferProgress(); string(p) != "all but one" || age != time.Minute {
 			t.Errorf("%s: got %q of %v ago", what, p, age)
 		}
 		closeIt(t, b)
@@ -34,7 +34,7 @@ func TestProgress(t *testing.T) {
 	flip(t, o.FS, "/backend/"+takeoverFile, 40)
 	b = open(t, o)
 	defer closeIt(t, b)
-	if p, _ := b.Progress(); p != nil {
+	if p, _ := b.Ranges().TransferProgress(); p != nil {
 		t.Errorf("a damaged note is believed: %q", p)
 	}
 }
@@ -49,7 +49,7 @@ func TestProgressIsNotAhead(t *testing.T) {
 	if _, err := storetest.Put(b, storetest.Record(record.OpPut, "key", 1, []byte("x"), nil)); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.NoteProgress([]byte("key")); err != nil {
+	if err := b.Ranges().SaveTransferProgress([]byte("key")); err != nil {
 		t.Fatal(err)
 	}
 	note, err := vfs.ReadFile(disk, "/backend/"+takeoverFile, maxTakeoverBytes)
@@ -66,7 +66,7 @@ func TestProgressIsNotAhead(t *testing.T) {
 	if _, err := storetest.Put(b, storetest.Record(record.OpPut, "another key", 1, make([]byte, 1000), nil)); err != nil {
 		t.Fatal(err) // the log is longer than the note says by now
 	}
-	if p, _ := b.Progress(); p != nil {
+	if p, _ := b.Ranges().TransferProgress(); p != nil {
 		t.Errorf("the log does not have what %q says", p)
 	}
 }
