@@ -106,8 +106,9 @@ func (n *Node) scrubs(start bool) []status.Scrub {
 // compactions describes the compaction of each backend.
 func (n *Node) compactions(start bool) []status.Compaction {
 	all := []status.Compaction{}
-	n.run(start, (*store.Backend).CompactSoon, func(lb *layout.Backend, b *store.Backend, why string) {
-		c := b.CompactionStats()
+	request := func(b *store.Backend) error { return b.Compaction().Request() }
+	n.run(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
+		c := b.Compaction().Stats()
 		segments := n.served.find(lb.ID).stats().Segments
 		all = append(all, status.Compaction{
 			Backend: lb.ID, Group: lb.Group, Dir: n.served.find(lb.ID).dir, Error: why,

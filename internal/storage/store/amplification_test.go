@@ -59,14 +59,14 @@ func TestWriteAmplification(t *testing.T) {
 	rng, at := rand.New(rand.NewPCG(1, 1)), int64(1000)
 	overwrites(t, b, rng, keys, 3*keys, size, &at)
 	compactNow(t, b)
-	before, worst := b.CompactionStats(), 0.0
+	before, worst := b.Compaction().Stats(), 0.0
 	for range rounds {
 		overwrites(t, b, rng, keys, keys/20, size, &at)
-		s := b.CompactionStats()
+		s := b.Compaction().Stats()
 		worst = max(worst, float64(s.Log)/float64(s.Live))
 		compactNow(t, b)
 	}
-	s := b.CompactionStats()
+	s := b.Compaction().Stats()
 	written := float64(rounds * keys / 20 * (size + 120))
 	amplified := 1 + float64(s.Copied-before.Copied)/written
 	t.Logf("write amplification %.2f, at most %.2f times what lives", amplified, worst)
@@ -104,7 +104,7 @@ func measuredPuts(b *testing.B, compact bool) (p99 time.Duration, s CompactionSt
 	overwrites(b, s1, rng, keys, keys*5/2, 1000, &at) // about 60 % of it are garbage
 	b.StartTimer()
 	if compact {
-		if err := s1.CompactSoon(); err != nil {
+		if err := s1.Compaction().Request(); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -129,5 +129,5 @@ func measuredPuts(b *testing.B, compact bool) (p99 time.Duration, s CompactionSt
 	}
 	wg.Wait()
 	slices.Sort(took)
-	return took[len(took)*99/100], s1.CompactionStats()
+	return took[len(took)*99/100], s1.Compaction().Stats()
 }

@@ -135,7 +135,7 @@ func (c *committer) prepare(batch *commitBatch) error {
 	}
 	need := spaceOf(batch.taken)
 	if err := c.b.room(need); err != nil {
-		c.b.wakeCompaction()
+		c.b.compaction.wake()
 		if c.refuseRegular(batch, err); len(batch.taken) == 0 {
 			return err
 		}
@@ -143,7 +143,7 @@ func (c *committer) prepare(batch *commitBatch) error {
 	}
 	if c.writer != nil && c.writer.Len() > segment.HeaderSize && c.writer.Len()+need > c.b.opts.SegmentBytes {
 		c.seal()
-		c.b.wakeCompaction()
+		c.b.compaction.wake()
 	}
 	if c.writer != nil {
 		return nil

@@ -59,7 +59,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		}
 		flip(t, disk, segmentPath(p.Loc.Segment), int(in(p.Loc.Offset, p.Loc.Offset+p.Loc.Head)))
 		compactNow(t, b)
-		s := b.CompactionStats()
+		s := b.Compaction().Stats()
 		if s.Left != 1 || s.Removed < 4 || !strings.Contains(s.Why, "damaged") {
 			t.Errorf("%s: %+v", what, s)
 		}
@@ -92,12 +92,12 @@ func TestUnreadableSegmentIsLeft(t *testing.T) {
 	})))
 	broken.Store(true)
 	compactNow(t, b)
-	if s := b.CompactionStats(); s.Left != 1 || s.Removed < 4 {
+	if s := b.Compaction().Stats(); s.Left != 1 || s.Removed < 4 {
 		t.Errorf("%+v", s)
 	}
 	broken.Store(false)
 	compactNow(t, b)
-	if s := b.CompactionStats(); s.Left != 0 {
+	if s := b.Compaction().Stats(); s.Left != 0 {
 		t.Errorf("asked again: %+v", s)
 	}
 	for i := range live {
@@ -120,14 +120,14 @@ func TestInterruptedRemovalGoesOn(t *testing.T) {
 		return nil
 	})))
 	full.Store(true)
-	err := b.Compact()
+	err := b.Compaction().Run()
 	wantKind(t, err, foci.ReadOnly)
 	if !errors.Is(err, syscall.EROFS) {
 		t.Error(err)
 	}
 	full.Store(false)
 	compactNow(t, b)
-	if s := b.CompactionStats(); s.Removed < 4 || s.Left != 0 {
+	if s := b.Compaction().Stats(); s.Removed < 4 || s.Left != 0 {
 		t.Errorf("%+v", s)
 	}
 	for i := range live {
@@ -153,10 +153,10 @@ func TestCompactionOnFullIndex(t *testing.T) {
 	b := open(t, o)
 	stores(t, b, storetest.NewModel(), small(1)) // in a new segment: the last one can be compacted
 	full.Store(true)
-	wantKind(t, testwait.Return(t, storetest.Patience, "compaction ends", b.Compact), foci.ReadOnly)
+	wantKind(t, testwait.Return(t, storetest.Patience, "compaction ends", b.Compaction().Run), foci.ReadOnly)
 	full.Store(false)
-	testwait.Until(t, storetest.Patience, "there is space, and compaction goes on", b.Compact)
-	if s := b.CompactionStats(); s.Removed < 4 || s.Left != 0 {
+	testwait.Until(t, storetest.Patience, "there is space, and compaction goes on", b.Compaction().Run)
+	if s := b.Compaction().Stats(); s.Removed < 4 || s.Left != 0 {
 		t.Errorf("%+v", s)
 	}
 	closeIt(t, b)
@@ -176,13 +176,13 @@ func TestHintsAreNoGarbage(t *testing.T) {
 	}
 	compactNow(t, b)
 	compactNow(t, b)
-	s := b.CompactionStats()
+	s := b.Compaction().Stats()
 	if s.Copied > 3*s.Freed/2 {
 		t.Errorf("%+v", s)
 	}
 	before := s.Removed
 	compactNow(t, b)
-	if s = b.CompactionStats(); s.Removed > before+1 {
+	if s = b.Compaction().Stats(); s.Removed > before+1 {
 		t.Errorf("%d segments were compacted, then %d", before, s.Removed)
 	}
 	if hints, err := b.Hints().List(Hint{}, 1000); err != nil || len(hints) != 250 {
@@ -208,12 +208,12 @@ func TestNoRoomForHistory(t *testing.T) {
 		stores(t, b, m, storetest.Record(record.OpPut, fmt.Sprint("key", i%10), at, pattern(at, 700), nil))
 	}
 	disk.free.Store(indexSlack + 2000)
-	if err := testwait.Return(t, storetest.Patience, "compaction ends", b.Compact); err != nil {
+	if err := testwait.Return(t, storetest.Patience, "compaction ends", b.Compaction().Run); err != nil {
 		t.Fatal(err)
 	}
 	disk.free.Store(1 << 30)
 	compactNow(t, b)
-	if s := b.CompactionStats(); s.Removed == 0 || s.Dropped == 0 {
+	if s := b.Compaction().Stats(); s.Removed == 0 || s.Dropped == 0 {
 		t.Errorf("there is room: %+v", s)
 	}
 	settled(t, b, m)
@@ -235,7 +235,7 @@ func TestWatermarksAreCarriedOnce(t *testing.T) {
 		stores(t, b, m, storetest.Record(record.OpPut, "key", 1000+i, pattern(i, 700), nil))
 	}
 	compactNow(t, b)
-	if s := b.CompactionStats(); s.Dropped < 5 {
+	if s := b.Compaction().Stats(); s.Dropped < 5 {
 		t.Errorf("%+v", s)
 	}
 	for i := range uint64(10) {

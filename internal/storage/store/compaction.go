@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,6 +12,14 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
+
+// Compaction controls a backend's compactor and reports its statistics. It is usable before the
+// compactor has started.
+type Compaction struct {
+	backend host
+	running atomic.Pointer[compactor] // nil until the backend accepts writes
+	rate    atomic.Int64              // Options.CompactRate, unless SetRates has changed it
+}
 
 // compactor reclaims disk space one segment at a time. Its goroutine starts when the backend
 // begins to accept writes. For each segment it:
@@ -50,7 +59,7 @@ type compactor struct {
 type CompactionStats struct {
 	Log     uint64 // bytes of all segments
 	Live    uint64 // the part of Log that is current object content
-	Asked   bool   // a compaction requested by CompactSoon has not finished
+	Asked   bool   // a compaction requested by Request has not finished
 	Ended   int64  // when the last requested compaction finished, in Unix nanoseconds; 0: never
 	Running uint64 // the segment that is compacted; 0: none
 	Paused  string // why compaction is throttled; empty at full speed
@@ -71,30 +80,30 @@ const (
 
 func (b *Backend) startCompaction(m *segment.Manifest) {
 	k := &compactor{
-		b: b, manifest: m, began: time.Now(), pace: pace{rate: &b.compactRate},
+		b: b, manifest: m, began: time.Now(), pace: pace{rate: &b.compaction.rate},
 		chooser: compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
 		ask:     make(chan chan<- error), look: make(chan struct{}, 1), soon: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	k.copied.b, k.copied.manifest = b, m
 	k.copied.read()
 	k.flight.changed.L = &k.flight.mu
-	b.compaction.Store(k)
+	b.compaction.running.Store(k)
 	k.look <- struct{}{} // a node that is often restarted must not fall behind
 	go k.work()
 }
 
-// Compact compacts every segment with enough garbage, and returns when none remains. It also
+// Run compacts every segment with enough garbage, and returns when none remains. It also
 // retries segments that were skipped earlier.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
-func (b *Backend) Compact() error {
-	if err := b.enterUse(); err != nil {
+func (cp *Compaction) Run() error {
+	if err := cp.backend.enterUse(); err != nil {
 		return err
 	}
-	k := b.compaction.Load()
-	b.leaveUse()
+	k := cp.running.Load()
+	cp.backend.leaveUse()
 	if k == nil {
-		return b.refusal()
+		return cp.backend.refusal()
 	}
 	ended := make(chan error, 1)
 	select {
@@ -105,16 +114,16 @@ func (b *Backend) Compact() error {
 	return <-ended
 }
 
-// CompactSoon starts the same work as Compact but does not wait for it.
+// Request starts the same work as Run but does not wait for it.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
-func (b *Backend) CompactSoon() error {
-	if err := b.refusal(); err != nil {
+func (cp *Compaction) Request() error {
+	if err := cp.backend.refusal(); err != nil {
 		return err
 	}
-	k := b.compaction.Load()
+	k := cp.running.Load()
 	if k == nil {
-		return foci.Errorf(foci.NotReady, "backend %s is starting", b.id.Short())
+		return foci.Errorf(foci.NotReady, "backend %s is starting", cp.backend.ID().Short())
 	}
 	k.note(func(c *CompactionStats) {
 		c.Asked = true
@@ -126,9 +135,9 @@ func (b *Backend) CompactSoon() error {
 	return nil
 }
 
-// wakeCompaction notifies the compactor that the disk is full or a segment was sealed.
-func (b *Backend) wakeCompaction() {
-	if k := b.compaction.Load(); k != nil {
+// wake notifies the compactor that the disk is full or a segment was sealed.
+func (cp *Compaction) wake() {
+	if k := cp.running.Load(); k != nil {
 		select {
 		case k.look <- struct{}{}:
 		default:
@@ -230,7 +239,7 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 	}
 	all, _, live := k.segments()
 	k.note(func(c *CompactionStats) { c.Left = len(k.chooser.Left()) })
-	space := k.b.space()
+	space := k.space()
 	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
 	k.pace.urgent = space.Tight
 	k.pace.pressed = k.backlog.Presses(pending, live, uint64(k.b.opts.SegmentBytes))
@@ -256,7 +265,8 @@ func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64
 
 // space returns the disk space that compaction may use: all free space except indexSlack.
 // Compaction may use the reserve, because it frees more than it writes.
-func (b *Backend) space() compaction.Space {
+func (k *compactor) space() compaction.Space {
+	b := k.b
 	free, ok := vfs.Free(b.opts.FS, b.opts.Dir)
 	if !ok {
 		return compaction.Space{Free: math.MaxInt64}
@@ -286,16 +296,16 @@ func (k *compactor) stopped() error {
 	return nil
 }
 
-// awaitCompaction waits for the compactor to exit. b.closing must already be closed.
-func (b *Backend) awaitCompaction() {
-	if k := b.compaction.Load(); k != nil {
+// awaitExit waits for the compactor to exit. Backend.closing must already be closed.
+func (cp *Compaction) awaitExit() {
+	if k := cp.running.Load(); k != nil {
 		<-k.ended
 	}
 }
 
-// CompactionStats returns a snapshot of the compaction statistics.
-func (b *Backend) CompactionStats() (s CompactionStats) {
-	k := b.compaction.Load()
+// Stats returns a snapshot of the compaction statistics.
+func (cp *Compaction) Stats() (s CompactionStats) {
+	k := cp.running.Load()
 	if k == nil {
 		return s
 	}
@@ -306,9 +316,9 @@ func (b *Backend) CompactionStats() (s CompactionStats) {
 	return s
 }
 
-// addCompaction fills in the compaction fields of s.
-func (b *Backend) addCompaction(s *Stats) {
-	c := b.CompactionStats()
+// addStats fills in the compaction fields of s.
+func (cp *Compaction) addStats(s *Stats) {
+	c := cp.Stats()
 	s.LogBytes, s.LiveBytes, s.Compacts, s.Paused = c.Log, c.Live, c.Running, c.Paused
 	s.Copied, s.Freed, s.Dropped, s.Left = c.Copied, c.Freed, c.Dropped, c.Left
 }

@@ -30,7 +30,7 @@ func compactOptions(fs vfs.FS) Options {
 
 func compactNow(t *testing.T, b *Backend) {
 	t.Helper()
-	if err := b.Compact(); err != nil {
+	if err := b.Compaction().Run(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -94,7 +94,7 @@ func TestCompaction(t *testing.T) {
 	dropped := settled(t, b, m)
 	compare(t, b, m)
 	checkLive(t, b, m)
-	s := b.CompactionStats()
+	s := b.Compaction().Stats()
 	if s.Removed == 0 || s.Freed == 0 || s.Dropped != uint64(dropped) || dropped == 0 || s.Running != 0 {
 		t.Errorf("%d dropped: %+v", dropped, s)
 	}
@@ -289,7 +289,7 @@ func crashCompaction(t *testing.T, seed uint64, of int) int {
 	mu.Lock()
 	taken := crashes
 	mu.Unlock()
-	if s := b.CompactionStats(); s.Removed < 2 {
+	if s := b.Compaction().Stats(); s.Removed < 2 {
 		t.Fatalf("%+v", s)
 	}
 	closeIt(t, b)
@@ -305,7 +305,7 @@ func TestCompactionGivesWay(t *testing.T) {
 	defer closeIt(t, b)
 	r := storetest.Record(record.OpPut, "k", 1, make([]byte, 100), nil)
 	stores(t, b, storetest.NewModel(), r)
-	k := b.compaction.Load()
+	k := b.compaction.running.Load()
 	testwait.True(t, 20*time.Second, "the backend to serve nothing", func() bool { return !k.busy() })
 	if _, _, err := b.Fetch(&wire.Fetch{ID: r.ID}, nil); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ func openEager(t testing.TB, versions int) storetest.Store {
 	go func() {
 		defer close(e.ended)
 		for {
-			if err := e.Compact(); err != nil {
+			if err := e.Compaction().Run(); err != nil {
 				if foci.KindOf(err) != foci.Closed {
 					t.Errorf("compaction: %v", err)
 				}
@@ -37,7 +37,7 @@ func openEager(t testing.TB, versions int) storetest.Store {
 
 // Close implements [storetest.Store].
 func (e *eager) Close() error {
-	stats := e.CompactionStats()
+	stats := e.Compaction().Stats()
 	if stats.Removed > 0 {
 		e.t.Logf("compaction removed %d segments, copied %d bytes and dropped %d records", stats.Removed, stats.Copied, stats.Dropped)
 	}

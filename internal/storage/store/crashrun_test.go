@@ -131,7 +131,7 @@ func (w *crashRun) start(disk *vfs.Crashable) {
 func (w *crashRun) close() {
 	scrub := w.b.ScrubStatus()
 	wantSound(w.t, &scrub)
-	stats := w.b.CompactionStats()
+	stats := w.b.Compaction().Stats()
 	if err := w.b.Close(); err != nil {
 		w.t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func (w *crashRun) close() {
 var crashRemoved, crashDropped atomic.Uint64
 
 func (w *crashRun) compactAll() {
-	if err := w.b.Compact(); err != nil && foci.KindOf(err) != foci.Closed {
+	if err := w.b.Compaction().Run(); err != nil && foci.KindOf(err) != foci.Closed {
 		w.t.Errorf("compaction: %v", err)
 	}
 }

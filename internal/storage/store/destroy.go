@@ -26,7 +26,7 @@ func (b *Backend) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	defer b.leaveUse()
 	seen, err := b.look(&id, false)
 	if s := &seen.sum; s.Total > 0 {
-		k := b.compaction.Load()
+		k := b.compaction.running.Load()
 		return onlyTombstone(s) && s.Vote.Base == v && k != nil && !k.copied.any(), err
 	}
 	return !b.Watermark(id).Version.Less(v), err

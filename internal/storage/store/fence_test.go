@@ -98,7 +98,7 @@ func TestFencesOutliveCompaction(t *testing.T) {
 	if err != nil || len(rep.Entries) != 2 || !rep.Entries[0].Op.IsFenced() || rep.Entries[1].Op != record.OpRemove {
 		t.Errorf("a promise tells %+v, %v", rep, err)
 	}
-	if n := b.CompactionStats().Dropped; n != 2 {
+	if n := b.Compaction().Stats().Dropped; n != 2 {
 		t.Errorf("%d records were dropped, want both puts", n)
 	}
 	if only, err := b.OnlyTombstone(removed.ID, removed.Version); only || err != nil {

@@ -53,7 +53,7 @@ func (r *Ranges) Forget(ctx context.Context, arcs []ring.Arc, before foci.Epoch,
 	if err := r.noteLeft(f.gone, before); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
-	r.backend.wakeCompaction()
+	r.compaction.wake()
 	return f.objects, cmp.Or(canceled, f.left)
 }
 

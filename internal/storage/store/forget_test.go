@@ -286,7 +286,7 @@ func TestForgetBesideCompaction(t *testing.T) {
 	compacted, end := make(chan error), make(chan struct{})
 	go func() {
 		for {
-			err := b.Compact()
+			err := b.Compaction().Run()
 			select {
 			case <-end:
 				compacted <- err

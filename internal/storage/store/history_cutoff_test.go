@@ -40,8 +40,8 @@ func TestDroppedHistoryIsTold(t *testing.T) {
 		t.Errorf("before a compaction, since %v, want %v: it may begin at any time", v, last.Version)
 	}
 	compactNow(t, b)
-	if b.CompactionStats().Dropped != 1 {
-		t.Fatalf("%+v: the put should be dropped, and nothing else", b.CompactionStats())
+	if b.Compaction().Stats().Dropped != 1 {
+		t.Fatalf("%+v: the put should be dropped, and nothing else", b.Compaction().Stats())
 	}
 	closeIt(t, b)
 	o.HistoryVersions = 5

@@ -16,7 +16,7 @@ import (
 // was dropped or hidden from readers. The versions are far older than the default retention.
 func dropsHistory(t *testing.T, b *Backend, key string) bool {
 	t.Helper()
-	before := b.CompactionStats().Dropped
+	before := b.Compaction().Stats().Dropped
 	for i, k := range []string{key, key, key, key + " beside"} {
 		r := storetest.Record(record.OpPut, k, int64(100+i), make([]byte, 9000), nil)
 		if _, err := storetest.Put(b, r); err != nil {
@@ -28,7 +28,7 @@ func dropsHistory(t *testing.T, b *Backend, key string) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return len(rep.Entries) != 3 || !rep.Since.IsZero() || b.CompactionStats().Dropped != before
+	return len(rep.Entries) != 3 || !rep.Since.IsZero() || b.Compaction().Stats().Dropped != before
 }
 
 // wantIdentity fails unless backend.json contains the text.

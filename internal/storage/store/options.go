@@ -32,7 +32,7 @@ type Options struct {
 	ScrubEvery time.Duration // time between the starts of full scrubs; 0: 14 days; negative: only on request
 	ScrubRate  int64         // bytes that a scrub reads in a second, at most; 0: 5 % of the rate measured at its start, and 5 % of the time
 
-	NoCompaction   bool // segments are compacted only when Compact asks for it
+	NoCompaction   bool // segments are compacted only on request
 	CompactGarbage int  // percent of a segment that must be garbage for it to be compacted; 0: 40, see TestWriteAmplification
 	// CompactRate is the bytes per second that compaction copies. Under foreground load it uses
 	// an eighth of the rate, unless garbage keeps growing. No limit applies while the disk is

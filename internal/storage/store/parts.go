@@ -27,7 +27,8 @@ func (b *Backend) connectParts() {
 	b.promises.opts = &b.opts
 	b.hints.backend, b.hints.queue = b, b.queue
 	b.dir.backend, b.dir.opts, b.dir.log = b, &b.opts, b.log
-	b.ranges = Ranges{backend: b, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, closing: b.closing}
+	b.ranges = Ranges{backend: b, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, closing: b.closing}
+	b.compaction.backend = b
 }
 
 // Promises returns the backend's compare-and-set promises.
@@ -41,3 +42,6 @@ func (b *Backend) Directory() *Directory { return &b.dir }
 
 // Ranges returns the part that handles token ranges that move to or from the backend.
 func (b *Backend) Ranges() *Ranges { return &b.ranges }
+
+// Compaction returns the controls of the backend's compactor.
+func (b *Backend) Compaction() *Compaction { return &b.compaction }

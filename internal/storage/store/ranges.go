@@ -12,12 +12,13 @@ import (
 // Ranges handles token ranges that change owner. It saves the progress of a range
 // transfer to this backend, and deletes the ranges that have moved to other backends.
 type Ranges struct {
-	backend rangesHost
-	opts    *Options
-	log     *slog.Logger
-	queue   *queue
-	dir     *Directory
-	closing <-chan struct{}
+	backend    rangesHost
+	opts       *Options
+	log        *slog.Logger
+	queue      *queue
+	dir        *Directory
+	compaction *Compaction
+	closing    <-chan struct{}
 
 	forgotten atomic.Pointer[index.Forgotten] // ranges that Forget has deleted
 	left      atomic.Pointer[left]            // content of left.json, for index rebuilds; nil: none
@@ -29,5 +30,4 @@ type rangesHost interface {
 	host
 	anyRecord(id *foci.ID) (*record.Record, sighting, error)
 	flushIndex() error
-	wakeCompaction()
 }

@@ -129,7 +129,7 @@ func TestReadersDuringCompaction(t *testing.T) {
 	}
 	close(stop)
 	readers.Wait()
-	s := c.b.CompactionStats()
+	s := c.b.Compaction().Stats()
 	if s.Removed < 5 || s.Copied == 0 || c.seen.Load() == 0 {
 		t.Errorf("%d read, %d gone: %+v", c.seen.Load(), c.gone.Load(), s)
 	}

@@ -50,7 +50,7 @@ func (b *Backend) Mend(bad *damage.Record, r *record.Record) error {
 
 // replace stores a transaction again, in place of its record at from.
 func (b *Backend) replace(r *record.Record, from segment.Loc, seen sighting) error {
-	if k := b.compaction.Load(); k != nil {
+	if k := b.compaction.running.Load(); k != nil {
 		if err := k.copied.note(from.Segment); err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ func TestBucketKeepsItsOwnHistory(t *testing.T) {
 	}
 	stores(t, b, m, *in("beside", 30, 9000))
 	compactNow(t, b)
-	if n := b.CompactionStats().Dropped; n != 1 {
+	if n := b.Compaction().Stats().Dropped; n != 1 {
 		t.Errorf("%d records were dropped, want the one of the other bucket", n)
 	}
 	for i, want := range []struct {
@@ -76,7 +76,7 @@ func TestOlderLayoutDropsNoHistory(t *testing.T) {
 	}
 	stores(t, b, m, storetest.Record(record.OpPut, "beside", 30, make([]byte, 9000), nil))
 	compactNow(t, b)
-	if n := b.CompactionStats().Dropped; n != 0 {
+	if n := b.Compaction().Stats().Dropped; n != 0 {
 		t.Errorf("%d records were dropped by an older layout", n)
 	}
 }
@@ -96,7 +96,7 @@ func TestLongHistory(t *testing.T) {
 	stores(t, b, m, storetest.Record(record.OpPut, "beside", 1, make([]byte, 30000), nil))
 	stores(t, b, m, storetest.Record(record.OpPut, "beside", 2, make([]byte, 30000), nil))
 	compactNow(t, b)
-	if n := b.CompactionStats().Dropped; n != dropped {
+	if n := b.Compaction().Stats().Dropped; n != dropped {
 		t.Errorf("%d records were dropped, want %d", n, dropped)
 	}
 }

@@ -41,7 +41,7 @@ func (b *Backend) SetRates(scrub, compact int64) {
 		compact = usualCompactRate
 	}
 	b.scrubRate.Store(scrub)
-	b.compactRate.Store(compact)
+	b.compaction.rate.Store(compact)
 	if s := b.scrub.Load(); s != nil {
 		s.SetRate(scrub)
 	}

@@ -262,12 +262,12 @@ func TestScrubBesideWrites(t *testing.T) {
 		default:
 		}
 	}
-	if err := b.Compact(); err != nil {
+	if err := b.Compaction().Run(); err != nil {
 		t.Fatal(err)
 	}
 	st := scrubbed(t, b)
 	wantSound(t, &st)
-	if stats := b.CompactionStats(); stats.Removed == 0 {
+	if stats := b.Compaction().Stats(); stats.Removed == 0 {
 		t.Errorf("nothing was compacted: %+v", stats)
 	}
 	sumsHold(t, b)
@@ -317,10 +317,10 @@ func TestRatesChange(t *testing.T) {
 	b := open(t, o)
 	defer b.Close()
 	b.SetRates(3<<20, 4<<20)
-	if read, copied := b.ScrubStatus().Limit, b.compaction.Load().pace.rate.Load(); read != 3<<20 || copied != 4<<20 {
+	if read, copied := b.ScrubStatus().Limit, b.compaction.running.Load().pace.rate.Load(); read != 3<<20 || copied != 4<<20 {
 		t.Errorf("%d and %d bytes a second, want 3 MiB and 4 MiB", read, copied)
 	}
-	if b.SetRates(0, 0); b.compactRate.Load() != usualCompactRate {
-		t.Errorf("0 is %d bytes a second, want the usual rate", b.compactRate.Load())
+	if b.SetRates(0, 0); b.compaction.rate.Load() != usualCompactRate {
+		t.Errorf("0 is %d bytes a second, want the usual rate", b.compaction.rate.Load())
 	}
 }

@@ -27,7 +27,7 @@ func TestSentAgainAfterDrop(t *testing.T) {
 	if err != nil || !found || p.Loc.Segment != 2 {
 		t.Fatalf("it is at %v: %v, %v", p.Loc, found, err)
 	}
-	if err := b.compaction.Load().manifest.MarkRemoving(p.Loc.Segment); err != nil {
+	if err := b.compaction.running.Load().manifest.MarkRemoving(p.Loc.Segment); err != nil {
 		t.Fatal(err)
 	}
 	relocateNow(t, b, p, old, true)

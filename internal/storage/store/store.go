@@ -69,10 +69,11 @@ type Backend struct {
 	ended  chan struct{} // closed when no more batches will be committed
 
 	// The parts, which own their state and locks. See the package comment.
-	promises PromiseStore
-	hints    HintStore
-	dir      Directory
-	ranges   Ranges
+	promises   PromiseStore
+	hints      HintStore
+	dir        Directory
+	ranges     Ranges
+	compaction Compaction
 
 	life    sync.RWMutex // held for reading while index and files are used
 	closed  bool
@@ -93,9 +94,7 @@ type Backend struct {
 	dropped      atomic.Pointer[[]segment.Horizon] // what history compaction may have dropped
 	unlogged     atomic.Pointer[seal]              // the newest seal that could not be written to the log; nil: none
 	scrub        atomic.Pointer[scrubber.Scrubber] // nil: not started
-	compaction   atomic.Pointer[compactor]
-	scrubRate    atomic.Int64 // as in the options, unless SetRates has changed it
-	compactRate  atomic.Int64 // likewise
+	scrubRate    atomic.Int64                      // as in the options, unless SetRates has changed it
 
 	visibleSegment atomic.Uint64 // all records of the segments before it are in the index
 	visibleBytes   atomic.Uint64 // indexed bytes of visibleSegment
@@ -305,7 +304,7 @@ func (b *Backend) Stats() Stats {
 	s.Free, _ = vfs.Free(b.opts.FS, b.opts.Dir)
 	s.LiveSum, s.AllSum = b.sums.Roots()
 	b.addScrub(&s)
-	b.addCompaction(&s)
+	b.compaction.addStats(&s)
 	s.KeepsHistory = b.dir.KeepsHistory()
 	if b.notReady != nil {
 		s.NotReady = b.notReady.Error()
@@ -324,7 +323,7 @@ func (b *Backend) Close() error {
 	b.queue.close()
 	b.close.Do(func() { close(b.closing) })
 	b.awaitEnd()
-	b.awaitCompaction()
+	b.compaction.awaitExit()
 	b.sums.Stop()
 	if s := b.scrub.Load(); s != nil {
 		s.Stop()

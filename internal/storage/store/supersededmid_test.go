@@ -38,15 +38,15 @@ func TestSupersededDuringCompaction(t *testing.T) {
 	relocateNow(t, b, p, garbage, false)
 
 	ended := make(chan error, 1)
-	go func() { ended <- b.Compact() }()
-	for b.CompactionStats().Copied == 0 {
+	go func() { ended <- b.Compaction().Run() }()
+	for b.Compaction().Stats().Copied == 0 {
 		time.Sleep(time.Millisecond)
 	}
 	put("z", 2000, 1000)
 	if err := <-ended; err != nil {
 		t.Fatal(err)
 	}
-	if s := b.CompactionStats(); s.Freed < 280_000 {
+	if s := b.Compaction().Stats(); s.Freed < 280_000 {
 		t.Fatalf("%+v, want the segment removed", s)
 	}
 	_, _, err = b.Fetch(&wire.Fetch{ID: old.ID, From: foci.Version{Time: 1}, MaxBytes: foci.MaxPayload}, nil)

@@ -45,7 +45,7 @@ func sweeps(b *testing.B, records int, next func(i int) record.Record) {
 			return next(i - 1)
 		})
 		began := usage.Processor()
-		if err := s.Compact(); err != nil {
+		if err := s.Compaction().Run(); err != nil {
 			b.Fatal(err)
 		}
 		b.ReportMetric(float64((usage.Processor()-began).Microseconds())/float64(records), "cpu-µs/record")
