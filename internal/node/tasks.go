@@ -95,7 +95,8 @@ func (n *Node) run(start bool, task func(*store.Backend) error, f func(lb *layou
 // scrubs describes the scrub of each backend.
 func (n *Node) scrubs(start bool) []status.Scrub {
 	all := []status.Scrub{}
-	n.run(start, (*store.Backend).Scrub, func(lb *layout.Backend, b *store.Backend, why string) {
+	request := func(b *store.Backend) error { return b.Integrity().RequestScrub() }
+	n.run(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
 		s := scrubOf(b)
 		s.Backend, s.Group, s.Dir, s.Error = lb.ID, lb.Group, n.served.find(lb.ID).dir, why
 		all = append(all, s)
@@ -120,7 +121,7 @@ func (n *Node) compactions(start bool) []status.Compaction {
 }
 
 func scrubOf(b *store.Backend) status.Scrub {
-	st := b.ScrubStatus()
+	st := b.Integrity().ScrubStatus()
 	s := status.Scrub{
 		Pass: st.Pass, Phase: st.Phase.String(), Asked: st.Wanted, Began: moment(st.Began), Ended: moment(st.Ended), Next: moment(st.Next),
 		Done: st.Done, Total: st.Total, Records: st.Records, Found: st.State.Bad, Limit: st.Limit, Late: st.Late,

@@ -15,7 +15,7 @@ import (
 // room again, replaceDamaged requests a scrub to find the rest.
 func (c *Repairer) replaceDamaged(ctx context.Context) {
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
-		all, more := b.Bad()
+		all, more := b.Integrity().Repairable()
 		replaced := 0
 		for _, bad := range all {
 			if ctx.Err() != nil {
@@ -30,7 +30,7 @@ func (c *Repairer) replaceDamaged(ctx context.Context) {
 			replaced++
 		}
 		if more && replaced > 0 {
-			if err := b.Scrub(); err != nil {
+			if err := b.Integrity().RequestScrub(); err != nil {
 				c.cfg.Log.Warn("there are more bad records than the list can hold", "backend", lb.ID.Short(), "err", err)
 			}
 		}
@@ -49,7 +49,7 @@ func (c *Repairer) replaceRecord(b *store.Backend, own foci.Group, bad *damage.R
 		return got.err
 	}
 	var replaceErr error
-	if err := c.cfg.Host.OnDisk(b.ID(), func() { replaceErr = b.Mend(bad, got.rec) }); err != nil {
+	if err := c.cfg.Host.OnDisk(b.ID(), func() { replaceErr = b.Integrity().Repair(bad, got.rec) }); err != nil {
 		return err
 	}
 	return replaceErr

@@ -66,7 +66,7 @@ func recordCrashes(t *testing.T, seed uint64) []*crashPoint {
 			w.compact.Go(w.compactAll)
 		}
 		if w.rng.IntN(8) == 0 {
-			if err := w.b.Scrub(); err != nil {
+			if err := w.b.Integrity().RequestScrub(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -129,7 +129,7 @@ func (w *crashRun) start(disk *vfs.Crashable) {
 }
 
 func (w *crashRun) close() {
-	scrub := w.b.ScrubStatus()
+	scrub := w.b.Integrity().ScrubStatus()
 	wantSound(w.t, &scrub)
 	stats := w.b.Compaction().Stats()
 	if err := w.b.Close(); err != nil {

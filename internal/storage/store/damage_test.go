@@ -102,7 +102,7 @@ func TestRebuildGoesOnBehindDamage(t *testing.T) {
 		if s := b.Stats(); s.Records != 9 || s.Damaged != 1 || !strings.Contains(s.NotReady, "segment 2") {
 			t.Errorf("start %d: %+v", i, s)
 		}
-		listed, _ := b.bad.All()
+		listed, _ := b.integrity.bad.All()
 		if len(listed) != 1 || listed[0].Segment != 2 || int(listed[0].Offset) != head {
 			t.Errorf("start %d: listed %+v, want byte %d", i, listed, head)
 		}

@@ -29,6 +29,8 @@ func (b *Backend) connectParts() {
 	b.dir.backend, b.dir.opts, b.dir.log = b, &b.opts, b.log
 	b.ranges = Ranges{backend: b, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, closing: b.closing}
 	b.compaction.backend = b
+	b.integrity.backend, b.integrity.compaction = b, &b.compaction
+	b.integrity.queue, b.integrity.files = b.queue, b.files
 }
 
 // Promises returns the backend's compare-and-set promises.
@@ -45,3 +47,6 @@ func (b *Backend) Ranges() *Ranges { return &b.ranges }
 
 // Compaction returns the controls of the backend's compactor.
 func (b *Backend) Compaction() *Compaction { return &b.compaction }
+
+// Integrity returns the part that finds and repairs damaged records.
+func (b *Backend) Integrity() *Integrity { return &b.integrity }

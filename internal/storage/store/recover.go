@@ -218,7 +218,7 @@ func (r *replayer) bad(number uint64, from, to uint32) error {
 		r.lost = foci.Errorf(foci.Corrupt, "bytes %d to %d of segment %d had been synced, but are not a valid record", from, to, number)
 	}
 	r.b.log.Error("log is damaged", "segment", number, "from", from, "to", to)
-	r.b.bad.Add(damage.Record{Segment: number, Offset: from, End: to, Seen: r.b.opts.Now()})
+	r.b.integrity.bad.Add(damage.Record{Segment: number, Offset: from, End: to, Seen: r.b.opts.Now()})
 	return nil
 }
 

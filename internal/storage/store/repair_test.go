@@ -28,8 +28,8 @@ func TestMend(t *testing.T) {
 	}
 	other := storetest.Record(record.OpPut, payload.Name.Key, payload.Version.Time, []byte("something else"), nil)
 	other.Version, other.Name, other.ID = payload.Version, payload.Name, payload.ID
-	wantKind(t, b.Mend(&damage.Record{ID: other.ID, Version: other.Version}, &other), foci.Conflict)
-	wantKind(t, b.Mend(&known(b)[0], &sound), foci.Invalid)
+	wantKind(t, b.Integrity().Repair(&damage.Record{ID: other.ID, Version: other.Version}, &other), foci.Conflict)
+	wantKind(t, b.Integrity().Repair(&known(b)[0], &sound), foci.Invalid)
 	before := b.Stats()
 	for _, bad := range known(b) {
 		r := head
@@ -37,7 +37,7 @@ func TestMend(t *testing.T) {
 			r = payload
 		}
 		for range 2 { // then it is sound
-			if err := b.Mend(&bad, &r); err != nil {
+			if err := b.Integrity().Repair(&bad, &r); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -64,6 +64,6 @@ func TestMend(t *testing.T) {
 }
 
 func known(b *Backend) []damage.Record {
-	listed, _ := b.Bad()
+	listed, _ := b.Integrity().Repairable()
 	return listed
 }

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"sync/atomic"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/storage/damage"
@@ -8,6 +10,25 @@ import (
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
+
+// Integrity finds and repairs damaged records. It owns the scrubber and the list of known damage.
+type Integrity struct {
+	backend    integrityHost
+	queue      *queue
+	files      *segment.Files
+	compaction *Compaction
+
+	scrub     atomic.Pointer[scrubber.Scrubber] // nil until the backend accepts writes
+	scrubRate atomic.Int64                      // Options.ScrubRate, unless SetRates has changed it
+	bad       damage.List
+}
+
+// integrityHost is the view that Integrity has of its backend.
+type integrityHost interface {
+	host
+	Epoch() foci.Epoch
+	placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error)
+}
 
 // ScrubStatus describes the scrub of a backend.
 type ScrubStatus struct {
@@ -19,8 +40,8 @@ type ScrubStatus struct {
 // startScrub starts the scrub of a backend that takes records.
 func (b *Backend) startScrub(m *segment.Manifest) {
 	s := scrubber.New(scrubber.Config{
-		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.scrubRate.Load()}, Delay: b.opts.scrubDelay,
-		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.bad,
+		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: b.opts.scrubDelay,
+		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.integrity.bad,
 		Use: b.enterUse, Done: b.leaveUse, Index: func() *index.Index { return b.index }, Files: b.files,
 		Segments: m.Entries, Visible: b.sums.At,
 		Work: func() uint64 { return b.visibleBatch.Load() + b.files.Uses() },
@@ -30,8 +51,8 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 		},
 		Dropped: b.mayLack,
 	})
-	b.scrub.Store(s)
-	s.SetRate(b.scrubRate.Load()) // it may have changed meanwhile
+	b.integrity.scrub.Store(s)
+	s.SetRate(b.integrity.scrubRate.Load()) // it may have changed meanwhile
 	s.Start()
 }
 
@@ -40,34 +61,34 @@ func (b *Backend) SetRates(scrub, compact int64) {
 	if compact == 0 {
 		compact = usualCompactRate
 	}
-	b.scrubRate.Store(scrub)
+	b.integrity.scrubRate.Store(scrub)
 	b.compaction.rate.Store(compact)
-	if s := b.scrub.Load(); s != nil {
+	if s := b.integrity.scrub.Load(); s != nil {
 		s.SetRate(scrub)
 	}
 }
 
-// Scrub asks for a scrub of all records now.
+// RequestScrub asks for a scrub of all records now.
 //
 // Kinds of errors: NotReady, ReadOnly (the disk was full at the start).
-func (b *Backend) Scrub() error {
-	s := b.scrub.Load()
+func (g *Integrity) RequestScrub() error {
+	s := g.scrub.Load()
 	if s == nil {
-		if err := b.refusal(); err != nil {
+		if err := g.backend.refusal(); err != nil {
 			return err
 		}
-		return foci.Errorf(foci.NotReady, "backend %s is starting", b.id.Short())
+		return foci.Errorf(foci.NotReady, "backend %s is starting", g.backend.ID().Short())
 	}
 	s.Ask()
 	return nil
 }
 
-// addScrub fills in the scrub fields of s.
-func (b *Backend) addScrub(s *Stats) {
-	if b.scrub.Load() == nil {
+// addStats fills in the scrub fields of s.
+func (g *Integrity) addStats(s *Stats) {
+	if g.scrub.Load() == nil {
 		return
 	}
-	st := b.scrub.Load().Status()
+	st := g.scrub.Load().Status()
 	s.Scrubbed, s.ScrubLate, s.IndexWrong = int64(st.Ended), st.Late, st.Wrong
 	if st.Phase != scrub.Idle && st.Total > 0 {
 		s.ScrubPart = float64(st.Done) / float64(st.Total)
@@ -78,11 +99,11 @@ func (b *Backend) addScrub(s *Stats) {
 const maxShown = 256
 
 // ScrubStatus returns the scrub's progress and the known damage.
-func (b *Backend) ScrubStatus() (st ScrubStatus) {
-	if s := b.scrub.Load(); s != nil {
+func (g *Integrity) ScrubStatus() (st ScrubStatus) {
+	if s := g.scrub.Load(); s != nil {
 		st.Status = s.Status()
 	}
-	st.Bad, st.Over = b.bad.All()
+	st.Bad, st.Over = g.bad.All()
 	if n := len(st.Bad); n > maxShown {
 		st.Bad, st.Over = st.Bad[:maxShown], st.Over+uint64(n-maxShown)
 	}

@@ -28,13 +28,13 @@ func swift(fs vfs.FS) Options {
 // scrubbed asks for a scrub and waits until it is done, or the one that is under way.
 func scrubbed(t testing.TB, b *Backend) ScrubStatus {
 	t.Helper()
-	before := b.ScrubStatus()
-	if err := b.Scrub(); err != nil {
+	before := b.Integrity().ScrubStatus()
+	if err := b.Integrity().RequestScrub(); err != nil {
 		t.Fatal(err)
 	}
 	var st ScrubStatus
 	testwait.Until(t, storetest.Patience, "the scrub is done", func() error {
-		if st = b.ScrubStatus(); st.Pass == before.Pass && before.Phase == scrub.Idle || st.Phase != scrub.Idle {
+		if st = b.Integrity().ScrubStatus(); st.Pass == before.Pass && before.Phase == scrub.Idle || st.Phase != scrub.Idle {
 			return fmt.Errorf("%+v", st)
 		}
 		return nil
@@ -193,12 +193,12 @@ func TestScrubGoesOn(t *testing.T) {
 	b := open(t, o)
 	m := storetest.NewModel()
 	storesMany(t, b, m, 3000, func(int) int { return 100 })
-	if err := b.Scrub(); err != nil {
+	if err := b.Integrity().RequestScrub(); err != nil {
 		t.Fatal(err)
 	}
 	var st ScrubStatus
 	testwait.Until(t, storetest.Patience, "a step", func() error {
-		if st = b.ScrubStatus(); st.Done == 0 {
+		if st = b.Integrity().ScrubStatus(); st.Done == 0 {
 			return fmt.Errorf("%+v", st)
 		}
 		return nil
@@ -212,7 +212,7 @@ func TestScrubGoesOn(t *testing.T) {
 			flip(t, disk, "/backend/scrub", 30)
 		}
 		b = open(t, o)
-		again := b.ScrubStatus()
+		again := b.Integrity().ScrubStatus()
 		switch {
 		case lost && again.State != (scrub.State{}), !lost && again.State != st.State:
 			t.Errorf("lost %v: %+v, before %+v", lost, again.State, st.State)
@@ -223,7 +223,7 @@ func TestScrubGoesOn(t *testing.T) {
 	o.scrubDelay = time.Nanosecond // a first pass is begun by itself
 	b = open(t, o)
 	testwait.Until(t, storetest.Patience, "a pass", func() error {
-		if st = b.ScrubStatus(); st.Phase != scrub.Idle || st.Pass != 1 {
+		if st = b.Integrity().ScrubStatus(); st.Phase != scrub.Idle || st.Pass != 1 {
 			return fmt.Errorf("%+v", st)
 		}
 		return nil
@@ -278,8 +278,8 @@ func TestScrubBesideWrites(t *testing.T) {
 // more.
 func TestScrubForgetsWhatIsGone(t *testing.T) {
 	b := open(t, swift(vfs.NewCrashable()))
-	b.bad.Add(damage.Record{Segment: 999, Offset: 64, End: 128})
-	b.bad.Add(damage.Record{Segment: 998})
+	b.integrity.bad.Add(damage.Record{Segment: 999, Offset: 64, End: 128})
+	b.integrity.bad.Add(damage.Record{Segment: 998})
 	st := scrubbed(t, b)
 	wantSound(t, &st)
 	closeIt(t, b)
@@ -317,7 +317,7 @@ func TestRatesChange(t *testing.T) {
 	b := open(t, o)
 	defer b.Close()
 	b.SetRates(3<<20, 4<<20)
-	if read, copied := b.ScrubStatus().Limit, b.compaction.running.Load().pace.rate.Load(); read != 3<<20 || copied != 4<<20 {
+	if read, copied := b.Integrity().ScrubStatus().Limit, b.compaction.running.Load().pace.rate.Load(); read != 3<<20 || copied != 4<<20 {
 		t.Errorf("%d and %d bytes a second, want 3 MiB and 4 MiB", read, copied)
 	}
 	if b.SetRates(0, 0); b.compaction.rate.Load() != usualCompactRate {

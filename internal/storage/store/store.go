@@ -13,9 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
-	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/sums"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -74,6 +72,7 @@ type Backend struct {
 	dir        Directory
 	ranges     Ranges
 	compaction Compaction
+	integrity  Integrity
 
 	life    sync.RWMutex // held for reading while index and files are used
 	closed  bool
@@ -90,11 +89,8 @@ type Backend struct {
 	totals       sharedTotals
 	live         sharedLive
 	sums         *sums.Sets
-	bad          damage.List
 	dropped      atomic.Pointer[[]segment.Horizon] // what history compaction may have dropped
 	unlogged     atomic.Pointer[seal]              // the newest seal that could not be written to the log; nil: none
-	scrub        atomic.Pointer[scrubber.Scrubber] // nil: not started
-	scrubRate    atomic.Int64                      // as in the options, unless SetRates has changed it
 
 	visibleSegment atomic.Uint64 // all records of the segments before it are in the index
 	visibleBytes   atomic.Uint64 // indexed bytes of visibleSegment
@@ -141,6 +137,7 @@ func (b *Backend) open() error {
 	b.id, b.format = who.Backend, who.Format
 	b.dir.identity.Store(&who)
 	b.log = b.opts.Logger.With("backend", b.id.Short())
+	b.files = segment.NewFiles(b.opts.FS, b.segmentsDir(), maxOpenSegments)
 	b.connectParts()
 	b.watermarks.Store(new(index.Watermarks))
 	b.ranges.forgotten.Store(new(index.Forgotten))
@@ -152,7 +149,6 @@ func (b *Backend) open() error {
 	if err := b.promises.load(); err != nil {
 		return err
 	}
-	b.files = segment.NewFiles(b.opts.FS, b.segmentsDir(), maxOpenSegments)
 	b.sums = sums.NewSets(sums.Config{
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Key: digest.KeyOf(b.opts.Cluster), Log: b.log,
 		Scan: b.votes, Objects: func() uint64 { return b.totals.load().Objects },
@@ -298,12 +294,12 @@ func (b *Backend) Stats() Stats {
 	t := b.totals.load()
 	s := Stats{
 		Records: t.Records, Objects: t.Objects, Bytes: t.Bytes,
-		Segments: int(b.segments.Load()), Queued: b.queue.len(), Damaged: b.bad.Count(), Syncs: b.syncs.Counts(),
+		Segments: int(b.segments.Load()), Queued: b.queue.len(), Damaged: b.integrity.bad.Count(), Syncs: b.syncs.Counts(),
 	}
 	s.Hints, s.Unhinted = b.hints.stats()
 	s.Free, _ = vfs.Free(b.opts.FS, b.opts.Dir)
 	s.LiveSum, s.AllSum = b.sums.Roots()
-	b.addScrub(&s)
+	b.integrity.addStats(&s)
 	b.compaction.addStats(&s)
 	s.KeepsHistory = b.dir.KeepsHistory()
 	if b.notReady != nil {
@@ -325,7 +321,7 @@ func (b *Backend) Close() error {
 	b.awaitEnd()
 	b.compaction.awaitExit()
 	b.sums.Stop()
-	if s := b.scrub.Load(); s != nil {
+	if s := b.integrity.scrub.Load(); s != nil {
 		s.Stop()
 	}
 	b.life.Lock()
