@@ -8,18 +8,18 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// oldStep is how many rows Old looks at in one call.
-const oldStep = 16 << 10
+// gcStep is how many rows GCCandidates looks at in one call.
+const gcStep = 16 << 10
 
-// Old returns the heads of garbage collection candidates: non-empty chunks no newer than
+// GCCandidates returns the heads of garbage collection candidates: non-empty chunks no newer than
 // chunks, and lone tombstones no newer than tombstones. Both times are in Unix nanoseconds.
 // Unreadable records are skipped.
 //
-// One call scans a limited number of rows in (after, last]. Call Old again with next as after
+// One call scans a limited number of rows in (after, last]. Call GCCandidates again with next as after
 // until next equals last.
 //
 // Kinds of errors: NotReady, Corrupt (the index), Closed.
-func (b *Backend) Old(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
+func (b *Backend) GCCandidates(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
 	if err := b.enterUse(); err != nil {
 		return nil, next, err
 	}
@@ -33,10 +33,10 @@ func (b *Backend) Old(after, last foci.ID, chunks, tombstones int64) (found []re
 		if id != after && (chunk || onlyTombstone(s) && e.Version.Time <= tombstones) {
 			places, ids = append(places, s.Placed), append(ids, id)
 		}
-		if rows++; rows == oldStep {
+		if rows++; rows == gcStep {
 			next = id
 		}
-		return rows < oldStep
+		return rows < gcStep
 	})
 	for i := range places {
 		if h, err := b.headOf(&ids[i], places[i].Loc); err == nil {
@@ -46,27 +46,27 @@ func (b *Backend) Old(after, last foci.ID, chunks, tombstones int64) (found []re
 	return found, next, err
 }
 
-// Names reports whether a retained record of an object references an upload. Records that
+// ReferencesUpload reports whether a retained record of an object references an upload. Records that
 // compaction may drop are ignored; see [compaction.Retention].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Names(id foci.ID, upload foci.UploadID) (named bool, err error) {
+func (b *Backend) ReferencesUpload(id foci.ID, upload foci.UploadID) (named bool, err error) {
 	if err := b.enterUse(); err != nil {
 		return false, err
 	}
 	defer b.leaveUse()
 	err = again(func() error {
-		heads, err := b.heads(&id)
+		heads, err := b.manifestHeads(&id)
 		for i := 0; i < len(heads) && err == nil && !named; i++ {
-			named, err = b.names(&id, &heads[i], upload)
+			named, err = b.headReferences(&id, &heads[i], upload)
 		}
 		return err
 	})
 	return named, err
 }
 
-// heads returns the locations of an object's retained transactions whose content is in chunks.
-func (b *Backend) heads(id *foci.ID) (heads []index.Placed, err error) {
+// manifestHeads returns the locations of an object's retained transactions whose content is in chunks.
+func (b *Backend) manifestHeads(id *foci.ID) (heads []index.Placed, err error) {
 	s, ok, err := b.index.Object(id)
 	if err != nil || !ok {
 		return nil, err
@@ -86,7 +86,7 @@ func (b *Backend) heads(id *foci.ID) (heads []index.Placed, err error) {
 	return heads, err
 }
 
-func (b *Backend) names(id *foci.ID, at *index.Placed, upload foci.UploadID) (bool, error) {
+func (b *Backend) headReferences(id *foci.ID, at *index.Placed, upload foci.UploadID) (bool, error) {
 	h, err := b.read(id, at.Loc, nil)
 	if err != nil {
 		return false, err

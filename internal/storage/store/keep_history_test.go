@@ -115,7 +115,7 @@ func TestKeptHistoryHoldsChunksAndTombstones(t *testing.T) {
 	if dropsHistory(t, b, "k") {
 		t.Error("history was dropped")
 	}
-	if named, err := b.Names(large.ID, upload); err != nil || !named {
+	if named, err := b.ReferencesUpload(large.ID, upload); err != nil || !named {
 		t.Errorf("the chunks of a replaced version may be freed (%v)", err)
 	}
 	gone, err := b.Destroy([]foci.ID{removal.ID}, []foci.Version{removal.Version})
