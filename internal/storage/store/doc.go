@@ -18,6 +18,23 @@
 // Two types from other packages appear throughout: a [record.Vote] is this replica's state of
 // one object, and a [ring.Arc] is a token range.
 //
+// # Parts
+//
+// [Backend] opens and closes the directory, owns the index and the segment files, and provides
+// the record API. Each part below owns its state and is reached through an accessor, such as
+// [Backend.Hints]. parts.go connects the parts to the backend.
+//
+//   - [PromiseStore] holds the compare-and-set promises and writes promises.json.
+//   - [HintStore] stores hints and coordinates their delivery.
+//   - [Directory] holds the disk generation and writes backend.json.
+//   - [Ranges] deletes token ranges that have moved away (left.json) and saves the progress of
+//     a range transfer (takeover.json).
+//   - [Compaction] controls the compactor, which reclaims disk space.
+//   - [Integrity] controls the scrubber, lists damaged records and repairs them.
+//
+// The committer is the only writer of the log. It has no accessor: Backend and the parts send it
+// items through the queue.
+//
 // # Goroutines
 //
 // An open backend has three workers ([committer.work]) and a watcher. A worker carries one
@@ -35,7 +52,8 @@
 // opens the index, and one waits for the result.
 //
 // The compactor and packages sums and scrubber each run a goroutine from the start of the
-// workers until Close. They read the index like any other reader.
+// workers until Close. They read the index like any other reader. [Compaction] and [Integrity]
+// control the compactor and the scrubber; the other parts have no goroutine of their own.
 //
 // The done callbacks of Put and HintStore.Add run on one of these goroutines, or before the call
 // returns. They may run with committer.turn held or Backend.life read-locked, so a callback
