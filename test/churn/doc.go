@@ -1,9 +1,8 @@
-// Package churn is a load for tests of whole clusters that puts, overwrites,
-// appends to, removes and reads objects at random, and knows what each of them
-// must read as and how many bytes of log are alive.
+// Package churn generates load for cluster tests. It puts, overwrites, appends to, removes and
+// reads objects at random, and tracks each object's expected content and the number of live
+// log bytes.
 //
-// Each worker is a goroutine with keys of its own, so that it knows what it wrote
-// last. A change whose outcome is unknown may take effect at any time, until a
-// later put or remove has succeeded: until then its key may read as before it or
-// as after it.
+// Each worker is a goroutine with its own keys, so it knows what was written last. A change
+// with an unknown outcome may take effect at any time until a later put or remove succeeds.
+// Until then, a read may return the content from before or after that change.
 package churn

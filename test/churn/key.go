@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// part is the content of one put or append; its bytes follow from the seed.
+// part is the content of one put or append. Its bytes are generated from the seed.
 type part struct {
 	seed uint64
 	size int
@@ -29,17 +29,17 @@ func (p part) bytes() []byte {
 	return b
 }
 
-// state is what an object may be: a list of parts, or absent.
+// state is one possible state of an object: a list of parts, or absent.
 type state struct {
 	parts   []part
 	present bool
-	ever    bool // it has a tombstone, if it is not present
+	ever    bool // the object was written or removed; if absent, it has a tombstone
 }
 
 // key is one object.
 type key struct {
 	name foci.Name
-	may  []state // what it may read as; one, unless a change has an unknown outcome
+	may  []state // possible states; more than one after a change with an unknown outcome
 }
 
 func newKey(n foci.Name) *key { return &key{name: n, may: []state{{}}} }
@@ -57,8 +57,7 @@ func (s state) after(op record.Op, p part) state {
 	}
 }
 
-// alive is how many bytes of log the object keeps alive. Of one with an unknown change
-// it is what was alive before.
+// alive returns the object's live log bytes, ignoring changes with an unknown outcome.
 func (k *key) alive() (n int64) {
 	s := k.may[0]
 	if s.ever && !s.present {
@@ -70,7 +69,7 @@ func (k *key) alive() (n int64) {
 	return n
 }
 
-// space is how many bytes of log a record of the object takes, with so many of content.
+// space returns the log bytes of a record of this object with size bytes of content.
 func (k *key) space(size int) int64 {
 	r := segment.Record{Kind: segment.Object}
 	r.Op, r.Name, r.Payload = record.OpPut, k.name, zeros[:size]
@@ -79,7 +78,7 @@ func (k *key) space(size int) int64 {
 
 var zeros [foci.MaxPayload]byte
 
-// change changes an object, and what it may read as.
+// change writes to an object and updates its possible states.
 func (w *worker) change(ctx context.Context, k *key, op record.Op, p part) (err error) {
 	s, content := w.load.opts.Session, bytes.NewReader(p.bytes())
 	switch op {
@@ -103,7 +102,7 @@ func (w *worker) change(ctx context.Context, k *key, op record.Op, p part) (err 
 	return err
 }
 
-// read reads an object. Content that no worker can have written is kept by the load.
+// read reads an object and records an error in the load if the content is impossible.
 func (w *worker) read(ctx context.Context, k *key) error {
 	o, err := w.load.opts.Session.Get(ctx, k.name, client.GetOptions{})
 	if foci.KindOf(err) == foci.NotFound {

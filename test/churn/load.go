@@ -18,9 +18,9 @@ type Options struct {
 	Session *client.Session
 	Bucket  string
 	Workers int
-	Keys    int // of each worker
+	Keys    int // number of keys per worker
 	Sizes   []int
-	Every   time.Duration // a worker begins an operation so often at most; 0: without a pause
+	Every   time.Duration // minimum interval between a worker's operations; 0 for no pause
 	Seed    uint64
 }
 
@@ -63,11 +63,11 @@ func (l *Load) Stop() {
 // Ops is how many operations have succeeded.
 func (l *Load) Ops() int64 { return l.ops.Load() }
 
-// Written is how many bytes of log each replica was sent by changes that succeeded.
+// Written returns the log bytes that successful changes sent to each replica.
 func (l *Load) Written() int64 { return l.written.Load() }
 
-// Alive is how many bytes of log are alive on each replica: the records, with their
-// heads, that the objects consist of, and the newest tombstone of each that is removed.
+// Alive returns the live log bytes on each replica. They comprise the records of existing
+// objects, including headers, and the newest tombstone of each removed object.
 func (l *Load) Alive() int64 { return l.alive.Load() }
 
 // Failed is how many operations ended with an error, how many had an unknown outcome,
@@ -78,7 +78,7 @@ func (l *Load) Failed() (n int, unknown int64, first error) {
 	return l.failed, l.unknown.Load(), l.first
 }
 
-// Wrong is the first content that was read and that no worker can have written.
+// Wrong returns the error for the first read of content that no worker can have written.
 func (l *Load) Wrong() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -102,8 +102,8 @@ func (l *Load) isWrong(err error) {
 	}
 }
 
-// Check stops the load and reads every object: each must be there, byte for byte, or
-// be absent. It first overwrites those with changes of unknown outcome.
+// Check stops the load and verifies the exact content or absence of every object. It first
+// overwrites the objects whose state is uncertain.
 func (l *Load) Check(ctx context.Context) error {
 	l.Stop()
 	if err := l.Wrong(); err != nil {
@@ -154,8 +154,8 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// step does one operation. A key with an unknown change is put or removed: nothing
-// else makes it known again.
+// step runs one random operation. It never appends to a key whose state is uncertain, because
+// only a put or remove makes the state certain again.
 func (w *worker) step(ctx context.Context, k *key) error {
 	switch draw := w.rng.IntN(10); {
 	case draw < 3:

@@ -1,4 +1,3 @@
-// Package deploy tests the packages in the folder deploy: what this machine can build and
-// run of them. A test skips, with its reason, when a program is missing that it needs;
-// .ci/steps.sh installs them.
+// Package deploy builds and tests the deployment files in the deploy folder. A test skips,
+// with a reason, if a program that it needs is missing. .ci/steps.sh installs those programs.
 package deploy

@@ -1,9 +1,9 @@
-// Package e2e runs the real binary: clusters of real processes, killed with
-// SIGKILL, and sessions of the command line written down as scripts in
-// testdata. With FOCI_E2E=full the tests take the sizes of the nightly run.
+// Package e2e tests the real binary. It runs clusters of real processes, which it kills with
+// SIGKILL, and command-line scripts from testdata. With FOCI_E2E=full, the tests use the sizes
+// of the nightly run.
 //
-// Scripts are named after their subject: context, mistakes, cp, trees, usage and
-// golden for a person at the terminal, up, events, refuse, scrub, repair, compact,
-// backup and operate_… for an operator. Beside them internal/cli has the operator's
-// drill, test/deploy the packages, and test/lab/upgrade the rolling upgrade.
+// Scripts are named after their subject. The scripts context, mistakes, cp, trees, usage and
+// golden cover interactive use. The scripts up, events, refuse, scrub, repair, compact, backup
+// and operate_… cover operations. Related tests are the operator's drill in internal/cli,
+// packaging in test/deploy, and rolling upgrades in test/lab/upgrade.
 package e2e

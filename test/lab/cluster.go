@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// nodePort is where every node listens, and metricsPort where it is measured.
+// Every node listens on nodePort and serves metrics on metricsPort.
 const (
 	nodePort    = 1025
 	metricsPort = 9100
@@ -24,18 +24,18 @@ const (
 	metricsToken = "0123456789abcdef"
 )
 
-// Cluster is nodes on hosts, each a group of its own.
+// Cluster is a set of nodes, one per host. By default each node is in its own group.
 type Cluster struct {
 	lab   *Lab
 	hosts []*Host
 	nodes map[*Host]*Process
-	key   auth.Key // that all of them have
-	proof string   // the file of a client's credential; "" = not made yet
+	key   auth.Key // cluster key
+	proof string   // path of the client credential; "" until it is created
 
 	middle *Middle // through which all connections pass; nil: none
-	plan   *plan   // from which it was made; nil: the lab has made one
-	gate   *Host   // before a node of the plan that listens on another address; nil: none
-	tables []int   // by network of the hosts, when nodes have an address on each; nil: on the first alone
+	plan   *plan   // nodes file of the cluster; nil if the lab generated the layout
+	gate   *Host   // gateway in front of a node that listens on another address; may be nil
+	tables []int   // route table of each host network; nil if nodes use only the first network
 }
 
 // Cluster makes and starts a cluster with a host for each name.
@@ -46,8 +46,7 @@ func (l *Lab) Cluster(names ...string) *Cluster {
 	return c
 }
 
-// Planned makes a cluster without starting it. What extra says stands in each
-// node's foci.toml.
+// Planned creates a cluster without starting it. It adds extra to each node's foci.toml.
 func (l *Lab) Planned(extra string, names ...string) *Cluster {
 	l.t.Helper()
 	var hosts []*Host
@@ -65,8 +64,8 @@ func (l *Lab) ClusterOn(extra string, hosts ...*Host) *Cluster {
 	return c
 }
 
-// ClusterThrough makes a cluster on these hosts whose nodes find each other at
-// the middle alone, without starting it.
+// ClusterThrough creates a cluster whose nodes reach each other only through m. It does not
+// start the cluster.
 func (l *Lab) ClusterThrough(m *Middle, hosts ...*Host) *Cluster {
 	l.t.Helper()
 	c := &Cluster{lab: l, hosts: hosts, nodes: map[*Host]*Process{}, middle: m}
@@ -100,7 +99,7 @@ func (c *Cluster) address(h *Host) string {
 	return h.address()
 }
 
-// remote is the node of a host as a client names it.
+// remote returns the address that a client uses for a host's node.
 func (c *Cluster) remote(h *Host) string {
 	if c.plan != nil {
 		return c.plan.remote(h)
@@ -148,7 +147,7 @@ func (c *Cluster) layout(plan string) {
 	}
 }
 
-// more is a node's first address, and those on its host's further networks, quoted.
+// more returns a node's quoted addresses: first, and one for each additional network.
 func (c *Cluster) more(h *Host, first string) []string {
 	all := []string{strconv.Quote(first)}
 	for i := 1; i < len(c.tables); i++ {
@@ -170,7 +169,7 @@ func (c *Cluster) Configure(h *Host, extra string) {
 	c.write(h, fmt.Sprintf("name = %q\n%s", h.name, extra))
 }
 
-// Newcomer writes the foci.toml of a member that stores nothing, and starts it.
+// Newcomer configures and starts a member that stores no data.
 func (c *Cluster) Newcomer(h *Host, extra string) *Process {
 	c.lab.t.Helper()
 	c.write(h, "role = \"client\"\n"+extra)
@@ -199,7 +198,7 @@ func (c *Cluster) write(h *Host, settings string) {
 	h.File("node/foci.toml", fmt.Sprintf("%s[[address]]\naddr = %q\n%s%s", common, c.address(h), listen, further))
 }
 
-// credential is the file with which the lab's own clients prove themselves.
+// credential returns the path of the credential that the lab's own clients use.
 func (c *Cluster) credential() string {
 	c.lab.t.Helper()
 	if c.proof == "" {
@@ -255,17 +254,17 @@ func (c *Cluster) Host(name string) *Host {
 // Node is the process on the host of that name.
 func (c *Cluster) Node(name string) *Process { return c.nodes[c.Host(name)] }
 
-// Remote is the host as a client names it.
+// Remote returns the address that a client uses for the host.
 func (h *Host) Remote() string { return fmt.Sprintf("%v:%d:2", h.Addr(), nodePort) }
 
-// Dial is a client, in the test's own process and on each of the lab's
-// networks, that contacts these hosts first; none: all of the cluster.
+// Dial returns a client that runs in the test process, which is on all of the lab's networks.
+// The client contacts the given hosts first, or all hosts if none is given.
 func (c *Cluster) Dial(hosts ...*Host) *client.Client {
 	c.lab.t.Helper()
 	return c.DialAs(c.credential(), hosts...)
 }
 
-// DialAs is the same with the credential of another client.
+// DialAs is like Dial with the given credential.
 func (c *Cluster) DialAs(credential string, hosts ...*Host) *client.Client {
 	c.lab.t.Helper()
 	if len(hosts) == 0 {
@@ -289,7 +288,7 @@ func (c *Cluster) dial(credential string, hosts ...*Host) (*client.Client, error
 	return client.Dial(ctx, cfg)
 }
 
-// refused is why a client with this credential is not let in.
+// refused dials with a credential and returns the resulting error, if any.
 func (c *Cluster) refused(credential string) error {
 	cl, err := c.dial(credential, c.hosts...)
 	if err == nil {

@@ -8,16 +8,15 @@
 //	…
 //	cut.Heal()
 //
-// Everything is in namespaces that die with the test process, however that
-// ends: it starts itself again as the first process of new network, mount and
-// process namespaces, and each host is a network namespace inside. So nothing
-// is left behind, nothing has to be swept, and several runs do not meet.
+// The test binary re-executes itself as the first process of new network, mount and PID
+// namespaces, and each host is a network namespace inside them. The namespaces disappear
+// however the test process ends, so no cleanup is needed and concurrent runs are isolated.
 //
-// It needs root, or user namespaces, and the programs ip and nft. Without them
-// the tests are skipped and say why. The environment variable FOCI_LAB is
+// The lab needs root or user namespaces, and the programs ip and nft. Without them, the
+// tests skip with a reason. The environment variable FOCI_LAB selects the mode:
 //
-//	(empty)  short scenarios if system tests are on and namespaces can be made
-//	off      skipped
-//	ci       short scenarios, and it is an error when they cannot run
-//	full     the full lengths, and the same
+//	(empty)  run short scenarios if system tests are on and namespaces are available
+//	off      skip all scenarios
+//	ci       run short scenarios, and fail if the lab is unavailable
+//	full     run full-length scenarios, and fail if the lab is unavailable
 package lab

@@ -19,7 +19,7 @@ import (
 // inside is set in the environment of the process that is in the lab.
 const inside = "FOCI_LAB_INSIDE"
 
-// unable is why no lab can be made here; empty when one can.
+// unable is the reason why this machine cannot run a lab, or "" if it can.
 var unable string
 
 // binary is foci, built once.
@@ -54,8 +54,8 @@ func Main(m *testing.M) int {
 	return refuseOrRun(m)
 }
 
-// refuseOrRun runs the tests, which skip themselves when there is no lab,
-// unless a lab was insisted on.
+// refuseOrRun runs the tests, which skip if the lab is unavailable. It fails instead if
+// FOCI_LAB requires the lab.
 func refuseOrRun(m *testing.M) int {
 	if unable != "" && must() {
 		fmt.Fprintln(os.Stderr, "lab:", unable)
@@ -64,7 +64,7 @@ func refuseOrRun(m *testing.M) int {
 	return m.Run()
 }
 
-// lacking is what must be there before namespaces are tried.
+// lacking describes a missing prerequisite for creating namespaces, or returns "".
 func lacking() string {
 	if os.Getenv("FOCI_LAB") == "off" {
 		return "FOCI_LAB is off"
@@ -83,9 +83,9 @@ func lacking() string {
 	return ""
 }
 
-// again runs this very program as the first process of new namespaces. When it
-// dies the kernel ends every process in them and removes them; and it dies
-// with us.
+// again re-executes the test binary as the first process of new namespaces. When that child
+// exits, the kernel kills every process in the namespaces and removes them. The child is
+// killed if this process dies.
 func again() (int, error) {
 	runtime.LockOSThread() // Pdeathsig follows the thread
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
@@ -117,9 +117,8 @@ func btoi(b bool) int {
 	return 0
 }
 
-// furnish gives the new namespaces what ip needs: mounts that no process outside
-// sees, for the names of network namespaces and for files of /etc that differ
-// from host to host.
+// furnish sets up the private mounts that ip needs, for the names of network namespaces and
+// for per-host files in /etc.
 func furnish() error {
 	if err := makeMountsPrivate(); err != nil {
 		return fmt.Errorf("mounts cannot be made private: %w", err)

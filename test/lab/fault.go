@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Fault is something that is broken until it is healed.
+// Fault is an injected network fault that lasts until it is healed.
 type Fault struct {
 	on    []*Host
 	rules map[*Host][]string
 }
 
-// Heal mends it. Healing twice does nothing.
+// Heal removes the fault. A second call does nothing.
 func (f *Fault) Heal() {
 	for _, h := range f.on {
 		h.rules = slices.DeleteFunc(h.rules, func(r *Fault) bool { return r == f })
@@ -21,7 +21,7 @@ func (f *Fault) Heal() {
 	f.on = nil
 }
 
-// breaks makes a fault of rules for what comes in to each of the hosts.
+// breaks installs packet filter rules for the inbound traffic of each host.
 func (l *Lab) breaks(rules map[*Host][]string) *Fault {
 	l.t.Helper()
 	f := &Fault{rules: rules}
@@ -39,24 +39,22 @@ func (l *Lab) Cut(a, b *Host) *Fault {
 	return l.breaks(map[*Host][]string{a: from(b, "drop"), b: from(a, "drop")})
 }
 
-// CutOn drops everything between a host and all others on its i-th network; what it
-// has on other networks goes on.
+// CutOn drops all inbound packets on the host's i-th network. Its other networks keep working.
 func (l *Lab) CutOn(h *Host, i int) *Fault {
 	l.t.Helper()
 	p := h.ports[i]
 	return l.breaks(map[*Host][]string{h: {"iifname " + p.inner + " drop"}})
 }
 
-// CutOneWay drops every packet from one host to another, not those that come
-// back. No TCP connection between them gets far then, whichever end opens it.
+// CutOneWay drops every packet from sender to receiver, but not in the reverse direction. This
+// stalls every TCP connection between them, whichever end opened it.
 func (l *Lab) CutOneWay(sender, receiver *Host) *Fault {
 	l.t.Helper()
 	return l.breaks(map[*Host][]string{receiver: from(sender, "drop")})
 }
 
-// CutDials drops every connection that one host opens to another, those that
-// are open already too, as a firewall does that lets a site call out only.
-// What the other host opens works in both directions.
+// CutDials drops all connections that dialler opens or has opened to listener, like a firewall
+// that allows only outbound connections. Connections that listener opens still work.
 func (l *Lab) CutDials(dialler, listener *Host) *Fault {
 	l.t.Helper()
 	return l.breaks(map[*Host][]string{listener: from(dialler, "ct direction original meta l4proto tcp drop")})
@@ -68,7 +66,7 @@ func (l *Lab) Loss(h *Host, share float64) *Fault {
 	return l.breaks(map[*Host][]string{h: {fmt.Sprintf("numgen random mod 10000 < %d drop", int(share*10000))}})
 }
 
-// LossOn is the same for one of the host's networks.
+// LossOn is like Loss for one of the host's networks.
 func (l *Lab) LossOn(h *Host, n *Network, share float64) *Fault {
 	l.t.Helper()
 	return l.breaks(map[*Host][]string{h: {fmt.Sprintf("iifname %s numgen random mod 10000 < %d drop", h.ports[h.on(n)].inner, int(share*10000))}})
@@ -82,7 +80,7 @@ func (h *Host) Rate(n *Network, megabits int) {
 	}
 }
 
-// from are rules for packets from a host, by each of its addresses.
+// from returns rules that match packets from each of a host's addresses.
 func from(h *Host, rest string) []string {
 	var rules []string
 	for _, p := range h.ports {
@@ -91,8 +89,9 @@ func from(h *Host, rest string) []string {
 	return rules
 }
 
-// filter sets the host's packet filter to what is broken now, in one step. It
-// tracks connections from the beginning, so that it knows who opened each.
+// filter atomically replaces the host's packet filter with the rules of the active faults.
+// Connection tracking is always on, so that the filter knows which side opened each
+// connection.
 func (h *Host) filter() {
 	h.lab.t.Helper()
 	lines := []string{

@@ -20,8 +20,8 @@ type Host struct {
 	ns    string
 	dir   string
 	ports []port
-	rules []*Fault // what its packet filter drops
-	nat   []string // further rules of its packet filter
+	rules []*Fault // active faults
+	nat   []string // rules for forwarded packets
 	all   []*Process
 }
 
@@ -33,7 +33,7 @@ type port struct {
 	inner  string // the end in the host
 }
 
-// Host adds a machine on these networks; none: the lab's first one.
+// Host adds a machine on the given networks, or on the lab's first network if none is given.
 func (l *Lab) Host(name string, nets ...*Network) *Host {
 	l.t.Helper()
 	if len(nets) == 0 {
@@ -77,7 +77,7 @@ func (h *Host) configure() {
 		lines = append(lines, fmt.Sprintf("addr add %v/24 dev %s", p.net.addr(p.number), p.inner),
 			fmt.Sprintf("addr add %v/64 dev %s nodad", p.net.addr6(p.number), p.inner), "link set "+p.inner+" up")
 	}
-	// Multicast goes by the way that everything without another way goes.
+	// Multicast needs a default route.
 	lines = append(lines, fmt.Sprintf("route add default via %v", h.ports[0].net.addr(1)))
 	if err := feed(exec.Command("ip", "-n", h.ns, "-batch", "-"), strings.Join(lines, "\n")+"\n"); err != nil {
 		h.lab.t.Fatal(err)
@@ -97,7 +97,7 @@ func (h *Host) Addr6() netip.Addr { return h.ports[0].net.addr6(h.ports[0].numbe
 // Received is how many bytes have come in to the host on its i-th network.
 func (h *Host) Received(i int) int64 { return h.counter(i, "rx_bytes") }
 
-// counter is one that the kernel keeps for the host's interface on its i-th network.
+// counter reads a kernel counter of the host's interface on its i-th network.
 func (h *Host) counter(i int, name string) int64 {
 	h.lab.t.Helper()
 	text, err := h.Run("cat", "/sys/class/net/"+h.ports[i].inner+"/statistics/"+name)
@@ -111,7 +111,7 @@ func (h *Host) counter(i int, name string) int64 {
 	return n
 }
 
-// watch counts from now on what the host sends to some addresses, like 192.168.7.0/24.
+// watch starts counting the packets that the host sends to addrs, such as 192.168.7.0/24.
 func (h *Host) watch(addrs string) {
 	h.lab.t.Helper()
 	rules := "table ip watch {\n counter sent {}\n chain out {\n type filter hook output priority 0;\n ip daddr " + addrs + " counter name sent\n }\n}\n"
@@ -120,7 +120,7 @@ func (h *Host) watch(addrs string) {
 	}
 }
 
-// watched is how many packets that were.
+// watched returns the number of packets counted since watch.
 func (h *Host) watched() (n int) {
 	h.lab.t.Helper()
 	out, err := h.Run("nft", "list", "counter", "ip", "watch", "sent")
@@ -137,7 +137,7 @@ func (h *Host) watched() (n int) {
 // LinkDown pulls the host's cable on its first network.
 func (h *Host) LinkDown() { h.cable("down") }
 
-// LinkUp puts it back.
+// LinkUp reverses LinkDown.
 func (h *Host) LinkUp() { h.cable("up") }
 
 func (h *Host) cable(state string) {
@@ -147,8 +147,8 @@ func (h *Host) cable(state string) {
 	}
 }
 
-// SmallDisk gives the node of the host a file system of its own, of so many
-// bytes, for all that it keeps. It must not run.
+// SmallDisk moves the node's directory to a new file system of size bytes. The node must not
+// be running.
 func (h *Host) SmallDisk(size int) {
 	h.lab.t.Helper()
 	dir := filepath.Join(h.dir, "node")
@@ -161,7 +161,7 @@ func (h *Host) SmallDisk(size int) {
 		err = mount("tmpfs", dir, fmt.Sprintf("size=%d", size))
 	}
 	if err == nil {
-		err = os.CopyFS(dir, kept) // which lets others read what it copies
+		err = os.CopyFS(dir, kept) // makes the copies readable by others
 	}
 	for _, secret := range []string{"cluster.key", "metrics.token"} {
 		if err == nil {
@@ -178,8 +178,8 @@ func (h *Host) SmallDisk(size int) {
 	})
 }
 
-// Fill takes all the room on a node's disk. It returns what to remove for that
-// to end.
+// Fill fills the node's disk with a file and returns its path. Remove the file to free the
+// space.
 func (h *Host) Fill() (junk string) {
 	h.lab.t.Helper()
 	junk = filepath.Join(h.dir, "node", "junk")
@@ -212,7 +212,7 @@ func (h *Host) command(name string, args ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", h.ns, name}, args...)...)
 }
 
-// Set writes a value of the host's kernel, like net/ipv4/ip_forward.
+// Set sets a kernel parameter of the host, such as net/ipv4/ip_forward.
 func (h *Host) Set(key, value string) {
 	h.lab.t.Helper()
 	if _, err := h.Run("sh", "-c", `echo "$2" > "/proc/sys/$1"`, "sh", key, value); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// Lab is the networks and hosts of one test. All of it belongs to the test's
-// goroutine, except where methods say otherwise.
+// Lab holds the networks and hosts of one test. Use it only from the test's goroutine, unless
+// a method says otherwise.
 type Lab struct {
 	t     testing.TB
 	dir   string // of the hosts' files
@@ -21,8 +21,8 @@ type Lab struct {
 	hosts []*Host
 }
 
-// New makes a lab with one network. It is taken down when the test ends, and
-// what its processes said is shown if the test failed.
+// New creates a lab with one network. The lab is torn down when the test ends. If the test
+// failed, the output of its processes is logged.
 func New(t testing.TB) *Lab {
 	t.Helper()
 	if unable != "" {
@@ -48,8 +48,8 @@ func (l *Lab) close() {
 	}
 }
 
-// keepLogs shows the end of what each process said, and keeps all of it in
-// FOCI_LAB_LOGS if that names a directory.
+// keepLogs logs the end of each process's output. If FOCI_LAB_LOGS names a directory, it also
+// saves the complete output there.
 func (l *Lab) keepLogs() {
 	keep := os.Getenv("FOCI_LAB_LOGS")
 	for _, h := range l.hosts {
@@ -71,12 +71,12 @@ func (l *Lab) keepLogs() {
 // networks are counted over all labs of the process, which may run in parallel.
 var networks atomic.Int32
 
-// Network is a bridge. The test itself is on each network, as host 1, but for those of a
-// plan.
+// Network is a bridge. The test process is host 1 on every network, except those created from
+// a plan.
 type Network struct {
 	id    int
-	base  [3]byte // of its IPv4 addresses
-	taken int     // host numbers
+	base  [3]byte // first three bytes of the IPv4 addresses
+	taken int     // highest host number assigned
 }
 
 // Network adds a network; New has made the first one.
@@ -125,7 +125,8 @@ func (l *Lab) Eventually(within time.Duration, what string, check func() error) 
 	return testwait.Until(l.t, within, what, check)
 }
 
-// Pass lets time pass: the length of a fault, not a wait for something.
+// Pass sleeps for d. Use it for the duration of a fault, and use Eventually to wait for a
+// condition.
 func (l *Lab) Pass(d time.Duration) {
 	select {
 	case <-time.After(d):

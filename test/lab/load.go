@@ -14,8 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Load puts objects, one after the other by each of some callers, and remembers
-// which of them were acknowledged.
+// Load puts objects from several concurrent callers and records which puts were acknowledged.
 type Load struct {
 	t       testing.TB
 	session *client.Session
@@ -27,13 +26,13 @@ type Load struct {
 
 	mu    sync.Mutex
 	acked []int64
-	slow  time.Duration // the longest of them took
+	slow  time.Duration // latency of the slowest acknowledged put
 	errs  map[foci.Kind]int
 	first error
 }
 
-// loadCallers is how many callers a load has, and loadSize the bytes of each
-// object: neither is to saturate a small machine.
+// loadCallers and loadSize, the object size in bytes, are low enough not to saturate a small
+// machine.
 const (
 	loadCallers = 8
 	loadSize    = 2000
@@ -114,7 +113,7 @@ func (d *Load) Slowest() time.Duration {
 	return d.slow
 }
 
-// Progress waits until as many more puts are acknowledged.
+// Progress waits until more additional puts are acknowledged, and returns how long that took.
 func (d *Load) Progress(l *Lab, more int, within time.Duration) time.Duration {
 	l.t.Helper()
 	want := d.Acked() + more

@@ -13,7 +13,7 @@ import (
 // `foci_mesh_link_up{peer="b"}`.
 type Metrics map[string]float64
 
-// scraper keeps no connection, so that it never meets one that a fault broke.
+// scraper disables keep-alives, so that it never reuses a connection that a fault broke.
 var scraper = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // Metrics are what the node on the host shows at this moment.
@@ -51,8 +51,8 @@ func (m Metrics) Linked(name string) bool {
 	return m[fmt.Sprintf("foci_mesh_link_up{peer=%q}", name)] == 1
 }
 
-// Unlinked reports which of the cluster's other nodes still have a link to one.
-// Each is asked by itself: what one of them does not answer harms nothing.
+// Unlinked returns an error if any other node has a link to the named node, or cannot be
+// scraped.
 func (c *Cluster) Unlinked(name string) error {
 	for _, h := range c.hosts {
 		if h.name == name {
@@ -69,7 +69,7 @@ func (c *Cluster) Unlinked(name string) error {
 	return nil
 }
 
-// Alone reports whether a node still has links.
+// Alone returns an error if the named node has a link to any node.
 func (c *Cluster) Alone(name string) error {
 	m, err := c.Host(name).Metrics()
 	if err != nil {
@@ -83,7 +83,7 @@ func (c *Cluster) Alone(name string) error {
 	return nil
 }
 
-// Whole reports what a full mesh of the cluster's nodes lacks.
+// Whole returns an error unless every node has a link to every other node.
 func (c *Cluster) Whole() error {
 	for _, from := range c.hosts {
 		m, err := from.Metrics()
@@ -105,10 +105,10 @@ func (c *Cluster) AwaitWhole(within time.Duration) time.Duration {
 	return c.lab.Eventually(within, "a whole mesh", c.Whole)
 }
 
-// Size is what a process takes.
+// Size is the resource usage of a process.
 type Size struct {
 	Memory     int64 // resident, bytes
-	Live       int64 // of the heap, what the last collection found in use, bytes
+	Live       int64 // live heap at the last garbage collection, in bytes
 	Goroutines int
 }
 
@@ -131,7 +131,8 @@ func (c *Cluster) Sizes() map[string]Size {
 	return sizes
 }
 
-// NotGrown fails the test when a node takes much more than before.
+// NotGrown fails the test if a node's resident memory or goroutine count has grown
+// substantially.
 func (c *Cluster) NotGrown(before map[string]Size) {
 	c.lab.t.Helper()
 	const memory, goroutines = 32 << 20, 20
@@ -143,8 +144,8 @@ func (c *Cluster) NotGrown(before map[string]Size) {
 	}
 }
 
-// NothingKept fails the test when a node keeps much more in use than before.
-// What it took from the system meanwhile, to catch up in bursts, does not count.
+// NothingKept fails the test if a node's live heap or goroutine count has grown substantially.
+// Unlike NotGrown, it ignores memory that a node used temporarily to catch up.
 func (c *Cluster) NothingKept(before map[string]Size) {
 	c.lab.t.Helper()
 	const live, goroutines = 64 << 20, 20 // a node that catches up holds up to 60 MiB of what it lacks

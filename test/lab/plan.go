@@ -20,11 +20,10 @@ type plan struct {
 	nets map[foci.Table]*Network
 }
 
-// ClusterOf makes the cluster of a nodes file without starting it: a host for each node with
-// exactly its addresses, and a network for each /24 of them, which is that of one route
-// table. Each host is also on the lab's first network, where its metrics are and which no
-// node uses. settings stand in the foci.toml of every node, those in own in that of one, by
-// its name.
+// ClusterOf creates the cluster that a nodes file describes, without starting it. Each node
+// gets a host with its addresses, and each route table gets one /24 network. Hosts also join
+// the lab's first network, which carries only metrics. ClusterOf adds settings to every node's
+// foci.toml, and own[name] to that of the named node.
 func (l *Lab) ClusterOf(nodes, settings string, own map[string]string) *Cluster {
 	l.t.Helper()
 	parsed, err := layout.ParsePlan([]byte(nodes))
@@ -66,7 +65,7 @@ func (c *Cluster) port(a route.Address) port {
 	if n == nil {
 		n = c.lab.bridged()
 		n.base = [3]byte(b[:3])
-		n.taken = 99 // of hosts that are not in the plan
+		n.taken = 99 // hosts outside the plan are numbered from 100
 		c.plan.nets[a.Table] = n
 	}
 	if n.base != [3]byte(b[:3]) {
@@ -88,8 +87,8 @@ func listens(settings string) string {
 	return ip
 }
 
-// behind makes the host of a node on a network of its own, and the gateway between that
-// network and the one of the node's address, which is the gateway's.
+// behind creates a node's host on a private network, and a gateway that holds the node's
+// public address and connects the two networks.
 func (c *Cluster) behind(n *layout.PlanNode, listen string) *Host {
 	l := c.lab
 	l.t.Helper()
@@ -113,7 +112,7 @@ func (c *Cluster) behind(n *layout.PlanNode, listen string) *Host {
 // Net is the network of a route table of the plan.
 func (c *Cluster) Net(table foci.Table) *Network { return c.plan.nets[table] }
 
-// At is how a client names the node of a host by its address in a table.
+// At returns the address that a client uses for a host's node in a route table.
 func (c *Cluster) At(h *Host, table foci.Table) string {
 	return fmt.Sprintf("%v:%d:2", h.in(c.Net(table)), nodePort)
 }
@@ -126,7 +125,7 @@ func (h *Host) has(n *Network) bool {
 	return slices.ContainsFunc(h.ports, func(p port) bool { return p.net == n })
 }
 
-// on is the place of a network among those of the host.
+// on returns the index of a network among the host's networks.
 func (h *Host) on(n *Network) int {
 	h.lab.t.Helper()
 	i := slices.IndexFunc(h.ports, func(p port) bool { return p.net == n })
@@ -139,7 +138,7 @@ func (h *Host) on(n *Network) int {
 // Traffic is how many bytes passed the interfaces of each of some hosts, by route table.
 type Traffic map[*Host]map[foci.Table]int64
 
-// Traffic reads the byte counters of the interfaces of hosts, which stand in the plan or not.
+// Traffic reads the interface byte counters of the hosts, which need not be in the plan.
 func (c *Cluster) Traffic(hosts ...*Host) Traffic {
 	c.lab.t.Helper()
 	all := Traffic{}
@@ -165,7 +164,7 @@ func (t Traffic) Since(earlier Traffic) map[foci.Table]int64 {
 	return sum
 }
 
-// only fails the test unless all but a hundredth of the traffic is in one table.
+// only fails the test unless at least 99% of the traffic used the given route table.
 func (l *Lab) only(what string, table foci.Table, traffic map[foci.Table]int64) {
 	l.t.Helper()
 	all := int64(0)
@@ -180,8 +179,8 @@ func (l *Lab) only(what string, table foci.Table, traffic map[foci.Table]int64) 
 	}
 }
 
-// Bench runs foci bench on a host, by the route table of one of the cluster's nodes, and
-// returns the bytes that its gets or puts have moved in a second.
+// Bench runs foci bench on the host on, against node's address in a route table. It returns
+// the throughput in bytes per second.
 func (c *Cluster) Bench(on, node *Host, table foci.Table, args ...string) float64 {
 	c.lab.t.Helper()
 	args = append([]string{"bench", "--json", "--limit-time", "0s", "--remote", c.At(node, table)}, args...)

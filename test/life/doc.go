@@ -1,2 +1,2 @@
-// Package life holds ARCHITECTURE.md to what single operations execute.
+// Package life checks ARCHITECTURE.md against the code that individual operations execute.
 package life

@@ -1,5 +1,5 @@
-// Package moves measures what moves of ranges and repairs cost regular work, and how much
-// they read, send and keep in memory. Each figure is a ratio within one run, because
-// machines differ. The tests take minutes, so they want to be asked: FOCI_MOVES=1 has them
-// take their full sizes, FOCI_MOVES=0.1 a tenth of those.
+// Package moves measures how range transfers and repairs affect regular work, and how much
+// they read, send and hold in memory. Each figure is a ratio within one run, because machines
+// differ. The tests take minutes and are opt-in: FOCI_MOVES=1 runs them at full size, and
+// FOCI_MOVES=0.1 at a tenth.
 package moves

@@ -1,4 +1,4 @@
-// Package mutants shows that the tests of rules can fail: it runs each rule's
-// test in a binary in which that rule alone is switched off (build tag mutants),
-// and wants the test to fail there and to pass with the rule on.
+// Package mutants verifies that tests detect broken rules. It runs each rule's test with that
+// one rule disabled (build tag mutants). The test must fail with the rule disabled and pass
+// with it enabled.
 package mutants

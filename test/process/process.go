@@ -16,7 +16,7 @@ type Event struct {
 	Event string `json:"event"` // ready, exit or respawn
 	Node  string `json:"node"`
 	PID   int    `json:"pid"`
-	Nodes []Node `json:"nodes"` // of foci up that is ready
+	Nodes []Node `json:"nodes"` // set in the ready event of foci up
 }
 
 // Node is a process of foci up.
@@ -43,7 +43,7 @@ func Events(stdout io.Reader, yield func(Event)) {
 // Memory is what a process holds, in bytes.
 type Memory struct {
 	Resident  int64
-	Anonymous int64 // of that what is in no file
+	Anonymous int64 // resident memory that is not backed by a file
 }
 
 // MemoryOf returns the memory of a process, from /proc.

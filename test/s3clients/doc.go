@@ -1,4 +1,4 @@
-// Package s3clients has real S3 clients work with a cluster: the SDKs of AWS and MinIO, and
-// programs where they are installed. It is a module of its own, so that Foci depends on none
-// of them.
+// Package s3clients tests a cluster with real S3 clients: the AWS and MinIO SDKs, and
+// command-line programs if they are installed. It is a separate module, so that Foci does not
+// depend on these clients.
 package s3clients

@@ -1,7 +1,6 @@
-// Package speed compares the processor time that operations take with that of an
-// earlier commit, the one in bench/BASE. Both are measured in turn on the same machine,
-// so other work on it falls on both. The test takes minutes, so it wants to be asked:
-// FOCI_SPEED=5 measures each five times.
+// Package speed compares the CPU time of operations with that of the commit in bench/BASE.
+// Both builds are measured alternately on the same machine, so background load affects both.
+// The test takes minutes and is opt-in: FOCI_SPEED=5 measures each build five times.
 //
-// FOCI_OVERLOAD=1 measures how much throughput is left under overload.
+// FOCI_OVERLOAD=1 measures the throughput that remains under overload.
 package speed

@@ -67,8 +67,8 @@ const (
 	NoRedial Name = "no-redial"
 	// UnverifiedListing makes a read accept a listing that differs from the resolved records.
 	UnverifiedListing Name = "unverified-listing"
-	// ForgetAttempts: only the last attempt of a write decides whether it may have been applied.
+	// ForgetAttempts lets only the last attempt of a write decide whether it may have been applied.
 	ForgetAttempts Name = "forget-attempts"
-	// ShortSeal: a backend merges the records of one old owner fewer than it must.
+	// ShortSeal makes a range transfer merge the records of one old owner too few.
 	ShortSeal Name = "short-seal"
 )

@@ -15,9 +15,8 @@ import (
 // publicFolders hold the packages that other modules import.
 var publicFolders = []string{".", "client"}
 
-// PublicAPI wants every type that can be reached from the exported names of a
-// public package to be a public one: callers cannot name a type of internal/,
-// and it would change under them.
+// PublicAPI checks that no exported name of a public package exposes a type from internal/.
+// Callers cannot name such a type, and it may change without notice.
 func PublicAPI(m *Module) []Finding {
 	load, err := m.exports()
 	if err != nil {
@@ -45,7 +44,7 @@ func PublicAPI(m *Module) []Finding {
 	return out
 }
 
-// exports gives a function that loads a package as its importers see it.
+// exports returns a function that loads a package from its export data.
 func (m *Module) exports() (func(path string) (*types.Package, error), error) {
 	cmd := exec.Command("go", append([]string{"list", "-e", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}"}, publicPatterns(m)...)...)
 	cmd.Dir = m.Root
@@ -80,7 +79,7 @@ func publicPatterns(m *Module) []string {
 // apiWalk follows the types that an exported name leads to.
 type apiWalk struct {
 	rel      string
-	internal string // how the paths of hidden packages begin
+	internal string // import path prefix of internal packages
 	seen     map[types.Type]bool
 	out      []Finding
 }

@@ -9,9 +9,8 @@ import (
 	"strings"
 )
 
-// DependencyReasons wants each module that is imported here, or used as a
-// tool, to stand in a decision record with a reason beside it; and no reason to
-// outlive its dependency.
+// DependencyReasons checks that a decision record gives a reason for every module that is
+// imported directly or used as a tool, and lists no unused module.
 func DependencyReasons(m *Module) []Finding {
 	required, tools, err := m.requirements()
 	if err != nil {
@@ -37,7 +36,7 @@ func DependencyReasons(m *Module) []Finding {
 	return append(out, m.staleReasons(direct)...)
 }
 
-// reasonLine is how a decision record lists a module that is taken.
+// reasonLine matches the line with which a decision record lists a dependency.
 var reasonLine = regexp.MustCompile("^- `([^`]+\\.[^`]+/[^`]+)`:")
 
 // staleReasons are lines about modules that nothing here uses.
@@ -56,7 +55,7 @@ func (m *Module) staleReasons(direct map[string]bool) []Finding {
 	return out
 }
 
-// explained looks for a line that names the module and goes on for some words.
+// explained reports whether a decision record names the module, followed by a reason.
 func (m *Module) explained(mod string) bool {
 	const fewestWords = 5
 	for _, f := range m.Files {
@@ -94,7 +93,7 @@ func (m *Module) requirements() (required, tools []string, err error) {
 	return required, tools, nil
 }
 
-// moduleOf is the required module that holds a package: the longest that fits.
+// moduleOf returns the required module with the longest path that contains a package.
 func moduleOf(importPath string, required []string) string {
 	best := ""
 	for _, r := range required {

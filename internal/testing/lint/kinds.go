@@ -11,7 +11,7 @@ import (
 // A new kind is added here, in the commit that brings its first file.
 var knownKinds = []string{".conf", ".go", ".json", ".md", ".mod", ".service", ".sh", ".sum", ".toml", ".txt", ".txtar", ".yaml", ".yml"}
 
-// knownFiles are the files whose names have no extension of theirs.
+// knownFiles lists the allowed files that have no regular extension.
 var knownFiles = []string{".gitattributes", ".gitignore", "BASE", "Containerfile", "FROM", "LICENSE"}
 
 // knownFolders hold programs without an extension.
@@ -20,8 +20,8 @@ var knownFolders = []string{".ci"}
 // fuzzHeader begins every seed of a fuzz target.
 const fuzzHeader = "go test fuzz v1\n"
 
-// KnownKinds refuses tracked files of kinds that nothing here reads: backups,
-// binaries, what an editor or a profiler left behind.
+// KnownKinds reports tracked files of unknown kinds, such as backups, binaries, and leftovers
+// from an editor or profiler.
 func KnownKinds(m *Module) []Finding {
 	var out []Finding
 	for _, f := range m.Files {
@@ -36,7 +36,7 @@ func (m *Module) knownKind(f string) bool {
 	dir, base := path.Split(f)
 	switch ext := path.Ext(base); {
 	case strings.HasPrefix(base, "-"), strings.ContainsFunc(f, func(r rune) bool { return r <= ' ' || r == 0x7f }):
-		return false // a slip of the shell
+		return false // probably created by a shell typo
 	case slices.Contains(knownFiles, base):
 		return true
 	case strings.Contains("/"+dir, "/testdata/fuzz/"):

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// light are the folders whose packages link no storage engine, with what that
-// is: a program that only talks to a cluster must not carry one.
+// light lists the folders that must not link a storage engine, and engines lists the storage
+// engines. A program that only talks to a cluster should not contain one.
 var (
 	light   = []string{"client"}
 	engines = []string{"internal/storage/store", "github.com/cockroachdb/pebble"}
 )
 
-// LightClients wants the public packages of clients to link no storage engine,
-// neither themselves nor by what they import.
+// LightClients checks that the public client packages import no storage engine, directly or
+// indirectly.
 func LightClients(m *Module) []Finding {
 	imports := map[string][]string{}
 	for _, p := range m.Packages {

@@ -21,10 +21,10 @@ func (m *Module) sources() iter.Seq[*Source] {
 	}
 }
 
-// emptyWords say nothing about what is inside.
+// emptyWords lists words that are too generic for a name.
 var emptyWords = []string{"util", "utils", "common", "helper", "helpers", "manager", "misc"}
 
-// Names refuses packages, folders and files with names that say nothing.
+// Names reports packages, folders and files with generic names.
 func Names(m *Module) []Finding {
 	var out []Finding
 	for _, f := range m.Files {
@@ -46,7 +46,7 @@ func Names(m *Module) []Finding {
 	return out
 }
 
-// PackageComments wants every package to say what it is.
+// PackageComments checks that every package has a package comment.
 func PackageComments(m *Module) []Finding {
 	var out []Finding
 	for _, p := range m.Packages {

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// opener is a standard package whose functions, all but the harmless ones,
-// reach outside the process.
+// opener describes a standard package that accesses files or sockets, and where it may be
+// used.
 type opener struct {
 	path     string
 	what     string
 	reaches  func(name string) bool
-	home     string   // the one folder that may
-	elsewise []string // other folders, files or file patterns that may; each with its reason below
+	home     string   // the folder that owns this access
+	elsewise []string // exceptions: folders, files or patterns, each with a reason
 }
 
 var openers = []opener{
@@ -24,7 +24,7 @@ var openers = []opener{
 			"internal/base/files",       // keys and certificates, for programs without a store
 			"internal/cli/*.go",         // the user's own files: put, get, cp, configuration
 			"internal/cli/credential",   // the user's own files: init, credential, up
-			"internal/cli/contexts",     // the same
+			"internal/cli/contexts",     // the user's own files: contexts
 			"internal/cli/localcluster", // up: the cluster's directory
 			"internal/cli/transfer",     // cp: the user's own files
 			"examples",                  // the user's own files
@@ -44,8 +44,8 @@ var openers = []opener{
 			"internal/transport/beacon",          // multicast
 			"internal/cli/bench/mesh_net.go",     // a bare TCP connection, and one that is reset under load
 			"internal/cli/localcluster/ports.go", // up: says before it starts that a port is in use
-			"internal/node/metrics",              // scrapers dial in; it dials none
-			"internal/s3",                        // S3 clients dial in; it dials none
+			"internal/node/metrics",              // accepts scrapers' connections and never dials
+			"internal/s3",                        // accepts S3 clients' connections and never dials
 			"internal/testing/testports",         // holds ports for tests
 			"examples",                           // serve their users
 			"test",                               // free ports, proxies that delay and cut
@@ -56,7 +56,7 @@ var openers = []opener{
 		elsewise: []string{
 			"examples",                 // serve their users
 			"test",                     // scrapes metrics
-			"internal/s3",              // S3 clients dial in; it dials none
+			"internal/s3",              // accepts S3 clients' connections and never dials
 			"client/otlp",              // sends traces to a collector
 			"internal/cli/bench/s3.go", // a client of S3, beside the Go client
 		},
@@ -88,8 +88,8 @@ func httpFunction(name string) bool {
 	return false
 }
 
-// Outside wants one door to files and one to sockets, so that tests can stand
-// in it and break things.
+// Outside checks that files and sockets are each opened through one package, so that tests can
+// inject faults there.
 func Outside(m *Module) []Finding {
 	var out []Finding
 	for s := range m.sources() {

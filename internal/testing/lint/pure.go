@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// impure are the standard packages that bring in the outside, other threads or
-// chance. A folder counts with everything below it; net/netip is pure values.
+// impure lists the standard packages that provide I/O, concurrency or randomness. An entry
+// includes its subpackages, except net/netip, which holds only values.
 var impure = []string{
 	"net", "os", "sync", "math/rand", "crypto/rand", "syscall", "io/ioutil", "log", "plugin", "unsafe", "testing",
 }
 
-// leaves are what every machine may know.
+// leaves lists the packages that every state machine may import.
 var leaves = []string{"internal/protocol/codec", "internal/core/invariant", "internal/core/mutant", "internal/protocol/record", "internal/protocol/rights", "internal/protocol/version", "internal/protocol/wire"}
 
 var pureBelow = map[string]bool{"net/netip": true}
@@ -24,7 +24,7 @@ var clockReaders = map[string]bool{
 	"Tick": true, "NewTimer": true, "NewTicker": true,
 }
 
-// composed are machines that join others, by what they join.
+// composed maps a state machine to the other state machines that it may import.
 var composed = map[string][]string{
 	"internal/core/operation":     {"internal/core/quorum", "internal/core/txn"},
 	"internal/core/paxos":         {"internal/core/quorum", "internal/core/object"},
@@ -36,8 +36,8 @@ var composed = map[string][]string{
 	"internal/core/link":          {"internal/core/path", "internal/core/route"}, // a link dials the addresses that path picks
 }
 
-// PureMachines wants the machines in internal/core to take time and chance as
-// arguments, start nothing and open nothing, and to know only the leaves.
+// PureMachines checks that internal/core and internal/protocol take time and randomness as
+// arguments, start no goroutines, do no I/O, and import only the allowed packages.
 func PureMachines(m *Module) []Finding {
 	var out []Finding
 	for _, p := range m.Packages {

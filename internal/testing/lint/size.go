@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The longest file and function that a reader is asked to hold in mind.
+// The maximum lengths of a file and of a function, including comments.
 const (
 	MaxFileLines     = 450
 	MaxFunctionLines = 60
@@ -29,8 +29,8 @@ func FileLength(m *Module) []Finding {
 	return out
 }
 
-// FunctionLength refuses functions over [MaxFunctionLines], but for those in
-// [LongFunctions]; there it refuses entries that no longer need to be.
+// FunctionLength reports functions longer than [MaxFunctionLines], except those listed in
+// [LongFunctions]. It also reports outdated entries in that list.
 func FunctionLength(m *Module) []Finding {
 	allowed, out := longFunctions(m)
 	for s := range m.sources() {

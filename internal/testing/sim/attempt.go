@@ -46,7 +46,7 @@ func (s *shell) send(a *operation.Attempt) {
 	s.proc.Send(first, q)
 }
 
-// deny answers as a replica does when the caller lacks the right.
+// deny simulates a replica's response to a caller without write permission.
 func (s *shell) deny(a *operation.Attempt) {
 	s.After(s.Between(time.Millisecond, 20*time.Millisecond), func() {
 		if !s.closed {
@@ -88,9 +88,8 @@ func (s *shell) delivered(a *operation.Attempt, d *txn.Delivery) {
 	s.do(s.machine.Delivered(nil, s.Now, a, d))
 }
 
-// hold returns what delays a message before it is sent, or nil: some queries wait
-// until the target destroys something, and some records for so long that their
-// object, or what they repair, may be removed meanwhile.
+// hold returns a function that delays a message, or nil. Some queries wait until the target
+// destroys a tombstone. Some records wait so long that their object may be removed first.
 func (s *shell) hold(a *operation.Attempt, to *node) func(send func()) {
 	if s.over {
 		return nil

@@ -77,7 +77,8 @@ func (g *getting) note() {
 	}
 }
 
-// early reports whether the newest value read is of a write that is still pending.
+// early reports whether the newest value that was read belongs to a write that has not
+// returned yet.
 func (g *getting) early() bool {
 	i, err := strconv.Atoi(strings.TrimSuffix(g.read[len(g.read)-1], "."))
 	return err == nil && g.history[i].Return == 0

@@ -1,5 +1,5 @@
-// Package testcluster runs a few nodes in one process, on loopback and real disks,
-// for tests and examples of what is built on a client.
+// Package testcluster runs a small cluster in one process, on loopback and real disks. It
+// serves tests and examples of code that uses a client.
 package testcluster
 
 import (
@@ -19,24 +19,24 @@ import (
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
-// Config is what a cluster consists of.
+// Config describes a cluster.
 type Config struct {
-	Dir    string                        // for the nodes' files
-	Tables [][]foci.Table                // of each node: it has an address in each
-	Groups int                           // the nodes are in these in turn
-	Change func(i int, cfg *node.Config) // of a node that is about to start; may be nil
+	Dir    string                        // directory for the nodes' files
+	Tables [][]foci.Table                // by node: the route tables in which it has an address
+	Groups int                           // number of groups; nodes are assigned round-robin
+	Change func(i int, cfg *node.Config) // adjusts a node's configuration before it starts; may be nil
 }
 
-// Nodes is n nodes with one address each.
+// Nodes returns a Config.Tables value for n nodes with one address each.
 func Nodes(n int) [][]foci.Table { return slices.Repeat([][]foci.Table{{0}}, n) }
 
-// Cluster is one that runs. It is not safe for concurrent use.
+// Cluster is a running cluster. It is not safe for concurrent use.
 type Cluster struct {
 	Layout  *layout.Layout
-	Nodes   []*node.Node // nil: it is down
+	Nodes   []*node.Node // an entry is nil while that node is down
 	Addrs   []string     // to dial the nodes by
 	cfg     Config
-	release func() // of the ports
+	release func() // releases the reserved ports
 }
 
 // New starts a cluster.
@@ -79,10 +79,10 @@ func (c *Cluster) init(port int) error {
 	return nil
 }
 
-// Name is what the layout calls a node.
+// Name returns the name of node i in the layout.
 func Name(i int) string { return fmt.Sprintf("n%d", i+1) }
 
-// Dir is where the files of a node are.
+// Dir returns the directory of node i.
 func (c *Cluster) Dir(i int) string { return filepath.Join(c.cfg.Dir, Name(i)) }
 
 // Start starts a node that is down.
@@ -118,8 +118,8 @@ func (c *Cluster) Close() error {
 	return errors.Join(errs...)
 }
 
-// Logger is what nodes and clients of tests log to: nothing, unless FOCI_TEST_LOG
-// is set.
+// Logger returns the logger for nodes and clients in tests. It returns nil unless
+// FOCI_TEST_LOG is set.
 func Logger() *slog.Logger {
 	if os.Getenv("FOCI_TEST_LOG") == "" {
 		return nil

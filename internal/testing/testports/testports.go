@@ -1,11 +1,10 @@
-// Package testports gives tests ports that stay theirs.
+// Package testports reserves TCP ports for tests.
 //
-// A test of a cluster has to know the ports of its nodes before they listen, and
-// again when a node is restarted. To listen on port 0 and close leaves a gap in
-// which the system gives the port to a connection of another process, because it
-// takes both from the same range. The ports here are below that range, and a
-// slot of them is held, against other tests and other processes, by a listener
-// on its last port.
+// A cluster test must know its nodes' ports before they listen, and keep them across restarts.
+// Listening on port 0 and closing the listener is racy, because the kernel may reuse that
+// ephemeral port for another process's connection. This package uses ports below the ephemeral
+// range, in slots. A listener on a slot's last port reserves the slot against other tests and
+// processes.
 package testports
 
 import (
@@ -15,8 +14,8 @@ import (
 	"testing"
 )
 
-// The slots lie between the ports of well-known services and those that the
-// system gives to connections, which begin at 32768 on Linux.
+// The slots lie between the well-known ports and the ephemeral range, which starts at 32768 on
+// Linux.
 const (
 	low      = 10000
 	high     = 32768
@@ -27,8 +26,8 @@ const (
 // Most is how many ports one reservation may have.
 const Most = slotSize - 1
 
-// Reserve is the first of n ports in a row on which nobody listens at 127.0.0.1.
-// No other test gets them before this one is over.
+// Reserve reserves n consecutive free ports on 127.0.0.1 until the test ends, and returns the
+// first.
 func Reserve(t testing.TB, n int) (first int) {
 	t.Helper()
 	first, release, err := Find(n)
@@ -45,10 +44,10 @@ func Addr(t testing.TB) string {
 	return fmt.Sprintf("127.0.0.1:%d", Reserve(t, 1))
 }
 
-// Find is Reserve for what outlasts a test: the ports are held until release.
+// Find is like Reserve, but holds the ports until release is called.
 func Find(n int) (first int, release func(), err error) { return find(n, low, slots) }
 
-// find looks in so many slots from the port low on.
+// find searches the given number of slots, starting at port low.
 func find(n, low, slots int) (first int, release func(), err error) {
 	if n > Most {
 		return 0, nil, fmt.Errorf("%d ports in a row: at most %d", n, Most)

@@ -1,9 +1,9 @@
-// Package testwait waits, in tests, for what happens on other goroutines or in
-// other processes. A failure says what was awaited and how things stood at the end.
+// Package testwait lets tests wait for other goroutines or processes. A failure reports what
+// was awaited and the last observed state.
 //
-// Wait for an event where there is one: a channel, a callback, the end of a
-// process. Where timers of the tested code are all that matters, use
-// testing/synctest. [Until] is for the rest: state that can only be asked for.
+// Prefer waiting for an event, such as a channel, a callback or the exit of a process. If only
+// the timers of the tested code matter, use testing/synctest. Use [Until] for state that can
+// only be polled.
 package testwait
 
 import (
@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Between two looks of [Until] the pause grows from the first to the second value;
-// it is never shorter than a look takes.
+// The pause between polls of [Until] grows from shortestPause to longestPause. It is never
+// shorter than the last poll took.
 const (
 	shortestPause = time.Millisecond
 	longestPause  = 10 * time.Millisecond
@@ -31,14 +31,14 @@ func Until(t testing.TB, timeout time.Duration, what string, check func() error)
 		if err == nil {
 			return answered
 		}
-		if asked >= timeout { // asked before check: a slow machine gets a last look
+		if asked >= timeout { // measured before check, so that a slow machine gets a final poll
 			t.Fatalf("after %v: %s: %v", timeout, what, err)
 		}
 		time.Sleep(max(pause, answered-asked))
 	}
 }
 
-// True is Until for a condition that has no more to say than whether it holds.
+// True is like Until for a boolean condition.
 func True(t testing.TB, timeout time.Duration, what string, holds func() bool) {
 	t.Helper()
 	Until(t, timeout, what, func() error {

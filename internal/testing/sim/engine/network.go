@@ -25,8 +25,8 @@ type Network struct {
 	Loss    float64                   // share of messages that are lost
 	Doubled float64                   // share of messages that arrive twice
 	Slow    float64                   // share of messages that take up to two seconds
-	Tables  map[Endpoint][]foci.Table // in which an endpoint has addresses
-	Dropped int                       // messages
+	Tables  map[Endpoint][]foci.Table // route tables in which each endpoint has an address
+	Dropped int                       // number of messages lost
 	cut     map[Path]bool
 }
 

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// World is the clock, the random source and the events to come. Events run in
-// the order of their times, and in the order in which they were scheduled when
-// these are equal.
+// World holds the virtual clock, the random source and the event queue. Events run in time
+// order. Events with equal times run in the order in which they were scheduled.
 type World struct {
 	Now  time.Duration
 	Rand *rand.Rand
@@ -15,7 +14,7 @@ type World struct {
 
 	queue   events
 	serial  uint64
-	pending int // of queue, without background events
+	pending int // number of queued events, excluding background events
 }
 
 // New makes a world at time 0. Streams of one seed are independent.

@@ -24,17 +24,17 @@ type conn struct {
 	path     engine.Path
 	broken   bool          // nothing arrives any more
 	there    bool          // the server has accepted the hello
-	toServer time.Duration // when the last message sent arrives
+	toServer time.Duration // arrival time of the last message sent
 	toClient time.Duration
 
-	// What its dialling side knows, once it is open:
+	// The dialer's view of the connection, valid once it is open.
 	id       link.Conn
 	where    link.Slot
 	inc      foci.Incarnation
 	open     bool
 	closed   bool
 	draining bool
-	told     bool // the machine knows that it was lost
+	told     bool // the state machine has been told of the loss
 	calls    []*Request
 	heard    int64
 	last     time.Duration // when something last arrived
@@ -51,7 +51,7 @@ func (c *conn) passes(p engine.Path) bool {
 	return !c.broken
 }
 
-// serve runs do at the server when a message sent now arrives, in order.
+// serve sends a message to the server, in order, and runs do when the message arrives.
 func (c *conn) serve(do func()) {
 	inc := c.to.Inc
 	c.toServer = max(c.toServer, c.Now+c.delay())
@@ -62,7 +62,7 @@ func (c *conn) serve(do func()) {
 	})
 }
 
-// tell runs do at the client when a message sent now arrives, in order.
+// tell sends a message to the client, in order, and runs do when the message arrives.
 func (c *conn) tell(do func()) {
 	c.toClient = max(c.toClient, c.Now+c.delay())
 	c.Background(c.toClient-c.Now, func() {
@@ -81,8 +81,8 @@ func (c *conn) hear() {
 	c.last, c.l.last = c.Now, c.Now
 }
 
-// reset breaks a connection. The server learns of it a little later; so does the
-// client, or only by silence.
+// reset breaks a connection. The server notices shortly after. The client usually does too,
+// but sometimes sees only silence.
 func (c *conn) reset() {
 	if c.broken {
 		return

@@ -1,12 +1,13 @@
-// Package simmesh replaces package transport/mesh in the simulator: processes dial each other
-// over a simulated network, and the machine of package core/link keeps their channels,
-// as in production. Connections are reset at every step of a handshake and of a
-// message, or fall silent; processes crash or shut down, and restart with a new
-// incarnation.
+// Package simmesh replaces package transport/mesh in the simulator. Processes dial each other
+// over a simulated network, and the production state machine of core/link manages their
+// channels. Connections can be reset or go silent at every step of a handshake or message.
+// Processes crash or shut down, and restart with a new incarnation.
 //
-// It checks the promises of links during the run: a request ends exactly once, with its
-// own answer or with an error that says why; it is sent twice only when it may be; no
-// slot has two channels; a silent peer is suspected in time; and after the last fault
-// every member is up. [Mesh.Err] is the first broken promise. [Mesh.Probe] sends
-// numbered requests of every class, to cover what the cluster's requests do not.
+// The package checks the guarantees of links during a run. Every request ends exactly once,
+// with its own response or a descriptive error, and is resent only if that is allowed. No slot
+// has two channels. A silent peer is suspected in time, and every member is up after the last
+// fault. [Mesh.Err] holds the first violation. [Mesh.Probe] sends numbered requests of every
+// class to cover cases that the cluster's own requests miss.
+//
+// The package has no goroutines and no locks.
 package simmesh

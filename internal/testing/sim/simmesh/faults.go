@@ -93,9 +93,9 @@ func (m *Mesh) cutPath() {
 	})
 }
 
-// Heal ends all faults of links. The owners of the network and of the processes heal
-// those. A broken connection that nothing uses is not pinged: it ends half-way to [Settle],
-// as by TCP's keepalive, for its first use might find it too late.
+// Heal ends all link faults. The caller must heal the network and restart the processes. Idle
+// connections are not pinged, so Heal closes the broken ones halfway through [Settle], as TCP
+// keepalive would. Otherwise their first use might detect the failure too late.
 func (m *Mesh) Heal() {
 	m.Healed = true
 	m.Background(Settle/2, func() {
@@ -111,8 +111,8 @@ func (m *Mesh) Heal() {
 	})
 }
 
-// Reset breaks a link's channels in some tables, or one of them. Both sides learn of
-// it later, this one within the given time.
+// Reset breaks the link's channels in the given route tables, or a single such channel if one
+// is set. The dialing side notices within the given time.
 func (l *Link) Reset(tables []foci.Table, within time.Duration, one bool) {
 	if l == nil {
 		return

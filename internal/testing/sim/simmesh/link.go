@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Link is a process's channels to another one, with a shell like that of
-// package transport/mesh.
+// Link holds the channels from one process to another. It drives the link state machine as
+// package transport/mesh does.
 type Link struct {
 	*Mesh
 	p       *Process
@@ -19,16 +19,16 @@ type Link struct {
 	tables  []foci.Table // in which the two processes reach each other
 	prefers path.Classes
 	m       *link.Machine
-	conns   []*conn // those that the machine has, in the order of their opening
-	dead    bool    // its process's life has ended
+	conns   []*conn // connections known to the state machine, oldest first
+	dead    bool    // the owning process has ended
 	wake    time.Duration
 	state   link.State
-	since   time.Duration // of state
+	since   time.Duration // time of the last state change
 	last    time.Duration // when something last arrived
 }
 
-// newLink makes a link that is kept open: mostly from the start, else from a later
-// time on, and until then only while it is used.
+// newLink creates a link that is kept open. Some links start out open only while in use, and
+// are kept open from a later time on.
 func (p *Process) newLink(to *Process, tables []foci.Table) *Link {
 	l := &Link{Mesh: p.Mesh, p: p, to: to, tables: tables, wake: -1}
 	cfg := link.Config{
@@ -75,7 +75,7 @@ func (l *Link) Load() (n int64) {
 	return n
 }
 
-// beat tells the machine what has arrived on each channel.
+// beat reports each channel's activity to the state machine, and sends pings if ping is set.
 func (l *Link) beat(ping bool) {
 	pulses := make([]link.Pulse, len(l.conns))
 	for i, c := range l.conns {
@@ -167,8 +167,8 @@ func (l *Link) remove(c *conn) {
 	l.conns = slices.DeleteFunc(l.conns, func(o *conn) bool { return o == c })
 }
 
-// hasOpen reports whether a channel of a class, or of any, to an incarnation
-// takes requests.
+// hasOpen reports whether a usable channel of the class leads to the given incarnation. The
+// class foci.NumClasses matches any class.
 func (l *Link) hasOpen(inc foci.Incarnation, class foci.Class) bool {
 	for _, c := range l.conns {
 		if c.usable() && !c.closed && c.inc == inc && (class == foci.NumClasses || c.where.Class == class) {

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// The times of links: a fifth of those in production, for a run is short.
+// Link timeouts are a fifth of the production values, because runs are short.
 const (
 	handshake  = 400 * time.Millisecond
 	beatEvery  = 100 * time.Millisecond
@@ -28,7 +28,7 @@ var timing = link.Timing{
 	Quiet: 6, Return: 500 * time.Millisecond,
 }
 
-// shape is the number of channels of each class: few, so that they matter.
+// shape is the number of channels per class. It is small, so that losing a channel matters.
 var shape = [foci.NumClasses]int{foci.Ping: 1, foci.State: 1, foci.Reg: 2, foci.Bulk: 1, foci.Recovery: 1}
 
 // Mutants switches off rules of the simulated channels.
@@ -37,13 +37,13 @@ type Mutants struct {
 	MoveHandedOut bool // a request is sent again although its caller has begun to read the reply
 }
 
-// Config is what all links of a run have in common.
+// Config holds the settings shared by all links of a run.
 type Config struct {
 	Mutants Mutants
-	Linked  bool    // the loss of one channel closes all
+	Linked  bool    // losing one channel closes all channels of the link
 	Eager   bool    // all channels are kept open
 	Alike   bool    // all tables are equally good
-	Rough   float64 // share of the steps of a connection at which it breaks
+	Rough   float64 // probability that a connection breaks at each step
 	Full    float64 // share of requests for which no channel has room
 }
 
@@ -54,26 +54,26 @@ type Counts struct {
 	Taken, Stale, Suspects, Downs, Crossed, Spared                                int
 }
 
-// Mesh is all processes of a world and the connections between them.
+// Mesh holds all simulated processes and the connections between them.
 type Mesh struct {
 	*engine.Network
 	Config
 	Counts
-	Err    *Broken // the first promise that was broken
-	Healed bool    // there are no more faults
+	Err    *Broken // the first violated guarantee
+	Healed bool    // faults have ended
 
-	resting bool // no more pings
+	resting bool // pings have stopped
 	procs   []*Process
 	conns   []*conn
 	nextID  link.Conn
-	number  int // of requests
+	number  int // number of the latest request
 	probes  []*Request
 }
 
 // New makes a mesh without processes.
 func New(n *engine.Network, cfg Config) *Mesh { return &Mesh{Network: n, Config: cfg} }
 
-// Broken is a promise of links that was broken.
+// Broken is the error for a violated guarantee of links.
 type Broken struct {
 	After time.Duration
 	What  string
@@ -82,14 +82,14 @@ type Broken struct {
 // Error says when, and what was broken.
 func (b *Broken) Error() string { return fmt.Sprintf("links: after %v: %s", b.After, b.What) }
 
-// broken records the first broken promise.
+// broken records a violation, unless an earlier one is recorded.
 func (m *Mesh) broken(format string, args ...any) {
 	if m.Err == nil {
 		m.Err = &Broken{After: m.Now, What: fmt.Sprintf(format, args...)}
 	}
 }
 
-// delay draws the time that a message takes: mostly little.
+// delay returns a random message latency, which is usually small.
 func (m *Mesh) delay() time.Duration {
 	if m.Rand.IntN(50) == 0 && !m.Healed {
 		return m.UpTo(100 * time.Millisecond)

@@ -8,12 +8,12 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// Process is one process, in one life after the other.
+// Process is a simulated process across all of its restarts.
 type Process struct {
 	*Mesh
 	At  engine.Endpoint
-	Inc foci.Incarnation // of the present life
-	Up  bool             // it lives and accepts connections
+	Inc foci.Incarnation // current incarnation
+	Up  bool             // the process is running and accepts connections
 	// Serve is called for each request that arrives; reply may be called later,
 	// or never.
 	Serve func(payload any, reply func(answer any))
@@ -25,16 +25,15 @@ type Process struct {
 	links   []*Link
 }
 
-// Add makes a process that begins to live now. One that listens is dialled by
-// all others.
+// Add registers a process. If listens is set, other processes dial it.
 func (m *Mesh) Add(at engine.Endpoint, listens bool) *Process {
 	p := &Process{Mesh: m, At: at, listens: listens}
 	m.procs = append(m.procs, p)
 	return p
 }
 
-// Start begins a life. Links lead to all processes that listen and share a
-// table with this one.
+// Start starts a new incarnation, with a link to every listening process that shares a route
+// table with p.
 func (p *Process) Start() {
 	p.Inc++
 	p.Up, p.alive = true, true
@@ -47,7 +46,7 @@ func (p *Process) Start() {
 	p.beats()
 }
 
-// Link is the one to an endpoint; nil when there is none.
+// Link returns the link to an endpoint, or nil.
 func (p *Process) Link(to engine.Endpoint) *Link {
 	for _, l := range p.links {
 		if l.to.At == to {
@@ -57,8 +56,8 @@ func (p *Process) Link(to engine.Endpoint) *Link {
 	return nil
 }
 
-// Crash ends a life at any point of its work. Its own requests never end. Inc is
-// raised at the next Start.
+// Crash kills the process, whatever it is doing. Its pending requests never end. The next
+// Start increments Inc.
 func (p *Process) Crash() {
 	p.Restarts += count(p.listens)
 	p.Up, p.alive = false, false
@@ -95,7 +94,7 @@ func (p *Process) Drain() {
 	}
 }
 
-// During returns a function that calls f only while the present life lasts.
+// During returns a function that calls f only if the current incarnation is still running.
 func (p *Process) During(f func()) func() {
 	inc := p.Inc
 	return func() {
@@ -105,7 +104,7 @@ func (p *Process) During(f func()) func() {
 	}
 }
 
-// beats sends pings and reports what has arrived, as long as the process lives.
+// beats starts the heartbeat of all links, which runs until the process ends.
 func (p *Process) beats() {
 	n := 0
 	var beat func()

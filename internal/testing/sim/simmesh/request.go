@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// streams is how many requests fit on one channel; from widen on, another channel of
-// the class is opened.
+// streams is the maximum number of requests on a channel. Once a channel carries widen
+// requests, the link opens another channel of the class.
 const (
 	streams = 8
 	widen   = 3
@@ -27,7 +27,7 @@ var (
 // Request is one request and its state.
 type Request struct {
 	Class   foci.Class
-	Payload any       // for Serve; nil: a probe, whose answer is its number
+	Payload any       // passed to Serve; nil for a probe
 	Avoid   link.Conn // the channel to use only if there is no other
 	Hold    func(send func())
 	// Accepted is called whenever a channel takes the request; it may be nil.
@@ -36,14 +36,14 @@ type Request struct {
 	Done func(answer any, err error)
 
 	// Fields of probes. A probe is lost only with its connection, and arrives in order.
-	pieces int  // of the request
-	parts  int  // of the reply
+	pieces int  // number of fragments in the request
+	parts  int  // number of fragments in the response
 	fixed  bool // it must not be sent twice
-	stream bool // its reply is handed out with its first part
+	stream bool // the caller gets the response as soon as its first fragment arrives
 	poison bool // the server breaks the connection when it receives it
 
 	p        *Process
-	l        *Link // nil: to the process itself
+	l        *Link // nil for a request to the process itself
 	number   int
 	doubled  bool // the network may have duplicated it
 	moves    int
@@ -55,7 +55,7 @@ type Request struct {
 	on       *conn
 }
 
-// Sent reports whether a channel accepted it: it may have arrived.
+// Sent reports whether a channel accepted the request, which may therefore have arrived.
 func (q *Request) Sent() bool { return q.sent > 0 }
 
 // Moved reports whether it was sent more than once.
@@ -93,7 +93,7 @@ func (p *Process) local(q *Request) {
 	}))
 }
 
-// dispatch puts a request on a channel, or where it waits for one.
+// dispatch sends a request on a channel, or queues it until a channel opens.
 func (l *Link) dispatch(q *Request) {
 	for tries := 0; ; tries++ {
 		if tries > 20 {
@@ -126,7 +126,7 @@ func (l *Link) dispatch(q *Request) {
 	}
 }
 
-// settle carries out the machine's answer about one request.
+// settle carries out the state machine's decision about one request.
 func (l *Link) settle(q *Request, out []link.Effect, waits bool, err error) {
 	if waits {
 		l.Waited++
@@ -142,8 +142,8 @@ func (q *Request) asks() link.Request {
 	return link.Request{Ref: q, Class: q.Class, Fixed: q.fixed, Moves: q.moves, Since: q.since}
 }
 
-// pick returns a random channel that takes requests; the one to avoid only if there
-// is no other. When the channel has many requests, another is opened.
+// pick returns a random usable channel, and q.Avoid only if there is no other. If the channel
+// is busy, pick also asks the state machine to open another.
 func (l *Link) pick(q *Request) *conn {
 	var open []*conn
 	var avoided *conn
@@ -229,7 +229,7 @@ func (c *conn) transmit(q *Request) {
 	}
 }
 
-// part receives a piece of a reply at the client.
+// part receives one fragment of a response at the client.
 func (c *conn) part(q *Request, number int, answer any) {
 	if !slices.Contains(c.calls, q) {
 		return // the reply is no longer wanted
@@ -275,7 +275,7 @@ func (l *Link) orphaned(q *Request, c *conn, why error) {
 	}
 }
 
-// Cancel gives up the answer.
+// Cancel abandons the request.
 func (q *Request) Cancel() {
 	if q.ended > 0 || q.p == nil {
 		return

@@ -51,9 +51,9 @@ func (l *Link) silence() {
 	}
 }
 
-// Verify checks all links when there has been no fault for long enough. From then on
-// links are not pinged, because nothing breaks any more; broken idle connections end
-// now, as by TCP's keepalive.
+// Verify checks all links. Call it at least [Settle] after the last fault. It also stops the
+// pings, because nothing else will break, and closes broken idle connections as TCP keepalive
+// would.
 func (m *Mesh) Verify() *Broken {
 	for _, q := range m.probes {
 		if q.ended == 0 && !q.l.dead {
