@@ -36,27 +36,27 @@ tests:
         alertname: FociNodeDown
         exp_alerts:
           - exp_labels: {severity: page, job: foci, instance: a}
-            exp_annotations: {summary: "a does not answer. Writes go on while a majority of the groups does."}
+            exp_annotations: {summary: "a is not responding. Writes continue as long as a majority of the groups is available."}
       - eval_time: 20m
         alertname: FociBackendReadOnly
         exp_alerts:
           - exp_labels: {severity: page, instance: b, group: "2"}
-            exp_annotations: {summary: "A backend of group 2 on b takes no writes: its disk is full or has failed."}
+            exp_annotations: {summary: "A backend of group 2 on b is read-only because its disk is full or has failed."}
       - eval_time: 20m
         alertname: FociCertificateEnds
         exp_alerts:
           - exp_labels: {severity: page, instance: b}
-            exp_annotations: {summary: "The certificate of b ends in 5d 18h 33m 20s, and was not renewed."}
+            exp_annotations: {summary: "The certificate of b expires in 5d 18h 33m 20s and has not been renewed."}
       - eval_time: 20m
         alertname: FociClockOff
         exp_alerts:
           - exp_labels: {severity: ticket, instance: c}
-            exp_annotations: {summary: "The clock of c is 5s off. From 60 s on the node does not vote."}
+            exp_annotations: {summary: "The clock of c is 5s off. A node whose clock is more than 60 s off drops out of quorum. Check its time synchronization."}
       - eval_time: 20m
         alertname: FociNotVoting
         exp_alerts:
           - exp_labels: {severity: page, instance: c}
-            exp_annotations: {summary: "c takes no part in reads and writes. Its clock may be wrong: see foci nodes."}
+            exp_annotations: {summary: "c is out of quorum for reads and writes. Its clock may be wrong: run foci nodes."}
   - name: a hung disk raises one alert, which ends when the disk recovers
     interval: 1m
     input_series:
@@ -67,6 +67,6 @@ tests:
         alertname: FociDiskHung
         exp_alerts:
           - exp_labels: {severity: page, instance: a, group: "1"}
-            exp_annotations: {summary: "A disk on a does not respond: see foci doctor."}
+            exp_annotations: {summary: "A disk on a is not responding. Run foci doctor."}
       - {alertname: FociBackendNotReady, eval_time: 20m}
       - {alertname: FociDiskHung, eval_time: 40m}

@@ -1,5 +1,5 @@
-# Alerts on Foci, for Prometheus: name this file under rule_files. They suppose that the
-# scrape job is called foci. severity page: somebody should get up; ticket: tomorrow.
+# Alerts on Foci, for Prometheus: name this file under rule_files. The rules assume that the
+# scrape job is called foci. Severity page needs immediate action; ticket can wait a day.
 # docs/operations/monitoring.md says what to do about each.
 groups:
   - name: foci
@@ -9,7 +9,7 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer. Writes go on while a majority of the groups does."
+          summary: "{{ $labels.instance }} is not responding. Writes continue as long as a majority of the groups is available."
       - alert: FociPeerUnreachable
         expr: count by (peer) (foci_mesh_link_state == 3) >= 2
         for: 2m
@@ -21,31 +21,31 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} takes no part in reads and writes. Its clock may be wrong: see foci nodes."
+          summary: "{{ $labels.instance }} is out of quorum for reads and writes. Its clock may be wrong: run foci nodes."
       - alert: FociClockOff
         expr: abs(foci_node_clock_off_seconds) > 1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off. From 60 s on the node does not vote."
+          summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off. A node whose clock is more than 60 s off drops out of quorum. Check its time synchronization."
       - alert: FociDiskHung
         expr: foci_backend_disk_hung == 1 or foci_node_dir_hung == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A disk on {{ $labels.instance }} does not respond: see foci doctor."
+          summary: "A disk on {{ $labels.instance }} is not responding. Run foci doctor."
       - alert: FociBackendNotReady
         expr: foci_backend_not_ready == 1 unless foci_backend_disk_hung == 1
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} serves nothing: see foci nodes."
+          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} is not ready to serve requests. Run foci nodes to see why."
       - alert: FociBackendReadOnly
         expr: foci_backend_read_only == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} takes no writes: its disk is full or has failed."
+          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} is read-only because its disk is full or has failed."
       - alert: FociDiskFillsUp
         expr: |
           foci_backend_disk_free_bytes / (foci_backend_disk_free_bytes + foci_backend_log_bytes) < 0.1
@@ -53,58 +53,58 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "The disk of a backend of group {{ $labels.group }} on {{ $labels.instance }} is nearly full, or will be in two days."
+          summary: "The disk of a backend of group {{ $labels.group }} on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days."
       - alert: FociCertificateEnds
         expr: foci_certificate_end_seconds - time() < 7 * 86400
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}, and was not renewed."
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }} and has not been renewed."
       - alert: FociOpenFiles
         expr: process_open_fds{job="foci"} / process_max_fds{job="foci"} > 0.8
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the files and connections open that it may."
+          summary: "{{ $labels.instance }} is using {{ $value | humanizePercentage }} of its file descriptor limit."
       - alert: FociDamagedRecords
         expr: foci_backend_damaged_records > 0 or foci_backend_index_wrong == 1
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "A disk on {{ $labels.instance }} returns wrong bytes, and other replicas have not repaired them in an hour."
+          summary: "A disk on {{ $labels.instance }} has corrupt data that has not been repaired from other replicas within an hour."
       - alert: FociSlowDisk
         expr: histogram_quantile(0.99, sum by (le, instance, backend) (rate(foci_backend_fsync_seconds_bucket[10m]))) > 0.3
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "A disk on {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync one write in a hundred."
+          summary: "A disk on {{ $labels.instance }} is slow: its p99 fsync latency is {{ $value | humanizeDuration }}."
       - alert: FociReplicasDiffer
         expr: (time() - foci_replicas_equal_seconds > 3600) and on (instance) (foci_node_uptime_seconds > 3600)
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "Replicas on {{ $labels.instance }} have not been equal to those of another group for over an hour: see foci repair."
+          summary: "Replicas on {{ $labels.instance }} have been out of sync with another group for over an hour. See foci repair."
       - alert: FociBusy
         expr: sum by (instance) (rate(foci_mesh_served_seconds_count{result="busy"}[5m])) > 1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} refuses {{ $value | humanize }} requests a second, because a limit is reached."
+          summary: "{{ $labels.instance }} is rejecting {{ $value | humanize }} requests per second because it has reached a limit."
       - alert: FociPathUnhealthy
         expr: foci_mesh_path_healthy == 0 and on (instance, peer) (foci_mesh_link_state == 1)
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} reaches {{ $labels.peer }}, but not by route table {{ $labels.table }}: a network is lost, and another stands in."
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }} through route table {{ $labels.table }}. Traffic has failed over to another network."
       - alert: FociLayoutsDiffer
         expr: max(foci_layout_epoch) != min(foci_layout_epoch)
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "Nodes work by different layouts: one of them does not hear the others."
+          summary: "Nodes are using different layout epochs: at least one node is not receiving layout updates from the others."
       - alert: FociVersionsDiffer
         expr: count(count by (version) (foci_build_info)) > 1
         for: 1d
         labels: {severity: ticket}
         annotations:
-          summary: "Nodes have run different versions for a day: an upgrade was not finished."
+          summary: "Nodes have run different versions for a day. Finish the upgrade."
