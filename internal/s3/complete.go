@@ -105,7 +105,7 @@ func (c *call) completed() (*objmeta.Attributes, bool) {
 // end removes the records of a completed upload. Records that remain after a failure are harmless.
 func (c *call) end(u *upload.Upload) {
 	if err := c.uploads().End(c.r.Context(), u.Name, u.ID); err != nil {
-		c.cfg.Log.Debug("the record of a completed upload is left", "upload", u.ID, "err", err)
+		c.cfg.Log.Debug("cannot delete the record of a completed multipart upload", "upload", u.ID, "err", err)
 		return
 	}
 	c.forget(u.ID)

@@ -198,7 +198,7 @@ func (s *Server) forget(id string) {
 	s.tasks.Go(func() {
 		defer func() { <-s.forgetting }()
 		if err := s.uploads().Forget(s.running, id); err != nil {
-			s.cfg.Log.Debug("records of an upload are left for later", "upload", id, "err", err)
+			s.cfg.Log.Debug("cannot delete the records of a multipart upload; cleanup is deferred", "upload", id, "err", err)
 		}
 	})
 }

@@ -96,7 +96,7 @@ func Serve(cfg Config) (*Server, error) {
 	s := New(cfg)
 	l, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
-		return nil, &foci.Error{Kind: foci.Busy, Op: "s3", Where: cfg.Listen, Msg: "cannot be listened on", Err: err, Fix: "name a free address of this machine"}
+		return nil, &foci.Error{Kind: foci.Busy, Op: "s3", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
 	}
 	s.addr, s.ended = l.Addr(), make(chan struct{})
 	l = netutil.LimitListener(nowait.Listener{Listener: l}, maxConns)
@@ -111,13 +111,13 @@ func Serve(cfg Config) (*Server, error) {
 		BaseContext: func(net.Listener) context.Context { return s.running },
 	}
 	s.tasks.Go(func() {
-		s.every(expireEvery, "S3 lifecycle rules, or records of abandoned uploads, are left for later", s.expire)
+		s.every(expireEvery, "cannot apply S3 lifecycle rules or clean up abandoned uploads; will retry", s.expire)
 	})
-	s.tasks.Go(func() { s.every(keepKeyEvery, "the key of S3 users cannot be looked after", s.keepKey) })
+	s.tasks.Go(func() { s.every(keepKeyEvery, "cannot maintain the key that encrypts the secrets of S3 users; will retry", s.keepKey) })
 	go func() {
 		defer close(s.ended)
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			s.cfg.Log.Error("S3 is no longer served", "addr", cfg.Listen, "err", err)
+			s.cfg.Log.Error("the S3 server has stopped", "addr", cfg.Listen, "err", err)
 		}
 	}()
 	return s, nil

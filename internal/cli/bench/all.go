@@ -139,7 +139,7 @@ func (t *target) remove(ctx context.Context, stored int64) error {
 	}
 	l := Load{Ops: []Op{{Do: remove}}, Count: stored, Concurrency: 64}
 	if r := l.Run(ctx)[0]; r.Errors > 0 {
-		return foci.Errorf(foci.Internal, "removing what was put: %d of %d objects of %s/%s stay, the first for: %s", r.Errors, stored, Bucket, t.prefix, r.FirstErr)
+		return foci.Errorf(foci.Internal, "deleting the benchmark objects: %d of %d objects remain in %s/%s; first error: %s", r.Errors, stored, Bucket, t.prefix, r.FirstErr)
 	}
 	return nil
 }

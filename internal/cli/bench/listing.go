@@ -34,7 +34,7 @@ func Listing(ctx context.Context, s *client.Session, keys int64, concurrency int
 	}
 	fill := Load{Count: keys, Concurrency: concurrency, Ops: []Op{{Do: put}}}
 	if r := fill.Run(ctx)[0]; r.Errors > 0 {
-		return nil, foci.Errorf(foci.Internal, "putting what is to be listed: %d of %d failed, the first with: %s", r.Errors, keys, r.FirstErr)
+		return nil, foci.Errorf(foci.Internal, "uploading the objects for the list benchmark: %d of %d failed; first error: %s", r.Errors, keys, r.FirstErr)
 	}
 	r := &ListReport{Keys: keys}
 	began := time.Now()
@@ -48,7 +48,7 @@ func Listing(ctx context.Context, s *client.Session, keys int64, concurrency int
 		}
 	}
 	if n != keys {
-		return nil, foci.Errorf(foci.Internal, "%d keys are listed of %d", n, keys)
+		return nil, foci.Errorf(foci.Internal, "the listing returned %d keys, want %d", n, keys)
 	}
 	r.Walk = float64(n) / time.Since(began).Seconds()
 	pages, err := timePages(ctx, s, prefix)
@@ -69,7 +69,7 @@ func Listing(ctx context.Context, s *client.Session, keys int64, concurrency int
 			}
 		}
 		if want := min(keys, Folders); found != want {
-			return nil, foci.Errorf(foci.Internal, "%d common prefixes are listed of %d", found, want)
+			return nil, foci.Errorf(foci.Internal, "the listing returned %d common prefixes, want %d", found, want)
 		}
 		folders = append(folders, millis(began))
 	}

@@ -149,7 +149,7 @@ func (t *target) ops(ctx context.Context, o *Options) ([]Op, error) {
 	n := max(1, min(o.Count, preparedObjects, preparedBytes/max(1, t.size)))
 	fill := Load{Count: n, Concurrency: o.Concurrency, Ops: []Op{{Do: t.put}}}
 	if r := fill.Run(ctx)[0]; r.Errors > 0 {
-		return nil, foci.Errorf(foci.Internal, "putting what is to be read: %d of %d failed, the first with: %s", r.Errors, n, r.FirstErr)
+		return nil, foci.Errorf(foci.Internal, "uploading the objects for the read benchmark: %d of %d failed; first error: %s", r.Errors, n, r.FirstErr)
 	}
 	t.warm(ctx, n, o.Concurrency)
 	get.Do = func(ctx context.Context, i int64) error { return t.get(ctx, i%n) }

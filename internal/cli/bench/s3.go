@@ -122,7 +122,7 @@ func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Opt
 		}
 		res := &r.Results[0]
 		if res.Errors > 0 || res.Count == 0 {
-			return nil, foci.Errorf(foci.Internal, "%d of %d operations failed, the first with: %s", res.Errors, step.count, res.FirstErr)
+			return nil, foci.Errorf(foci.Internal, "%d of %d operations failed; first error: %s", res.Errors, step.count, res.FirstErr)
 		}
 		if step.stored != nil {
 			*step.stored = res.Count

@@ -50,7 +50,7 @@ func S3Listing(ctx context.Context, s *client.Session, keys int64, o *S3Options)
 		pages, n, after = append(pages, millis(at)), n+int64(p.keys), p.next
 	}
 	if n != keys {
-		return nil, foci.Errorf(foci.Internal, "%d keys are listed of %d", n, keys)
+		return nil, foci.Errorf(foci.Internal, "the listing returned %d keys, want %d", n, keys)
 	}
 	r.Walk = float64(n) / time.Since(began).Seconds()
 	after, err := m.reports(ctx)
@@ -68,7 +68,7 @@ func S3Listing(ctx context.Context, s *client.Session, keys int64, o *S3Options)
 			return nil, err
 		}
 		if want := min(keys, Folders); int64(p.prefixes) != want {
-			return nil, foci.Errorf(foci.Internal, "%d common prefixes are listed of %d", p.prefixes, want)
+			return nil, foci.Errorf(foci.Internal, "the listing returned %d common prefixes, want %d", p.prefixes, want)
 		}
 		folders = append(folders, millis(at))
 	}
@@ -106,7 +106,7 @@ func (d *door) fill(ctx context.Context, s *client.Session, prefix string, keys 
 	}
 	l := Load{Count: keys, Concurrency: d.Callers, Ops: []Op{{Do: put}}}
 	if r := l.Run(ctx)[0]; r.Errors > 0 {
-		return foci.Errorf(foci.Internal, "putting what is to be listed: %d of %d failed, the first with: %s", r.Errors, keys, r.FirstErr)
+		return foci.Errorf(foci.Internal, "uploading the objects for the list benchmark: %d of %d failed; first error: %s", r.Errors, keys, r.FirstErr)
 	}
 	return nil
 }

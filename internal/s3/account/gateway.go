@@ -58,7 +58,7 @@ func (u Users) sealingKey(ctx context.Context) ([]byte, error) {
 			return n.Node.SealingKey, nil
 		}
 	}
-	return nil, foci.Errorf(foci.Unreachable, "no node has told for which key secrets are to be sealed")
+	return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that secrets are sealed with")
 }
 
 func sealGateway(pair hpke.PrivateKey, sealing []byte) (gatewayKey, error) {
@@ -137,6 +137,6 @@ func (b *Book) Keep(ctx context.Context, now time.Time) (hpke.PrivateKey, error)
 	}
 	return nil, &foci.Error{
 		Kind: foci.NotReady, Msg: "the secrets of S3 users are sealed with another cluster key",
-		Fix: "list the former key second in cluster.key for some minutes",
+		Fix: "put the old cluster key on the second line of cluster.key and keep it there for a few minutes",
 	}
 }

@@ -68,5 +68,5 @@ func parse(access string) (name string, r rights.Rights, err error) {
 }
 
 func noKey(access string) error {
-	return foci.Errorf(foci.Denied, "%q is no access key", foci.Clip(access))
+	return foci.Errorf(foci.Denied, "%q is not a valid access key", foci.Clip(access))
 }

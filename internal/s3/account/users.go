@@ -56,10 +56,10 @@ func NewSecret() string {
 // CheckSecret fails with Invalid for a secret that S3 clients or servers could not use.
 func CheckSecret(text string) error {
 	if len(text) < minSecret || len(text) > maxSecret {
-		return foci.Errorf(foci.Invalid, "a secret of %d characters: want %d to %d", len(text), minSecret, maxSecret)
+		return foci.Errorf(foci.Invalid, "the secret has %d characters: want %d to %d", len(text), minSecret, maxSecret)
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return foci.Errorf(foci.Invalid, "a secret has printable ASCII characters and no spaces")
+		return foci.Errorf(foci.Invalid, "a secret must contain only printable ASCII characters and no spaces")
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, 
 	}
 	user, version, err := u.read(ctx, name)
 	if err == nil && (user == nil || len(user.Secrets) == 0) {
-		err = &foci.Error{Kind: foci.NotFound, Where: "user " + name, Msg: "there is no such user", Fix: "foci user ls lists them"}
+		err = &foci.Error{Kind: foci.NotFound, Where: "user " + name, Msg: "there is no such user", Fix: "list the users with foci user ls"}
 	}
 	return user, version, err
 }
@@ -174,7 +174,7 @@ func (u Users) load(ctx context.Context, n foci.Name, v any) (foci.Version, erro
 	defer r.Close()
 	text, err := io.ReadAll(r)
 	if err == nil && json.Unmarshal(text, v) != nil { // The JSON error is dropped because it might quote the record.
-		err = foci.Errorf(foci.Corrupt, "%v is no record of this version of Foci", n)
+		err = foci.Errorf(foci.Corrupt, "%v is not a record that this version of Foci can read", n)
 	}
 	return r.Version, err
 }

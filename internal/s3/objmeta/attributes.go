@@ -89,7 +89,7 @@ func (a *Attributes) EncodeCopy() ([]byte, error) { return a.encode(foci.MaxMeta
 func (a *Attributes) encode(most int) ([]byte, error) {
 	b, err := json.Marshal(a)
 	if err == nil && len(b) > most {
-		err = s3err.MetadataTooLarge.With("the metadata takes %d bytes, at most %d", len(b), most)
+		err = s3err.MetadataTooLarge.With("the metadata is %d bytes long; the limit is %d", len(b), most)
 	}
 	return b, err
 }
@@ -145,7 +145,7 @@ func checkTagging(text string) error {
 	tags, err := url.ParseQuery(text)
 	for name, values := range tags {
 		if name == "" || len(values) > 1 || !utf8.ValidString(name+values[0]) {
-			err = errors.New("a tag without a name, or twice")
+			err = errors.New("a tag has an empty or duplicate key, or is not valid UTF-8")
 		}
 	}
 	if err != nil {

@@ -101,7 +101,7 @@ func resolvePart(number int, h http.Header, info *client.Info, a *Attributes) (f
 	sizes := Sizes(nil).Add(info.Size, 1)
 	if a.Joined != "" {
 		if sizes, err = ParseSizes(a.Parts); err != nil {
-			return 0, 0, s3err.NotImplemented("partNumber of an object with many sizes of parts")
+			return 0, 0, s3err.NotImplemented("partNumber of an object with many different part sizes")
 		}
 		h.Set("X-Amz-Mp-Parts-Count", strconv.Itoa(sizes.Count()))
 	}

@@ -35,7 +35,7 @@ func ParseSizes(text string) (Sizes, error) {
 		n, err1 := strconv.ParseInt(size, 10, 64)
 		k, err2 := strconv.Atoi(times)
 		if err1 != nil || err2 != nil {
-			return nil, foci.Errorf(foci.NotFound, "no sizes of parts")
+			return nil, foci.Errorf(foci.NotFound, "the part sizes are missing or malformed")
 		}
 		p = p.Add(n, k)
 	}

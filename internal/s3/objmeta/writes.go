@@ -44,7 +44,7 @@ func ExpectedByDelete(etag, size, modified string) (*Expected, error) {
 		var err error
 		if e.Modified, err = http.ParseTime(modified); err != nil {
 			if e.Modified, err = time.Parse(time.RFC3339, modified); err != nil {
-				return nil, s3err.InvalidArgument.With("%.50q is no time", modified)
+				return nil, s3err.InvalidArgument.With("%.50q is not a valid HTTP date or RFC 3339 time", modified)
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func ReadCORS(r io.Reader) ([]CORSRule, error) {
 
 func (r *CORSRule) check() error {
 	if len(r.AllowedMethod) == 0 || len(r.AllowedOrigin) == 0 {
-		return s3err.MalformedXML.Because(errors.New("a rule without method or origin"))
+		return s3err.MalformedXML.Because(errors.New("a CORS rule needs an AllowedMethod and an AllowedOrigin"))
 	}
 	for _, m := range r.AllowedMethod {
 		if !IsCORSMethod(m) {

@@ -121,7 +121,7 @@ func walk(x *xml.Decoder, root string, each func(*xml.Decoder, *xml.StartElement
 		switch t := t.(type) {
 		case xml.StartElement:
 			if !inside && t.Name.Local != root {
-				return s3err.MalformedXML.With("the root is not %s", root)
+				return s3err.MalformedXML.With("the root element must be %s", root)
 			}
 			if !inside {
 				inside = true

@@ -67,7 +67,7 @@ func (d *chunks) Read(p []byte) (int, error) {
 func (d *chunks) next() error {
 	if d.open {
 		if line, err := d.line(); err != nil || line != "" {
-			return bad("a chunk does not end where its size says", err)
+			return bad("the length of a chunk does not match its declared size", err)
 		}
 		if err := d.verify(); err != nil {
 			return err

@@ -54,7 +54,7 @@ func (s Store) openAfter(ctx context.Context, bucket, prefix, after string) iter
 func (s Store) opened(ctx context.Context, bucket string, item *client.Item, base int) (*Upload, error) {
 	key, id, ok := parseRecord(item.Key[base:])
 	if !ok {
-		return nil, foci.Errorf(foci.Corrupt, "%q is no record of an upload", foci.Clip(item.Key))
+		return nil, foci.Errorf(foci.Corrupt, "%q is not a valid multipart upload record", foci.Clip(item.Key))
 	}
 	u := &Upload{Name: foci.Name{Bucket: bucket, Key: key}, ID: id, Began: item.Modified}
 	if key != "" {

@@ -39,7 +39,7 @@ func partName(id string, p *Part) (foci.Name, error) {
 func parsePart(text string) (*Part, error) {
 	fields := strings.Split(text, "/")
 	if len(fields) != 4 {
-		return nil, foci.Errorf(foci.Corrupt, "%q is no record of a part", foci.Clip(text))
+		return nil, foci.Errorf(foci.Corrupt, "%q is not a valid part record", foci.Clip(text))
 	}
 	p := &Part{Sum: sumUnescapes.Replace(fields[2])}
 	var err error
@@ -47,7 +47,7 @@ func parsePart(text string) (*Part, error) {
 		err = p.UnmarshalText([]byte(fields[3]))
 	}
 	if err != nil {
-		return nil, foci.Errorf(foci.Corrupt, "%q is no record of a part: %w", foci.Clip(text), err)
+		return nil, foci.Errorf(foci.Corrupt, "%q is not a valid part record: %w", foci.Clip(text), err)
 	}
 	return p, nil
 }

@@ -72,7 +72,7 @@ func parse(bucket string, item client.Item) (*Entry, error) {
 		ok = err == nil
 	}
 	if !ok {
-		return nil, foci.Errorf(foci.Corrupt, "%q is no record of a version", foci.Clip(item.Key))
+		return nil, foci.Errorf(foci.Corrupt, "%q is not a valid version record", foci.Clip(item.Key))
 	}
 	for i := range b {
 		b[i] = ^b[i]

@@ -147,7 +147,7 @@ func (s Store) promote(ctx context.Context, n foci.Name, c *current) error {
 	o, err := s.Open(ctx, e.Record(), client.OpenOptions{})
 	if err != nil {
 		if foci.KindOf(err) == foci.NotFound {
-			return foci.Errorf(foci.PreconditionFailed, "the version before was removed meanwhile")
+			return foci.Errorf(foci.PreconditionFailed, "the previous version was deleted by a concurrent request")
 		}
 		return err
 	}

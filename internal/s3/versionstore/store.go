@@ -29,7 +29,7 @@ type Condition func(*client.Info, *objmeta.Attributes) error
 // tries limits how often a write is attempted when it conflicts with other writes.
 const tries = 32
 
-var errContended = &foci.Error{Kind: foci.Busy, Msg: "others write the object all the time", Fix: "try again", RetryAfter: 50 * time.Millisecond}
+var errContended = &foci.Error{Kind: foci.Busy, Msg: "the write conflicted repeatedly with concurrent writes to the object", Fix: "try again", RetryAfter: 50 * time.Millisecond}
 
 // current is the current version of an object.
 type current struct {
