@@ -113,7 +113,9 @@ func Serve(cfg Config) (*Server, error) {
 	s.tasks.Go(func() {
 		s.every(expireEvery, "cannot apply S3 lifecycle rules or clean up abandoned uploads; will retry", s.expire)
 	})
-	s.tasks.Go(func() { s.every(keepKeyEvery, "cannot maintain the key that encrypts the secrets of S3 users; will retry", s.keepKey) })
+	s.tasks.Go(func() {
+		s.every(keepKeyEvery, "cannot maintain the key that encrypts the secrets of S3 users; will retry", s.keepKey)
+	})
 	go func() {
 		defer close(s.ended)
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
