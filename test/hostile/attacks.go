@@ -20,22 +20,22 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
-// attacker is one hostile process: what it knows and has.
+// attacker holds the state of one hostile process.
 type attacker struct {
 	remotes []string
-	certs   *auth.Certificates // of its credential; nil: it has none
-	client  *client.Client     // by which it learns and stores what an honest client may; nil likewise
+	certs   *auth.Certificates // certificates of its credential; nil if unauthenticated
+	client  *client.Client     // regular client for legitimate requests; nil if unauthenticated
 	nodes   []client.NodeStatus
 }
 
-// attack is one way to do harm. It goes on until ctx ends. An error says that the
-// harm was done; being refused or cut off is none.
+// attack is one attack, which runs until ctx ends. It returns an error if it did harm. Being
+// refused or disconnected is not an error.
 type attack struct {
 	name string
 	run  func(context.Context, *attacker) error
 }
 
-// byClients are the attacks that a client's credential is good for.
+// byClients lists the attacks that need a client credential.
 var byClients = []attack{
 	{"brick keys", brickKeys},
 	{"forge routes", forgeRoutes},
@@ -64,8 +64,8 @@ func (a *attacker) each(ctx context.Context, do func(ctx context.Context, node i
 	return errors.Join(errs...)
 }
 
-// keepOpen opens a channel again and again, whenever do has lost it, until ctx
-// ends. An error of do is the attack's success.
+// keepOpen runs do on a channel and reconnects whenever the channel is lost, until ctx ends.
+// An error from do means that the attack succeeded.
 func (a *attacker) keepOpen(ctx context.Context, node int, change func(*handshake.Hello), do func(context.Context, *channel) error) error {
 	for ctx.Err() == nil {
 		c, err := open(ctx, a.remotes[node], a.certs, change)
@@ -92,7 +92,7 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// brickKeys removes the victims' keys at the last time that there is.
+// brickKeys tries to remove the victims' keys with the highest possible timestamp.
 func brickKeys(ctx context.Context, a *attacker) error {
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		var stored atomic.Int64
@@ -121,7 +121,7 @@ func tombstone(n foci.Name) record.Record {
 	return r
 }
 
-// forgeRoutes tells routes under the nodes' ids, and epochs that no layout has.
+// forgeRoutes announces forged routes under the nodes' IDs, and epochs that no layout has.
 func forgeRoutes(ctx context.Context, a *attacker) error {
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		return a.keepOpen(ctx, node, func(h *handshake.Hello) { h.Class = foci.State }, func(ctx context.Context, c *channel) error {
@@ -142,7 +142,8 @@ func forgeRoutes(ctx context.Context, a *attacker) error {
 	})
 }
 
-// impersonate says hello as each node, from the end of time.
+// impersonate sends a handshake that claims to come from a far-future incarnation of each
+// node.
 func impersonate(ctx context.Context, a *attacker) error {
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		other := a.nodes[(node+1)%len(a.nodes)].ID
@@ -187,7 +188,7 @@ func announceBodies(ctx context.Context, a *attacker) error {
 	})
 }
 
-// hoardReplies asks for long content and reads nothing of it.
+// hoardReplies requests large content and never reads the responses.
 func hoardReplies(ctx context.Context, a *attacker) error {
 	name := foci.Name{Bucket: "hoard", Key: "big"}
 	body := make([]byte, foci.MaxPayload)
@@ -219,7 +220,7 @@ func hoardReplies(ctx context.Context, a *attacker) error {
 
 // takeConnections opens as many channels as it can, and keeps them.
 func takeConnections(ctx context.Context, a *attacker) error {
-	const most = 1000 // at each node: what two processors can shake hands with in the time
+	const most = 1000 // per node; as many handshakes as two CPUs finish in the time
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		var kept []*channel
 		for ctx.Err() == nil && len(kept) < most {
@@ -238,7 +239,7 @@ func takeConnections(ctx context.Context, a *attacker) error {
 	})
 }
 
-// takeWatches waits for news on very many streams.
+// takeWatches opens watches on a very large number of streams.
 func takeWatches(ctx context.Context, a *attacker) error {
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		return a.keepOpen(ctx, node, func(h *handshake.Hello) { h.Class = foci.State }, func(ctx context.Context, c *channel) error {
@@ -265,7 +266,7 @@ func takeWatches(ctx context.Context, a *attacker) error {
 	})
 }
 
-// takeControl asks for what nodes prepare on goroutines of their own.
+// takeControl sends requests that nodes handle on separate goroutines.
 func takeControl(ctx context.Context, a *attacker) error {
 	ask := wire.Ask{What: "mesh"}
 	return a.each(ctx, func(ctx context.Context, node int) error {
@@ -282,7 +283,7 @@ func takeControl(ctx context.Context, a *attacker) error {
 	})
 }
 
-// floodHints has nodes remember that other groups lack objects.
+// floodHints floods the nodes with hints.
 func floodHints(ctx context.Context, a *attacker) error {
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		return a.keepOpen(ctx, node, nil, func(ctx context.Context, c *channel) error {

@@ -18,7 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
-// channel is a connection on which an attacker speaks frame by frame.
+// channel is a connection on which an attacker sends raw frames.
 type channel struct {
 	conn    net.Conn
 	welcome handshake.Welcome
@@ -27,7 +27,7 @@ type channel struct {
 	errors  atomic.Int64
 }
 
-// errRefused is what a node said instead of a welcome.
+// errRefused reports that a node rejected the handshake.
 var errRefused = errors.New("refused")
 
 // dialTimeout bounds connecting and the handshake: a node under attack may drop
@@ -90,7 +90,7 @@ func (c *channel) frame(h frame.Header, contents []byte) error {
 	return err
 }
 
-// request sends a request that is whole in its first frame.
+// request sends a request that fits in one frame.
 func (c *channel) request(m wire.Method, head []byte) error {
 	c.next++
 	h := frame.Header{Type: frame.Request, Method: m, Stream: c.next % c.welcome.Streams, Head: uint32(len(head))}
@@ -134,7 +134,7 @@ func (c *channel) drain(accepted func()) {
 
 func (c *channel) close() {
 	if t, is := c.conn.(*tls.Conn); is {
-		_ = t.NetConn().Close() // without the farewell of TLS, which may wait
+		_ = t.NetConn().Close() // skip the TLS close_notify, which may block
 		return
 	}
 	_ = c.conn.Close()

@@ -13,13 +13,13 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// orders are what a process of its own attacks, and for how long. It gets them in
-// the environment: the test's binary starts itself again.
+// orders tell an attacker process what to attack and for how long. The test binary re-executes
+// itself and passes the orders in the environment.
 type orders struct {
 	Remotes    []string      `json:"remotes"`
 	Credential string        `json:"credential"` // "": it has none
 	For        time.Duration `json:"for"`
-	Spin       bool          `json:"spin"` // only burn the processor, to compare with
+	Spin       bool          `json:"spin"` // only burn CPU, as a baseline
 }
 
 const ordersEnv = "FOCI_HOSTILE_ORDERS"
@@ -51,7 +51,7 @@ func obey(text string) int {
 	return a.all(ctx, list)
 }
 
-// newAttacker learns of the cluster what any client is told.
+// newAttacker collects the cluster information that is available to any client.
 func newAttacker(ctx context.Context, o *orders) (*attacker, error) {
 	a := &attacker{remotes: o.Remotes}
 	if o.Credential == "" {

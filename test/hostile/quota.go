@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// quota is a cgroup whose processes get a tenth of one processor.
+// quota is a cgroup whose processes get a tenth of one CPU.
 type quota struct{ dir string }
 
 const (
@@ -15,8 +15,8 @@ const (
 	share  = period / 10
 )
 
-// newQuota makes one, by version 2 of cgroups where that is mounted, else by the
-// cpu controller of version 1.
+// newQuota creates the cgroup. It uses cgroup v2 if mounted, and otherwise the v1 cpu
+// controller.
 func newQuota() (*quota, error) {
 	name := fmt.Sprintf("foci-hostile-%d", os.Getpid())
 	v2 := "/sys/fs/cgroup/cgroup.controllers"
@@ -43,8 +43,8 @@ func (q *quota) set(file, value string) error {
 	return os.WriteFile(filepath.Join(q.dir, file), []byte(value), 0o644)
 }
 
-// add puts a process under it, with the threads that it has.
+// add moves a process and its threads into the cgroup.
 func (q *quota) add(pid int) error { return q.set("cgroup.procs", strconv.Itoa(pid)) }
 
-// remove takes it away, once its processes have ended.
+// remove deletes the cgroup. Its processes must have exited.
 func (q *quota) remove() error { return os.Remove(q.dir) }

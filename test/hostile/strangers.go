@@ -19,7 +19,7 @@ var byStrangers = []attack{
 	{"send noise", sendNoise},
 }
 
-// knockInPlain says hello without TLS, as a client and as a node.
+// knockInPlain attempts a handshake without TLS, as a client and as a node.
 func knockInPlain(ctx context.Context, a *attacker) error {
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		for i := 0; ctx.Err() == nil; i++ {
@@ -65,7 +65,7 @@ func hangInHandshake(ctx context.Context, a *attacker) error {
 	})
 }
 
-// sendNoise sends bytes that are nothing.
+// sendNoise sends garbage bytes.
 func sendNoise(ctx context.Context, a *attacker) error {
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		noise := make([]byte, 64<<10)

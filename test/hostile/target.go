@@ -60,7 +60,8 @@ func start(t *testing.T, binary string) *target {
 	return c
 }
 
-// ready reads what up prints until it says that the nodes serve: their processes.
+// ready reads the output of foci up until the nodes are serving, and returns their process
+// IDs.
 func ready(t *testing.T, stdout io.Reader) []int {
 	t.Helper()
 	found := make(chan process.Event, 1)
@@ -92,8 +93,7 @@ func (c *target) command(name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// credential makes the credential of a client of that name, with the rights that
-// a client has by itself.
+// credential creates a credential with the default rights for the named client.
 func (c *target) credential(t *testing.T, name string) string {
 	t.Helper()
 	file := filepath.Join(c.home, name+".credential")
@@ -120,7 +120,7 @@ func (c *target) sizes() ([]int64, error) {
 	return out, nil
 }
 
-// watch notes the largest sizes until the returned function is called.
+// watch tracks the nodes' peak memory until the returned function is called.
 func (c *target) watch() (most func() ([]int64, error)) {
 	stop, done := make(chan struct{}), make(chan struct{})
 	largest := make([]int64, len(c.pids))

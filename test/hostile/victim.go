@@ -25,7 +25,7 @@ func victimName(i int) foci.Name {
 	return foci.Name{Bucket: "victims", Key: fmt.Sprintf("key-%02d", i)}
 }
 
-// load is honest work, and what became of it.
+// load is the legitimate workload and its results.
 type load struct {
 	session *client.Session
 
@@ -36,7 +36,7 @@ type load struct {
 	last   [victimKeys]int // acknowledged by the one caller of each key
 }
 
-// run works until ctx ends; operations under way then are let finish.
+// run issues operations until ctx ends, and lets those in progress finish.
 func (l *load) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for w := range victims {
@@ -96,7 +96,7 @@ func (l *load) note(put, get time.Duration, err error) {
 	l.took = append(l.took, put, get)
 }
 
-// check reads back what was acknowledged last of each key.
+// check reads back the last acknowledged value of each key.
 func (l *load) check() error {
 	for key, i := range l.last {
 		if i == 0 {
@@ -109,7 +109,7 @@ func (l *load) check() error {
 	return nil
 }
 
-// p99 is how long the slowest operation but one in a hundred took.
+// p99 returns the 99th percentile latency.
 func (l *load) p99() time.Duration {
 	if len(l.took) == 0 {
 		return 0

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// Firewall is a router between two networks that lets through what a TCP
-// handshake began, until it has forgotten it.
+// Firewall is a stateful router between two networks. It forwards TCP packets only for
+// connections that it is tracking.
 type Firewall struct{ host *Host }
 
-// Firewall joins a network to the lab's first one, and makes it the way of all
-// hosts of either to the other, and of the test to the far one. It forgets a
-// connection that was idle for so long: what is sent on it later vanishes.
+// Firewall routes all traffic between far and the lab's first network, including the test's
+// own, through a firewall. The firewall forgets connections that are idle for the duration
+// forget, and silently drops their later packets.
 func (l *Lab) Firewall(far *Network, forget time.Duration) *Firewall {
 	l.t.Helper()
 	r := l.Host("firewall", l.lan, far)
 	r.Set("net/ipv4/ip_forward", "1")
-	r.Set("net/netfilter/nf_conntrack_tcp_loose", "0") // a packet in the middle of nothing begins no connection
+	r.Set("net/netfilter/nf_conntrack_tcp_loose", "0") // do not start tracking in mid-connection
 	r.Set("net/netfilter/nf_conntrack_tcp_timeout_established", strconv.Itoa(int(forget.Seconds())))
 	r.nat = []string{
 		"ct state established accept",

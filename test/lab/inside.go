@@ -8,7 +8,7 @@ import (
 	"runtime"
 )
 
-// Listen is a TCP listener of the test's own on the host, without keepalive.
+// Listen opens a TCP listener for the test in the host's namespace, with keepalive disabled.
 func (h *Host) Listen(port int) net.Listener {
 	h.lab.t.Helper()
 	var l net.Listener
@@ -33,7 +33,8 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (conn net.Conn, e
 	return conn, err
 }
 
-// enter runs f on a thread that is on the host. A socket stays where it was made.
+// enter runs f on a thread in the host's network namespace. Sockets that f creates stay in
+// that namespace.
 func (h *Host) enter(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -41,7 +42,7 @@ func (h *Host) enter(f func() error) error {
 		ns, err := os.Open("/var/run/netns/" + h.ns)
 		if err == nil {
 			err = enterNetwork(ns)
-			_ = ns.Close() // the thread is there, or not
+			_ = ns.Close() // closing does not affect the thread's namespace
 		}
 		if err == nil {
 			err = f()

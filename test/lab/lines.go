@@ -13,8 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Lines appends lines, each of which is there once in the whole world, to a few
-// objects, and remembers what became of each.
+// Lines appends unique lines to a few objects and records the outcome of each append.
 type Lines struct {
 	t       testing.TB
 	session *client.Session
@@ -26,7 +25,7 @@ type Lines struct {
 	acked   map[string]string // object, by line
 	unknown map[string]string
 	failed  int
-	silent  error // one that does not say what happened
+	silent  error // an Internal error, which leaves the outcome unexplained
 }
 
 const (
@@ -74,8 +73,8 @@ func (d *Lines) Stop() {
 	d.callers.Wait()
 }
 
-// ReadBack reads all objects and looks for every line: acknowledged ones are
-// there once, those of unknown outcome once or not at all, no others.
+// ReadBack checks the objects' content. An acknowledged line must appear exactly once, a line
+// with an unknown outcome at most once, and no other line may appear.
 func (d *Lines) ReadBack() {
 	d.t.Helper()
 	d.Stop()

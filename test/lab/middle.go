@@ -8,24 +8,24 @@ import (
 	"sync/atomic"
 )
 
-// Middle stands between all processes of a cluster: each connection passes
-// through it. It reads what it can, and changes bytes when it is told to.
+// Middle is a man-in-the-middle proxy for all connections of a cluster. It searches the
+// traffic for plaintext and can corrupt bytes on request.
 type Middle struct {
 	lab     *Lab
 	ports   map[*Host]int
-	needles [][]byte // what it looks for
+	needles [][]byte // byte strings to search for
 
-	bytes   atomic.Int64 // that passed
+	bytes   atomic.Int64 // bytes forwarded
 	found   atomic.Int64 // needles seen
 	changed atomic.Int64 // bytes changed
-	change  atomic.Int64 // how many are to be changed yet, each on another connection
+	change  atomic.Int64 // bytes still to corrupt, at most one per direction of a connection
 
 	mu    sync.Mutex
-	first string // what was seen first
+	first string // first needle found
 }
 
-// Between puts a middle between the hosts of a cluster that is yet to be made. It
-// looks for these texts.
+// Between creates a proxy for the hosts that searches for needles. Call it before creating the
+// cluster.
 func (l *Lab) Between(needles []string, hosts ...*Host) *Middle {
 	l.t.Helper()
 	m := &Middle{lab: l, ports: map[*Host]int{}}
@@ -44,12 +44,12 @@ func (l *Lab) Between(needles []string, hosts ...*Host) *Middle {
 	return m
 }
 
-// address is where others find the node of a host: here.
+// address returns the proxy address at which other nodes reach a host's node.
 func (m *Middle) address(h *Host) string {
 	return fmt.Sprintf("%v:%d:2-0", m.lab.lan.addr(1), m.ports[h])
 }
 
-// remote is the same as a client names it.
+// remote returns the proxy address at which clients reach a host's node.
 func (m *Middle) remote(h *Host) string {
 	return fmt.Sprintf("%v:%d:2", m.lab.lan.addr(1), m.ports[h])
 }
@@ -118,6 +118,5 @@ func (m *Middle) look(b []byte) {
 	}
 }
 
-// Change changes a byte on each of the next n connections on which something
-// passes.
+// Change corrupts one byte in each of the next n connection directions that carry data.
 func (m *Middle) Change(n int) { m.change.Store(int64(n)) }

@@ -78,7 +78,7 @@ func (p *Process) AwaitReady() {
 	}
 }
 
-// said is what the process has printed for people.
+// said returns the process's standard error.
 func (p *Process) said() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {
@@ -95,10 +95,10 @@ func (p *Process) Kill() {
 	<-p.ended
 }
 
-// Freeze stops the process where it is: its kernel goes on acknowledging.
+// Freeze suspends the process with SIGSTOP. The kernel keeps acknowledging its TCP packets.
 func (p *Process) Freeze() { p.signal(syscall.SIGSTOP) }
 
-// Thaw lets it go on.
+// Thaw resumes a frozen process.
 func (p *Process) Thaw() { p.signal(syscall.SIGCONT) }
 
 // Stop asks the process to end, and waits until it has.
@@ -132,7 +132,7 @@ func (p *Process) signal(s syscall.Signal) {
 	}
 }
 
-// stopAll kills what still runs: tests that want it stopped in order do that.
+// stopAll kills the remaining processes. A test that needs a graceful shutdown must call Stop.
 func (h *Host) stopAll() {
 	for _, p := range h.all {
 		p.Kill()

@@ -8,8 +8,8 @@ import (
 // manual is the page whose examples the lab runs.
 const manual = "../../docs/operations/multi-homing.md"
 
-// Recipe returns the blocks of TOML and of nftables of a section of docs/operations/multi-homing.md, so that what a reader
-// copies is what was tested.
+// Recipe returns the TOML and nftables blocks in a section of the manual, so that the tests
+// run exactly what a reader would copy.
 func (l *Lab) Recipe(heading string, blocks int) []string {
 	l.t.Helper()
 	text, err := os.ReadFile(manual)

@@ -49,7 +49,7 @@ func (c *Cluster) refill(h *Host) {
 	}
 }
 
-// settled reports what still moves from backend to backend.
+// settled returns an error while any range transfer is in progress.
 func (c *Cluster) settled(h *Host) error {
 	l, err := c.Layout(h)
 	if err == nil && len(l.Moves) > 0 {
@@ -59,8 +59,8 @@ func (c *Cluster) settled(h *Host) error {
 	return err
 }
 
-// sameLogs fails the test if a node's log is longer than that of another: then it has stored
-// something twice, as all have the same objects.
+// sameLogs fails the test if the nodes' log sizes differ by more than 1%. All nodes hold the
+// same objects, so a longer log means that a record was stored twice.
 func (c *Cluster) sameLogs() {
 	t := c.lab.t
 	t.Helper()

@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// Registers puts, removes and gets a few objects by several callers at once, and remembers
-// when each call began and ended, and how. Promise P1 says what they may have seen.
+// Registers puts, removes and gets a few objects from concurrent callers, and records the
+// history for a linearizability check.
 type Registers struct {
 	t       testing.TB
 	session *client.Session
@@ -34,7 +34,7 @@ type Registers struct {
 const (
 	registerCallers = 6
 	registerObjects = 4
-	registerPause   = 20 * time.Millisecond // after a call: the checker's work grows with their number
+	registerPause   = 20 * time.Millisecond // pause after each call, to keep the history small enough to check
 )
 
 // Registers starts to use objects of a bucket of its own.
@@ -107,7 +107,7 @@ func (r *Registers) Stop() {
 	r.callers.Wait()
 }
 
-// Check fails the test unless the calls saw what P1 promises, and all succeeded.
+// Check fails the test unless all calls succeeded and the history is linearizable.
 func (r *Registers) Check() {
 	r.t.Helper()
 	r.Stop()

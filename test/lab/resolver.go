@@ -11,8 +11,8 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// Resolver is a name server on the lab's first network. What it knows must not
-// change once it serves.
+// Resolver is a DNS server on the lab's first network. Its records must not change once it is
+// serving.
 type Resolver struct {
 	Hosts map[string][]netip.Addr // by name, with the dot at its end; IPv4 and IPv6
 	SRV   map[string][]SRV
@@ -25,7 +25,7 @@ type SRV struct {
 	Port   uint16
 }
 
-// Resolve makes a resolver serve, and all hosts that are made so far use it.
+// Resolve starts the resolver and configures all existing hosts to use it.
 func (l *Lab) Resolve(r *Resolver) {
 	l.t.Helper()
 	at := netip.AddrPortFrom(l.lan.addr(1), 53)
@@ -47,7 +47,7 @@ func (l *Lab) Resolve(r *Resolver) {
 	}
 }
 
-// Asked is how many questions came.
+// Asked returns the number of queries answered.
 func (r *Resolver) Asked() int64 { return r.asked.Load() }
 
 func (r *Resolver) serve(conn *net.UDPConn) {
@@ -59,7 +59,7 @@ func (r *Resolver) serve(conn *net.UDPConn) {
 		}
 		if reply, err := r.answer(buf[:n]); err == nil {
 			r.asked.Add(1)
-			_, _ = conn.WriteToUDPAddrPort(reply, from) // who gets none asks again
+			_, _ = conn.WriteToUDPAddrPort(reply, from) // the client retries if the response is lost
 		}
 	}
 }

@@ -2,7 +2,7 @@ package mutants
 
 import "github.com/foci-store/foci/internal/core/mutant"
 
-// row is one rule and the test that holds it.
+// row pairs a mutant with the test that must detect it.
 type row struct {
 	mutant mutant.Name
 	pkg    string // folder of the test, from the top of the module

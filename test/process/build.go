@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Build builds foci into a directory. The tests may be those of another module, which does not
-// have all that the command needs.
+// Build builds foci into dir. It builds from Foci's own module, because the calling tests may
+// be in a module that lacks some of the command's dependencies.
 func Build(dir string) (binary string, err error) {
 	top, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/foci-store/foci").Output()
 	if err != nil {
@@ -26,8 +26,8 @@ func Build(dir string) (binary string, err error) {
 	return binary, nil
 }
 
-// BuildAt builds foci as it was at a commit of this repository. why says why it
-// cannot be: there is no history, or the commit is not in it.
+// BuildAt builds foci at a commit of this repository. If the commit is unavailable, it returns
+// the reason in why and no error.
 func BuildAt(commit, dir string) (binary, why string, err error) {
 	if _, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Output(); err != nil {
 		return "", fmt.Sprintf("commit %s is not in the repository here: %v", commit, err), nil

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
-// Cluster is nodes on loopback, each a process of foci serve and a group of its own.
+// Cluster is a set of foci serve processes on loopback. Each node is in its own group.
 type Cluster struct {
 	Nodes []*Member
 	port  int
@@ -26,8 +26,8 @@ type Member struct {
 	log     string
 }
 
-// NewCluster makes the directories of a cluster below dir, with the binary's layout.
-// The nodes listen on so many ports from the first on; each foci.toml has the settings.
+// NewCluster creates the node directories under dir, with a layout that binary generates. The
+// nodes listen on consecutive ports from port on. settings is added to each foci.toml.
 func NewCluster(binary, dir string, port, nodes int, settings string) (*Cluster, error) {
 	c := &Cluster{port: port}
 	plan := "cluster = \"test\"\n"
@@ -58,8 +58,8 @@ func NewCluster(binary, dir string, port, nodes int, settings string) (*Cluster,
 	return c, nil
 }
 
-// StartCluster makes a cluster on free ports below a directory of the test, and starts its
-// nodes. They are killed at the end of the test, which logs what they said if it failed.
+// StartCluster creates a cluster on free ports in a temporary directory and starts its nodes.
+// When the test ends, the nodes are killed, and their output is logged if the test failed.
 func StartCluster(t testing.TB, binary string, nodes int, settings string, patience time.Duration) *Cluster {
 	t.Helper()
 	c, err := NewCluster(binary, t.TempDir(), testports.Reserve(t, nodes), nodes, settings)
@@ -117,7 +117,7 @@ func (c *Cluster) Kill() {
 	}
 }
 
-// Said is what the nodes printed for people.
+// Said returns the standard error of all nodes.
 func (c *Cluster) Said() string {
 	var b strings.Builder
 	for _, m := range c.Nodes {
@@ -130,7 +130,7 @@ func (c *Cluster) Said() string {
 	return b.String()
 }
 
-// Remotes are the nodes as clients name them.
+// Remotes returns the addresses that clients use for the nodes.
 func (c *Cluster) Remotes() (out []string) {
 	for i := range c.Nodes {
 		out = append(out, fmt.Sprintf("127.0.0.1:%d:2", c.port+i))

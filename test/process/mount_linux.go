@@ -12,8 +12,9 @@ import (
 // inMounts marks a process of a test that has mounts of its own.
 const inMounts = "FOCI_TEST_MOUNTS"
 
-// SmallDisk mounts a small disk and returns its directory. It returns "" when the test has run
-// in another process, with mounts of its own.
+// SmallDisk mounts a small file system and returns its directory. It first reruns the test in
+// a child process with a private mount namespace. In the parent, it returns "" after the child
+// has finished, and the test should return.
 func SmallDisk(t *testing.T) string {
 	t.Helper()
 	if os.Getenv(inMounts) == "" {
@@ -31,8 +32,7 @@ func SmallDisk(t *testing.T) string {
 	return disk
 }
 
-// againWithMounts runs the test in a process with mounts of its own, which end
-// with it.
+// againWithMounts reruns the test in a child process with a private mount namespace.
 func againWithMounts(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {

@@ -58,7 +58,7 @@ func start(cmd *exec.Cmd, stderr io.Writer, patience time.Duration) (*Server, er
 	}
 }
 
-// PID is the process's number.
+// PID returns the process ID.
 func (s *Server) PID() int { return s.cmd.Process.Pid }
 
 // Kill ends the process with SIGKILL and returns when it is gone.
@@ -67,8 +67,8 @@ func (s *Server) Kill() {
 	<-s.ended
 }
 
-// Stop asks the process to end, with SIGTERM, and returns when it has. It fails if
-// the process does not end well within the time.
+// Stop sends SIGTERM and waits for the process to exit. It returns an error unless the process
+// exits successfully within the given time.
 func (s *Server) Stop(within time.Duration) error {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM) // it may have ended by itself
 	select {

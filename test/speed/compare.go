@@ -8,23 +8,23 @@ import (
 	"github.com/foci-store/foci/internal/cli/bench"
 )
 
-// Most is how much processor time an operation may take, by that of the base.
+// Most is the highest allowed ratio of an operation's CPU time to that of the base commit.
 const Most = 1.25
 
-// Verdict compares one row of foci bench all: processor time for each operation, client
-// and nodes together, in microseconds.
+// Verdict compares one row of foci bench all between two builds. Costs are the CPU time per
+// operation of the client and nodes together, in microseconds.
 type Verdict struct {
 	Row       string
 	Base, Now Cost
 }
 
-// Cost is the processor time of several runs.
+// Cost summarizes the CPU time of several runs.
 type Cost struct{ Median, Least float64 }
 
 func costOf(runs []float64) Cost { return Cost{bench.Median(runs), slices.Min(runs)} }
 
-// Slower reports whether the row takes more than it may. The least of all runs must, too:
-// other work on the machine makes operations dearer, never cheaper.
+// Slower reports whether both the median and the minimum exceed the limit. The minimum is
+// checked because background load can only make a run slower.
 func (v *Verdict) Slower() bool {
 	return v.Now.Median > Most*v.Base.Median && v.Now.Least > Most*v.Base.Least
 }
@@ -57,8 +57,7 @@ func Compare(base, now []bench.AllReport) ([]Verdict, error) {
 	return out, nil
 }
 
-// costs are the processor times of each row, one for each run that knows it, and the rows
-// in order.
+// costs returns the CPU times that the runs measured for each row, and the row names in order.
 func costs(runs []bench.AllReport) (of map[string][]float64, rows []string) {
 	of = map[string][]float64{}
 	for _, r := range runs {

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Authority is that of a cluster key.
+// Authority returns the certificate authority of a cluster key.
 func Authority(t testing.TB, k auth.Key) *auth.Authority {
 	t.Helper()
 	ca, err := k.Authority()
@@ -35,7 +35,7 @@ func File(t testing.TB, ca *auth.Authority, name, text string) string {
 	return write(t, t.TempDir(), name, credential)
 }
 
-// Client is what a client with rights in text form proves itself with.
+// Client returns the credentials of a client whose rights are given as text.
 func Client(t testing.TB, ca *auth.Authority, name, text string) *auth.Credentials {
 	t.Helper()
 	c, err := auth.LoadCredential(files.OS(), File(t, ca, name, text), nil)
@@ -45,7 +45,7 @@ func Client(t testing.TB, ca *auth.Authority, name, text string) *auth.Credentia
 	return c
 }
 
-// Node is what a node proves itself with. Its files are in dir.
+// Node returns the credentials of a node and writes their files to dir.
 func Node(t testing.TB, ca *auth.Authority, id foci.NodeID, dir string) *auth.Credentials {
 	t.Helper()
 	cert, key, err := ca.Node(id, "n", time.Now())

@@ -32,7 +32,7 @@ func TLS(t testing.TB) *tls.Config {
 	}
 }
 
-// Pair is a TCP connection, both ends.
+// Pair returns both ends of a TCP connection.
 func Pair(t testing.TB) (dialled, accepted net.Conn) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -49,9 +49,9 @@ func Pair(t testing.TB) (dialled, accepted net.Conn) {
 	return dialled, accepted
 }
 
-// CPU measures the processor time of this process, so that the figure
-// holds on a machine that others use too: two whole cores would do
-// 2e9 / (cpu-ns/op) in a second.
+// CPU reports the process's CPU time per operation as cpu-ns/op. Unlike wall time, this figure
+// is meaningful on a shared machine. Two dedicated cores would run 2e9 / (cpu-ns/op)
+// operations per second.
 func CPU(b *testing.B) (stop func()) {
 	before := cpuTime(b)
 	return func() { b.ReportMetric(float64(cpuTime(b)-before)/float64(b.N), "cpu-ns/op") }

@@ -17,8 +17,8 @@ import (
 	"strings"
 )
 
-// Module is what the rules look at: packages as go list sees them, their
-// syntax, and every tracked file.
+// Module is the input of the rules: the packages from go list, their syntax trees, and every
+// tracked file.
 type Module struct {
 	Root     string // directory of go.mod
 	Path     string // module path
@@ -160,7 +160,8 @@ func (m *Module) read(rel string) []byte {
 	return b
 }
 
-// tracked asks git; a tree without git (a downloaded archive) is walked.
+// tracked lists the files that git tracks. Without git, as in a downloaded archive, it walks
+// the tree.
 func tracked(root string) ([]string, error) {
 	cmd := exec.Command("git", "ls-files", "-z")
 	cmd.Dir = root

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// testModel does random things to a store and to a map of logs, which must
-// always look the same.
+// testModel applies random operations to a store and to an in-memory model, and checks that
+// they always agree.
 func testModel(t *testing.T, open func(t testing.TB) Store, forgets bool) {
 	s := open(t)
 	defer func() { must(t, s.Close()) }()
@@ -30,7 +30,7 @@ func testModel(t *testing.T, open func(t testing.TB) Store, forgets bool) {
 				r := drawRecord(rt, run)
 				dup, err := Put(s, r)
 				if err == nil && !dup && m.old(r.ID, r.Version) {
-					m.Drop(r.ID, r.Version) // if the store had it, it would say so
+					m.Drop(r.ID, r.Version) // a store that still had the record would have reported a duplicate
 				}
 				wantDup, wantErr := m.Add(r)
 				if dup != (wantDup && wantErr == nil) || foci.KindOf(err) != foci.KindOf(wantErr) {
@@ -61,7 +61,7 @@ func drawRecord(t *rapid.T, run int) record.Record {
 	return Record(op, key, at, payload, meta)
 }
 
-// testManyWriters has many callers at once, who repeat one another.
+// testManyWriters runs concurrent writers that send duplicate records.
 func testManyWriters(t *testing.T, open func(t testing.TB) Store) {
 	s := open(t)
 	defer func() { must(t, s.Close()) }()

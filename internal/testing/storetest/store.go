@@ -1,5 +1,5 @@
-// Package storetest is the conformance suite of stores: every implementation of a
-// backend's records must pass it.
+// Package storetest is the conformance suite that every implementation of a backend's record
+// store must pass.
 package storetest
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Store is what is tested.
+// Store is the interface of the store under test.
 type Store interface {
 	Put(s *wire.Store, done func(dup bool, err error))
 	Query(id foci.ID, inline uint32) (record.Vote, *record.Record, error)
@@ -44,7 +44,7 @@ func Record(op record.Op, key string, at int64, payload, meta []byte) record.Rec
 	return r
 }
 
-// VoidMeta is the metadata of a record that takes the version of a time away.
+// VoidMeta returns the metadata of a record that voids the version with timestamp at.
 func VoidMeta(at int64, above bool) []byte {
 	return (&record.Void{Version: foci.Version{Time: at, Nonce: uint64(at)*7 + 1}, Above: above}).Append(nil)
 }
@@ -61,7 +61,7 @@ func Adopt(s Store, e foci.Epoch) error {
 	return s.Adopt(e, func(uint64) foci.Epoch { return e })
 }
 
-// Put stores one record, by the layout that the store works by, and waits.
+// Put stores one record at the store's current epoch and waits for the result.
 func Put(s Store, r record.Record) (dup bool, err error) {
 	return PutStore(s, &wire.Store{Target: wire.Target{Epoch: s.Epoch()}, Record: r})
 }
@@ -128,7 +128,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// Drop takes a transaction away, as compaction does with history.
+// Drop removes a transaction, as compaction does with history.
 func (m *Model) Drop(id foci.ID, v foci.Version) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

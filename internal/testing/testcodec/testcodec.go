@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Stable decodes b into one, encodes that, and does both again with two: nothing may
-// change. If b is no message, the error must be of kind Protocol.
+// Stable checks that encoding is stable across round trips. It decodes b into one, encodes
+// one, decodes the result into two, and requires two to encode identically. If b is not a
+// valid message, the error must be of kind Protocol.
 func Stable(t *testing.T, b []byte, one, two codec.Message) {
 	t.Helper()
 	if err := codec.Unmarshal(b, one); err != nil {

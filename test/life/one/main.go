@@ -1,7 +1,7 @@
-// Command one runs a cluster of three nodes and a client in one process and
-// writes what a single operation executes: it is built with -cover, clears the
-// counters before each operation and writes them into a folder of its own
-// afterwards. Tests read them with go tool covdata.
+// Command one records which code a single operation executes. It runs three nodes and a client
+// in one process and must be built with -cover. It clears the coverage counters before each
+// operation and writes them to a separate folder afterward. Tests read the counters with go
+// tool covdata.
 package main
 
 import (
@@ -97,12 +97,12 @@ func start(dir string) (nodes []*node.Node, remotes []string, err error) {
 	return nodes, remotes, nil
 }
 
-// settled is how long the cluster rests before and after an operation, so that
-// the last replica's answer belongs to it.
+// settled is the pause before and after an operation, so that the last replica's response is
+// attributed to that operation.
 const settled = 30 * time.Millisecond
 
 func measure(ctx context.Context, s *client.Session) error {
-	for i := range *runs + 1 { // the first of each opens channels
+	for i := range *runs + 1 { // the first run only opens channels
 		name := foci.Name{Bucket: "life", Key: fmt.Sprintf("key %d", i)}
 		content := bytes.NewReader([]byte("content"))
 		if err := counted("put", i, func() error {
@@ -115,8 +115,7 @@ func measure(ctx context.Context, s *client.Session) error {
 	return nil
 }
 
-// counted writes what op executes into the folder name-i, but for the first
-// time.
+// counted writes the coverage of op to the folder name-i. It skips the warm-up run, i == 0.
 func counted(name string, i int, op func() error) error {
 	time.Sleep(settled)
 	if err := coverage.ClearCounters(); err != nil {
