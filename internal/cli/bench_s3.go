@@ -138,7 +138,7 @@ func (a *app) benchS3Puts(ctx context.Context, s *client.Session, o *bench.S3Opt
 		}})
 	})
 	if err == nil && r.Errors > 0 {
-		err = foci.Errorf(foci.Internal, "%d of %d puts failed, the first with: %s", r.Errors, r.Count+r.Errors, r.FirstErr)
+		err = foci.Errorf(foci.Internal, "%d of %d puts failed; first error: %s", r.Errors, r.Count+r.Errors, r.FirstErr)
 	}
 	return err
 }

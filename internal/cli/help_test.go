@@ -61,9 +61,6 @@ func TestHelpListsConnectionFlagsSeparately(t *testing.T) {
 func TestEveryExampleHasAPurpose(t *testing.T) {
 	example := regexp.MustCompile(`^  (.* \| )?foci `)
 	for _, c := range documented(rootCommand(&app{})) {
-		if c.Name() == "serve" {
-			continue // Package settings owns this help text.
-		}
 		previous := ""
 		for line := range strings.Lines(c.Long) {
 			if example.MatchString(line) && !strings.HasPrefix(previous, "  # ") {

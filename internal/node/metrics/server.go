@@ -68,7 +68,7 @@ func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...f
 	}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, &foci.Error{Kind: foci.Busy, Op: "metrics", Where: addr, Msg: "cannot be listened on", Err: err, Fix: "name a free address of this machine"}
+		return nil, &foci.Error{Kind: foci.Busy, Op: "metrics", Where: addr, Msg: "cannot listen on this address", Err: err, Fix: "name a free address of this machine"}
 	}
 	s := &Server{
 		addr: l.Addr(), ended: make(chan struct{}),
@@ -80,7 +80,7 @@ func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...f
 	go func() {
 		defer close(s.ended)
 		if err := s.http.Serve(&bounded{Listener: l}); !errors.Is(err, http.ErrServerClosed) {
-			log.Error("metrics are no longer served", "addr", addr, "err", err)
+			log.Error("the metrics server has stopped", "addr", addr, "err", err)
 		}
 	}()
 	return s, nil

@@ -60,7 +60,7 @@ func (k Key) Text() []byte { return KeysText(k) }
 // KeysText is the content of a file with one key or two.
 func KeysText(keys ...Key) []byte {
 	text := "# Foci cluster key: a process that has it is a member. Copy it to every node, mode 0600, and to nothing else.\n" +
-		"# Of two lines the first signs, both are believed.\n"
+		"# During a rotation there are two keys: the first signs, and both are trusted.\n"
 	for _, k := range keys {
 		text += seal(keyPrefix, k[:]) + "\n"
 	}
