@@ -11,16 +11,13 @@ other changes need a restart. Keys, certificates and the deny list are reloaded 
 The node's directory holds its identity and the layout.json from foci init. A node without a layout owns
 no data.
 
-Run the node that a configuration file describes:
-
+  # Run the node that a configuration file describes.
   foci serve --config /etc/foci.toml
 
-Run a node without a configuration file:
-
+  # Run a node without a configuration file.
   foci serve --cluster home --name a --dir /srv/foci
 
-Run an S3 gateway as a member that stores no data:
-
+  # Run an S3 gateway as a member that stores no data.
   foci serve --role client --dir gate --key cluster.key --addr 10.0.0.30:1025:2-0 --seed 10.0.0.17 --s3 :9000
 
 foci.toml; every setting is optional:
