@@ -108,3 +108,18 @@ func (h rebalanceHost) Propose(ctx context.Context, next *layout.Layout) error {
 }
 
 func (h rebalanceHost) Rate() int64 { return h.n.rates.fill.Load() }
+
+// keeperHost implements keeper.Host.
+type keeperHost struct{ n *Node }
+
+func (h keeperHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
+
+func (h keeperHost) Worked() foci.Epoch { return h.n.worked() }
+
+func (h keeperHost) Doubt() error { return h.n.divergence() }
+
+func (h keeperHost) Adopt(l *layout.Layout) { h.n.adoptCommitted(l) }
+
+func (h keeperHost) Call(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
+	return h.n.callKeeper(ctx, to, q)
+}

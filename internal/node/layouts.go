@@ -36,11 +36,11 @@ func (n *Node) startKeeper() {
 	}
 	n.keeper.Store(keeper.Start(keeper.Config{
 		FS: n.home.FS(), Dir: n.cfg.Dir, Node: n.id.Node, Log: event.Of(n.log, event.Keeper), Idle: idle,
-		Layout: n.layout.Load, Call: n.callKeeper, Adopt: n.adoptCommitted, Worked: n.worked, Doubt: n.divergence,
+		Host: keeperHost{n},
 	}))
 }
 
-// worked implements [keeper.Config.Worked].
+// worked implements [keeper.Host.Worked].
 func (n *Node) worked() (last foci.Epoch) {
 	for _, b := range n.served.list() {
 		e, now := b.Epoch(), n.layout.Load()

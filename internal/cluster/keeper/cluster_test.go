@@ -174,16 +174,19 @@ func (c *cluster) start(n *node) {
 		return nil
 	})
 	started := Start(Config{
-		FS: fs, Dir: "/data", Node: n.id, Log: log, Heartbeat: beat, Layout: n.layout.Load,
-		Call: func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
-			return c.net.call(n.id, to, ctx, q)
-		},
-		Adopt: func(l *layout.Layout) {
-			c.check(l)
-			n.layout.Adopt(snapshotOf(c, l))
-			if k := k.Load(); k != nil {
-				k.Adopted()
-			}
+		FS: fs, Dir: "/data", Node: n.id, Log: log, Heartbeat: beat,
+		Host: fakeHost{
+			layout: n.layout.Load,
+			call: func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
+				return c.net.call(n.id, to, ctx, q)
+			},
+			adopt: func(l *layout.Layout) {
+				c.check(l)
+				n.layout.Adopt(snapshotOf(c, l))
+				if k := k.Load(); k != nil {
+					k.Adopted()
+				}
+			},
 		},
 	})
 	k.Store(started)
@@ -279,4 +282,20 @@ func (c *cluster) leader(nodes ...*node) *node {
 		return i >= 0
 	})
 	return leader
+}
+
+// fakeHost is a Host without backends that always trusts its layout.
+type fakeHost struct {
+	layout func() *layout.Snapshot
+	call   func(context.Context, foci.NodeID, []byte) ([]byte, error)
+	adopt  func(*layout.Layout)
+}
+
+func (h fakeHost) Layout() *layout.Snapshot { return h.layout() }
+func (h fakeHost) Adopt(l *layout.Layout)   { h.adopt(l) }
+func (fakeHost) Worked() foci.Epoch         { return 0 }
+func (fakeHost) Doubt() error               { return nil }
+
+func (h fakeHost) Call(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
+	return h.call(ctx, to, q)
 }

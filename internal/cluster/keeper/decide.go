@@ -100,7 +100,7 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 // check rejects a layout that must not follow the current one, for reasons
 // other than its epoch.
 func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layout.Layout) error {
-	if now := k.c.Layout(); now != nil && s.epoch() < now.Epoch {
+	if now := k.c.Host.Layout(); now != nil && s.epoch() < now.Epoch {
 		// Either this server has not applied all that is committed, or the keepers have
 		// lost layouts.
 		if err := finish(ctx, r.Barrier(k.c.Heartbeat)); err != nil {

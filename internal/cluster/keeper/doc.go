@@ -17,7 +17,7 @@
 // # Goroutines
 //
 // Each Keeper has one goroutine (run.go). A running server adds the goroutines
-// of Raft and Pebble, and one that passes committed layouts to Config.Adopt.
+// of Raft and Pebble, and one that passes committed layouts to Host.Adopt.
 //
 // # Locks
 //

@@ -40,7 +40,7 @@ func FuzzServe(f *testing.F) {
 				self := k.server.Load().self.birth
 				copy(q[17:33], self[:]) // else it would be refused at once
 			}
-			a, err := k.Serve(context.Background(), k.c.Layout().Nodes[0].ID, q)
+			a, err := k.Serve(context.Background(), k.c.Host.Layout().Nodes[0].ID, q)
 			if (a == nil) == (err == nil) {
 				t.Errorf("answer %x and error %v", a, err)
 			}
@@ -53,9 +53,11 @@ func fuzzed(f *testing.F, l *layout.Layout, node int) *Keeper {
 	now := snapshotOf(f, l)
 	k := Start(Config{
 		FS: vfs.NewCrashable(), Dir: "/data", Node: l.Nodes[node].ID, Log: slog.New(slog.DiscardHandler), Heartbeat: beat,
-		Layout: func() *layout.Snapshot { return now },
-		Call:   func(context.Context, foci.NodeID, []byte) ([]byte, error) { return nil, errors.New("down") },
-		Adopt:  func(*layout.Layout) {},
+		Host: fakeHost{
+			layout: func() *layout.Snapshot { return now },
+			call:   func(context.Context, foci.NodeID, []byte) ([]byte, error) { return nil, errors.New("down") },
+			adopt:  func(*layout.Layout) {},
+		},
 	})
 	f.Cleanup(func() { _ = k.Close() })
 	return k

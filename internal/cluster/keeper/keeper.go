@@ -15,9 +15,29 @@ import (
 // DefaultHeartbeat is Config.Heartbeat if that is zero.
 const DefaultHeartbeat = 1500 * time.Millisecond
 
+// Host is the node that a Keeper runs on.
+type Host interface {
+	// Layout returns the node's current layout, or nil if it has none yet.
+	Layout() *layout.Snapshot
+	// Worked returns the highest epoch that a backend has used but that the node's
+	// layout does not account for, or 0 if there is none.
+	Worked() foci.Epoch
+	// Doubt returns the reason why the node distrusts its layout and is out of
+	// quorum, or nil.
+	Doubt() error
+	// Call sends one message to the Keeper of another node and returns what Serve
+	// returned there. Messages may be lost, repeated and reordered. They are at most
+	// [MaxMessage] bytes long.
+	Call(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
+	// Adopt receives committed layouts. They arrive in epoch order, except for
+	// those that Propose learns about. Layouts may be skipped or repeated.
+	Adopt(*layout.Layout)
+}
+
 // Config configures a Keeper. Its functions may be called concurrently at any
 // time until Close returns.
 type Config struct {
+	Host Host
 	FS   vfs.FS
 	Dir  string // the node's directory; a keeper uses its subdirectory "keeper"
 	Node foci.NodeID
@@ -32,22 +52,6 @@ type Config struct {
 	// creates one. A message or proposal ends the wait early. A cluster that lives
 	// for only seconds thus never starts Raft.
 	Idle time.Duration
-
-	// Layout returns the node's current layout, or nil if it has none yet.
-	Layout func() *layout.Snapshot
-	// Worked returns the highest epoch that a backend has used but that the node's
-	// layout does not account for, or 0 if there is none. Worked may be nil.
-	Worked func() foci.Epoch
-	// Doubt returns the reason why the node distrusts its layout and is out of
-	// quorum, or nil. Doubt may be nil.
-	Doubt func() error
-	// Call sends one message to the Keeper of another node and returns what Serve
-	// returned there. Messages may be lost, repeated and reordered. They are at most
-	// [MaxMessage] bytes long.
-	Call func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
-	// Adopt receives committed layouts. They arrive in epoch order, except for
-	// those that Propose learns about. Layouts may be skipped or repeated.
-	Adopt func(*layout.Layout)
 }
 
 // MaxMessage is the largest message and the largest answer, in bytes.
@@ -110,7 +114,7 @@ func (k *Keeper) want() {
 	}
 }
 
-// Serve handles a message that the node from sent with Config.Call. Errors are
+// Serve handles a message that the node from sent with Host.Call. Errors are
 // meant to be returned to that node.
 func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte, error) {
 	if k.ctx.Err() != nil {
@@ -147,7 +151,7 @@ func (k *Keeper) serveRaft(ctx context.Context, kind byte, from foci.NodeID, bod
 	if s == nil || s.raft.Load() == nil {
 		return nil, foci.Errorf(foci.NotReady, "node %v is not a keeper, or not yet", k.c.Node)
 	}
-	if l := k.c.Layout(); l == nil || l.Node(from) == nil {
+	if l := k.c.Host.Layout(); l == nil || l.Node(from) == nil {
 		return nil, foci.Errorf(foci.Denied, "node %v is not in the layout", from)
 	}
 	var m rpc

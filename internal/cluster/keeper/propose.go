@@ -17,10 +17,10 @@ const patience = 5
 
 // Propose replaces the layout of epoch base with next, whose epoch must be
 // base+1. Any node may propose. If Propose returns nil, next is committed and
-// was passed to Config.Adopt. Otherwise the error has one of these kinds:
+// was passed to Host.Adopt. Otherwise the error has one of these kinds:
 //
 //   - [foci.StaleLayout]: base is not the current epoch. The current layout was
-//     passed to Config.Adopt.
+//     passed to Host.Adopt.
 //   - [foci.Invalid], [foci.TooLarge]: next is not a valid layout.
 //   - [foci.Unreachable]: a majority of the keepers is unreachable. Nothing
 //     changed.
@@ -82,13 +82,13 @@ func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte) (v verd
 // conclude turns the leader's verdict into the result of Propose.
 func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	if v.outcome == outcomeCommitted {
-		k.c.Adopt(next)
+		k.c.Host.Adopt(next)
 		return nil
 	}
 	if len(v.present) > 0 {
 		if l, err := layout.Parse(v.present); err == nil {
 			sent = sent && l.Epoch != next.Epoch // if another layout has next's epoch, next was not committed
-			k.c.Adopt(l)
+			k.c.Host.Adopt(l)
 		}
 	}
 	if sent && v.kind == foci.StaleLayout {
@@ -104,7 +104,7 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 // that they name. After the keepers change, a former keeper may remain leader
 // for a while.
 func (k *Keeper) surveyKeepers(ctx context.Context) []view {
-	now := k.c.Layout()
+	now := k.c.Host.Layout()
 	if now == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func leaderOf(views []view) foci.NodeID {
 
 // undecided returns the error for a proposal that no leader has decided.
 func (k *Keeper) undecided(views []view, sent bool, cause error) error {
-	now := k.c.Layout()
+	now := k.c.Host.Layout()
 	if now == nil {
 		return foci.Errorf(foci.NotReady, "change layout: this node has no layout yet")
 	}

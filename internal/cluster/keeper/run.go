@@ -42,7 +42,7 @@ func (k *Keeper) run() {
 // step performs the next pending action and returns the delay before the next
 // step. Zero means to wait for an event.
 func (k *Keeper) step() time.Duration {
-	now := k.c.Layout()
+	now := k.c.Host.Layout()
 	if now == nil {
 		return 0
 	}
@@ -158,7 +158,7 @@ func (k *Keeper) leave(s *server) time.Duration {
 	return 0
 }
 
-// adopt passes each latest committed layout to Config.Adopt until the server
+// adopt passes each latest committed layout to Host.Adopt until the server
 // stops.
 func (k *Keeper) adopt(s *server) {
 	for {
@@ -168,9 +168,9 @@ func (k *Keeper) adopt(s *server) {
 		case <-s.state.changed:
 		}
 		now := s.state.present()
-		if have := k.c.Layout(); have == nil || have.Epoch < now.epoch {
+		if have := k.c.Host.Layout(); have == nil || have.Epoch < now.epoch {
 			if l, err := now.layout(); err == nil {
-				k.c.Adopt(l)
+				k.c.Host.Adopt(l)
 			} else {
 				k.c.Log.Error("the keepers have committed a layout that this node cannot read: upgrade it", "epoch", now.epoch, "err", err)
 			}

@@ -60,7 +60,7 @@ func openServer(c *Config, dir string, lineage foci.Birth, closing <-chan struct
 	}
 	s := &server{
 		self: st.self, lineage: st.lineage, store: st, state: newState(), log: c.Log, done: make(chan struct{}), failed: failed,
-		trans: newTransport(st.self, c.Call, c.Heartbeat),
+		trans: newTransport(st.self, c.Host.Call, c.Heartbeat),
 	}
 	return s, nil
 }

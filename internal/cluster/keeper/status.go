@@ -66,7 +66,7 @@ type Apart struct {
 
 // Outlook queries all nodes of the layout. It takes about as long as Status.
 func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
-	now := k.c.Layout()
+	now := k.c.Host.Layout()
 	if now == nil {
 		return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 	}

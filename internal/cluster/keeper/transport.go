@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// transport carries raft's messages, each on its own, over Config.Call. It implements
+// transport carries raft's messages, each on its own, over Host.Call. It implements
 // [raft.Transport].
 type transport struct {
 	self     serverID

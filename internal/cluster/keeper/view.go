@@ -26,8 +26,8 @@ type view struct {
 	sum     uint64     // checksum of that layout; 0 if unknown
 	decided foci.Epoch // epoch of the last layout that its Raft server applied
 	votes   bool       // the node is a voter according to its own log
-	worked  foci.Epoch // see Config.Worked
-	doubts  bool       // see Config.Doubt
+	worked  foci.Epoch // see Host.Worked
+	doubts  bool       // see Host.Doubt
 
 	node foci.NodeID // the node that was queried; not encoded
 	err  error       // why the query failed; not encoded
@@ -68,13 +68,11 @@ func (v *view) leads() bool { return v.err == nil && !v.leader.IsZero() && v.lea
 // its birth is zero if the requester is not a keeper.
 func (k *Keeper) localView(requester serverID) *view {
 	v := &view{node: k.c.Node}
-	if l := k.c.Layout(); l != nil {
+	if l := k.c.Host.Layout(); l != nil {
 		v.epoch, v.lineage, v.sum = l.Epoch, l.Lineage, l.Sum()
 	}
-	if k.c.Worked != nil {
-		v.worked = k.c.Worked()
-	}
-	v.doubts = k.c.Doubt != nil && k.c.Doubt() != nil
+	v.worked = k.c.Host.Worked()
+	v.doubts = k.c.Host.Doubt() != nil
 	s := k.server.Load()
 	if s == nil || s.lineage != v.lineage {
 		return v
@@ -137,5 +135,5 @@ func (k *Keeper) ask(ctx context.Context, node foci.NodeID, q []byte) ([]byte, e
 	if node == k.c.Node {
 		return k.Serve(ctx, node, q)
 	}
-	return k.c.Call(ctx, node, q)
+	return k.c.Host.Call(ctx, node, q)
 }
