@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -122,4 +123,15 @@ func (h keeperHost) Adopt(l *layout.Layout) { h.n.adoptCommitted(l) }
 
 func (h keeperHost) Call(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
 	return h.n.callKeeper(ctx, to, q)
+}
+
+// rollbackHost implements rollback.Host.
+type rollbackHost struct{ n *Node }
+
+func (h rollbackHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
+
+func (h rollbackHost) Lost(id foci.BackendID) { h.n.reclaim(id) }
+
+func (h rollbackHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Lives) (*wire.LivesReply, error) {
+	return h.n.reportGenerations(ctx, to, q)
 }

@@ -39,8 +39,8 @@ func (n *Node) start() error {
 	}
 	n.refuseAgain()
 	n.lives = rollback.New(rollback.Config{
-		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.id.Node, Layout: n.layout.Load, Backends: n.served.backends(), Dirs: n.served.dirs(), Anew: n.id.Anew,
-		Tell: n.reportGenerations, Lost: n.reclaim, Log: n.log,
+		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.id.Node, Backends: n.served.backends(), Dirs: n.served.dirs(), Anew: n.id.Anew,
+		Host: rollbackHost{n}, Log: n.log,
 	})
 	n.home.Start(nil)
 	return n.serve()

@@ -17,23 +17,29 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
+// Host is the node whose backends are checked for rollbacks.
+type Host interface {
+	// Layout returns the node's current layout, or nil if it has none yet.
+	Layout() *layout.Snapshot
+	// Tell sends a report to another node and waits for the response.
+	Tell(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error)
+	// Lost is called once for each backend that is found to be lost. By then the directory has a new
+	// disk generation, with which it can replace the lost directory.
+	Lost(foci.BackendID)
+}
+
 // Config configures [Lives].
 type Config struct {
-	FS     vfs.FS
-	Dir    string // the node's directory
-	Self   foci.NodeID
-	Layout func() *layout.Snapshot
+	Host Host
+	FS   vfs.FS
+	Dir  string // the node's directory
+	Self foci.NodeID
 	// Backends are the backends that the node opened at startup, and Dirs are their directories.
 	Backends map[foci.BackendID]*store.Backend
 	Dirs     map[foci.BackendID]string
 	// Anew lists the backends that were reinitialized in an empty directory after a loss. While such a
 	// directory is still new, it counts as lost until the layout names its disk generation.
 	Anew []foci.BackendID
-	// Tell sends a report to another node and waits for the response.
-	Tell func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error)
-	// Lost, if not nil, is called once for each backend that is found to be lost. By then the directory
-	// has a new disk generation, with which it can replace the lost directory.
-	Lost func(foci.BackendID)
 	Log  *slog.Logger
 }
 
@@ -125,7 +131,7 @@ func (r *Lives) Add(b *store.Backend, dir string, lost bool) {
 
 // Judge decides whether a backend may take part in quorums.
 func (r *Lives) Judge(id foci.BackendID) diskgen.Verdict {
-	o, l := (*r.own.Load())[id], r.cfg.Layout()
+	o, l := (*r.own.Load())[id], r.cfg.Host.Layout()
 	if o == nil || l == nil {
 		return diskgen.Votes
 	}

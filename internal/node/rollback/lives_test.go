@@ -20,7 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// node is the first of two, with one backend in /backend. Its field Tell stands for the
+// node is the first of two, with one backend in /backend. Its host's tell stands for the
 // second.
 func node(t *testing.T, fs vfs.FS) (Config, foci.BackendID) {
 	t.Helper()
@@ -51,7 +51,7 @@ func node(t *testing.T, fs vfs.FS) (Config, foci.BackendID) {
 		}
 	})
 	return Config{
-		FS: fs, Dir: "/", Self: l.Nodes[0].ID, Layout: func() *layout.Snapshot { return s }, Log: slog.New(slog.DiscardHandler),
+		FS: fs, Dir: "/", Self: l.Nodes[0].ID, Host: &fakeHost{layout: s}, Log: slog.New(slog.DiscardHandler),
 		Backends: map[foci.BackendID]*store.Backend{id: b}, Dirs: map[foci.BackendID]string{id: "/backend"},
 	}, id
 }
@@ -80,7 +80,7 @@ func soon(t *testing.T, what string, is func() bool) {
 func TestNodeOfAnEarlierVersion(t *testing.T) {
 	cfg, id := node(t, vfs.NewCrashable())
 	var up atomic.Bool
-	cfg.Tell = func(_ context.Context, to foci.NodeID, _ *wire.Lives) (*wire.LivesReply, error) {
+	hostOf(cfg).tell = func(_ context.Context, to foci.NodeID, _ *wire.Lives) (*wire.LivesReply, error) {
 		if !up.Load() {
 			return nil, foci.Errorf(foci.Unreachable, "no link")
 		}
@@ -106,11 +106,11 @@ func TestLossIsReportedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := b.Directory().Birth()
-	cfg.Tell = func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error) {
+	hostOf(cfg).tell = func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error) {
 		return &wire.LivesReply{Known: []wire.Life{{Backend: id, Birth: first, End: wire.LogPos{Segment: 99}}}}, nil
 	}
 	lost := make(chan foci.Birth, 9)
-	cfg.Lost = func(foci.BackendID) { lost <- b.Directory().Birth() }
+	hostOf(cfg).lost = func(foci.BackendID) { lost <- b.Directory().Birth() }
 	r := New(cfg)
 	if v := r.Judge(id); v != diskgen.Votes {
 		t.Errorf("before anybody contradicts: %v", v)
@@ -122,8 +122,8 @@ func TestLossIsReportedOnce(t *testing.T) {
 	if err := r.Refusal(id); r.Judge(id) != diskgen.Older || foci.KindOf(err) != foci.NotReady {
 		t.Errorf("%v", err)
 	}
-	r.Met(cfg.Layout().Nodes[1].ID)
-	r.handleReply(cfg.Layout().Nodes[1].ID, &wire.LivesReply{})
+	r.Met(cfg.Host.Layout().Nodes[1].ID)
+	r.handleReply(cfg.Host.Layout().Nodes[1].ID, &wire.LivesReply{})
 	if len(lost) > 0 || r.Judge(id) != diskgen.Older {
 		t.Error("it was reported again, or votes")
 	}
@@ -140,7 +140,7 @@ func TestMemoryIsKept(t *testing.T) {
 		}
 		return nil
 	}))
-	other := cfg.Layout().Backends[1].ID
+	other := cfg.Host.Layout().Backends[1].ID
 	r := New(cfg)
 	r.memory.Observe(1, &wire.Life{Backend: other, Birth: foci.Birth{1}, End: wire.LogPos{Segment: 2, Offset: 3}}, foci.Birth{})
 	r.memory.Observe(1, &wire.Life{Backend: foci.BackendID{9}}, foci.Birth{}) // of no layout
@@ -167,7 +167,7 @@ func TestMemoryIsKept(t *testing.T) {
 // move. One that takes over more has content that it votes with, and may be lost.
 func TestGrowingBackendIsJudged(t *testing.T) {
 	cfg, old := node(t, vfs.NewCrashable())
-	l, added := cfg.Layout().Layout, foci.BackendID{7}
+	l, added := cfg.Host.Layout().Layout, foci.BackendID{7}
 	snapshot := func(next *layout.Layout, err error) *layout.Snapshot {
 		t.Helper()
 		if err != nil {
@@ -186,7 +186,7 @@ func TestGrowingBackendIsJudged(t *testing.T) {
 			t.Errorf("epoch %d: backend %s is moving: %v", s.Epoch, id.Short(), !moving)
 		}
 	}
-	want(cfg.Layout(), old, false)
+	want(cfg.Host.Layout(), old, false)
 	want(snapshot(l.Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: l.Nodes[1].ID, Group: 1}}}, rand.Reader)), added, true)
 	want(snapshot(l.SwitchMove(added)), added, true)
 	want(snapshot(l.FinishMove(added, foci.Birth{1})), added, false)
@@ -203,7 +203,7 @@ func TestGrowingBackendIsJudged(t *testing.T) {
 func TestAddedBackendIsJudged(t *testing.T) {
 	cfg, id := node(t, vfs.NewCrashable())
 	told := make(chan int, 99)
-	cfg.Tell = func(_ context.Context, _ foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
+	hostOf(cfg).tell = func(_ context.Context, _ foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
 		told <- len(m.Lives)
 		return &wire.LivesReply{Known: []wire.Life{{Backend: id, Birth: foci.Birth{1}}}}, nil
 	}
@@ -216,4 +216,25 @@ func TestAddedBackendIsJudged(t *testing.T) {
 		t.Errorf("told of %d backends", n)
 	}
 	soon(t, "it is lost", func() bool { return r.Judge(id) == diskgen.Replaced })
+}
+
+// fakeHost is a Host with a fixed layout.
+type fakeHost struct {
+	layout *layout.Snapshot
+	tell   func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error)
+	lost   func(foci.BackendID) // may be nil
+}
+
+func hostOf(cfg Config) *fakeHost { return cfg.Host.(*fakeHost) }
+
+func (h *fakeHost) Layout() *layout.Snapshot { return h.layout }
+
+func (h *fakeHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Lives) (*wire.LivesReply, error) {
+	return h.tell(ctx, to, q)
+}
+
+func (h *fakeHost) Lost(id foci.BackendID) {
+	if h.lost != nil {
+		h.lost(id)
+	}
 }

@@ -24,7 +24,7 @@ const (
 
 // Serve records another node's report on its backends, and responds with what was known about them.
 func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
-	l := r.cfg.Layout()
+	l := r.cfg.Host.Layout()
 	if l == nil {
 		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node has no layout yet", RetryAfter: reportRetry})
 		return
@@ -78,7 +78,7 @@ func (r *Lives) save() bool {
 	r.mu.Lock()
 	memory := maps.Clone(r.memory)
 	r.mu.Unlock()
-	if l := r.cfg.Layout(); l != nil {
+	if l := r.cfg.Host.Layout(); l != nil {
 		maps.DeleteFunc(memory, func(id foci.BackendID, _ diskgen.Known) bool { return l.Backend(id) == nil })
 	}
 	b, err := json.Marshal(memory)

@@ -28,7 +28,7 @@ func (r *Lives) Run(ctx context.Context) {
 	look := time.NewTicker(reportEvery)
 	defer look.Stop()
 	for {
-		if l := r.cfg.Layout(); l != nil && len(*r.own.Load()) > 0 {
+		if l := r.cfg.Host.Layout(); l != nil && len(*r.own.Load()) > 0 {
 			for _, n := range othersOf(l, r.cfg.Self) {
 				r.follow(ctx, n)
 			}
@@ -145,7 +145,7 @@ func (r *Lives) report(ctx context.Context, n foci.NodeID) error {
 	defer cancel()
 	var heard wire.LivesReply
 	for part := range slices.Chunk(r.lives(), wire.MaxLives) {
-		reply, err := r.cfg.Tell(ctx, n, &wire.Lives{Founding: r.founding, Lives: part})
+		reply, err := r.cfg.Host.Tell(ctx, n, &wire.Lives{Founding: r.founding, Lives: part})
 		var refused *mesh.PeerError
 		switch {
 		case errors.As(err, &refused) && foci.KindOf(err) == foci.Protocol: // a node without this method knows nothing
@@ -172,12 +172,12 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 		}
 		o.reported = true
 		r.cfg.Log.Error("a backend is lost", "err", r.Refusal(id))
-		if r.cfg.Lost != nil && ctx.Err() == nil {
-			r.cfg.Lost(id)
+		if ctx.Err() == nil {
+			r.cfg.Host.Lost(id)
 		}
 	case v == diskgen.Votes:
 		o.reported = false
-		if l := r.cfg.Layout(); o.Directory().IsNew() && (l == nil || !isMoving(l, id)) {
+		if l := r.cfg.Host.Layout(); o.Directory().IsNew() && (l == nil || !isMoving(l, id)) {
 			if err := o.Directory().ClearNew(); err != nil {
 				r.cfg.Log.Warn("a new directory counts toward quorums, but this cannot be saved for the next start", "backend", id.Short(), "err", err)
 			}
