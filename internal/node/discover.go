@@ -71,8 +71,7 @@ func (n *Node) announce(p *peer.Peer) error {
 	}
 	b, err := beacon.New(beacon.Config{
 		Group: n.cfg.Multicast, Keys: func() [][32]byte { return keys.Derive(beacon.KeyLabel, time.Now()) }, Cluster: n.cfg.Cluster, Node: n.id.Node,
-		Self: p.Self, Alone: p.Alone, Logger: n.log,
-		Heard: p.Hint,
+		Host: p, Logger: n.log,
 	})
 	n.beacon = b
 	return err

@@ -14,6 +14,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
+// Host is the mesh member that a Beacon announces.
+type Host interface {
+	// Self returns this node's current route entry.
+	Self() wire.Route
+	// Alone reports that no link is up, which speeds up announcements.
+	Alone() bool
+	// Hint receives each new announcement of another node. It must return quickly.
+	Hint(wire.Route)
+}
+
 // Config configures a Beacon.
 type Config struct {
 	Group netip.AddrPort // multicast address and port
@@ -23,9 +33,7 @@ type Config struct {
 	Cluster string
 	Node    foci.NodeID
 
-	Self  func() wire.Route // returns this node's current route entry
-	Alone func() bool       // reports that no link is up, which speeds up announcements
-	Heard func(wire.Route)  // receives each new announcement; must return quickly
+	Host Host
 
 	Logger *slog.Logger // nil = silent
 }
@@ -115,7 +123,7 @@ func (b *Beacon) announce() {
 		switch {
 		case n < len(early):
 			wait = time.Until(began.Add(early[n]))
-		case b.cfg.Alone():
+		case b.cfg.Host.Alone():
 			wait = whileAlone/2 + rand.N(whileAlone)
 		default:
 			wait = otherwise/2 + rand.N(otherwise)
@@ -125,7 +133,7 @@ func (b *Beacon) announce() {
 			return
 		case <-time.After(wait):
 		}
-		p := seal(&b.cfg.Keys()[0], &wire.Beacon{Time: time.Now().UnixNano(), Nonce: rand.Uint64(), Cluster: b.cfg.Cluster, Route: b.cfg.Self()})
+		p := seal(&b.cfg.Keys()[0], &wire.Beacon{Time: time.Now().UnixNano(), Nonce: rand.Uint64(), Cluster: b.cfg.Cluster, Route: b.cfg.Host.Self()})
 		if err := b.socket.send(p); err != nil && b.ctx.Err() == nil {
 			b.log.Warn("beacon not sent", "group", b.cfg.Group, "err", err)
 			continue
@@ -156,7 +164,7 @@ func (b *Beacon) receive() {
 		r := b.guard.take(buf[:n], from, time.Now())
 		b.mu.Unlock()
 		if r != nil {
-			b.cfg.Heard(*r)
+			b.cfg.Host.Hint(*r)
 		}
 	}
 }

@@ -169,9 +169,7 @@ func TestTwoNodesHearEachOther(t *testing.T) {
 			for _, c := range []struct{ key, node byte }{{1, 1}, {1, 2}, {2, 3}} {
 				b, err := New(Config{
 					Group: netip.MustParseAddrPort(group), Keys: keysOf(c.key), Cluster: "c", Node: foci.NodeID{c.node},
-					Self:  func() wire.Route { return entry(c.node) },
-					Alone: func() bool { return true },
-					Heard: func(r wire.Route) { heard <- r.Node },
+					Host: loneHost{c.node, heard},
 				})
 				if err != nil {
 					t.Skip("no multicast here: ", err)
@@ -212,3 +210,13 @@ func FuzzOpen(f *testing.F) {
 		}
 	})
 }
+
+// loneHost is a Host without links that reports the nodes it hears.
+type loneHost struct {
+	node  byte
+	heard chan<- foci.NodeID
+}
+
+func (h loneHost) Self() wire.Route  { return entry(h.node) }
+func (loneHost) Alone() bool         { return true }
+func (h loneHost) Hint(r wire.Route) { h.heard <- r.Node }
