@@ -16,7 +16,7 @@ func (everywhere) OwnTables() []foci.Table         { return []foci.Table{0} }
 
 // BenchmarkPaths is what a put of three replicas asks of the paths.
 func BenchmarkPaths(b *testing.B) {
-	p := New(Config{Membership: everywhere{}, Now: func() time.Duration { return time.Second }, Rerouted: func() {}})
+	p := New(Config{Membership: everywhere{}, Host: idleHost{}})
 	replicas := make([]core.Replica, 3)
 	for i := range replicas {
 		replicas[i].Node = foci.NodeID{byte(i + 1)}
@@ -36,3 +36,9 @@ func BenchmarkPaths(b *testing.B) {
 		}
 	})
 }
+
+// idleHost is a Host whose clock stands still. It cannot serve or trace requests.
+type idleHost struct{ Host }
+
+func (idleHost) Now() time.Duration { return time.Second }
+func (idleHost) Rerouted()          {}

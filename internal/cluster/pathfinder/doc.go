@@ -7,5 +7,5 @@
 // updates to the link map. Every message reads that map, so reads take no lock.
 // The lock order is the runner's lock, then mu, then the membership lock: the
 // runner finds paths under its lock, and path selection asks [Membership] for
-// route tables. Config.Rerouted is called without mu.
+// route tables. Host.Rerouted is called without mu.
 package pathfinder

@@ -22,18 +22,24 @@ type Membership interface {
 	OwnTables() []foci.Table
 }
 
+// Host is the process whose requests Paths routes.
+type Host interface {
+	// Now returns the time since the process started.
+	Now() time.Duration
+	// Local serves a request of this process to itself.
+	Local(*mesh.Request) error
+	// Rerouted is called when requests without a path should retry path selection.
+	Rerouted()
+	// Note records a step of a traced request.
+	Note(id foci.TraceID, format string, args ...any)
+}
+
 // Config configures Paths. All fields except Self are required.
 type Config struct {
 	Self foci.NodeID // zero: a transport client
 
 	Membership Membership
-	Now        func() time.Duration
-	// Local serves a request of this process to itself.
-	Local func(*mesh.Request) error
-	// Rerouted is called when requests without a path should retry path selection.
-	Rerouted func()
-	// Note records a step of a traced request.
-	Note func(id foci.TraceID, format string, args ...any)
+	Host       Host
 }
 
 // Paths tracks the paths from this process to all nodes. It is safe for
@@ -81,7 +87,7 @@ func (n network) RTT(node foci.NodeID) time.Duration {
 func (p *Paths) Find(node foci.NodeID) (core.Path, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.machine.Find(node, p.cfg.Now())
+	return p.machine.Find(node, p.cfg.Host.Now())
 }
 
 // Order sorts the replicas of the object at a point of the ring, nearest first, and returns
@@ -89,14 +95,14 @@ func (p *Paths) Find(node foci.NodeID) (core.Path, error) {
 func (p *Paths) Order(point uint64, replicas []core.Replica) (hedge time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.machine.Order(point, replicas, p.cfg.Now())
+	return p.machine.Order(point, replicas, p.cfg.Host.Now())
 }
 
 // Observe records how long a node took to answer a query.
 func (p *Paths) Observe(node foci.NodeID, took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.machine.Observe(node, took, p.cfg.Now())
+	p.machine.Observe(node, took, p.cfg.Host.Now())
 }
 
 // IsUp reports whether requests to a node can be sent immediately, without a
@@ -112,7 +118,7 @@ func (p *Paths) IsUp(node foci.NodeID) bool {
 func (p *Paths) Relay(node foci.NodeID) foci.NodeID {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.machine.Relay(node, p.cfg.Now())
+	return p.machine.Relay(node, p.cfg.Host.Now())
 }
 
 // Up observes that a link came up.
@@ -138,7 +144,7 @@ func (p *Paths) RoutesChanged() {
 	p.mu.Lock()
 	p.machine.Changed()
 	p.mu.Unlock()
-	p.cfg.Rerouted()
+	p.cfg.Host.Rerouted()
 }
 
 // ReachableAgain records a report that a node has recovered. Requests that are
@@ -148,7 +154,7 @@ func (p *Paths) ReachableAgain(node foci.NodeID) {
 	again := p.machine.Reachable(node)
 	p.mu.Unlock()
 	if again {
-		p.cfg.Rerouted()
+		p.cfg.Host.Rerouted()
 	}
 }
 
@@ -161,10 +167,10 @@ func (p *Paths) Relayed(relay, node foci.NodeID, err error) core.Verdict {
 		author = answer.Node
 	}
 	p.mu.Lock()
-	v := p.machine.Relayed(relay, node, author, err, p.cfg.Now())
+	v := p.machine.Relayed(relay, node, author, err, p.cfg.Host.Now())
 	p.mu.Unlock()
 	if v.Again {
-		p.cfg.Rerouted()
+		p.cfg.Host.Rerouted()
 	}
 	return v
 }

@@ -20,7 +20,7 @@ func (p *Paths) Send(a *operation.Attempt, q *mesh.Request) error {
 	case q.Finished(): // canceled: the caller may have reused its body
 		return nil
 	case a.Peer == p.cfg.Self:
-		return p.cfg.Local(q)
+		return p.cfg.Host.Local(q)
 	case !a.Relay.IsZero():
 		first = a.Relay
 		f := wire.Forward{Node: a.Peer, Method: q.Method, Class: q.Class, Head: q.Head}

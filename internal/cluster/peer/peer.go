@@ -81,11 +81,7 @@ func New(cfg Config) (*Peer, error) {
 
 // wire makes the parts and connects them.
 func (p *Peer) wire() (err error) {
-	p.paths = pathfinder.New(pathfinder.Config{
-		Self: p.cfg.Mesh.Node, Membership: p, Now: p.Now, Note: p.traces.Note,
-		Local:    func(q *mesh.Request) error { return p.mesh.Local(q) },
-		Rerouted: func() { p.ops.RouteChanged() },
-	})
+	p.paths = pathfinder.New(pathfinder.Config{Self: p.cfg.Mesh.Node, Membership: p, Host: pathsHost{p}})
 	p.ops = oprunner.New(oprunner.Config{
 		Paths: p.paths, Layouts: planner{p}, Traces: p.traces, Now: p.Now,
 		Stall: p.cfg.Stall, Resends: p.cfg.Resends, MaxOps: p.cfg.MaxOps, MaxHeld: p.cfg.MaxHeld, Linger: p.cfg.Linger,
