@@ -111,7 +111,7 @@ func (x *exchanger) compare(ctx context.Context, l *mesh.Link) (epoch foci.Epoch
 		return 0, 0, err
 	}
 	q := wire.Routes{Epoch: mine.Epoch}
-	q.Routes, q.Want = x.view.compare(&theirs, verifies(l.Peer()), x.cfg.Wall())
+	q.Routes, q.Want = x.view.compare(&theirs, verifies(l.Peer()), x.cfg.Host.Wall())
 	if !x.isMember() {
 		q.Routes = nil
 	}

@@ -103,7 +103,7 @@ func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
 // Leave tells every peer that this process leaves, and waits up to leaveTimeout for the
 // answers.
 func (g *gossip) Leave() {
-	if g.view.leave(g.cfg.Wall()) != nil {
+	if g.view.leave(g.cfg.Host.Wall()) != nil {
 		return // a transport client, which nodes do not track, or a route out of bounds; peers expire the route eventually
 	}
 	heard := make(chan struct{}, foci.MaxNodes)

@@ -68,7 +68,7 @@ func starting(t testing.TB, n byte, creds *auth.Credentials, change ...func(*Con
 	cfg := Config{
 		Node: mc.Node, Incarnation: mc.Incarnation, Role: mc.Role, Auth: mc.Auth,
 		Addresses: []route.Address{a}, Layout: new(layout.Holder), Links: alone{}, Paths: alone{},
-		Wall: func() int64 { return time.Now().UnixNano() }, Clock: p.now,
+		Host: fakeHost{p.now},
 	}
 	for _, f := range change {
 		f(&cfg, &mc)
@@ -90,3 +90,12 @@ func starting(t testing.TB, n byte, creds *auth.Credentials, change ...func(*Con
 	t.Cleanup(func() { _ = p.Close() })
 	return p, addr
 }
+
+// fakeHost is a Host that accepts every layout and ignores notifications.
+type fakeHost struct{ now func() time.Duration }
+
+func (fakeHost) Wall() int64                    { return time.Now().UnixNano() }
+func (h fakeHost) Clock() time.Duration         { return h.now() }
+func (fakeHost) Prefer([]foci.Table)            {}
+func (fakeHost) Adopted(*layout.Snapshot) error { return nil }
+func (fakeHost) Changed()                       {}

@@ -48,7 +48,7 @@ type layouts struct {
 // until passes first.
 type layoutWaiter struct {
 	epoch foci.Epoch
-	until time.Duration // on Config.Clock
+	until time.Duration // on Host.Clock
 	tell  func(*layout.Snapshot)
 }
 
@@ -83,19 +83,15 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 	if !l.isNewLayout(s.Epoch, s.Sum()) {
 		return nil
 	}
-	if l.cfg.Adopted != nil {
-		if err := l.cfg.Adopted(s); err != nil {
-			return err
-		}
+	if err := l.cfg.Host.Adopted(s); err != nil {
+		return err
 	}
 	if l.cfg.Layout.Adopt(s) {
 		event.Of(l.log, event.Layout).Info("layout adopted", "epoch", s.Epoch)
 		l.keepLinks()
 		l.tell(s)
 		l.cfg.Paths.RoutesChanged()
-		if l.cfg.Changed != nil {
-			l.cfg.Changed()
-		}
+		l.cfg.Host.Changed()
 		for _, id := range l.peersUp(maxSearched) { // the exchange tells peers about the new epoch
 			l.exchange(id)
 		}
@@ -131,7 +127,7 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 }
 
 // NeedLayout searches for a layout of at least the given epoch and calls tell
-// once with it. It does not call tell if until, a time on Config.Clock, passes
+// once with it. It does not call tell if until, a time on Host.Clock, passes
 // first.
 func (l *layouts) NeedLayout(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot)) {
 	l.add(layoutWaiter{epoch, until, tell})
@@ -146,11 +142,11 @@ func (l *layouts) NeedLayout(epoch foci.Epoch, until time.Duration, tell func(*l
 }
 
 // AwaitLayout waits for a layout of at least an epoch, until a deadline on
-// Config.Clock. It fails with StaleLayout when none has come.
+// Host.Clock. It fails with StaleLayout when none has come.
 func (l *layouts) AwaitLayout(ctx context.Context, epoch foci.Epoch, deadline time.Duration) error {
 	adopted := make(chan struct{})
 	l.NeedLayout(epoch, deadline, func(*layout.Snapshot) { close(adopted) })
-	late := time.NewTimer(max(deadline-l.cfg.Clock(), 0))
+	late := time.NewTimer(max(deadline-l.cfg.Host.Clock(), 0))
 	defer late.Stop()
 	select {
 	case <-adopted:
@@ -167,7 +163,7 @@ func (l *layouts) AwaitLayout(ctx context.Context, epoch foci.Epoch, deadline ti
 // wrong or hostile, so requests trigger at most one search per claimEvery.
 // Regular exchanges with other members also find a newer layout.
 func (l *layouts) ClaimLayout() {
-	if l.claim(l.cfg.Clock()) {
+	if l.claim(l.cfg.Host.Clock()) {
 		l.SearchLayout()
 	}
 }
@@ -186,7 +182,7 @@ func (l *layouts) search() {
 		for _, id := range l.peersUp(maxSearched) {
 			l.exchange(id)
 		}
-		if !l.pause(minSearchPause) || l.end(l.cfg.Clock()) {
+		if !l.pause(minSearchPause) || l.end(l.cfg.Host.Clock()) {
 			return
 		}
 		rest := time.NewTimer(pause - minSearchPause)

@@ -20,7 +20,7 @@ func (m *Members) Listening(open []bool) {
 	if len(addrs) == 0 {
 		return
 	}
-	if err := m.view.move(addrs, m.cfg.Wall()); err != nil {
+	if err := m.view.move(addrs, m.cfg.Host.Wall()); err != nil {
 		m.log.Warn("cannot announce the changed addresses to other nodes", "err", err)
 		return
 	}

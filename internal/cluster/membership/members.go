@@ -36,6 +36,22 @@ type Renewal interface {
 	Observe(authorities []byte)
 }
 
+// Host is the process whose membership Members maintains.
+type Host interface {
+	// Wall returns the time in nanoseconds since 1970.
+	Wall() int64
+	// Clock returns the time since the process started.
+	Clock() time.Duration
+	// Prefer is called with the ranked route tables when they are learned from the
+	// seeds.
+	Prefer([]foci.Table)
+	// Adopted is called with each newer layout before it is used. If it fails, the
+	// layout is not used.
+	Adopted(*layout.Snapshot) error
+	// Changed is called after the process has switched to a new layout.
+	Changed()
+}
+
 // Config describes a process to the other members.
 type Config struct {
 	Node        foci.NodeID // zero: a transport client
@@ -51,24 +67,14 @@ type Config struct {
 	Remember func([]route.Remote)
 	Stay     bool         // keep links to the seeds only
 	Tables   []foci.Table // route tables in order of preference; default: the tables of Addresses, or else those in which the seeds respond, in seed order
-	// Prefer is called with the ranked route tables when they are learned from the
-	// seeds.
-	Prefer func([]foci.Table)
 
 	Layout *layout.Holder
-	// Adopted is called with each newer layout before it is used; if it fails, the
-	// layout is not used. It may be nil.
-	Adopted func(*layout.Snapshot) error
-	// Changed is called after the process has switched to a new layout. It may be
-	// nil.
-	Changed func()
 
 	Links   Links
 	Paths   Paths
 	Renewal Renewal
 
-	Wall   func() int64         // nanoseconds since 1970
-	Clock  func() time.Duration // since this process began
+	Host   Host
 	Logger *slog.Logger
 }
 
@@ -106,7 +112,7 @@ func New(cfg Config) (*Members, error) {
 	m.gossip = gossip{env: e, kick: make(chan struct{}, 1), acceptableRoutes: m.proofs.acceptableRoutes, exchange: m.exchanger.add}
 	m.layouts = layouts{env: e, fetching: make(chan struct{}, 1), needed: make(chan struct{}, 1), keepLinks: m.dialer.keepLinks, exchange: m.exchanger.add}
 	m.watch = watch{env: e, learn: m.learn, fetch: m.layouts.fetch, retry: m.dialer.retry}
-	m.quota.init(cfg.Clock)
+	m.quota.init(cfg.Host.Clock)
 	m.watchers.init(e, &m.quota)
 	m.proofs.init()
 	return m, nil
@@ -167,7 +173,7 @@ func (m *Members) learn(from *mesh.Identity, entries []wire.Route) {
 	if entries = m.proofs.proved(from, entries); len(entries) == 0 {
 		return
 	}
-	c := m.view.merge(from.Node, entries, m.cfg.Wall(), m.isMember())
+	c := m.view.merge(from.Node, entries, m.cfg.Host.Wall(), m.isMember())
 	if c.Impostor != "" {
 		m.log.Warn("another process uses this node's id", "what", c.Impostor)
 	}

@@ -74,7 +74,7 @@ func (p *proofs) renew() {
 	if err != nil {
 		return // the old proof stays valid until its certificate expires
 	}
-	if p.view.renew(cert, p.cfg.Wall()) {
+	if p.view.renew(cert, p.cfg.Host.Wall()) {
 		p.told()
 	}
 }
@@ -98,7 +98,7 @@ func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route 
 		}
 		return entries
 	}
-	now := p.cfg.Wall()
+	now := p.cfg.Host.Wall()
 	look := p.view.unproved(entries, now)
 	var good []wire.Route
 	bad := 0

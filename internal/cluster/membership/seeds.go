@@ -67,7 +67,7 @@ func (d *dialer) reached(n int, l *mesh.Link, at route.Address) {
 	if !news {
 		return
 	}
-	d.cfg.Prefer(tables)
+	d.cfg.Host.Prefer(tables)
 	d.keepLinks()
 	d.cfg.Paths.RoutesChanged()
 }

@@ -29,7 +29,7 @@ func (m *Members) upkeep() {
 			m.remember()
 			return
 		case <-look.C:
-			m.giveUpAbsent(m.cfg.Clock())
+			m.giveUpAbsent(m.cfg.Host.Clock())
 			m.remember()
 			m.proofs.renew()
 		case <-next:

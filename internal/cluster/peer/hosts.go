@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -20,4 +21,26 @@ func (h pathsHost) Rerouted() { h.p.ops.RouteChanged() }
 
 func (h pathsHost) Note(id foci.TraceID, format string, args ...any) {
 	h.p.traces.Note(id, format, args...)
+}
+
+// membersHost implements membership.Host.
+type membersHost struct{ p *Peer }
+
+func (h membersHost) Wall() int64 { return h.p.cfg.Mesh.Now() }
+
+func (h membersHost) Clock() time.Duration { return h.p.Now() }
+
+func (h membersHost) Prefer(tables []foci.Table) { h.p.prefer(tables) }
+
+func (h membersHost) Adopted(s *layout.Snapshot) error {
+	if h.p.cfg.Adopted == nil {
+		return nil
+	}
+	return h.p.cfg.Adopted(s)
+}
+
+func (h membersHost) Changed() {
+	if h.p.cfg.Changed != nil {
+		h.p.cfg.Changed()
+	}
 }

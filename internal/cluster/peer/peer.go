@@ -88,8 +88,7 @@ func (p *Peer) wire() (err error) {
 	})
 	p.renewal = renewal.New(p.cfg.Mesh.Auth.Certificates(), event.Of(p.cfg.Logger, event.Certificate))
 	members := p.cfg.membership()
-	members.Links, members.Paths, members.Renewal, members.Clock = p.paths, p.paths, p.renewal, p.Now
-	members.Prefer = p.prefer
+	members.Links, members.Paths, members.Renewal, members.Host = p.paths, p.paths, p.renewal, membersHost{p}
 	if p.Members, err = membership.New(members); err != nil {
 		return err
 	}
