@@ -13,6 +13,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
+// The report types of this package repeat the JSON fields of internal types, mostly those of
+// internal/cluster/status. They are separate declarations because the public API must not expose
+// internal types, which may change in any release. Reports are converted through their JSON form.
+
 // NodeStatus is a node of the layout and its report.
 type NodeStatus struct {
 	ID    foci.NodeID `json:"id"`

@@ -65,11 +65,7 @@ func (n *Node) describeLayout() (*status.Layout, error) {
 		return nil, err
 	}
 	now := k.Status(n.running)
-	s := &status.Layout{Layout: text, Leader: now.Leader, Trouble: now.Trouble}
-	for _, one := range now.Keepers {
-		s.Keepers = append(s.Keepers, status.Keeper{Node: one.Node, Up: one.Up, Joined: one.Joined})
-	}
-	return s, nil
+	return &status.Layout{Layout: text, Leader: now.Leader, Keepers: now.Keepers, Trouble: now.Trouble}, nil
 }
 
 // moves describes the moves to this node's backends, those that it does not serve included.

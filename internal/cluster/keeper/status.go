@@ -7,24 +7,17 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 )
 
 // Status is what a node knows of the keepers.
 type Status struct {
-	Role    string         `json:"role"`              // "leader", "follower", "candidate", or "none" if the node is not a keeper
-	Leader  foci.NodeID    `json:"leader,omitzero"`   // zero: there is none, or it is not known
-	Term    uint64         `json:"term,omitempty"`    // of the leader
-	Index   uint64         `json:"index,omitempty"`   // of the last entry of the log
-	Keepers []KeeperStatus `json:"keepers,omitempty"` // by the layout's order
-	Trouble string         `json:"trouble,omitempty"` // why this node's keeper does not run
-}
-
-// KeeperStatus is the state that one keeper reports.
-type KeeperStatus struct {
-	Node   foci.NodeID `json:"node"`
-	Up     bool        `json:"up"`              // it answered
-	Joined bool        `json:"joined"`          // it has a copy of the log, and votes
-	Index  uint64      `json:"index,omitempty"` // of the last entry of its log
+	Role    string          `json:"role"`              // "leader", "follower", "candidate", or "none" if the node is not a keeper
+	Leader  foci.NodeID     `json:"leader,omitzero"`   // zero: there is none, or it is not known
+	Term    uint64          `json:"term,omitempty"`    // of the leader
+	Index   uint64          `json:"index,omitempty"`   // of the last entry of the log
+	Keepers []status.Keeper `json:"keepers,omitempty"` // by the layout's order
+	Trouble string          `json:"trouble,omitempty"` // why this node's keeper does not run
 }
 
 // Status queries the keepers. It takes as long as the slowest response, or
@@ -42,7 +35,7 @@ func (k *Keeper) Status(ctx context.Context) Status {
 	views := k.surveyKeepers(ctx)
 	out.Leader = leaderOf(views)
 	for _, v := range views {
-		out.Keepers = append(out.Keepers, KeeperStatus{Node: v.node, Up: v.err == nil, Joined: v.votes, Index: v.last})
+		out.Keepers = append(out.Keepers, status.Keeper{Node: v.node, Up: v.err == nil, Joined: v.votes})
 		out.Term, out.Index = max(out.Term, v.term), max(out.Index, v.last)
 	}
 	return out

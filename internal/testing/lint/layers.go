@@ -45,7 +45,6 @@ var layers = []layer{
 	{"internal/transport", 8},
 
 	{"internal/cluster/layout", 12},
-	{"internal/cluster/keeper", 13},
 	{"internal/cluster/serve", 13},
 	{"internal/cluster/status", 13},
 	{"internal/cluster/peerclient", 17},
