@@ -40,7 +40,7 @@ func (n *Node) describe(s *status.Node) {
 	s.Freed, s.Destroyed = n.collector.Freed(), n.collector.Destroyed()
 	n.own(func(lb *layout.Backend, b *store.Backend) {
 		o, hung := n.served.find(lb.ID), n.diskOf(b).Refusal()
-		stats := status.Stats(o.stats())
+		stats := o.stats()
 		if err := cmp.Or(hung, n.lives.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
 			stats.NotReady = err.Error()
 		}

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/backendstats"
 )
 
 // Node is a process and what it stores.
@@ -46,44 +46,8 @@ type Backend struct {
 	Stats
 }
 
-// Stats describes the contents and state of a backend. It mirrors the storage
-// layer's Stats type. This package must not import the storage layer, because
-// clients decode these responses and must not link it.
-type Stats struct {
-	Records  uint64 `json:"records"` // transactions, of objects and chunks
-	Objects  uint64 `json:"objects"` // objects and chunks that have at least one transaction
-	Bytes    uint64 `json:"bytes"`   // total payload size
-	Segments int    `json:"segments"`
-	Queued   int    `json:"queued"`    // records that wait for their fsync
-	Hints    int    `json:"hints"`     // hints, each naming an object and a group that may have missed a write
-	Unhinted uint64 `json:"unhinted"`  // hints refused because there were too many, since the start
-	Damaged  uint64 `json:"damaged"`   // records found to be damaged
-	ReadOnly string `json:"read_only"` // why writes are refused; empty: they are not
-	NotReady string `json:"not_ready"` // why all requests are refused; empty: they are not
-
-	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0: none has
-	ScrubPart  float64 `json:"scrub_part"`       // fraction of the log read by the running scrub, 0 to 1
-	ScrubLate  bool    `json:"scrub_late"`       // the scrub rate limit is too low to finish within the period
-	IndexWrong string  `json:"index_wrong"`      // the mismatch that a scrub found between index and log; empty if none
-	LiveSum    string  `json:"live_sum"`         // digest sum of all objects except lone tombstones; empty while incomplete
-	AllSum     string  `json:"all_sum"`          // digest sum of all objects
-
-	Free      uint64 `json:"free_bytes"`   // free disk space; 0 if unknown or full
-	LogBytes  uint64 `json:"log_bytes"`    // of all segments
-	LiveBytes uint64 `json:"live_bytes"`   // the part of LogBytes that is object content; the rest is history and garbage
-	Compacts  uint64 `json:"compacts"`     // number of the segment that is being compacted; 0: none
-	Paused    string `json:"paused"`       // why compaction is throttled; empty if it is not
-	Copied    uint64 `json:"copied_bytes"` // bytes rewritten by compaction since start
-	Freed     uint64 `json:"freed_bytes"`  // bytes of segments removed by compaction since start
-	Dropped   uint64 `json:"dropped"`      // history records dropped by compaction since start
-	Left      int    `json:"left"`         // segments that cannot be compacted because they are partly unreadable
-
-	// KeepsHistory reports that the backend keeps all history: it holds data of a release that
-	// kept every version, and [retention] is not set on its node.
-	KeepsHistory bool `json:"keeps_history,omitempty"`
-
-	Syncs latency.Counts `json:"syncs"` // fsync latency of commit batches
-}
+// Stats describes the contents and state of a backend.
+type Stats = backendstats.Stats
 
 // Txns holds the pending replica requests (legs) and the transaction counters
 // of a process.

@@ -13,46 +13,15 @@ import (
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/backendstats"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/sums"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Stats is the content and state of a backend.
-type Stats struct {
-	Records  uint64 // transactions, of objects and chunks
-	Objects  uint64 // objects and chunks that have at least one transaction
-	Bytes    uint64 // total payload size
-	Segments int
-	Queued   int    // records that wait for their fsync
-	Hints    int    // stored hints, one per object and group
-	Unhinted uint64 // hints refused because there were too many, since the start
-	Damaged  uint64 // records found to be damaged
-	ReadOnly string // why writes are refused; empty: they are accepted
-	NotReady string // why requests are refused; empty: they are answered
-
-	Scrubbed   int64   // when the last full scrub ended, in Unix nanoseconds; 0: never
-	ScrubPart  float64 // progress of the running scrub, from 0 to 1
-	ScrubLate  bool    // the scrub's rate limit is too low to finish within its period
-	IndexWrong string  // a mismatch between index and log that a scrub found; empty if none
-	LiveSum    string  // digest sum of all objects but lone tombstones; empty: not complete yet
-	AllSum     string  // digest sum of all objects
-
-	Free      uint64 // free bytes on the disk; 0: unknown, or full
-	LogBytes  uint64 // total size of all segments
-	LiveBytes uint64 // the part of LogBytes that is current content, not history or garbage
-	Compacts  uint64 // number of the segment that is being compacted; 0: none
-	Paused    string // why compaction is slow; empty: it is not
-	Copied    uint64 // bytes that compaction has written again, since the start
-	Freed     uint64 // bytes of the segments that it has removed, since the start
-	Dropped   uint64 // records of history that it has dropped, since the start
-	Left      int    // segments that cannot be compacted because of read errors
-
-	KeepsHistory bool // see [Directory.KeepsHistory]
-
-	Syncs latency.Counts // fsync latency of the commit batches
-}
+// Stats describes the contents and state of a backend.
+type Stats = backendstats.Stats
 
 // Backend is an open backend directory. It is safe for concurrent use.
 type Backend struct {
