@@ -6,15 +6,17 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// The types in this file adapt a Node to the Host interfaces of its background components, which
+// The types in this file adapt a Node to the Host interfaces of its components, which
 // document the methods. They are created before the node has a peer, so they load it on each call.
 
 // replicaHost has the methods that several Host interfaces share.
@@ -135,3 +137,19 @@ func (h rollbackHost) Lost(id foci.BackendID) { h.n.reclaim(id) }
 func (h rollbackHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Lives) (*wire.LivesReply, error) {
 	return h.n.reportGenerations(ctx, to, q)
 }
+
+// peerHost implements peer.Host.
+type peerHost struct{ n *Node }
+
+func (h peerHost) Changed() { h.n.layoutChanged() }
+
+func (h peerHost) Met(peer foci.NodeID) {
+	h.n.lives.Met(peer)
+	h.n.deliverSoon()
+}
+
+func (h peerHost) Apart(in *mesh.Incoming, handler func(*mesh.Incoming)) { h.n.apart(in, handler) }
+
+func (h peerHost) Describe(s *status.Node) { h.n.describe(s) }
+
+func (h peerHost) Task(name string, start bool) (any, error) { return h.n.task(name, start) }

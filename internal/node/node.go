@@ -120,12 +120,7 @@ func (n *Node) serve() error {
 		},
 		Seeds: n.cfg.Seeds, Remembered: n.remembered(), Remember: n.remember, Layout: &n.layout, Logger: n.log,
 		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld,
-		Handlers: n.handlers(), Apart: n.apart, Describe: n.describe, Task: n.task,
-		Traces: &n.traces, Adopted: n.adopt, Met: func(peer foci.NodeID) {
-			n.lives.Met(peer)
-			n.deliverSoon()
-		},
-		Changed: n.layoutChanged,
+		Handlers: n.handlers(), Host: peerHost{n}, Traces: &n.traces, Adopted: n.adopt,
 	}
 	for _, b := range n.binds {
 		pc.Addresses = append(pc.Addresses, b.Addr)

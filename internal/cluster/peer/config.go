@@ -14,6 +14,21 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
+// Host is the node that a Peer belongs to. Its methods may be called before New returns.
+type Host interface {
+	// Changed is called after the process has switched to a new layout.
+	Changed()
+	// Met is called when a link comes up. It must be quick.
+	Met(foci.NodeID)
+	// Apart runs the handler of a slow method on a separate goroutine, or fails the
+	// request.
+	Apart(in *mesh.Incoming, handler func(*mesh.Incoming))
+	// Describe adds storage details to the status of the process.
+	Describe(*status.Node)
+	// Task implements the Task method of [status.Source].
+	Task(name string, start bool) (any, error)
+}
+
 // Config describes a process in the mesh.
 type Config struct {
 	Mesh      mesh.Config     // New sets OnPeer, OnListen, Logger and, for a member, a nil Handler
@@ -31,23 +46,11 @@ type Config struct {
 	// Adopted is called with each newer layout before it is used, so that a node can
 	// persist it; if it fails, the layout is not used.
 	Adopted func(*layout.Snapshot) error
-	// Changed is called after the process has switched to a new layout. It may be
-	// nil.
-	Changed func()
-	// Met is called when a link comes up. It must be quick. It may be nil.
-	Met func(foci.NodeID)
+	// Host is the node that this peer belongs to. It is nil for a client.
+	Host Host
 	// Handlers serve the methods of a replica; nil = the process stores nothing.
 	// Requests may arrive before New returns.
 	Handlers []serve.Handler
-	// Apart runs the handler of a slow method on a separate goroutine, or fails the
-	// request. If Apart is nil, slow handlers run on the goroutine that reads the
-	// channel.
-	Apart func(*mesh.Incoming, func(*mesh.Incoming))
-	// Describe adds storage details to the status of the process. It may be nil.
-	Describe func(*status.Node)
-	// Task implements the Task method of [status.Source]. It is nil if the process
-	// stores nothing.
-	Task func(name string, start bool) (any, error)
 	// Traces records trace steps. If it is nil, New creates a recorder.
 	Traces *status.Traces
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -39,8 +40,20 @@ func (h membersHost) Adopted(s *layout.Snapshot) error {
 	return h.p.cfg.Adopted(s)
 }
 
-func (h membersHost) Changed() {
-	if h.p.cfg.Changed != nil {
-		h.p.cfg.Changed()
-	}
+func (h membersHost) Changed() { h.p.cfg.Host.Changed() }
+
+// clientHost is the Host of a process that stores nothing. It runs slow handlers on the goroutine
+// that reads the channel.
+type clientHost struct{}
+
+func (clientHost) Changed() {}
+
+func (clientHost) Met(foci.NodeID) {}
+
+func (clientHost) Apart(in *mesh.Incoming, handler func(*mesh.Incoming)) { handler(in) }
+
+func (clientHost) Describe(*status.Node) {}
+
+func (clientHost) Task(string, bool) (any, error) {
+	return nil, foci.Errorf(foci.NotFound, "this process stores nothing")
 }

@@ -52,6 +52,9 @@ func New(cfg Config) (*Peer, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Host == nil {
+		cfg.Host = clientHost{}
+	}
 	if cfg.Mesh.Now == nil {
 		cfg.Mesh.Now = func() int64 { return time.Now().UnixNano() }
 	}
@@ -171,9 +174,7 @@ func (p *Peer) onPeer(e mesh.PeerEvent) {
 		p.renewal.Check()
 		p.Members.LinkUp(e.Peer)
 		p.ops.PeerUp(e.Peer.Node)
-		if p.cfg.Met != nil {
-			p.cfg.Met(e.Peer.Node)
-		}
+		p.cfg.Host.Met(e.Peer.Node)
 		return
 	}
 	p.paths.Down(e.Peer.Node)

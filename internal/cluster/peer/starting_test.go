@@ -14,7 +14,7 @@ import (
 // TestRequestsWhileStarting: a request that needs the process's part in the mesh,
 // and comes while that is being made, is told to come again.
 func TestRequestsWhileStarting(t *testing.T) {
-	p := &Peer{Members: new(membership.Members)}
+	p := &Peer{cfg: Config{Host: clientHost{}}, Members: new(membership.Members)}
 	handlers, err := p.handlers()
 	if err != nil {
 		t.Fatal(err)

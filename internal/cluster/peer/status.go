@@ -24,9 +24,7 @@ func (p *Peer) Status() status.Node {
 		s.Name = l.NodeName(s.ID)
 	}
 	s.Served = servedByClass(p.mesh.Served())
-	if p.cfg.Describe != nil {
-		p.cfg.Describe(&s)
-	}
+	p.cfg.Host.Describe(&s)
 	return s
 }
 
@@ -69,10 +67,7 @@ func (p *Peer) Trace(id foci.TraceID) []status.Step { return p.traces.Of(id) }
 // Task describes a background storage task. If start is set, Task starts it
 // first.
 func (p *Peer) Task(name string, start bool) (any, error) {
-	if p.cfg.Task == nil {
-		return nil, foci.Errorf(foci.NotFound, "this process stores nothing")
-	}
-	return p.cfg.Task(name, start)
+	return p.cfg.Host.Task(name, start)
 }
 
 // MaxRemembered is the maximum number of addresses saved across restarts.
