@@ -30,14 +30,14 @@ func TestNodeClientAnswers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	asker, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport})
+	requester, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer asker.Close()
+	defer requester.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	link, err := asker.Dial(ctx, a, false)
+	link, err := requester.Dial(ctx, a, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,8 +70,8 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 func (s *Session) reached(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
 	for rest := time.Millisecond; ctx.Err() == nil; rest = min(2*rest, awaitRetryDelay) {
 		found, err := s.find(ctx, n, readNoContent, nil)
-		if (err == nil || foci.KindOf(err) == foci.NotFound) && !found.Vote.Newest.Less(v) {
-			return found.Vote.Newest
+		if (err == nil || foci.KindOf(err) == foci.NotFound) && !found.ReplicaState.Newest.Less(v) {
+			return found.ReplicaState.Newest
 		}
 		select {
 		case <-time.After(rest):

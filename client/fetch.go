@@ -18,7 +18,7 @@ const bulkHedge = 500 * time.Millisecond
 
 // resolved describes a found object to package paging.
 func resolved(n foci.Name, f *quorum.Found) *paging.Object {
-	return &paging.Object{ID: foci.ObjectID(n), Vote: f.Vote, Holders: f.Holders, Past: f.Past}
+	return &paging.Object{ID: foci.ObjectID(n), ReplicaState: f.ReplicaState, Holders: f.Holders, Past: f.Past}
 }
 
 // metaOf returns the user's metadata of a snapshot.

@@ -150,10 +150,10 @@ func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 	var info Info
 	err := s.pin(ctx, n, foci.Version{}, nil, quorum.NewStat, nil, func(found quorum.Found) error {
 		info = infoOf(n, &found)
-		if found.Inline || found.Stat || found.Vote.Base.IsZero() {
+		if found.Inline || found.Stat || found.ReplicaState.Base.IsZero() {
 			return nil
 		}
-		page, _, err := s.fetch(ctx, n, resolved(n, &found).Record(found.Vote.Base, 0), nil)
+		page, _, err := s.fetch(ctx, n, resolved(n, &found).Record(found.ReplicaState.Base, 0), nil)
 		if err == nil {
 			info.Meta = record.ContentMeta(page.Entries[0].Op, page.Entries[0].Meta)
 		}
@@ -166,16 +166,16 @@ func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 }
 
 func infoOf(n foci.Name, f *quorum.Found) Info {
-	i := Info{Name: n, Version: newest(&f.Vote), Base: f.Vote.Base, Size: int64(f.Vote.Size), Appends: appends(&f.Vote)}
+	i := Info{Name: n, Version: newest(&f.ReplicaState), Base: f.ReplicaState.Base, Size: int64(f.ReplicaState.Size), Appends: appends(&f.ReplicaState)}
 	i.Meta = record.ContentMeta(f.Entry.Op, f.Meta)
-	if f.Vote.BaseOp.IsTombstone() {
+	if f.ReplicaState.BaseOp.IsTombstone() {
 		i.Base = foci.Version{}
 	}
 	return i
 }
 
 // appends returns the number of appends since the base.
-func appends(v *record.Vote) int {
+func appends(v *record.ReplicaState) int {
 	if v.Base.IsZero() {
 		return int(v.Count)
 	}
@@ -184,7 +184,7 @@ func appends(v *record.Vote) int {
 
 // newest returns the newest transaction of an object's content. For content with appends, this may
 // be a later void that left the content unchanged.
-func newest(v *record.Vote) foci.Version {
+func newest(v *record.ReplicaState) foci.Version {
 	if v.Count == 1 && !v.Base.IsZero() {
 		return v.Base
 	}
@@ -197,7 +197,7 @@ func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by 
 	const tries = 16
 	for try := 1; ; try++ {
 		found, err := s.find(ctx, n, by, inline)
-		if at.IsZero() || at == found.Vote.Newest || err != nil && foci.KindOf(err) != foci.NotFound {
+		if at.IsZero() || at == found.ReplicaState.Newest || err != nil && foci.KindOf(err) != foci.NotFound {
 			return found, err
 		}
 		var since foci.Version
@@ -251,7 +251,7 @@ func (s *Session) answer(ctx context.Context, n foci.Name, m *quorum.Read) (quor
 	if err = givenUp(ctx, err); err != nil {
 		return quorum.Found{}, err
 	}
-	if !found.Vote.Exists() {
+	if !found.ReplicaState.Exists() {
 		return found, foci.Errorf(foci.NotFound, "there is no such object")
 	}
 	return found, nil
@@ -262,7 +262,7 @@ func (s *Session) answer(ctx context.Context, n foci.Name, m *quorum.Read) (quor
 // since, see [Session.log].
 func (s *Session) asOf(ctx context.Context, n foci.Name, now quorum.Found, at foci.Version, since *foci.Version) (quorum.Found, error) {
 	was := quorum.Found{Holders: now.Holders, Past: true}
-	resolved := &now.Vote
+	resolved := &now.ReplicaState
 	if s.opts.Read == foci.One {
 		resolved = nil // A version that was read from one group need not exist on a quorum.
 	}
@@ -279,7 +279,7 @@ func (s *Session) asOf(ctx context.Context, n foci.Name, now quorum.Found, at fo
 		return was, quorum.Reclaimed(at)
 	}
 	var err error
-	if was.Vote, err = log.Result(); err != nil {
+	if was.ReplicaState, err = log.Result(); err != nil {
 		return was, err
 	}
 	// Read repair does not restore old versions, so any group may be the only one that has this

@@ -69,7 +69,7 @@ func TestHostileListing(t *testing.T) {
 	for name, page := range map[string]wire.ListReply{
 		"shorter than the prefix": {Epoch: 1, Keys: []wire.Listed{{Key: "p"}}},
 		"without the prefix":      {Epoch: 1, Keys: []wire.Listed{{Key: "zzzzzz"}}},
-		"the same for ever":       {Epoch: 1, Keys: []wire.Listed{{Key: "pre/a", Vote: record.Vote{Count: 1}}}, More: true},
+		"the same for ever":       {Epoch: 1, Keys: []wire.Listed{{Key: "pre/a", ReplicaState: record.ReplicaState{Count: 1}}}, More: true},
 		"downward":                {Epoch: 1, Keys: []wire.Listed{{Key: "pre/b"}, {Key: "pre/a"}}},
 		"twice":                   {Epoch: 1, Keys: []wire.Listed{{Key: "pre/b"}, {Key: "pre/b"}}},
 		"more of nothing":         {Epoch: 1, More: true},
@@ -107,7 +107,7 @@ func TestHostileManifest(t *testing.T) {
 			var f wire.Fetch
 			switch {
 			case in.Method == wire.MethodQuery:
-				r := wire.QueryReply{Epoch: 1, Vote: record.Vote{Base: e.Version, BaseOp: record.OpPut, Count: 1, Sum: e.Sum(), Size: e.Size, Newest: e.Version}}
+				r := wire.QueryReply{Epoch: 1, ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: record.OpPut, Count: 1, Sum: e.Sum(), Size: e.Size, Newest: e.Version}}
 				in.Reply(r.Append(nil), nil)
 			case in.Method == wire.MethodFetch && codec.Unmarshal(in.Head, &f) == nil:
 				part := c.payload[min(int(f.Offset), len(c.payload)):]

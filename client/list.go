@@ -170,7 +170,7 @@ func (l *listed) describe(items []listing.Item) (map[int]Item, error) {
 	eg, ctx := errgroup.WithContext(l.ctx)
 	eg.SetLimit(atOnce)
 	for i := range items {
-		if it := &items[i]; it.Prefix || it.Described || !it.Vote.Exists() || it.Vote.Base.IsZero() {
+		if it := &items[i]; it.Prefix || it.Described || !it.ReplicaState.Exists() || it.ReplicaState.Base.IsZero() {
 			continue
 		}
 		eg.Go(func() error {
@@ -196,23 +196,23 @@ func itemOf(i *listing.Item) Item {
 	if i.Prefix {
 		return Item{Key: i.Key, Prefix: true}
 	}
-	v := newest(&i.Vote)
+	v := newest(&i.ReplicaState)
 	return Item{
-		Key: i.Key, Removed: !i.Vote.Exists(), Size: int64(i.Vote.Size),
-		Version: v, Modified: time.Unix(0, v.Time), Hash: i.Tag.Hash, Appends: appends(&i.Vote), Meta: i.Meta,
+		Key: i.Key, Removed: !i.ReplicaState.Exists(), Size: int64(i.ReplicaState.Size),
+		Version: v, Modified: time.Unix(0, v.Time), Hash: i.Tag.Hash, Appends: appends(&i.ReplicaState), Meta: i.Meta,
 	}
 }
 
 // read finds the state of keys on which the groups do not agree.
 func (l *listed) read(keys []string) error {
 	const atOnce = 16
-	inline := make([]record.Vote, len(keys))
+	inline := make([]record.ReplicaState, len(keys))
 	eg, ctx := errgroup.WithContext(l.ctx)
 	eg.SetLimit(atOnce)
 	for i, key := range keys {
 		eg.Go(func() error {
 			found, err := l.s.find(ctx, foci.Name{Bucket: l.bucket, Key: key}, readNoContent, nil)
-			inline[i] = found.Vote
+			inline[i] = found.ReplicaState
 			if foci.KindOf(err) == foci.NotFound {
 				return nil
 			}

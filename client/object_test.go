@@ -177,11 +177,11 @@ func (l *logServer) add(op record.Op, at int64, payload string) {
 	slices.SortFunc(l.log, func(a, b record.Record) int { return a.Version.Compare(b.Version) })
 }
 
-func (l *logServer) vote() (v record.Vote) {
+func (l *logServer) replicaState() (v record.ReplicaState) {
 	for i := range l.log {
 		e := &l.log[i].Entry
 		if e.Op.IsBase() {
-			v = record.Vote{Base: e.Version, BaseOp: e.Op}
+			v = record.ReplicaState{Base: e.Version, BaseOp: e.Op}
 		}
 		v.Count++
 		v.Size += e.Size
@@ -223,7 +223,7 @@ func (l *logServer) answer(in *mesh.Incoming) {
 	var f wire.Fetch
 	switch {
 	case in.Method == wire.MethodQuery:
-		r := wire.QueryReply{Epoch: 1, Vote: l.vote()}
+		r := wire.QueryReply{Epoch: 1, ReplicaState: l.replicaState()}
 		in.Reply(r.Append(nil), nil)
 	case in.Method == wire.MethodFetch && codec.Unmarshal(in.Head, &f) == nil:
 		l.fetches.Add(1)

@@ -42,7 +42,7 @@ func TestGetSkipsLateAppends(t *testing.T) {
 				}
 				defer r.Close()
 				l.mu.Lock()
-				l.add(record.OpAppend, l.vote().Newest.Time-5, strings.Repeat("late", 1<<18))
+				l.add(record.OpAppend, l.replicaState().Newest.Time-5, strings.Repeat("late", 1<<18))
 				l.mu.Unlock()
 				if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content[offset:]) {
 					t.Errorf("got %d bytes that end in %q, want %d that end in %q: %v",

@@ -64,18 +64,18 @@ func TestContentIsReadAgain(t *testing.T) {
 
 // awaitParked waits until no fewer legs wait for a node that is away, and says
 // how much memory that takes.
-func awaitParked(t *testing.T, s *client.Session, legs int, before uint64) int64 {
+func awaitParked(t *testing.T, s *client.Session, replicaRequests int, before uint64) int64 {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // this process alone answers
-	testwait.Until(t, 40*time.Second, fmt.Sprintf("%d legs to wait", legs), func() error {
+	testwait.Until(t, 40*time.Second, fmt.Sprintf("%d legs to wait", replicaRequests), func() error {
 		all, _ := s.Client().Txns(ctx)
 		is := all[0].Is
 		waiting := len(is.Pending) + is.More
 		k := &is.Counters
 		// All that the other nodes have to do is done, so that nothing is on its way
 		// but what is for the one that is away.
-		if waiting >= legs && k.Done >= uint64(2*legs) && int(k.Submitted-k.Done-k.Failed) == waiting {
+		if waiting >= replicaRequests && k.Done >= uint64(2*replicaRequests) && int(k.Submitted-k.Done-k.Failed) == waiting {
 			return nil
 		}
 		return fmt.Errorf("%d wait: %+v", waiting, is.Counters)

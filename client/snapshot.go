@@ -52,11 +52,11 @@ func (s *Session) snapshot(ctx context.Context, n foci.Name) (*snapshot, error) 
 func (r *Reader) unchanged() (paxos.Condition, error) {
 	var base *record.Entry
 	var meta []byte
-	if !r.found.Vote.Base.IsZero() {
+	if !r.found.ReplicaState.Base.IsZero() {
 		first := r.pages.Snapshot().Base()
 		base, meta = &first.Entry, first.Meta
 	}
-	is, err := paxos.StateOf(&r.found.Vote, base, meta)
+	is, err := paxos.StateOf(&r.found.ReplicaState, base, meta)
 	return paxos.Condition{Is: &is}, err
 }
 

@@ -8,11 +8,11 @@ import (
 // TestRoundTrips: to lock and to unlock without others takes one round trip each, after the first time.
 func TestRoundTrips(t *testing.T) {
 	c := newCluster(t)
-	m, asker := c.session(time.Minute).Mutex("alone"), c.dial()
+	m, requester := c.session(time.Minute).Mutex("alone"), c.dial()
 	served := func() (n map[string]uint64) {
 		t.Helper()
 		n = map[string]uint64{}
-		all, err := asker.Mesh(t.Context())
+		all, err := requester.Mesh(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ type log struct {
 // is empty.
 func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 	o := r.owners(ids[0].Prefix())
-	if n := slices.IndexFunc(ids, func(id foci.ID) bool { return id.Prefix() > o.arc.Last }); n > 0 {
+	if n := slices.IndexFunc(ids, func(id foci.ID) bool { return id.Prefix() > o.tokenRange.Last }); n > 0 {
 		ids = ids[:n]
 	}
 	m, body, err := ask[wire.Pulled](ctx, r, &wire.Pull{Target: o.target(0), IDs: ids, Part: wire.PullObjects})

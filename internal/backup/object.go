@@ -38,7 +38,7 @@ func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error
 		if err := s.pass(ctx, &p); err != nil || p.listings == 1 || p.newest.IsZero() {
 			return err
 		}
-		var now record.Vote
+		var now record.ReplicaState
 		err := s.read(ctx, p.String, func() (err error) {
 			now, err = s.current(ctx, id, p.name)
 			return err
@@ -69,7 +69,7 @@ func (p *pass) String() string { return "object " + p.id.Short() }
 func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
 	o, err := s.settled(ctx, p.id, p.from)
 	if err == nil && p.newest.IsZero() && len(o.entries) > 0 {
-		var now record.Vote
+		var now record.ReplicaState
 		now, err = s.current(ctx, p.id, o.name)
 		p.name, p.newest = o.name, now.Newest
 		if err == nil && o.more {
@@ -117,19 +117,19 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 }
 
 // current returns the newest base and the newest version that enough owners of an object hold.
-func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now record.Vote, err error) {
+func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now record.ReplicaState, err error) {
 	o := s.owners(id.Prefix())
 	for i := range o.all {
 		m, _, err := ask[wire.QueryReply](ctx, s.reader, &wire.Query{Target: o.target(i), ID: id, Scope: wire.ObjectScope(n), For: wire.ForRead})
 		s.observe(o.all[i].Group, err)
 		if err != nil {
-			return record.Vote{}, err
+			return record.ReplicaState{}, err
 		}
-		if now.Base.Less(m.Vote.Base) {
-			now.Base = m.Vote.Base
+		if now.Base.Less(m.ReplicaState.Base) {
+			now.Base = m.ReplicaState.Base
 		}
-		if now.Newest.Less(m.Vote.Newest) {
-			now.Newest = m.Vote.Newest
+		if now.Newest.Less(m.ReplicaState.Newest) {
+			now.Newest = m.ReplicaState.Newest
 		}
 	}
 	return now, nil

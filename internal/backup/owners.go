@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-var everything = ring.Arc{First: 0, Last: math.MaxUint64}
+var everything = ring.TokenRange{First: 0, Last: math.MaxUint64}
 
 // reader reads ids and logs from their owners. It is not safe for concurrent use.
 type reader struct {
@@ -39,16 +39,16 @@ func (r *reader) read(ctx context.Context, what func() string, f func() error) e
 
 // owners is a set of owners of a token range that together have every acknowledged write.
 type owners struct {
-	epoch foci.Epoch
-	arc   ring.Arc // the ids
-	all   []ring.Member
-	sets  [][]uint32 // for each owner, the sets of groups that it stores; see [layout.Snapshot.SharedSets]
+	epoch      foci.Epoch
+	tokenRange ring.TokenRange // the ids
+	all        []ring.Member
+	sets       [][]uint32 // for each owner, the sets of groups that it stores; see [layout.Snapshot.SharedSets]
 }
 
 // owners chooses owners for the range from prefix first up to the next change of ownership.
 func (r *reader) owners(first uint64) owners {
 	l := r.peer.Layout()
-	o := owners{epoch: l.Epoch, arc: l.Ring.Alike(first)}
+	o := owners{epoch: l.Epoch, tokenRange: l.Ring.Alike(first)}
 	for _, g := range r.enough(l, first) {
 		b, _ := l.Ring.OwnerAt(g, first)
 		o.all, o.sets = append(o.all, ring.Member{Group: g, Backend: b.Backend}), append(o.sets, l.SharedSets(g, g))
@@ -60,7 +60,7 @@ func (r *reader) owners(first uint64) owners {
 func (r *reader) enough(l *layout.Snapshot, prefix uint64) (chosen []foci.Group) {
 	order := slices.Collect(l.Ring.Groups())
 	place := make(map[foci.Group]int, len(order))
-	id, _ := ring.Arc{First: prefix, Last: prefix}.IDs()
+	id, _ := ring.TokenRange{First: prefix, Last: prefix}.IDs()
 	for i, g := range order {
 		place[g] = r.failed[g]*len(order) + (i+r.turn)%len(order)
 		if l.Merging(g, prefix) || !r.peer.Reachable(g, id) {
@@ -110,12 +110,12 @@ type page struct {
 
 // each calls f with ascending pages of all ids in a token range that have an acknowledged
 // record. If live is true, it skips deleted objects.
-func (r *reader) each(ctx context.Context, arc ring.Arc, live bool, f func([]foci.ID) error) error {
+func (r *reader) each(ctx context.Context, tokenRange ring.TokenRange, live bool, f func([]foci.ID) error) error {
 	var after foci.ID
-	for first := arc.First; ; {
+	for first := tokenRange.First; ; {
 		var p page
 		err := r.read(ctx, func() string { return "ids from " + hex(first) + " on" }, func() (err error) {
-			p, err = r.page(ctx, ring.Arc{First: first, Last: arc.Last}, after, live)
+			p, err = r.page(ctx, ring.TokenRange{First: first, Last: tokenRange.Last}, after, live)
 			return err
 		})
 		if err == nil && len(p.ids) > 0 {
@@ -126,7 +126,7 @@ func (r *reader) each(ctx context.Context, arc ring.Arc, live bool, f func([]foc
 			return err
 		case p.more:
 			after, first = p.upTo, p.upTo.Prefix()
-		case p.last >= arc.Last:
+		case p.last >= tokenRange.Last:
 			return nil
 		default:
 			first = p.last + 1
@@ -152,13 +152,13 @@ func (p *page) add(m *wire.ObjectsReply, after foci.ID) error {
 }
 
 // page returns the first ids in a token range after the given id, merged from enough owners.
-func (r *reader) page(ctx context.Context, arc ring.Arc, after foci.ID, live bool) (page, error) {
-	o := r.owners(arc.First)
-	arc.Last = min(arc.Last, o.arc.Last)
-	p := page{last: arc.Last}
+func (r *reader) page(ctx context.Context, tokenRange ring.TokenRange, after foci.ID, live bool) (page, error) {
+	o := r.owners(tokenRange.First)
+	tokenRange.Last = min(tokenRange.Last, o.tokenRange.Last)
+	p := page{last: tokenRange.Last}
 	for i := range o.all {
 		for _, set := range o.sets[i] {
-			q := wire.Objects{Target: o.target(i), Compared: wire.Compared{Arcs: []ring.Arc{arc}, Removed: !live}, Cells: []uint32{0}, After: after, Set: set}
+			q := wire.Objects{Target: o.target(i), Compared: wire.Compared{TokenRanges: []ring.TokenRange{tokenRange}, Removed: !live}, Cells: []uint32{0}, After: after, Set: set}
 			m, _, err := ask[wire.ObjectsReply](ctx, r, &q)
 			if err == nil {
 				err = p.add(m, after)

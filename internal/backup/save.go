@@ -126,7 +126,7 @@ func (b *saving) all(ctx context.Context) error {
 	have := slices.Clone(b.files)
 	const width = math.MaxUint64/parts + 1
 	for i := range uint64(parts) {
-		for _, gap := range archive.Gaps(have, wire.Arc{First: i * width, Last: i*width + (width - 1)}) {
+		for _, gap := range archive.Gaps(have, wire.TokenRange{First: i * width, Last: i*width + (width - 1)}) {
 			eg.Go(func() error {
 				if ctx.Err() != nil {
 					return context.Cause(ctx)
@@ -147,8 +147,8 @@ type saver struct {
 	last foci.ID // the last object that was written
 }
 
-func (s *saver) run(ctx context.Context, arc ring.Arc) (err error) {
-	if err := s.begin(arc.First); err != nil {
+func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error) {
+	if err := s.begin(tokenRange.First); err != nil {
 		return err
 	}
 	defer func() {
@@ -156,7 +156,7 @@ func (s *saver) run(ctx context.Context, arc ring.Arc) (err error) {
 			s.file.Abandon()
 		}
 	}()
-	err = s.each(ctx, arc, false, func(ids []foci.ID) error {
+	err = s.each(ctx, tokenRange, false, func(ids []foci.ID) error {
 		for len(ids) > 0 {
 			n, err := s.some(ctx, ids[:min(len(ids), 256)])
 			if err != nil {
@@ -169,7 +169,7 @@ func (s *saver) run(ctx context.Context, arc ring.Arc) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.end(arc.Last)
+	return s.end(tokenRange.Last)
 }
 
 func (s *saver) begin(first uint64) (err error) {

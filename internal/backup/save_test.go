@@ -267,10 +267,10 @@ func TestEnoughOwners(t *testing.T) {
 				if len(got.all) != want {
 					t.Errorf("%d of %d groups from %x on, want %d", len(got.all), groups, first, want)
 				}
-				if got.arc.Last == math.MaxUint64 {
+				if got.tokenRange.Last == math.MaxUint64 {
 					break
 				}
-				first = got.arc.Last + 1
+				first = got.tokenRange.Last + 1
 			}
 		}
 	}

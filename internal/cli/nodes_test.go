@@ -20,8 +20,8 @@ func TestSickNodeIsShown(t *testing.T) {
 		return n
 	}
 	full, broken := client.BackendReport{ReadOnly: "the disk is full"}, client.BackendReport{NotReady: "damaged", ReadOnly: "damaged"}
-	astray := node(full)
-	astray.Node.NotVoting = "its clock is wrong"
+	skew := node(full)
+	skew.Node.NotVoting = "its clock is wrong"
 	for _, c := range []struct {
 		n     *client.NodeStatus
 		state string
@@ -30,7 +30,7 @@ func TestSickNodeIsShown(t *testing.T) {
 		{node(client.BackendReport{}), "up", ""},
 		{node(client.BackendReport{}, full), "read only", "node n1, group 1: the disk is full"},
 		{node(broken, full), "not ready", "node n1, group 1: damaged"},
-		{astray, "not voting", "node n1: its clock is wrong"},
+		{skew, "not voting", "node n1: its clock is wrong"},
 	} {
 		var out bytes.Buffer
 		a := &app{stderr: &out}

@@ -29,7 +29,7 @@ func (n *Node) watchClock(ctx context.Context) {
 }
 
 func (n *Node) checkClock() {
-	var now *version.Astray
+	var now *version.ClockSkew
 	if a, skewed := version.Watch(n.clockOffsets()); skewed {
 		now = &a
 	}

@@ -15,19 +15,19 @@ import (
 // content if it is small and was requested.
 func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	n.noteArrival(in, &m.Target)
-	b := n.voter(in, &m.Target, &m.ID)
+	b := n.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
 	defer n.holdChannel(in, b).end()
-	vote, rec, err := lookUp(in, b, visible(in, b, &m.Scope, m.ID), m)
+	replicaState, rec, err := lookUp(in, b, visible(in, b, &m.Scope, m.ID), m)
 	if err != nil {
 		in.Fail(err)
 		return
 	}
-	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), Vote: vote, Promises: b.Promises().Of(m.ID, &vote)}
-	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Asker(in), &m.Scope, m.ID) {
-		reply.Vote.Sum = record.Hash{} // the hash would let the client confirm a guess of the content
+	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState)}
+	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Requester(in), &m.Scope, m.ID) {
+		reply.ReplicaState.Sum = record.Hash{} // the hash would let the client confirm a guess of the content
 	}
 	var body []byte
 	switch {
@@ -42,13 +42,13 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 
 // lookUp reads the data that a query needs from the store. The record is valid until the response
 // to in is sent.
-func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (vote record.Vote, rec *record.Record, err error) {
+func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (replicaState record.ReplicaState, rec *record.Record, err error) {
 	switch {
 	case m.For == wire.ForStat:
 		return b.Stat(id)
 	case m.Writes():
-		vote, err = b.Vote(id)
-		return vote, nil, err
+		replicaState, err = b.ReplicaState(id)
+		return replicaState, nil, err
 	default:
 		return b.QueryLent(id, m.Inline, in)
 	}
@@ -85,7 +85,7 @@ func (n *Node) fetch(in *mesh.Incoming, m *wire.Fetch) {
 // await responds when the replica has a newer transaction of an object, or when the wait times out.
 func (n *Node) await(in *mesh.Incoming, m *wire.Await) {
 	n.noteArrival(in, &m.Target)
-	b := n.voter(in, &m.Target, &m.ID)
+	b := n.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
@@ -99,7 +99,7 @@ func (n *Node) await(in *mesh.Incoming, m *wire.Await) {
 		reply := wire.Awaited{Epoch: epoch, Newest: newest}
 		in.Reply(reply.Append(nil), nil)
 	})
-	v, err := b.Vote(id) // read after registering, or a change in between would be missed
+	v, err := b.ReplicaState(id) // read after registering, or a change in between would be missed
 	if err != nil || m.After.Less(v.Newest) {
 		w.End(v.Newest)
 	}
@@ -114,7 +114,7 @@ const wholeFetch = 64 << 10
 // list serves a page of a bucket's keys.
 func (n *Node) list(in *mesh.Incoming, m *wire.List) {
 	n.noteArrival(in, &m.Target)
-	b := n.voter(in, &m.Target, nil)
+	b := n.replica(in, &m.Target, nil)
 	if b == nil {
 		return
 	}
@@ -131,11 +131,11 @@ func (n *Node) list(in *mesh.Incoming, m *wire.List) {
 // buckets do not count towards the page size, because the cursor could reveal their names.
 func (n *Node) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	n.noteArrival(in, &m.Target)
-	b := n.voter(in, &m.Target, nil)
+	b := n.replica(in, &m.Target, nil)
 	if b == nil {
 		return
 	}
-	reply, may := wire.BucketsReply{Epoch: m.Epoch}, serve.Asker(in).Rights
+	reply, may := wire.BucketsReply{Epoch: m.Epoch}, serve.Requester(in).Rights
 	add := func(name string) bool {
 		switch k := len(reply.Names); {
 		case rights.IsReserved(name) || !may.Allows(rights.Read, name):

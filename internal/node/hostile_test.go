@@ -240,9 +240,9 @@ func serves(t testing.TB, l *layout.Layout, k *mesh.Link) {
 		t.Fatal(err)
 	}
 	r, err := call(t, k, query(l))
-	var vote wire.QueryReply
-	if err != nil || codec.Unmarshal(r.Head, &vote) != nil || vote.Vote.Base != s.Record.Version || string(r.Body) != "good" {
-		t.Fatalf("%+v, %v", vote, err)
+	var replicaState wire.QueryReply
+	if err != nil || codec.Unmarshal(r.Head, &replicaState) != nil || replicaState.ReplicaState.Base != s.Record.Version || string(r.Body) != "good" {
+		t.Fatalf("%+v, %v", replicaState, err)
 	}
 }
 

@@ -134,7 +134,7 @@ func (h rollbackHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
 
 func (h rollbackHost) Lost(id foci.BackendID) { h.n.reclaim(id) }
 
-func (h rollbackHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Lives) (*wire.LivesReply, error) {
+func (h rollbackHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Generations) (*wire.GenerationsReply, error) {
 	return h.n.reportGenerations(ctx, to, q)
 }
 

@@ -90,7 +90,7 @@ func TestWaitingGivesNothing(t *testing.T) {
 func givesNothing(t *testing.T, n *node.Node, from wire.Target, id foci.ID) {
 	t.Helper()
 	link := dialWith(t, n, mesh.Config{Cluster: "test", Role: foci.RoleClient, Node: foci.NodeID{9}, Incarnation: 1})
-	everything := wire.Compared{Arcs: []ring.Arc{{First: 0, Last: math.MaxUint64}}, Removed: true}
+	everything := wire.Compared{TokenRanges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, Removed: true}
 	for _, m := range []codec.Message{
 		&wire.Sums{Target: from, Compared: everything, To: 1, Cells: []uint32{0}},
 		&wire.Pull{Target: from, IDs: []foci.ID{id}},

@@ -52,7 +52,7 @@ type Node struct {
 	hinted       chan struct{} // signals that there may be hints to deliver
 	repairer     *antientropy.Repairer
 	collector    *chunkgc.Collector
-	lives        *rollback.Lives
+	lives        *rollback.Detector
 	awaiting     *watchlist.Room // clients that wait for changes
 	filler       *rebalance.Filler
 	settler      *bucketsetup.Settler
@@ -61,8 +61,8 @@ type Node struct {
 	stop         context.CancelFunc
 
 	inquiries inquiries
-	skew      atomic.Pointer[version.Astray] // non-nil while the clock is skewed
-	diverged  atomic.Pointer[diverged]       // non-nil while the layout may have diverged from the cluster's
+	skew      atomic.Pointer[version.ClockSkew] // non-nil while the clock is skewed
+	diverged  atomic.Pointer[diverged]          // non-nil while the layout may have diverged from the cluster's
 
 	recovering atomic.Bool   // true during a keeper recovery
 	adopting   atomic.Uint64 // epoch that the backends have adopted or are adopting

@@ -24,7 +24,7 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 		in.Fail(foci.Errorf(foci.Protocol, "record %v: %d bytes of payload in the body, the header says %d", m.Record.Version, in.BodyLen(), m.Record.Length))
 		return
 	}
-	b := n.voter(in, &m.Target, &m.Record.ID)
+	b := n.replica(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
 	}
@@ -56,14 +56,14 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 const backendQueueBytes = 128 << 20
 
 // Frame checksums are reused as the log's block checksums, so both block sizes must be equal.
-var _ *[segment.Block]byte = (*[frame.MaxPiece]byte)(nil)
+var _ *[segment.Block]byte = (*[frame.MaxFragment]byte)(nil)
 
 // storeRecord stores a complete record and responds. If the record's timestamp is ahead of this node's
 // clock and another owner provides evidence for it, storeRecord runs again.
 func (n *Node) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	// Look the backend up again. The layout may have changed while the body arrived, and an
 	// acknowledgement must be valid under the layout at the time it is sent.
-	b := n.voter(in, &m.Target, &m.Record.ID)
+	b := n.replica(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
 	}
@@ -104,12 +104,12 @@ func (n *Node) storeRecord(in *mesh.Incoming, m *wire.Store) {
 // response describes the object, so the writer also needs the read right.
 func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	n.noteArrival(in, &m.Target)
-	b := n.voter(in, &m.Target, &m.ID)
+	b := n.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
 	bucket, named := m.Within(m.ID)
-	if !named || !access.MayRead(serve.Asker(in), &m.Scope, m.ID) {
+	if !named || !access.MayRead(serve.Requester(in), &m.Scope, m.ID) {
 		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "a conditional write also requires the right to read the bucket", Fix: "use a credential with the rights to read and write"})
 		return
 	}
@@ -159,7 +159,7 @@ func arrived(err error) error {
 // body again.
 func (n *Node) have(in *mesh.Incoming, m *wire.Have) {
 	n.noteArrival(in, &m.Target)
-	b := n.voter(in, &m.Target, &m.ID)
+	b := n.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}

@@ -64,10 +64,10 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 		return
 	}
 	id := visible(in, b, &m.Scope, m.ID)
-	vote, _, err := b.Query(id, 0)
+	replicaState, _, err := b.Query(id, 0)
 	switch {
 	case err != nil:
-	case vote.Newest.IsZero():
+	case replicaState.Newest.IsZero():
 		err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", b.ID().Short(), id.Short())
 	case m.Missed != m.Group && !p.Reachable(m.Missed, id):
 		err = foci.Errorf(foci.Unreachable, "group %d cannot be reached from here", m.Missed)
@@ -81,7 +81,7 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 		in.Fail(err)
 		return
 	}
-	p.Repair(id, vote.Base, m.Group, m.Missed, writeBackTimeout, func(_ quorum.Effort, err error) {
+	p.Repair(id, replicaState.Base, m.Group, m.Missed, writeBackTimeout, func(_ quorum.Effort, err error) {
 		n.writeBacks.release(slot)
 		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
 			in.Fail(err)
@@ -94,26 +94,26 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 
 // sums returns a backend's digest sums to a node that is comparing replicas.
 func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
-	b := n.holder(in, &m.Target, m.Arcs)
+	b := n.holder(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
 	q := digest.Question{From: int(m.From), To: int(m.To), Cells: m.Cells}
-	sums, depth, err := b.Sums(m.Set).Answer(which(&m.Compared), &q, m.Arcs)
+	sums, depth, err := b.Sums(m.Set).Answer(which(&m.Compared), &q, m.TokenRanges)
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	reply := wire.SumsReply{Epoch: m.Epoch, Depth: uint8(depth), Sums: sums, KeepsHistory: b.Directory().KeepsHistory()}
 	if m.Removed {
-		reply.Watermark, reply.Bequest = b.NewestWatermark(m.Arcs), b.Promises().Bequest(m.Arcs, q.From == 0)
+		reply.Watermark, reply.HandoffState = b.NewestWatermark(m.TokenRanges), b.Promises().HandoffState(m.TokenRanges, q.From == 0)
 	}
 	in.Reply(reply.Append(nil), nil)
 }
 
 // objects lists the objects in the digest cells that a comparison found to differ.
 func (n *Node) objects(in *mesh.Incoming, m *wire.Objects) {
-	b := n.holder(in, &m.Target, m.Arcs)
+	b := n.holder(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
@@ -126,9 +126,9 @@ func (n *Node) objects(in *mesh.Incoming, m *wire.Objects) {
 	}
 	var err error
 	if m.History {
-		err = rebalance.Histories(b, m.Set, m.Arcs, m.After, add)
+		err = rebalance.Histories(b, m.Set, m.TokenRanges, m.After, add)
 	} else {
-		err = b.Sums(m.Set).Objects(which(&m.Compared), int(min(m.Level, digest.MaxDepth)), m.Cells, m.Arcs, m.After, add)
+		err = b.Sums(m.Set).Objects(which(&m.Compared), int(min(m.Level, digest.MaxDepth)), m.Cells, m.TokenRanges, m.After, add)
 	}
 	if err != nil {
 		in.Fail(err)
@@ -160,12 +160,12 @@ func (n *Node) pull(in *mesh.Incoming, m *wire.Pull) {
 }
 
 // rangesOf returns a single-token range for each id. The ids must be in ascending order.
-func rangesOf(ids []foci.ID) []ring.Arc {
-	arcs := make([]ring.Arc, len(ids))
+func rangesOf(ids []foci.ID) []ring.TokenRange {
+	ranges := make([]ring.TokenRange, len(ids))
 	for i := range ids {
-		arcs[i] = ring.Arc{First: ids[i].Prefix(), Last: ids[i].Prefix()}
+		ranges[i] = ring.TokenRange{First: ids[i].Prefix(), Last: ids[i].Prefix()}
 	}
-	return arcs
+	return ranges
 }
 
 // unnamed reports to a chunk owner which uploads no object on this replica references.
@@ -194,11 +194,11 @@ func replyVerdicts(in *mesh.Incoming) func(*wire.Verdicts, error) {
 }
 
 // reportGenerations reports the disk generations of this node's backends to another node.
-func (n *Node) reportGenerations(ctx context.Context, to foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
-	r, err := n.peer.Load().Paths().Call(ctx, to, foci.State, wire.MethodLives, m.Append(nil))
+func (n *Node) reportGenerations(ctx context.Context, to foci.NodeID, m *wire.Generations) (*wire.GenerationsReply, error) {
+	r, err := n.peer.Load().Paths().Call(ctx, to, foci.State, wire.MethodGenerations, m.Append(nil))
 	if err != nil {
 		return nil, err
 	}
-	reply := new(wire.LivesReply)
+	reply := new(wire.GenerationsReply)
 	return reply, codec.Unmarshal(r.Head, reply)
 }

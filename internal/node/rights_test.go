@@ -143,9 +143,9 @@ func TestReaderCannotWrite(t *testing.T) {
 func TestWriterCannotRead(t *testing.T) {
 	g := guard(t)
 	g.become(t, "*=w", 2)
-	votes := g.query("photos", "key")
-	votes.Inline = 0
-	g.allowed(t, votes, g.have("photos", "key"), g.store("photos", "new"))
+	states := g.query("photos", "key")
+	states.Inline = 0
+	g.allowed(t, states, g.have("photos", "key"), g.store("photos", "new"))
 	g.denied(t, g.query("photos", "key"), g.fetch("photos", "key"), g.list("photos"))
 }
 
@@ -214,9 +214,9 @@ func TestBlindRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var vote wire.QueryReply
-	if err := codec.Unmarshal(there.Head, &vote); err != nil || vote.Vote.Exists() || len(there.Body) > 0 {
-		t.Errorf("a blind request was told of a reserved object: %+v, %v", vote, err)
+	var replicaState wire.QueryReply
+	if err := codec.Unmarshal(there.Head, &replicaState); err != nil || replicaState.ReplicaState.Exists() || len(there.Body) > 0 {
+		t.Errorf("a blind request was told of a reserved object: %+v, %v", replicaState, err)
 	}
 	g.become(t, "*=r", 1)
 	g.denied(t, blind(g.query("photos", "key")))
@@ -269,7 +269,7 @@ func TestRelayedRights(t *testing.T) {
 func TestClientsDoNotRelay(t *testing.T) {
 	g := guard(t)
 	g.become(t, "photos=r", 2)
-	m := wire.Relayed{Asker: rights.Client("root"), Rights: rights.Full(), Protocol: 2, Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
+	m := wire.Relayed{Requester: rights.Client("root"), Rights: rights.Full(), Protocol: 2, Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
 	if _, err := ask(t, g.link, wire.MethodRelayed, m.Append(nil), nil); !errors.Is(err, foci.Denied) {
 		t.Errorf("%v, want %v", err, foci.Denied)
 	}
@@ -290,7 +290,7 @@ func TestDeniedAskers(t *testing.T) {
 	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
 	link := dialWith(t, g.node, mesh.Config{Cluster: "test", Role: foci.RoleClient, Node: foci.NodeID{1}, Incarnation: 1, Auth: auth.WithKey(auth.Key{1})})
 	for name, want := range map[string]bool{"lost": false, "web": true} {
-		m := wire.Relayed{Asker: rights.Client(name), Rights: rights.Data(), Protocol: 2, Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
+		m := wire.Relayed{Requester: rights.Client(name), Rights: rights.Data(), Protocol: 2, Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
 		_, err := ask(t, link, wire.MethodRelayed, m.Append(nil), nil)
 		if (err == nil) != want || !want && !errors.Is(err, foci.Denied) {
 			t.Errorf("%s: %v", name, err)
@@ -305,7 +305,7 @@ func TestRelayedIsOneHop(t *testing.T) {
 	link := dialWith(t, g.node, mesh.Config{Cluster: "test", Role: foci.RoleClient, Node: foci.NodeID{1}, Incarnation: 1, Auth: auth.WithKey(auth.Key{1})})
 	head := g.query("music", "key").Append(nil)
 	for _, m := range []wire.Method{wire.MethodRelayed, wire.MethodForward, wire.MethodRoutes, wire.MethodStatus, 999} {
-		r := wire.Relayed{Asker: rights.Client("web"), Rights: rights.Data(), Protocol: 2, Method: m, Head: head}
+		r := wire.Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Protocol: 2, Method: m, Head: head}
 		if _, err := ask(t, link, wire.MethodRelayed, r.Append(nil), nil); !errors.Is(err, foci.Denied) {
 			t.Errorf("%v: %v, want %v", m, err, foci.Denied)
 		}
@@ -313,7 +313,7 @@ func TestRelayedIsOneHop(t *testing.T) {
 	if _, err := ask(t, link, wire.MethodRelayed, []byte("malformed"), nil); !errors.Is(err, foci.Protocol) {
 		t.Errorf("malformed: %v", err)
 	}
-	r := wire.Relayed{Asker: rights.Client("web"), Rights: rights.Data(), Protocol: 2, Method: wire.MethodQuery, Head: head}
+	r := wire.Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Protocol: 2, Method: wire.MethodQuery, Head: head}
 	if _, err := ask(t, link, wire.MethodRelayed, r.Append(nil), nil); err != nil {
 		t.Error(err)
 	}
@@ -344,9 +344,9 @@ func TestReaderHasItBrought(t *testing.T) {
 	q := g.query("photos", "key")
 	q.Group = 2
 	r, err := call(t, g.dial(t, other), q)
-	var vote wire.QueryReply
-	if err != nil || codec.Unmarshal(r.Head, &vote) != nil || string(r.Body) != "content" {
-		t.Errorf("the other group holds %+v %q, %v", vote, r.Body, err)
+	var replicaState wire.QueryReply
+	if err != nil || codec.Unmarshal(r.Head, &replicaState) != nil || string(r.Body) != "content" {
+		t.Errorf("the other group holds %+v %q, %v", replicaState, r.Body, err)
 	}
 	none := g.hint("photos", "none")
 	none.Now = true

@@ -19,7 +19,7 @@ import (
 // [access.Blind]) must not reveal objects in reserved buckets, so for those it returns a
 // nonexistent id, and the response looks like that for any absent object.
 func visible(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
-	if !access.Blind(serve.Asker(in), s) {
+	if !access.Blind(serve.Requester(in), s) {
 		return id
 	}
 	log, _, err := b.Fetch(&wire.Fetch{ID: id, Limit: 1}, nil)

@@ -24,7 +24,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(offCaller(n.put)), serve.On(offCaller(n.have)), serve.On(n.prepare), // put.go
 		serve.On(n.hint), serve.On(n.sums), serve.On(n.objects), serve.On(n.pull), serve.On(n.unnamed), serve.On(n.removed), // repair.go
 		serve.On(n.serveKeeper), serve.On(n.change), // layouts.go
-		serve.On(func(in *mesh.Incoming, m *wire.Lives) { n.lives.Serve(in, m) }),
+		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.lives.Serve(in, m) }),
 	}
 }
 
@@ -51,10 +51,10 @@ func (n *Node) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	})
 }
 
-// voter is [Node.backend] for requests whose responses count towards a quorum, such as gets, puts
+// replica is [Node.backend] for requests whose responses count towards a quorum, such as gets, puts
 // and listings. It also fails the request if the node's clock is skewed, or if the backend's
 // directory may have been replaced or rolled back.
-func (n *Node) voter(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
+func (n *Node) replica(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	if a := n.skew.Load(); a != nil {
 		in.Fail(a.Err())
 		return nil
@@ -74,7 +74,7 @@ func (n *Node) voter(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Back
 	return b
 }
 
-var everything = []ring.Arc{{First: 0, Last: math.MaxUint64}}
+var everything = []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
 
 // merging is the response of a new owner that has not received all of its token range yet. Either
 // the other replicas form a quorum, or the sender retries.
@@ -83,12 +83,12 @@ var merging = &foci.Error{Kind: foci.Busy, Msg: "the backend is taking over this
 // holder is [Node.backend] for replica comparisons. It also fails the request unless the backend is
 // known to be complete in the given token ranges, because other replicas must not synchronize with
 // an incomplete backend.
-func (n *Node) holder(in *mesh.Incoming, t *wire.Target, arcs []ring.Arc) *store.Backend {
+func (n *Node) holder(in *mesh.Incoming, t *wire.Target, ranges []ring.TokenRange) *store.Backend {
 	b := n.backend(in, t, nil)
 	if b == nil {
 		return nil
 	}
-	if !n.layout.Load().IsWhole(t.Backend, arcs) {
+	if !n.layout.Load().IsWhole(t.Backend, ranges) {
 		in.Fail(merging)
 		return nil
 	}
@@ -101,7 +101,7 @@ func (n *Node) holder(in *mesh.Incoming, t *wire.Target, arcs []ring.Arc) *store
 
 // lost returns an error if a backend's directory is known to have lost data, and nil otherwise.
 func (n *Node) lost(b foci.BackendID) error {
-	if n.lives.Judge(b).Lost() {
+	if n.lives.Validate(b).Lost() {
 		return n.lives.Refusal(b)
 	}
 	return nil

@@ -123,8 +123,8 @@ func TestStrayHintsAreDropped(t *testing.T) {
 	}
 }
 
-// vote is the answer to a query for no content.
-func (g *guarded) vote(t *testing.T, key string) (v wire.QueryReply) {
+// replicaState is the answer to a query for no content.
+func (g *guarded) replicaState(t *testing.T, key string) (v wire.QueryReply) {
 	t.Helper()
 	q := g.query("photos", key)
 	q.Inline = 0
@@ -132,7 +132,7 @@ func (g *guarded) vote(t *testing.T, key string) (v wire.QueryReply) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := codec.Unmarshal(r.Head, &v); err != nil || !v.Vote.Exists() {
+	if err := codec.Unmarshal(r.Head, &v); err != nil || !v.ReplicaState.Exists() {
 		t.Fatalf("vote %+v, %v", v, err)
 	}
 	return v
@@ -146,7 +146,7 @@ func TestWriterGetsNoMetadata(t *testing.T) {
 	s.Record.Seal()
 	g.allowed(t, s)
 	g.become(t, "*=w", 2)
-	if v := g.vote(t, "empty"); v.Inline || len(v.Meta) > 0 || v.Entry != (record.Entry{}) {
+	if v := g.replicaState(t, "empty"); v.Inline || len(v.Meta) > 0 || v.Entry != (record.Entry{}) {
 		t.Errorf("a client that may only write got %+v", v)
 	}
 	g.become(t, "*=r", 2)
@@ -187,15 +187,15 @@ func TestWriterGetsNoSum(t *testing.T) {
 	g := guard(t)
 	for _, reader := range []string{"*=rw", "photos=r", "photos=rw,music=w"} {
 		g.become(t, reader, 2)
-		if g.vote(t, "key").Vote.Sum == (record.Hash{}) {
+		if g.replicaState(t, "key").ReplicaState.Sum == (record.Hash{}) {
 			t.Errorf("%s gets no sum", reader)
 		}
 	}
-	want := g.vote(t, "key").Vote
+	want := g.replicaState(t, "key").ReplicaState
 	want.Sum = record.Hash{}
 	for _, writer := range []string{"*=w", "photos=w", "photos=w,music=rw"} {
 		g.become(t, writer, 2)
-		if got := g.vote(t, "key").Vote; got != want {
+		if got := g.replicaState(t, "key").ReplicaState; got != want {
 			t.Errorf("%s gets %+v, want %+v", writer, got, want)
 		}
 	}

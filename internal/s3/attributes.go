@@ -52,7 +52,7 @@ func (c *call) getObjectAttributes() error {
 	if err != nil {
 		return err
 	}
-	if err := objmeta.Judge(c.r.Header, "", &info, a); err != nil {
+	if err := objmeta.CheckConditions(c.r.Header, "", &info, a); err != nil {
 		return err
 	}
 	out := new(s3xml.Attributes)

@@ -282,7 +282,7 @@ func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attribute
 		if _, err := c.upload(); err != nil || when == nil {
 			return err
 		}
-		return when.Judge(info, now)
+		return when.Validate(info, now)
 	}, a, func(o client.PutOptions) (client.Result, error) {
 		res, err := one.Complete(c.r.Context(), all, o)
 		if err != nil && foci.KindOf(err) == foci.Gone { // Repeating the request would not help.

@@ -89,7 +89,7 @@ func (c *call) openSource() (*source, error) {
 	if id != "" {
 		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", id)
 	}
-	if err := objmeta.Judge(c.r.Header, copySource+"-", &s.info, s.a); err != nil {
+	if err := objmeta.CheckConditions(c.r.Header, copySource+"-", &s.info, s.a); err != nil {
 		_ = o.Close() // never fails
 		return nil, err
 	}

@@ -127,7 +127,7 @@ func (c *call) remove(key, id, status string, when *objmeta.Expected, done *s3xm
 		if err != nil {
 			return err
 		}
-		if err := when.Judge(&info, a); err != nil { // a version never changes
+		if err := when.Validate(&info, a); err != nil { // a version never changes
 			return err
 		}
 	}

@@ -34,7 +34,7 @@ func (c *call) getObject() error {
 	}
 	defer r.Close()
 	a := objmeta.Of(&r.Info)
-	if err := objmeta.Judge(c.r.Header, "", &r.Info, a); err != nil {
+	if err := objmeta.CheckConditions(c.r.Header, "", &r.Info, a); err != nil {
 		return err
 	}
 	a.Show(c.w.Header(), &r.Info, c.query)
@@ -115,7 +115,7 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	defer o.Close()
 	info := o.Info()
 	shrink(info.Size)
-	if err := objmeta.Judge(c.r.Header, "", &info, a); err != nil {
+	if err := objmeta.CheckConditions(c.r.Header, "", &info, a); err != nil {
 		return err
 	}
 	if want == nil || objmeta.RangeIsOld(c.r.Header, &info, a) {
@@ -154,7 +154,7 @@ func (c *call) headObject() error {
 	if err != nil {
 		return err
 	}
-	if err := objmeta.Judge(c.r.Header, "", &info, a); err != nil {
+	if err := objmeta.CheckConditions(c.r.Header, "", &info, a); err != nil {
 		return err
 	}
 	status, length := http.StatusOK, info.Size

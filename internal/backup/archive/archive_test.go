@@ -249,15 +249,15 @@ func TestFilesCoverTheRing(t *testing.T) {
 func TestGaps(t *testing.T) {
 	files := []File{{First: 0, Last: 4}, {First: 8, Last: 9}, {First: 20, Last: 29}}
 	for _, c := range []struct {
-		within wire.Arc
+		within wire.TokenRange
 		want   string
 	}{
-		{wire.Arc{First: 0, Last: 30}, "[{5 7} {10 19} {30 30}]"},
-		{wire.Arc{First: 0, Last: 4}, "[]"},
-		{wire.Arc{First: 2, Last: 6}, "[{5 6}]"},
-		{wire.Arc{First: 10, Last: 19}, "[{10 19}]"},
-		{wire.Arc{First: 22, Last: 25}, "[]"},
-		{wire.Arc{First: 30, Last: end}, fmt.Sprintf("[{30 %d}]", uint64(end))},
+		{wire.TokenRange{First: 0, Last: 30}, "[{5 7} {10 19} {30 30}]"},
+		{wire.TokenRange{First: 0, Last: 4}, "[]"},
+		{wire.TokenRange{First: 2, Last: 6}, "[{5 6}]"},
+		{wire.TokenRange{First: 10, Last: 19}, "[{10 19}]"},
+		{wire.TokenRange{First: 22, Last: 25}, "[]"},
+		{wire.TokenRange{First: 30, Last: end}, fmt.Sprintf("[{30 %d}]", uint64(end))},
 	} {
 		if got := fmt.Sprint(Gaps(files, c.within)); got != c.want {
 			t.Errorf("%v: %s, want %s", c.within, got, c.want)

@@ -32,7 +32,7 @@ func Clean(fs vfs.FS, dir string) ([]string, error) {
 }
 
 // Gaps returns the parts of within that no file covers. files must be sorted by range.
-func Gaps(files []File, within wire.Arc) (gaps []wire.Arc) {
+func Gaps(files []File, within wire.TokenRange) (gaps []wire.TokenRange) {
 	next := within.First
 	for i := range files {
 		first, last := uint64(files[i].First), uint64(files[i].Last)
@@ -43,12 +43,12 @@ func Gaps(files []File, within wire.Arc) (gaps []wire.Arc) {
 			break
 		}
 		if first > next {
-			gaps = append(gaps, wire.Arc{First: next, Last: first - 1})
+			gaps = append(gaps, wire.TokenRange{First: next, Last: first - 1})
 		}
 		if last >= within.Last {
 			return gaps
 		}
 		next = last + 1
 	}
-	return append(gaps, wire.Arc{First: next, Last: within.Last})
+	return append(gaps, wire.TokenRange{First: next, Last: within.Last})
 }

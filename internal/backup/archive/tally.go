@@ -32,8 +32,8 @@ type tally struct {
 	first  uint64
 
 	object  foci.ID
-	version foci.Version // the last one of the object
-	vote    record.Vote  // replica state of the current object so far
+	version foci.Version        // the last one of the object
+	state   record.ReplicaState // replica state of the current object so far
 
 	own   map[foci.UploadID]upload // uploads that the current object references or may reference
 	fresh map[foci.UploadID]upload // chunks since the last object record, which may belong to the next object
@@ -88,9 +88,9 @@ func (t *tally) add(r *record.Record) error {
 	}
 	t.version = r.Version
 	if r.Op.IsBase() {
-		t.vote = record.Vote{Base: r.Version, BaseOp: r.Op}
+		t.state = record.ReplicaState{Base: r.Version, BaseOp: r.Op}
 	}
-	t.vote.Include(&r.Entry)
+	t.state.Include(&r.Entry)
 	t.counts.Records++
 	t.counts.Bytes += uint64(r.Length)
 	return nil
@@ -128,8 +128,8 @@ func (t *tally) has(m *record.Manifest) bool {
 
 // finish ends the object.
 func (t *tally) finish() {
-	if !t.version.IsZero() && t.vote.Exists() {
+	if !t.version.IsZero() && t.state.Exists() {
 		t.counts.Live++
 	}
-	t.vote = record.Vote{}
+	t.state = record.ReplicaState{}
 }

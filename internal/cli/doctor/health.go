@@ -46,14 +46,14 @@ func (e *examination) clock(n *client.NodeStatus) {
 	if off.Abs() < clockOff {
 		return
 	}
-	way, votes := "ahead of", ""
+	way, states := "ahead of", ""
 	if off < 0 {
 		way = "behind"
 	}
 	if n.Node.NotVoting != "" {
-		votes = ", so it takes no part in reads and writes"
+		states = ", so it takes no part in reads and writes"
 	}
-	e.add(Clock, n.Name, fmt.Sprintf("its clock is %v %s the others%s", off.Abs().Round(time.Millisecond), way, votes),
+	e.add(Clock, n.Name, fmt.Sprintf("its clock is %v %s the others%s", off.Abs().Round(time.Millisecond), way, states),
 		"set the clock, and run a time service on that machine (chrony, systemd-timesyncd)")
 }
 

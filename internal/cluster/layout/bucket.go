@@ -97,7 +97,7 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 		}
 		b.Removed = now.Removed
 		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}
-		next.remember([]Arc{{}}) // the whole ring
+		next.remember([]TokenRange{{}}) // the whole ring
 	}
 	next.setBucket(name, b)
 	return next.valid()

@@ -207,17 +207,17 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 
 // addMoves adds a move for each backend that gains a token range.
 func (l *Layout) addMoves(g foci.Group, before, after []ring.Backend) error {
-	changes, err := ring.Handovers(before, after)
+	changes, err := ring.Transfers(before, after)
 	if err != nil {
 		return err
 	}
-	arcs := make([][]Arc, len(after))
+	tokenRanges := make([][]TokenRange, len(after))
 	for _, h := range changes {
-		arcs[h.New] = append(arcs[h.New], Arc{From: Point(h.From), End: Point(h.To), Owner: before[h.Old].ID})
+		tokenRanges[h.New] = append(tokenRanges[h.New], TokenRange{From: Point(h.From), End: Point(h.To), Owner: before[h.Old].ID})
 	}
 	for i := range after {
-		if len(arcs[i]) > 0 {
-			l.Moves = append(l.Moves, Move{Group: g, To: after[i].ID, Began: l.Epoch, Arcs: arcs[i]})
+		if len(tokenRanges[i]) > 0 {
+			l.Moves = append(l.Moves, Move{Group: g, To: after[i].ID, Began: l.Epoch, TokenRanges: tokenRanges[i]})
 		}
 	}
 	return nil

@@ -77,10 +77,10 @@ func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 	if _, err := next.backend(id); err != nil {
 		return nil, err
 	}
-	var arcs []Arc
+	var tokenRanges []TokenRange
 	for i := range next.Moves {
 		m := &next.Moves[i]
-		if m.To == id || !slices.ContainsFunc(m.Arcs, func(a Arc) bool { return a.Owner == id }) {
+		if m.To == id || !slices.ContainsFunc(m.TokenRanges, func(a TokenRange) bool { return a.Owner == id }) {
 			continue
 		}
 		if m.Switched == 0 {
@@ -89,13 +89,13 @@ func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 			}
 		}
 		m.Began, m.Switched = next.Epoch, next.Epoch
-		arcs = append(arcs, m.Arcs...)
+		tokenRanges = append(tokenRanges, m.TokenRanges...)
 	}
-	if len(arcs) == 0 {
+	if len(tokenRanges) == 0 {
 		return nil, refuse(foci.Invalid, next.name(id), "nothing moves from it", "first move its data to other backends with foci backend remove")
 	}
 	next.loseCopies(id)
-	next.remember(arcs)
+	next.remember(tokenRanges)
 	next.dropLeavers()
 	return next.valid()
 }
@@ -105,9 +105,9 @@ func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 func (l *Layout) loseCopies(id foci.BackendID) (lost bool) {
 	for i := range l.Moves {
 		m := &l.Moves[i]
-		for j := range m.Arcs {
-			if m.Switched != 0 && m.To != id && m.Arcs[j].Owner == id {
-				m.Arcs[j].Owner, lost = m.To, true
+		for j := range m.TokenRanges {
+			if m.Switched != 0 && m.To != id && m.TokenRanges[j].Owner == id {
+				m.TokenRanges[j].Owner, lost = m.To, true
 			}
 		}
 	}
@@ -138,21 +138,21 @@ func (l *Layout) refill(b *Backend, owned []ring.Range) error {
 		m = &l.Moves[len(l.Moves)-1]
 	}
 	m.Birth, m.Began, m.Switched = b.Birth, l.Epoch, l.Epoch
-	for _, r := range without(owned, m.Arcs) {
-		m.Arcs = append(m.Arcs, Arc{From: Point(r.From), End: Point(r.To), Owner: b.ID})
+	for _, r := range without(owned, m.TokenRanges) {
+		m.TokenRanges = append(m.TokenRanges, TokenRange{From: Point(r.From), End: Point(r.To), Owner: b.ID})
 	}
-	slices.SortFunc(m.Arcs, func(a, b Arc) int { return cmp.Compare(a.From, b.From) })
-	l.remember(m.Arcs)
+	slices.SortFunc(m.TokenRanges, func(a, b TokenRange) int { return cmp.Compare(a.From, b.From) })
+	l.remember(m.TokenRanges)
 	return nil
 }
 
-// without returns the parts of ranges that arcs do not cover. Each element of
-// arcs must lie within one range.
-func without(ranges []ring.Range, arcs []Arc) []ring.Range {
+// without returns the parts of ranges that tokenRanges do not cover. Each element of
+// tokenRanges must lie within one range.
+func without(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
 	var out []ring.Range
 	for _, r := range ranges {
 		var in []ring.Range
-		for _, a := range arcs {
+		for _, a := range tokenRanges {
 			if r.Contains(uint64(a.From)) {
 				in = append(in, a.onRing())
 			}

@@ -3,23 +3,23 @@ package layout
 import "github.com/foci-store/foci"
 
 type fileMove struct {
-	Group    foci.Group     `json:"group"`
-	To       foci.BackendID `json:"to"`
-	Birth    foci.Birth     `json:"birth"`
-	Began    foci.Epoch     `json:"began"`
-	Switched foci.Epoch     `json:"switched"`
-	Accepted bool           `json:"accepted"`
-	Arcs     arcList        `json:"arcs"`
+	Group       foci.Group     `json:"group"`
+	To          foci.BackendID `json:"to"`
+	Birth       foci.Birth     `json:"birth"`
+	Began       foci.Epoch     `json:"began"`
+	Switched    foci.Epoch     `json:"switched"`
+	Accepted    bool           `json:"accepted"`
+	TokenRanges arcList        `json:"arcs"`
 }
 
 type fileSwitch struct {
-	Epoch foci.Epoch `json:"epoch"`
-	Arcs  arcList    `json:"arcs"`
+	Epoch       foci.Epoch `json:"epoch"`
+	TokenRanges arcList    `json:"arcs"`
 }
 
-// fileArc requires both points to be present, so that an encoded arc is never
+// fileRange requires both points to be present, so that an encoded arc is never
 // smaller than a decoded one.
-type fileArc struct {
+type fileRange struct {
 	From  *Point         `json:"from"`
 	End   *Point         `json:"end"`
 	Owner foci.BackendID `json:"owner"`
@@ -29,7 +29,7 @@ type (
 	keeperList []foci.NodeID
 	moveList   []Move
 	switchList []Switch
-	arcList    []Arc
+	arcList    []TokenRange
 	endedList  []Ended
 	eventList  []Event
 )
@@ -40,13 +40,13 @@ func (l *keeperList) UnmarshalJSON(b []byte) error {
 
 func (l *moveList) UnmarshalJSON(b []byte) error {
 	return decodeInto(b, (*[]Move)(l), foci.MaxBackends, "moves", func(m fileMove) (Move, error) {
-		return Move{Group: m.Group, To: m.To, Birth: m.Birth, Began: m.Began, Switched: m.Switched, Accepted: m.Accepted, Arcs: m.Arcs}, nil
+		return Move{Group: m.Group, To: m.To, Birth: m.Birth, Began: m.Began, Switched: m.Switched, Accepted: m.Accepted, TokenRanges: m.TokenRanges}, nil
 	})
 }
 
 func (l *switchList) UnmarshalJSON(b []byte) error {
 	return decodeInto(b, (*[]Switch)(l), MaxRecent, "recent switches", func(s fileSwitch) (Switch, error) {
-		return Switch{Epoch: s.Epoch, Arcs: s.Arcs}, nil
+		return Switch{Epoch: s.Epoch, TokenRanges: s.TokenRanges}, nil
 	})
 }
 
@@ -59,10 +59,10 @@ func (l *eventList) UnmarshalJSON(b []byte) error {
 }
 
 func (l *arcList) UnmarshalJSON(b []byte) error {
-	return decodeInto(b, (*[]Arc)(l), MaxArcs, "arcs", func(a fileArc) (Arc, error) {
+	return decodeInto(b, (*[]TokenRange)(l), MaxTokenRanges, "arcs", func(a fileRange) (TokenRange, error) {
 		if a.From == nil || a.End == nil {
-			return Arc{}, foci.Errorf(foci.Invalid, "a token range lacks from or end")
+			return TokenRange{}, foci.Errorf(foci.Invalid, "a token range lacks from or end")
 		}
-		return Arc{From: *a.From, End: *a.End, Owner: a.Owner}, nil
+		return TokenRange{From: *a.From, End: *a.End, Owner: a.Owner}, nil
 	})
 }

@@ -13,7 +13,7 @@ import (
 func divergedAt(one, other *Layout) foci.Epoch {
 	to := min(one.Epoch, other.Epoch)
 	switches := firstDifference(one.Recent, other.Recent, max(one.Since, other.Since), to,
-		func(s *Switch) foci.Epoch { return s.Epoch }, func(a, b *Switch) bool { return slices.Equal(a.Arcs, b.Arcs) })
+		func(s *Switch) foci.Epoch { return s.Epoch }, func(a, b *Switch) bool { return slices.Equal(a.TokenRanges, b.TokenRanges) })
 	events := firstDifference(one.History, other.History, max(one.forgotten(), other.forgotten()), to,
 		func(e *Event) foci.Epoch { return e.Epoch }, func(a, b *Event) bool { return a.Why == b.Why && a.Time.Equal(b.Time) })
 	if switches == 0 || events != 0 && events < switches {

@@ -34,7 +34,7 @@ func TestGiveUp(t *testing.T) {
 			if m.Switched != l.Epoch && moves == len(l.Moves) || m.Accepted {
 				t.Errorf("%+v", m)
 			}
-			for _, p := range s.Pieces(m) {
+			for _, p := range s.Fragments(m) {
 				if len(p.Owners) > 0 {
 					t.Errorf("%+v is waited for", p.Owners)
 				}

@@ -111,11 +111,11 @@ func (l *Layout) Clone() *Layout {
 	c.Keepers = slices.Clone(l.Keepers)
 	c.Moves = slices.Clone(l.Moves)
 	for i := range c.Moves {
-		c.Moves[i].Arcs = slices.Clone(c.Moves[i].Arcs)
+		c.Moves[i].TokenRanges = slices.Clone(c.Moves[i].TokenRanges)
 	}
 	c.Recent = slices.Clone(l.Recent)
 	for i := range c.Recent {
-		c.Recent[i].Arcs = slices.Clone(c.Recent[i].Arcs)
+		c.Recent[i].TokenRanges = slices.Clone(c.Recent[i].TokenRanges)
 	}
 	c.Ended, c.History = slices.Clone(l.Ended), slices.Clone(l.History)
 	if l.Buckets != nil {

@@ -79,7 +79,7 @@ func TestFollows(t *testing.T) {
 
 func TestRecover(t *testing.T) {
 	l := at(made(t, plan(5, 3)), 7)
-	l.Recent = []Switch{{Epoch: 5, Arcs: []Arc{{End: 4}}}}
+	l.Recent = []Switch{{Epoch: 5, TokenRanges: []TokenRange{{End: 4}}}}
 	next := recovered(t, l, "recovery")
 	if next.Epoch != Span+1 || !next.Begins() || next.Ends(l.Lineage) != 7 {
 		t.Errorf("epoch %d, ended %v", next.Epoch, next.Ended)

@@ -25,32 +25,32 @@ type Move struct {
 	Switched foci.Epoch `json:"switched,omitempty"` // epoch of the switch; 0 in the copy phase
 	// Accepted reports that an administrator has accepted the loss of data held
 	// only by lost old owners, so the move may finish with too few of them.
-	Accepted bool  `json:"accepted,omitempty"`
-	Arcs     []Arc `json:"arcs"`
+	Accepted    bool         `json:"accepted,omitempty"`
+	TokenRanges []TokenRange `json:"arcs"`
 }
 
-// Arc is the token range [From, End) and its owner before the move. The range
+// TokenRange is the token range [From, End) and its owner before the move. The range
 // may wrap around. If From equals End, it is the whole ring.
-type Arc struct {
+type TokenRange struct {
 	From  Point          `json:"from"`
 	End   Point          `json:"end"`
 	Owner foci.BackendID `json:"owner,omitzero"` // equals Move.To if the old copy is lost; zero in a Switch
 }
 
-func (a Arc) onRing() ring.Range { return ring.Range{From: uint64(a.From), To: uint64(a.End)} }
+func (a TokenRange) onRing() ring.Range { return ring.Range{From: uint64(a.From), To: uint64(a.End)} }
 
-// ringArcs converts token ranges to a sorted list of ranges that do not wrap.
-func ringArcs(arcs []Arc) []ring.Arc {
-	var out []ring.Arc
-	for _, a := range arcs {
-		out = append(out, a.onRing().Arcs()...)
+// ringRanges converts token ranges to a sorted list of ranges that do not wrap.
+func ringRanges(tokenRanges []TokenRange) []ring.TokenRange {
+	var out []ring.TokenRange
+	for _, a := range tokenRanges {
+		out = append(out, a.onRing().TokenRanges()...)
 	}
-	slices.SortFunc(out, func(a, b ring.Arc) int { return cmp.Compare(a.First, b.First) })
+	slices.SortFunc(out, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
 	return out
 }
 
-// overlap reports whether two lists of disjoint, ascending arcs have a prefix in common.
-func overlap(a, b []ring.Arc) bool {
+// overlap reports whether two lists of disjoint, ascending tokenRanges have a prefix in common.
+func overlap(a, b []ring.TokenRange) bool {
 	for len(a) > 0 && len(b) > 0 {
 		if _, ok := a[0].Within(b[0]); ok {
 			return true
@@ -67,8 +67,8 @@ func overlap(a, b []ring.Arc) bool {
 // Switch records a past ownership change. It makes requests with an older epoch
 // stale in all groups, but only within these token ranges.
 type Switch struct {
-	Epoch foci.Epoch `json:"epoch"`
-	Arcs  []Arc      `json:"arcs"`
+	Epoch       foci.Epoch   `json:"epoch"`
+	TokenRanges []TokenRange `json:"arcs"`
 }
 
 // KeeperIDs returns the nodes that agree on the next layout. If the layout

@@ -25,13 +25,13 @@ func TestParseRefusesMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	move := func(m map[string]any, i int) map[string]any { return m["moves"].([]any)[i].(map[string]any) }
-	arc := func(m map[string]any) map[string]any { return first(m, "arcs") }
+	tokenRange := func(m map[string]any) map[string]any { return first(m, "arcs") }
 	for name, spoil := range map[string]func(m map[string]any){
 		"unknown keeper":           func(m map[string]any) { m["keepers"] = []any{foci.NodeID{9}.String()} },
 		"keeper twice":             func(m map[string]any) { m["keepers"] = append(m["keepers"].([]any), m["keepers"].([]any)[0]) },
 		"6 keepers":                func(m map[string]any) { m["keepers"] = make([]string, 6) },
 		"unknown move field":       func(m map[string]any) { move(m, 0)["colour"] = "red" },
-		"unknown arc field":        func(m map[string]any) { arc(move(m, 0))["colour"] = "red" },
+		"unknown arc field":        func(m map[string]any) { tokenRange(move(m, 0))["colour"] = "red" },
 		"unknown switch field":     func(m map[string]any) { first(m, "recent")["colour"] = "red" },
 		"unknown new owner":        func(m map[string]any) { move(m, 0)["to"] = foci.BackendID{9}.String() },
 		"new owner of other group": func(m map[string]any) { move(m, 0)["group"] = 2 },
@@ -43,19 +43,21 @@ func TestParseRefusesMoves(t *testing.T) {
 		"not switched":             func(m map[string]any) { delete(move(m, 0), "switched") },
 		"switched too early":       func(m map[string]any) { move(m, 1)["switched"] = 3 },
 		"no arcs":                  func(m map[string]any) { delete(move(m, 0), "arcs") },
-		"arc without end":          func(m map[string]any) { delete(arc(move(m, 0)), "end") },
-		"arc without owner":        func(m map[string]any) { delete(arc(move(m, 0)), "owner") },
-		"owner of other group":     func(m map[string]any) { arc(move(m, 0))["owner"] = move(m, 1)["to"] },
-		"copied from itself":       func(m map[string]any) { arc(move(m, 1))["owner"] = move(m, 1)["to"] },
-		"arc is the whole ring":    func(m map[string]any) { arc(move(m, 0))["end"] = arc(move(m, 0))["from"] },
-		"arc twice":                func(m map[string]any) { move(m, 1)["arcs"] = append(move(m, 1)["arcs"].([]any), arc(move(m, 1))) },
-		"since later":              func(m map[string]any) { m["since"] = 4 },
-		"switch before since":      func(m map[string]any) { m["since"] = 3 },
-		"switch of a later epoch":  func(m map[string]any) { first(m, "recent")["epoch"] = 4 },
-		"switch twice":             func(m map[string]any) { m["recent"] = append(m["recent"].([]any), first(m, "recent")) },
-		"17 switches":              func(m map[string]any) { m["recent"] = make([]struct{}, MaxRecent+1) },
-		"bad birth":                func(m map[string]any) { first(m, "backends")["birth"] = "x" },
-		"no points and no part":    func(m map[string]any) { m["backends"].([]any)[2].(map[string]any)["points"] = nil },
+		"arc without end":          func(m map[string]any) { delete(tokenRange(move(m, 0)), "end") },
+		"arc without owner":        func(m map[string]any) { delete(tokenRange(move(m, 0)), "owner") },
+		"owner of other group":     func(m map[string]any) { tokenRange(move(m, 0))["owner"] = move(m, 1)["to"] },
+		"copied from itself":       func(m map[string]any) { tokenRange(move(m, 1))["owner"] = move(m, 1)["to"] },
+		"arc is the whole ring":    func(m map[string]any) { tokenRange(move(m, 0))["end"] = tokenRange(move(m, 0))["from"] },
+		"arc twice": func(m map[string]any) {
+			move(m, 1)["arcs"] = append(move(m, 1)["arcs"].([]any), tokenRange(move(m, 1)))
+		},
+		"since later":             func(m map[string]any) { m["since"] = 4 },
+		"switch before since":     func(m map[string]any) { m["since"] = 3 },
+		"switch of a later epoch": func(m map[string]any) { first(m, "recent")["epoch"] = 4 },
+		"switch twice":            func(m map[string]any) { m["recent"] = append(m["recent"].([]any), first(m, "recent")) },
+		"17 switches":             func(m map[string]any) { m["recent"] = make([]struct{}, MaxRecent+1) },
+		"bad birth":               func(m map[string]any) { first(m, "backends")["birth"] = "x" },
+		"no points and no part":   func(m map[string]any) { m["backends"].([]any)[2].(map[string]any)["points"] = nil },
 	} {
 		var m map[string]any
 		if err := json.Unmarshal(good, &m); err != nil {

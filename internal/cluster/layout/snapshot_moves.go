@@ -19,9 +19,9 @@ type epochs struct {
 // to base if none does.
 func epochsOf(base foci.Epoch, switches []Switch) epochs {
 	e := epochs{starts: []uint64{0}}
-	flat := make([][]ring.Arc, len(switches))
+	flat := make([][]ring.TokenRange, len(switches))
 	for i := range switches {
-		flat[i] = ringArcs(switches[i].Arcs)
+		flat[i] = ringRanges(switches[i].TokenRanges)
 		for _, a := range flat[i] {
 			e.starts = append(e.starts, a.First, a.Last+1) // wraps to 0 after the last prefix
 		}
@@ -29,8 +29,8 @@ func epochsOf(base foci.Epoch, switches []Switch) epochs {
 	slices.Sort(e.starts)
 	e.starts = slices.Compact(e.starts)
 	e.at = slices.Repeat([]foci.Epoch{base}, len(e.starts))
-	for i, arcs := range flat {
-		for _, a := range arcs {
+	for i, tokenRanges := range flat {
+		for _, a := range tokenRanges {
 			for j, _ := slices.BinarySearch(e.starts, a.First); j < len(e.starts) && e.starts[j] <= a.Last; j++ {
 				e.at[j] = switches[i].Epoch
 			}
@@ -57,7 +57,7 @@ func (s *Snapshot) indexMoves() {
 		m := &s.Moves[i]
 		s.moves[m.To] = m
 		if m.Switched != 0 {
-			switched[m.Group] = append(switched[m.Group], Switch{Epoch: m.Switched, Arcs: m.Arcs})
+			switched[m.Group] = append(switched[m.Group], Switch{Epoch: m.Switched, TokenRanges: m.TokenRanges})
 		}
 	}
 	if len(switched) > 0 {
@@ -99,15 +99,15 @@ func (s *Snapshot) MoveTo(b foci.BackendID) *Move { return s.moves[b] }
 // IsWhole reports whether a backend is in sync for the given token ranges,
 // which must be sorted. A backend is in sync unless a switched move to it
 // overlaps them. Only an in-sync owner may be the source of a refill.
-func (s *Snapshot) IsWhole(b foci.BackendID, arcs []ring.Arc) bool {
+func (s *Snapshot) IsWhole(b foci.BackendID, tokenRanges []ring.TokenRange) bool {
 	m := s.moves[b]
-	return m == nil || m.Switched == 0 || !overlap(ringArcs(m.Arcs), arcs)
+	return m == nil || m.Switched == 0 || !overlap(ringRanges(m.TokenRanges), tokenRanges)
 }
 
 // IsMoving reports whether a backend of any group takes over the objects with a prefix.
 func (s *Snapshot) IsMoving(prefix uint64) bool {
 	for i := range s.Moves {
-		if slices.ContainsFunc(s.Moves[i].Arcs, func(a Arc) bool { return a.onRing().Contains(prefix) }) {
+		if slices.ContainsFunc(s.Moves[i].TokenRanges, func(a TokenRange) bool { return a.onRing().Contains(prefix) }) {
 			return true
 		}
 	}
@@ -121,7 +121,7 @@ func (s *Snapshot) Needs(b *Backend, prefix uint64) bool {
 		return true
 	}
 	for i := range s.Moves {
-		for _, a := range s.Moves[i].Arcs {
+		for _, a := range s.Moves[i].TokenRanges {
 			if (s.Moves[i].To == b.ID || a.Owner == b.ID) && a.onRing().Contains(prefix) {
 				return true
 			}
@@ -132,12 +132,12 @@ func (s *Snapshot) Needs(b *Backend, prefix uint64) bool {
 
 // Left returns, in ascending order, the token ranges that a backend does not
 // need. The backend may delete its data in those ranges.
-func (s *Snapshot) Left(b *Backend) []ring.Arc {
+func (s *Snapshot) Left(b *Backend) []ring.TokenRange {
 	needed := s.Ring.Owned(ring.Member{Group: b.Group, Backend: b.ID})
 	for i := range s.Moves {
-		for _, a := range s.Moves[i].Arcs {
+		for _, a := range s.Moves[i].TokenRanges {
 			if s.Moves[i].To == b.ID || a.Owner == b.ID {
-				needed = append(needed, a.onRing().Arcs()...)
+				needed = append(needed, a.onRing().TokenRanges()...)
 			}
 		}
 	}
@@ -159,24 +159,24 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	return sets
 }
 
-// Pieces splits the ranges of a move into fragments at every ownership boundary
+// Fragments splits the ranges of a move into fragments at every ownership boundary
 // in any group. The owners of a fragment are its sources: the old owner in the
 // move's group, unless its copy is lost, and the current owners in the other
 // groups. A move with accepted loss leaves out owners that are refilling with
 // accepted loss themselves.
-func (s *Snapshot) Pieces(m *Move) []ring.Piece {
-	held := make([]ring.Held, len(m.Arcs))
-	for i, a := range m.Arcs {
+func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
+	held := make([]ring.Held, len(m.TokenRanges))
+	for i, a := range m.TokenRanges {
 		held[i].Range = a.onRing()
 		if a.Owner != m.To {
 			held[i].By = a.Owner
 		}
 	}
-	pieces := s.Ring.Pieces(m.Group, held)
+	pieces := s.Ring.Fragments(m.Group, held)
 	for i := range pieces {
 		pieces[i].Owners = slices.DeleteFunc(pieces[i].Owners, func(o ring.Member) bool {
 			other := s.MoveTo(o.Backend)
-			return m.Accepted && other != nil && other.Accepted && !other.Birth.IsZero() && !s.IsWhole(o.Backend, pieces[i].Arcs)
+			return m.Accepted && other != nil && other.Accepted && !other.Birth.IsZero() && !s.IsWhole(o.Backend, pieces[i].TokenRanges)
 		})
 	}
 	return pieces

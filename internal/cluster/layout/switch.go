@@ -25,20 +25,20 @@ func (l *Layout) SwitchMove(to foci.BackendID) (*Layout, error) {
 	if err := next.switchOwners(m); err != nil {
 		return nil, err
 	}
-	next.remember(m.Arcs)
+	next.remember(m.TokenRanges)
 	return next.valid()
 }
 
 func (l *Layout) switchOwners(m *Move) error {
-	arcs := ringArcs(m.Arcs)
+	tokenRanges := ringRanges(m.TokenRanges)
 	for i := range l.Moves {
-		if o := &l.Moves[i]; o.Switched != 0 && overlap(arcs, ringArcs(o.Arcs)) {
+		if o := &l.Moves[i]; o.Switched != 0 && overlap(tokenRanges, ringRanges(o.TokenRanges)) {
 			return refuse(foci.Busy, l.name(m.To), "a part of its ranges moves to "+l.name(o.To), "switch when that move is done")
 		}
 	}
 	group, index := l.members(m.Group)
-	ranges := make([]ring.Range, len(m.Arcs))
-	for i, a := range m.Arcs {
+	ranges := make([]ring.Range, len(m.TokenRanges))
+	for i, a := range m.TokenRanges {
 		ranges[i] = a.onRing()
 	}
 	to := slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == m.To })
@@ -58,13 +58,13 @@ func (l *Layout) switchOwners(m *Move) error {
 }
 
 // remember records that the owners of the token ranges changed at this epoch.
-func (l *Layout) remember(arcs []Arc) {
+func (l *Layout) remember(tokenRanges []TokenRange) {
 	s := Switch{Epoch: l.Epoch}
-	for _, a := range arcs {
-		if n := len(s.Arcs); n > 0 && s.Arcs[n-1].End == a.From && s.Arcs[n-1].From != a.End {
-			s.Arcs[n-1].End = a.End
+	for _, a := range tokenRanges {
+		if n := len(s.TokenRanges); n > 0 && s.TokenRanges[n-1].End == a.From && s.TokenRanges[n-1].From != a.End {
+			s.TokenRanges[n-1].End = a.End
 		} else {
-			s.Arcs = append(s.Arcs, Arc{From: a.From, End: a.End})
+			s.TokenRanges = append(s.TokenRanges, TokenRange{From: a.From, End: a.End})
 		}
 	}
 	l.Recent = append(l.Recent, s)
@@ -126,7 +126,7 @@ func (l *Layout) cancelCopies(g foci.Group) {
 
 // Fraction returns the fraction of the ring that the move covers, in (0, 1].
 func (m *Move) Fraction() (sum float64) {
-	for _, a := range m.Arcs {
+	for _, a := range m.TokenRanges {
 		sum += a.onRing().Fraction()
 	}
 	return sum
@@ -146,7 +146,7 @@ func (l *Layout) Transfers() []Transfer {
 	for i := range l.Moves {
 		m := &l.Moves[i]
 		first := len(out)
-		for _, a := range m.Arcs {
+		for _, a := range m.TokenRanges {
 			j := first + slices.IndexFunc(out[first:], func(t Transfer) bool { return t.From == a.Owner })
 			if j < first {
 				j = len(out)

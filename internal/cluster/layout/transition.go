@@ -64,7 +64,7 @@ func (l *Layout) dropLeavers() {
 	needed := make(map[foci.BackendID]bool)
 	for i := range l.Moves {
 		needed[l.Moves[i].To] = true
-		for _, a := range l.Moves[i].Arcs {
+		for _, a := range l.Moves[i].TokenRanges {
 			needed[a.Owner] = true
 		}
 	}

@@ -81,14 +81,14 @@ func TestFourthBackend(t *testing.T) {
 	if got := shares(s, 1)[first]; math.Abs(got-0.25) > 1e-6 {
 		t.Errorf("the new owner has %.6f of its ring", got)
 	}
-	at := uint64(s.MoveTo(first).Arcs[0].From)
+	at := uint64(s.MoveTo(first).TokenRanges[0].From)
 	if !s.Merging(1, at) || s.Merging(2, at) || s.OwnedSince(at) != 3 || s.LastSwitch() != 3 {
 		t.Errorf("merging %v, owned since %d, last switch %d", s.Merging(1, at), s.OwnedSince(at), s.LastSwitch())
 	}
 	if allocs := testing.AllocsPerRun(100, func() { s.Merging(1, at); s.OwnedSince(at) }); allocs != 0 {
 		t.Errorf("a lookup makes %v allocations", allocs)
 	}
-	if overlap(ringArcs(l.Moves[0].Arcs), ringArcs(l.Moves[1].Arcs)) {
+	if overlap(ringRanges(l.Moves[0].TokenRanges), ringRanges(l.Moves[1].TokenRanges)) {
 		if _, err := l.SwitchMove(second); foci.KindOf(err) != foci.Busy {
 			t.Errorf("two groups of a range at once: %v", err)
 		}
@@ -136,10 +136,10 @@ func TestClaim(t *testing.T) {
 	b := l.Backends[0].ID
 	l = must(t)(l.Claim(b, foci.Birth{1}, false))
 	m := snapshot(t, l).MoveTo(b)
-	if m == nil || m.Switched != 2 || m.Birth != (foci.Birth{1}) || m.Arcs[0].Owner != b {
+	if m == nil || m.Switched != 2 || m.Birth != (foci.Birth{1}) || m.TokenRanges[0].Owner != b {
 		t.Fatalf("the move is %+v", m)
 	}
-	for _, p := range snapshot(t, l).Pieces(m) {
+	for _, p := range snapshot(t, l).Fragments(m) {
 		if len(p.Owners) != 2 || p.Owners[0].Group != 2 {
 			t.Errorf("refilled from %v", p.Owners)
 		}
@@ -195,7 +195,7 @@ func TestReplaceTheOnlyBackend(t *testing.T) {
 	}
 	// The old owner is lost before its content is taken over.
 	l = must(t)(l.Claim(old.ID, foci.Birth{1}, false))
-	if m := l.Moves[0]; m.Arcs[0].Owner != to || len(l.Backends) != 3 {
+	if m := l.Moves[0]; m.TokenRanges[0].Owner != to || len(l.Backends) != 3 {
 		t.Errorf("it is still asked: %+v", m)
 	}
 	// So is the new one.
@@ -314,11 +314,11 @@ func TestTooManyPointsWait(t *testing.T) {
 	}
 	a, c := l.Backends[0].ID, l.Backends[2].ID
 	l.Backends[2].Points = nil
-	arc := Arc{From: 1 << 54, End: 1<<54 + 1, Owner: a}
-	l.Moves = []Move{{Group: 1, To: c, Began: 1, Arcs: []Arc{arc}}}
+	tokenRange := TokenRange{From: 1 << 54, End: 1<<54 + 1, Owner: a}
+	l.Moves = []Move{{Group: 1, To: c, Began: 1, TokenRanges: []TokenRange{tokenRange}}}
 	if _, err := l.SwitchMove(c); foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), a.String()) {
 		t.Errorf("a backend got too many points: %v", err)
 	}
-	l.Moves[0].Arcs[0].From = 0
+	l.Moves[0].TokenRanges[0].From = 0
 	must(t)(l.SwitchMove(c))
 }

@@ -9,8 +9,8 @@ import (
 
 // Limits on keepers and moves.
 const (
-	MaxKeepers = 5
-	MaxArcs    = 1 << 16 // of one move or switch
+	MaxKeepers     = 5
+	MaxTokenRanges = 1 << 16 // of one move or switch
 )
 
 // checkKeepers checks that the keepers are distinct nodes of the layout.
@@ -40,7 +40,7 @@ func (l *Layout) checkRecent() error {
 		if s.Epoch <= last || s.Epoch > l.Epoch {
 			return foci.Errorf(foci.Invalid, "a switch of epoch %d, want %d to %d", s.Epoch, last+1, l.Epoch)
 		}
-		if err := checkArcs(s.Arcs); err != nil {
+		if err := checkTokenRanges(s.TokenRanges); err != nil {
 			return foci.Errorf(foci.KindOf(err), "switch of epoch %d: %w", s.Epoch, err)
 		}
 		last = s.Epoch
@@ -65,7 +65,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 	}
 	part := make(map[foci.BackendID]bool)
 	moving := make(map[foci.BackendID]bool)
-	copied := make(map[foci.Group][]Arc)
+	copied := make(map[foci.Group][]TokenRange)
 	for i := range l.Moves {
 		m := &l.Moves[i]
 		switch {
@@ -74,22 +74,22 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 		case m.Began == 0 || m.Began > l.Epoch || m.Switched > l.Epoch || m.Switched != 0 && m.Switched < m.Began:
 			return foci.Errorf(foci.Invalid, "move to backend %v: began at epoch %d, switched at %d, but the layout has epoch %d", m.To, m.Began, m.Switched, l.Epoch)
 		}
-		if err := checkArcs(m.Arcs); err != nil {
+		if err := checkTokenRanges(m.TokenRanges); err != nil {
 			return foci.Errorf(foci.KindOf(err), "move to backend %v: %w", m.To, err)
 		}
 		moving[m.To], part[m.To] = true, true
 		if m.Switched == 0 {
-			copied[m.Group] = append(copied[m.Group], m.Arcs...)
+			copied[m.Group] = append(copied[m.Group], m.TokenRanges...)
 		}
-		for _, a := range m.Arcs {
+		for _, a := range m.TokenRanges {
 			if groups[a.Owner] != m.Group || m.Switched == 0 && a.Owner == m.To {
 				return foci.Errorf(foci.Invalid, "move to backend %v: backend %v cannot have owned a part of it", m.To, a.Owner)
 			}
 			part[a.Owner] = true
 		}
 	}
-	for g, arcs := range copied {
-		if err := disjoint(arcs); err != nil {
+	for g, tokenRanges := range copied {
+		if err := disjoint(tokenRanges); err != nil {
 			return foci.Errorf(foci.Invalid, "moves of group %d: %w", g, err)
 		}
 	}
@@ -106,7 +106,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 func (l *Layout) checkOwners(r *ring.Ring) error {
 	for i := range l.Moves {
 		m := &l.Moves[i]
-		for _, a := range m.Arcs {
+		for _, a := range m.TokenRanges {
 			owner := a.Owner
 			if m.Switched != 0 {
 				owner = m.To
@@ -119,17 +119,17 @@ func (l *Layout) checkOwners(r *ring.Ring) error {
 	return nil
 }
 
-// checkArcs checks that there are 1 to MaxArcs ranges and that they do not
+// checkTokenRanges checks that there are 1 to MaxTokenRanges ranges and that they do not
 // overlap.
-func checkArcs(arcs []Arc) error {
-	if len(arcs) == 0 || len(arcs) > MaxArcs {
-		return foci.Errorf(foci.Invalid, "%d token ranges, want 1 to %d", len(arcs), MaxArcs)
+func checkTokenRanges(tokenRanges []TokenRange) error {
+	if len(tokenRanges) == 0 || len(tokenRanges) > MaxTokenRanges {
+		return foci.Errorf(foci.Invalid, "%d token ranges, want 1 to %d", len(tokenRanges), MaxTokenRanges)
 	}
-	return disjoint(arcs)
+	return disjoint(tokenRanges)
 }
 
-func disjoint(arcs []Arc) error {
-	flat := ringArcs(arcs)
+func disjoint(tokenRanges []TokenRange) error {
+	flat := ringRanges(tokenRanges)
 	for i := 1; i < len(flat); i++ {
 		if flat[i].First <= flat[i-1].Last {
 			return foci.Errorf(foci.Invalid, "two token ranges overlap at %016x", flat[i].First)

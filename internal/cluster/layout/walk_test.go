@@ -187,9 +187,9 @@ func (w *walk) checkLeft() {
 		for p := range w.owners {
 			o, _ := w.now.Ring.OwnerAt(b.Group, p)
 			needed := o.Backend == b.ID || slices.ContainsFunc(w.now.Moves, func(m Move) bool {
-				return slices.ContainsFunc(m.Arcs, func(a Arc) bool { return (m.To == b.ID || a.Owner == b.ID) && a.onRing().Contains(p) })
+				return slices.ContainsFunc(m.TokenRanges, func(a TokenRange) bool { return (m.To == b.ID || a.Owner == b.ID) && a.onRing().Contains(p) })
 			})
-			forgets := slices.ContainsFunc(left, func(a ring.Arc) bool { return a.First <= p && p <= a.Last })
+			forgets := slices.ContainsFunc(left, func(a ring.TokenRange) bool { return a.First <= p && p <= a.Last })
 			if forgets == needed || w.now.Needs(b, p) != needed {
 				w.t.Fatalf("epoch %d: backend %v forgets %016x: %v, needs it: %v", w.now.Epoch, b.ID, p, forgets, w.now.Needs(b, p))
 			}
@@ -200,7 +200,7 @@ func (w *walk) checkLeft() {
 func (w *walk) checkPieces(m *Move, p uint64) {
 	w.t.Helper()
 	var want []ring.Member
-	for _, a := range m.Arcs {
+	for _, a := range m.TokenRanges {
 		if !a.onRing().Contains(p) {
 			continue
 		}
@@ -218,8 +218,8 @@ func (w *walk) checkPieces(m *Move, p uint64) {
 		}
 	}
 	var got []ring.Member
-	for _, piece := range w.now.Pieces(m) {
-		for _, a := range piece.Arcs {
+	for _, piece := range w.now.Fragments(m) {
+		for _, a := range piece.TokenRanges {
 			if a.First <= p && p <= a.Last {
 				got = append(got, piece.Owners...)
 			}

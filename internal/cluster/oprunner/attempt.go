@@ -118,7 +118,7 @@ func (s *sending) send() {
 	s.req.Head = s.head()
 	r.noteAttempt(a)
 	if err := r.cfg.Paths.Send(a, &s.req); err != nil {
-		s.deliver(&txn.Delivery{Fate: txn.NotSent, Err: err}, nil)
+		s.deliver(&txn.Delivery{AttemptOutcome: txn.NotSent, Err: err}, nil)
 		return
 	}
 	ch, table := s.req.Channel()
@@ -147,7 +147,7 @@ func (s *sending) head() []byte {
 // Receive delivers the response. The mesh calls it after it has stopped reading
 // the request body.
 func (s *sending) Receive(reply *mesh.Reply, err error) {
-	d := txn.Delivery{Fate: txn.Answered}
+	d := txn.Delivery{AttemptOutcome: txn.Answered}
 	var memory *buffer.Buffer // backs the response body
 	if err == nil {
 		d.Body, memory = reply.Body, reply.Memory
@@ -191,15 +191,15 @@ func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 // damaged, or dropped for lack of memory, counts as lost, because the request
 // may have been applied.
 func failure(err error, sent bool) txn.Delivery {
-	d := txn.Delivery{Fate: txn.Refused, Err: err}
+	d := txn.Delivery{AttemptOutcome: txn.Refused, Err: err}
 	var peerErr *mesh.PeerError
 	switch k := foci.KindOf(err); {
 	case errors.As(err, &peerErr):
 		d.Epoch, d.Moved, d.Overload = peerErr.Epoch, peerErr.Moved, peerErr.Overload
 	case !sent:
-		d.Fate = txn.NotSent
+		d.AttemptOutcome = txn.NotSent
 	case k == foci.Unreachable, k == foci.Busy, k == foci.Closed:
-		d.Fate = txn.Lost
+		d.AttemptOutcome = txn.Lost
 	}
 	return d
 }

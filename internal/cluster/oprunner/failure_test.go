@@ -17,7 +17,7 @@ func TestFailureOfAnAttempt(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		sent bool
-		want txn.Fate
+		want txn.AttemptOutcome
 	}{
 		{foci.Errorf(foci.Unreachable, "no channel"), false, txn.NotSent},
 		{foci.Errorf(foci.Closed, "the link was removed"), false, txn.NotSent},
@@ -29,8 +29,8 @@ func TestFailureOfAnAttempt(t *testing.T) {
 		{peerErr(foci.Unreachable), true, txn.Refused},
 		{peerErr(foci.Busy), true, txn.Refused},
 	} {
-		if d := failure(c.err, c.sent); d.Fate != c.want || d.Err != c.err {
-			t.Errorf("%v, sent %v: %v, want %v", foci.KindOf(c.err), c.sent, d.Fate, c.want)
+		if d := failure(c.err, c.sent); d.AttemptOutcome != c.want || d.Err != c.err {
+			t.Errorf("%v, sent %v: %v, want %v", foci.KindOf(c.err), c.sent, d.AttemptOutcome, c.want)
 		}
 	}
 }

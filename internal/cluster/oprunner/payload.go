@@ -186,6 +186,6 @@ func (g *reading) explain(d *txn.Delivery) {
 		return
 	}
 	if wrong := g.wrong.Load(); wrong != nil && !g.complete.Load() {
-		d.Fate, d.Err = txn.NotSent, foci.Errorf(foci.Invalid, "the content cannot be read again: %w", *wrong)
+		d.AttemptOutcome, d.Err = txn.NotSent, foci.Errorf(foci.Invalid, "the content cannot be read again: %w", *wrong)
 	}
 }

@@ -79,7 +79,7 @@ func New(cfg Config) *Runner {
 	r.machine = core.New(core.Config{
 		// Admit limits operations before they start, so the limits on replica requests
 		// are set out of reach.
-		Txn:    txn.Config{Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, MaxLegs: 1 << 20, MaxBytes: 1 << 40},
+		Txn:    txn.Config{Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, MaxRequests: 1 << 20, MaxBytes: 1 << 40},
 		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.observeLatency,
 	})
 	r.alarm = newAlarm(cfg.Now, r.tick)

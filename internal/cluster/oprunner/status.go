@@ -13,11 +13,11 @@ const maxShown = 1000
 func (r *Runner) Status() status.Txns {
 	r.mu.Lock()
 	s := status.Txns{Counters: r.machine.Counters(), Bytes: r.machine.Bytes()}
-	for leg, trace := range r.machine.Pending(r.cfg.Now()) {
-		s.Pending = append(s.Pending, status.PendingLeg{Status: leg, Trace: trace})
+	for request, trace := range r.machine.Pending(r.cfg.Now()) {
+		s.Pending = append(s.Pending, status.PendingRequest{Status: request, Trace: trace})
 	}
 	r.mu.Unlock()
-	slices.SortFunc(s.Pending, func(a, b status.PendingLeg) int { return int(b.Age - a.Age) })
+	slices.SortFunc(s.Pending, func(a, b status.PendingRequest) int { return int(b.Age - a.Age) })
 	if s.More = len(s.Pending) - maxShown; s.More > 0 {
 		s.Pending = s.Pending[:maxShown]
 	}

@@ -185,8 +185,8 @@ func (p *Paths) Delivered(relay, node foci.NodeID, d *txn.Delivery) {
 	d.Relayed = true
 	switch {
 	case v.Lost:
-		d.Fate = txn.Lost
+		d.AttemptOutcome = txn.Lost
 	case v.NotSent:
-		d.Fate = txn.NotSent
+		d.AttemptOutcome = txn.NotSent
 	}
 }

@@ -18,7 +18,7 @@ func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, 
 	if protocol < 2 || who.Rights.Everything() && (who.Principal == "" || who.Principal.IsNode()) {
 		return f.Method, f.Head
 	}
-	m := wire.Relayed{Asker: who.Principal, Rights: who.Rights, Protocol: who.Protocol, Method: f.Method, Head: f.Head}
+	m := wire.Relayed{Requester: who.Principal, Rights: who.Rights, Protocol: who.Protocol, Method: f.Method, Head: f.Head}
 	return wire.MethodRelayed, m.Append(make([]byte, 0, len(f.Head)+256))
 }
 
@@ -40,14 +40,14 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 		in.Fail(foci.Errorf(foci.Denied, "%v is not relayed by class %v", m.Method, in.Class))
 		return false
 	}
-	if err := certs.DeniedName(m.Asker); err != nil {
+	if err := certs.DeniedName(m.Requester); err != nil {
 		in.Fail(err)
 		return false
 	}
 	relay := in.From
 	in.Method, in.Head = m.Method, m.Head
 	in.From = mesh.Identity{
-		Table: relay.Table, Addr: relay.Addr + ", a relay's,", Protocol: m.Protocol, Principal: m.Asker, Rights: m.Rights,
+		Table: relay.Table, Addr: relay.Addr + ", a relay's,", Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
 	}
 	if err := in.Rebill(in.From.Who()); err != nil {
 		in.Fail(err)

@@ -38,7 +38,7 @@ func TestWhatARelaySends(t *testing.T) {
 			continue
 		}
 		var m wire.Relayed
-		if err := codec.Unmarshal(head, &m); err != nil || m.Asker != c.who.Principal || m.Rights.String() != c.who.Rights.String() || string(m.Head) != string(f.Head) {
+		if err := codec.Unmarshal(head, &m); err != nil || m.Requester != c.who.Principal || m.Rights.String() != c.who.Rights.String() || string(m.Head) != string(f.Head) {
 			t.Errorf("%s: %+v, %v", name, m, err)
 		}
 	}

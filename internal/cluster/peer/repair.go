@@ -139,7 +139,7 @@ func (p *Peer) Exists(ctx context.Context, n foci.Name, timeout time.Duration) (
 	r := quorum.NewStat(cfg, id)
 	p.RunAndWait(ctx, r, oprunner.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
 	found, err := r.Result()
-	return found.Vote.Exists(), err
+	return found.ReplicaState.Exists(), err
 }
 
 // StoreChunk stores a chunk in the groups of its bucket. The chunk must already

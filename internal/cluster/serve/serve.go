@@ -23,15 +23,15 @@ func On[M any, P interface {
 }](f func(*mesh.Incoming, P)) Handler {
 	return Handler{method: wire.MethodOf(P(new(M))), serve: func(in *mesh.Incoming) {
 		v := new(struct { // one allocation
-			message M
-			reader  codec.Reader
-			asker   access.Asker
+			message   M
+			reader    codec.Reader
+			requester access.Requester
 		})
 		q := P(&v.message)
 		err := v.reader.Unmarshal(in.Head, q)
 		if err == nil {
-			v.asker = asker(in)
-			err = access.Check(&v.asker, q)
+			v.requester = requester(in)
+			err = access.Check(&v.requester, q)
 		}
 		if err != nil {
 			in.Fail(err)
@@ -74,15 +74,15 @@ func Refuse(err error) []Handler {
 	return all
 }
 
-// Asker returns the identity of the requester. For a relayed request, that is
+// Requester returns the identity of the requester. For a relayed request, that is
 // the original client.
-func Asker(in *mesh.Incoming) *access.Asker {
-	a := asker(in)
+func Requester(in *mesh.Incoming) *access.Requester {
+	a := requester(in)
 	return &a
 }
 
-func asker(in *mesh.Incoming) access.Asker {
-	return access.Asker{Principal: in.From.Principal, Rights: in.From.Rights, Protocol: in.From.Protocol}
+func requester(in *mesh.Incoming) access.Requester {
+	return access.Requester{Principal: in.From.Principal, Rights: in.From.Rights, Protocol: in.From.Protocol}
 }
 
 // Handlers is the table of the handlers of one process.

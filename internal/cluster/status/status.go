@@ -52,16 +52,16 @@ type Stats = backendstats.Stats
 // Txns holds the pending replica requests (legs) and the transaction counters
 // of a process.
 type Txns struct {
-	Counters txn.Counters `json:"counters"`
-	Pending  []PendingLeg `json:"pending"` // the oldest pending requests
-	More     int          `json:"more"`    // number of pending requests not listed
-	Bytes    int64        `json:"bytes"`   // payload bytes held by pending requests
-	Hints    int          `json:"hints"`   // on a node, objects for which another group may have missed a write
-	Served   []Served     `json:"served,omitempty"`
+	Counters txn.Counters     `json:"counters"`
+	Pending  []PendingRequest `json:"pending"` // the oldest pending requests
+	More     int              `json:"more"`    // number of pending requests not listed
+	Bytes    int64            `json:"bytes"`   // payload bytes held by pending requests
+	Hints    int              `json:"hints"`   // on a node, objects for which another group may have missed a write
+	Served   []Served         `json:"served,omitempty"`
 }
 
-// PendingLeg is a pending replica request and the trace ID of its operation.
-type PendingLeg struct {
+// PendingRequest is a pending replica request and the trace ID of its operation.
+type PendingRequest struct {
 	txn.Status
 	Trace foci.TraceID `json:"trace"`
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Asker is the requester and its rights. For a relayed request it is the original client.
-type Asker struct {
+// Requester is the requester and its rights. For a relayed request it is the original client.
+type Requester struct {
 	Principal rights.Principal
 	Rights    rights.Rights
 	Protocol  uint16 // of the channel; in protocol 1 a request has only the id of its object
@@ -19,7 +19,7 @@ type Asker struct {
 //
 // Check allows a request that [Blind] reports without knowing its bucket: the
 // caller must treat an object of a reserved bucket as absent.
-func Check(a *Asker, m codec.Message) error {
+func Check(a *Requester, m codec.Message) error {
 	if a.Rights.Everything() {
 		return nil
 	}
@@ -43,11 +43,11 @@ func Check(a *Asker, m codec.Message) error {
 
 // Blind reports whether a request identifies its object only by ID, as in protocol 1, while the
 // requester may not see all objects.
-func Blind(a *Asker, s *wire.Scope) bool { return !s.Named() && !a.Rights.Everything() }
+func Blind(a *Requester, s *wire.Scope) bool { return !s.Named() && !a.Rights.Everything() }
 
 // MayRead reports whether the requester may read the object of a request that [Check] allowed,
 // possibly on a lesser right.
-func MayRead(a *Asker, s *wire.Scope, id foci.ID) bool {
+func MayRead(a *Requester, s *wire.Scope, id foci.ID) bool {
 	if a.Rights.Everything() {
 		return true
 	}
@@ -58,7 +58,7 @@ func MayRead(a *Asker, s *wire.Scope, id foci.ID) bool {
 }
 
 // deny returns nil if the requester has one of the needed rights, and a Denied error otherwise.
-func (a *Asker) deny(n *wire.Need, bucket string) error {
+func (a *Requester) deny(n *wire.Need, bucket string) error {
 	if a.Rights.Allows(n.Op, bucket) || n.Or != 0 && a.Rights.Allows(n.Or, bucket) {
 		return nil
 	}
@@ -79,18 +79,18 @@ func (a *Asker) deny(n *wire.Need, bucket string) error {
 }
 
 // unnamed is the error for a request of which the bucket cannot be told.
-func (a *Asker) unnamed(why string) error {
+func (a *Requester) unnamed(why string) error {
 	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (it has " + a.text() + "): " + why, Fix: "upgrade the client to protocol 2"}
 }
 
-func (a *Asker) name() string {
+func (a *Requester) name() string {
 	if a.Principal == "" {
 		return "the client"
 	}
 	return string(a.Principal)
 }
 
-func (a *Asker) text() string {
+func (a *Requester) text() string {
 	if s := a.Rights.String(); s != "" {
 		return foci.Clip(s)
 	}

@@ -28,13 +28,13 @@ type Question struct {
 // to the sum at index Sum.
 type Part struct {
 	Sum int
-	ring.Arc
+	ring.TokenRange
 }
 
-// Answer returns the requested sums, in order, restricted to the IDs in arcs. The sums exclude
+// Answer returns the requested sums, in order, restricted to the IDs in ranges. The sums exclude
 // the returned parts, whose objects the caller must add. Answer fails with Invalid for a
 // request that no [Descent] would make.
-func (t *Tree) Answer(w Which, q *Question, arcs []ring.Arc) (sums []record.Sum, parts []Part, err error) {
+func (t *Tree) Answer(w Which, q *Question, ranges []ring.TokenRange) (sums []record.Sum, parts []Part, err error) {
 	if err := q.check(t.depth); err != nil {
 		return nil, nil, err
 	}
@@ -43,8 +43,8 @@ func (t *Tree) Answer(w Which, q *Question, arcs []ring.Arc) (sums []record.Sum,
 	for _, i := range q.Cells {
 		for j := range uint32(1) << width {
 			var sum record.Sum
-			for _, a := range Within(arcs, Span(q.To, i<<width|j)) {
-				sum = sum.Add(t.sum(w, a, func(p ring.Arc) { parts = append(parts, Part{len(sums), p}) }))
+			for _, a := range Within(ranges, Span(q.To, i<<width|j)) {
+				sum = sum.Add(t.sum(w, a, func(p ring.TokenRange) { parts = append(parts, Part{len(sums), p}) }))
 			}
 			sums = append(sums, sum)
 		}
@@ -86,14 +86,14 @@ func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.S
 }
 
 // sum adds up the leaves that lie entirely in a range, and calls part for partial leaves.
-func (t *Tree) sum(w Which, a ring.Arc, part func(ring.Arc)) (sum record.Sum) {
+func (t *Tree) sum(w Which, a ring.TokenRange, part func(ring.TokenRange)) (sum record.Sum) {
 	from, to := t.Holder(a.First), t.Holder(a.Last)
 	if leaf := Span(t.depth, uint32(from)); leaf.First < a.First || leaf.Last > a.Last {
-		part(ring.Arc{First: a.First, Last: min(leaf.Last, a.Last)})
+		part(ring.TokenRange{First: a.First, Last: min(leaf.Last, a.Last)})
 		from++
 	}
 	if leaf := Span(t.depth, uint32(to)); from <= to && leaf.Last > a.Last {
-		part(ring.Arc{First: leaf.First, Last: a.Last})
+		part(ring.TokenRange{First: leaf.First, Last: a.Last})
 		to--
 	}
 	for i := from; i <= to; i++ {
@@ -103,21 +103,21 @@ func (t *Tree) sum(w Which, a ring.Arc, part func(ring.Arc)) (sum record.Sum) {
 }
 
 // Span is the prefixes in the i-th cell of a level.
-func Span(level int, i uint32) ring.Arc {
+func Span(level int, i uint32) ring.TokenRange {
 	first := uint64(i) << (64 - level) // 0 at the root
-	return ring.Arc{First: first, Last: first + 1<<(64-level) - 1}
+	return ring.TokenRange{First: first, Last: first + 1<<(64-level) - 1}
 }
 
-// Within returns the parts of arcs, which ascend, that lie in a span.
-func Within(arcs []ring.Arc, span ring.Arc) (in []ring.Arc) {
-	i, _ := slices.BinarySearchFunc(arcs, span.First, func(a ring.Arc, first uint64) int {
+// Within returns the parts of ranges, which ascend, that lie in a span.
+func Within(ranges []ring.TokenRange, span ring.TokenRange) (in []ring.TokenRange) {
+	i, _ := slices.BinarySearchFunc(ranges, span.First, func(a ring.TokenRange, first uint64) int {
 		if a.Last < first {
 			return -1
 		}
 		return 1
 	})
-	for ; i < len(arcs); i++ {
-		a, ok := arcs[i].Within(span)
+	for ; i < len(ranges); i++ {
+		a, ok := ranges[i].Within(span)
 		if !ok {
 			break
 		}

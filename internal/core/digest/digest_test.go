@@ -25,9 +25,9 @@ func id(n uint64) (id foci.ID) {
 	return id
 }
 
-func put(n uint64) *record.Vote {
+func put(n uint64) *record.ReplicaState {
 	v := foci.Version{Time: int64(n%1e9) + 1, Nonce: n}
-	return &record.Vote{Base: v, BaseOp: record.OpPut, Count: 1, Newest: v, Sum: record.Hash{byte(n), byte(n >> 8)}}
+	return &record.ReplicaState{Base: v, BaseOp: record.OpPut, Count: 1, Newest: v, Sum: record.Hash{byte(n), byte(n >> 8)}}
 }
 
 func apply(t *Tree, c Change) { t.Apply(&c) }
@@ -35,7 +35,7 @@ func apply(t *Tree, c Change) { t.Apply(&c) }
 // TestSumsDoNotDependOnTheOrder: two replicas that took the same changes in another
 // order, one of them from its final state at once, have equal leaves.
 func TestSumsDoNotDependOnTheOrder(t *testing.T) {
-	none := new(record.Vote)
+	none := new(record.ReplicaState)
 	a, b, c := New(MinDepth), New(MinDepth), New(MinDepth)
 	var changes []Change
 	for n := range uint64(500) {
@@ -73,11 +73,11 @@ func TestEveryFieldCounts(t *testing.T) {
 	a := id(1)
 	v := put(5)
 	base := key.Object(&a, v)
-	for name, change := range map[string]func(*record.Vote){
-		"base":  func(v *record.Vote) { v.Base.Nonce++ },
-		"op":    func(v *record.Vote) { v.BaseOp = record.OpChunk },
-		"count": func(v *record.Vote) { v.Count++ },
-		"sum":   func(v *record.Vote) { v.Sum[15]++ },
+	for name, change := range map[string]func(*record.ReplicaState){
+		"base":  func(v *record.ReplicaState) { v.Base.Nonce++ },
+		"op":    func(v *record.ReplicaState) { v.BaseOp = record.OpChunk },
+		"count": func(v *record.ReplicaState) { v.Count++ },
+		"sum":   func(v *record.ReplicaState) { v.Sum[15]++ },
 	} {
 		w := *v
 		if change(&w); key.Object(&a, &w).All == base.All {
@@ -105,7 +105,7 @@ func TestLoneTombstone(t *testing.T) {
 		t.Errorf("a lone tombstone is %+v", n)
 	}
 	tree := New(MinDepth)
-	apply(tree, key.Change(&a, new(record.Vote), put(4)))
+	apply(tree, key.Change(&a, new(record.ReplicaState), put(4)))
 	apply(tree, key.Change(&a, put(4), v))
 	if tree.root.Live != (record.Sum{}) || tree.root.All == (record.Sum{}) {
 		t.Errorf("after a removal: %+v", tree.root)
@@ -119,7 +119,7 @@ func TestLoneTombstone(t *testing.T) {
 	if n := key.Object(&a, v); n.Live == (record.Sum{}) {
 		t.Error("appends above a tombstone count as nothing")
 	}
-	if n := key.Object(&a, new(record.Vote)); n != (Node{}) {
+	if n := key.Object(&a, new(record.ReplicaState)); n != (Node{}) {
 		t.Errorf("no object is %+v", n)
 	}
 }
@@ -144,9 +144,9 @@ func TestDepth(t *testing.T) {
 }
 
 // ask answers a question, the parts of leaves included.
-func ask(t *testing.T, tree *Tree, objects []wire.ObjectSum, q *Question, arcs []ring.Arc) []record.Sum {
+func ask(t *testing.T, tree *Tree, objects []wire.ObjectSum, q *Question, ranges []ring.TokenRange) []record.Sum {
 	t.Helper()
-	sums, parts, err := tree.Answer(Live, q, arcs)
+	sums, parts, err := tree.Answer(Live, q, ranges)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func ask(t *testing.T, tree *Tree, objects []wire.ObjectSum, q *Question, arcs [
 	return sums
 }
 
-var whole = []ring.Arc{{First: 0, Last: math.MaxUint64}}
+var whole = []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
 
 // compare plays a comparison and returns what it found and the bytes of it.
 func compare(t *testing.T, a, b *Tree) (leaves []uint32, depth, size int, more bool) {
@@ -211,7 +211,7 @@ func TestTreesOfTwoDepths(t *testing.T) {
 	a, b := New(10), New(13)
 	for n := range uint64(20_000) {
 		who := id(n)
-		c := key.Change(&who, new(record.Vote), put(n))
+		c := key.Change(&who, new(record.ReplicaState), put(n))
 		a.Apply(&c)
 		if n != 77 {
 			b.Apply(&c)
@@ -263,7 +263,7 @@ func TestForeignQuestions(t *testing.T) {
 	}
 }
 
-// TestOnlySharedArcsAreCompared: two replicas with the same objects in some arcs, and
+// TestOnlySharedArcsAreCompared: two replicas with the same objects in some ranges, and
 // others elsewhere, do not differ; an object that one lacks is found, also where an arc
 // ends inside of a leaf.
 func TestOnlySharedArcsAreCompared(t *testing.T) {
@@ -274,12 +274,12 @@ func TestOnlySharedArcsAreCompared(t *testing.T) {
 			edges = append(edges, r.Uint64())
 		}
 		slices.Sort(edges)
-		var arcs []ring.Arc
+		var ranges []ring.TokenRange
 		for i := 0; i < len(edges); i += 2 {
-			arcs = append(arcs, ring.Arc{First: edges[i], Last: edges[i+1]})
+			ranges = append(ranges, ring.TokenRange{First: edges[i], Last: edges[i+1]})
 		}
 		shared := func(o *wire.ObjectSum) bool {
-			return slices.ContainsFunc(arcs, func(a ring.Arc) bool { return a.First <= o.ID.Prefix() && o.ID.Prefix() <= a.Last })
+			return slices.ContainsFunc(ranges, func(a ring.TokenRange) bool { return a.First <= o.ID.Prefix() && o.ID.Prefix() <= a.Last })
 		}
 		a, b := New(MinDepth), New(MinDepth+r.IntN(3))
 		var ours, theirs []wire.ObjectSum
@@ -304,7 +304,7 @@ func TestOnlySharedArcsAreCompared(t *testing.T) {
 			}
 			d := NewDescent(a.Depth())
 			for q := d.Next(); q != nil; q = d.Next() {
-				if err := d.Observe(q, b.Depth(), ask(t, a, ours, q, arcs), ask(t, b, theirs, q, arcs)); err != nil {
+				if err := d.Observe(q, b.Depth(), ask(t, a, ours, q, ranges), ask(t, b, theirs, q, ranges)); err != nil {
 					t.Fatal(err)
 				}
 			}

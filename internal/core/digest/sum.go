@@ -56,7 +56,7 @@ func (n Node) Sub(o Node) Node {
 
 // Object returns the contribution of an object with replica state v, or zero if it has no
 // transactions. The watermark is not hashed, because it belongs to a whole range.
-func (k Key) Object(id *foci.ID, v *record.Vote) Node {
+func (k Key) Object(id *foci.ID, v *record.ReplicaState) Node {
 	if v.Count == 0 && v.Sum == (record.Hash{}) {
 		return Node{}
 	}
@@ -80,7 +80,7 @@ type Change struct {
 }
 
 // Change returns the change from one vote on an object to another.
-func (k Key) Change(id *foci.ID, before, after *record.Vote) Change {
+func (k Key) Change(id *foci.ID, before, after *record.ReplicaState) Change {
 	n := k.Object(id, after)
 	if !mutant.On(mutant.HistoryInDigest) {
 		n = n.Sub(k.Object(id, before))

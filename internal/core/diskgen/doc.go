@@ -3,15 +3,15 @@
 //
 // Each directory has a disk generation ([foci.Birth]), chosen at random when it is created, and
 // a log position that only grows. Nodes report both to each other. A [Memory] holds what a node
-// remembers about other nodes' backends. A [Judge] uses the other nodes' memories to decide
+// remembers about other nodes' backends. A [Validator] uses the other nodes' memories to decide
 // which local backends may join quorums.
 //
 // The package has no goroutines, locks or clock. The caller does the following, in order:
 //
-//  1. At startup, call [NewJudge] with the local backends, and report them to the other nodes.
+//  1. At startup, call [NewValidator] with the local backends, and report them to the other nodes.
 //  2. Pass each report from another node to [Memory.Observe]. Save the memory if it changed,
 //     and respond with any contradiction.
-//  3. Pass each response to [Judge.Hear].
-//  4. Let a backend join quorums only while [Judge.Verdict] returns [Votes].
-//  5. Call [Judge.Reborn] when a lost backend's directory gets a new generation.
+//  3. Pass each response to [Validator.Hear].
+//  4. Let a backend join quorums only while [Validator.Verdict] returns [Votes].
+//  5. Call [Validator.Reborn] when a lost backend's directory gets a new generation.
 package diskgen

@@ -27,23 +27,23 @@ type Place struct {
 	Others []foci.NodeID // the other data nodes
 }
 
-// Judge decides which of a node's backends may take part in quorums.
-type Judge struct {
+// Validator decides which of a node's backends may take part in quorums.
+type Validator struct {
 	backends map[foci.BackendID]*backend
 	founding bool                 // all backends were new when the node was started
 	heard    map[foci.NodeID]bool // nodes that have responded; true if they are founding too
 }
 
 type backend struct {
-	life    wire.Life
+	life    wire.Generation
 	voted   bool
 	known   foci.Birth // the conflicting generation that another node remembers
 	verdict Verdict    // Votes: nothing contradicts
 }
 
-// NewJudge returns a judge of the backends that a node has when it starts.
-func NewJudge(all []wire.Life) *Judge {
-	j := &Judge{backends: map[foci.BackendID]*backend{}, founding: len(all) > 0, heard: map[foci.NodeID]bool{}}
+// NewValidator returns a judge of the backends that a node has when it starts.
+func NewValidator(all []wire.Generation) *Validator {
+	j := &Validator{backends: map[foci.BackendID]*backend{}, founding: len(all) > 0, heard: map[foci.NodeID]bool{}}
 	for _, l := range all {
 		j.Add(l)
 		j.founding = j.founding && l.New
@@ -52,16 +52,16 @@ func NewJudge(all []wire.Life) *Judge {
 }
 
 // Add adds a backend. It discards earlier responses, which did not cover that backend.
-func (j *Judge) Add(l wire.Life) {
+func (j *Validator) Add(l wire.Generation) {
 	j.backends[l.Backend] = &backend{life: l}
 	clear(j.heard)
 }
 
 // Founding reports whether the node had only new backends when it was started.
-func (j *Judge) Founding() bool { return j.founding }
+func (j *Validator) Founding() bool { return j.founding }
 
 // Hear records another node's response.
-func (j *Judge) Hear(from foci.NodeID, r *wire.LivesReply) {
+func (j *Validator) Hear(from foci.NodeID, r *wire.GenerationsReply) {
 	j.heard[from] = r.Founding
 	for i := range r.Known {
 		k := &r.Known[i]
@@ -77,14 +77,14 @@ func (j *Judge) Hear(from foci.NodeID, r *wire.LivesReply) {
 }
 
 // Replace says that a backend had another directory before, which is lost.
-func (j *Judge) Replace(id foci.BackendID) {
+func (j *Validator) Replace(id foci.BackendID) {
 	if b := j.backends[id]; b != nil {
 		b.known, b.verdict = foci.Birth{}, Replaced
 	}
 }
 
 // Reborn records that a lost backend's directory has a new generation.
-func (j *Judge) Reborn(id foci.BackendID, birth foci.Birth) {
+func (j *Validator) Reborn(id foci.BackendID, birth foci.Birth) {
 	if b := j.backends[id]; b != nil {
 		b.life.Birth, b.life.New, b.voted = birth, true, false
 	}
@@ -92,7 +92,7 @@ func (j *Judge) Reborn(id foci.BackendID, birth foci.Birth) {
 
 // Verdict returns a backend's state. A backend that has joined quorums stays in them until
 // another node or the layout contradicts it.
-func (j *Judge) Verdict(id foci.BackendID, p *Place) Verdict {
+func (j *Validator) Verdict(id foci.BackendID, p *Place) Verdict {
 	b := j.backends[id]
 	if b == nil || mutant.On(mutant.EmptyVotes) {
 		return Votes
@@ -116,7 +116,7 @@ func (j *Judge) Verdict(id foci.BackendID, p *Place) Verdict {
 // enough reports whether a new directory that nobody contradicts may join quorums. Either all
 // other nodes have responded, or a majority of nodes are new, so that no quorum can remember an
 // earlier directory.
-func (j *Judge) enough(others []foci.NodeID) bool {
+func (j *Validator) enough(others []foci.NodeID) bool {
 	heard, founding := 0, 0
 	if j.founding {
 		founding++

@@ -23,13 +23,13 @@ type Memory map[foci.BackendID]Known
 // placed is the generation that replaced a lost directory in the layout, or zero. That
 // generation supersedes all earlier ones. A new directory supersedes nothing, and is itself
 // superseded by a directory that has joined a quorum.
-func (m Memory) Observe(start foci.Incarnation, l *wire.Life, placed foci.Birth) (contradicts *wire.Life, changed bool) {
+func (m Memory) Observe(start foci.Incarnation, l *wire.Generation, placed foci.Birth) (contradicts *wire.Generation, changed bool) {
 	k, known := m[l.Backend]
 	next := Known{Birth: l.Birth, End: l.End, Start: start, New: l.New}
 	switch {
 	case !known, k.Birth != l.Birth && (k.New && !l.New || !placed.IsZero() && l.Birth == placed):
 	case k.Birth != l.Birth, k.Start != start && l.Began.Before(k.End):
-		return &wire.Life{Backend: l.Backend, Birth: k.Birth, End: k.End}, false
+		return &wire.Generation{Backend: l.Backend, Birth: k.Birth, End: k.End}, false
 	default: // messages may overtake each other
 		next.New = k.New && l.New
 		if next.End.Before(k.End) {

@@ -30,9 +30,9 @@ func TestStories(t *testing.T) {
 
 type player struct {
 	*story.Story
-	judge  *Judge
+	judge  *Validator
 	place  Place
-	life   wire.Life
+	life   wire.Generation
 	start  foci.Incarnation
 	others map[string]*other
 }
@@ -59,15 +59,15 @@ func (p *player) event(words []string) []string {
 		return nil
 	case "start":
 		p.start++
-		p.life = wire.Life{Backend: foci.BackendID{1}, New: len(words) > 2}
+		p.life = wire.Generation{Backend: foci.BackendID{1}, New: len(words) > 2}
 		p.life.Birth, p.life.End = p.directory(words[1])
 		p.life.Began = p.life.End
-		p.judge = NewJudge([]wire.Life{p.life})
+		p.judge = NewValidator([]wire.Generation{p.life})
 	case "grow":
 		_, p.life.End = p.directory(words[1])
 	case "ask":
 		o := p.others[words[1]]
-		r := wire.LivesReply{Founding: o.founding}
+		r := wire.GenerationsReply{Founding: o.founding}
 		placed := p.place.Birth
 		if len(words) > 2 {
 			placed = foci.Birth{}
@@ -117,14 +117,14 @@ func TestMemoryIsOrderly(t *testing.T) {
 	m, id := Memory{}, foci.BackendID{1}
 	at := func(n int64) wire.LogPos { return wire.LogPos{Segment: 1, Offset: n} }
 	for i, step := range []struct {
-		life    wire.Life
+		life    wire.Generation
 		changed bool
 		want    Known
 	}{
-		{wire.Life{Backend: id, End: at(5), New: true}, true, Known{End: at(5), Start: 1, New: true}},
-		{wire.Life{Backend: id, End: at(9)}, true, Known{End: at(9), Start: 1}},
-		{wire.Life{Backend: id, End: at(7), New: true}, false, Known{End: at(9), Start: 1}},
-		{wire.Life{Backend: id, End: at(9)}, false, Known{End: at(9), Start: 1}},
+		{wire.Generation{Backend: id, End: at(5), New: true}, true, Known{End: at(5), Start: 1, New: true}},
+		{wire.Generation{Backend: id, End: at(9)}, true, Known{End: at(9), Start: 1}},
+		{wire.Generation{Backend: id, End: at(7), New: true}, false, Known{End: at(9), Start: 1}},
+		{wire.Generation{Backend: id, End: at(9)}, false, Known{End: at(9), Start: 1}},
 	} {
 		if known, changed := m.Observe(1, &step.life, foci.Birth{}); known != nil || changed != step.changed || m[id] != step.want {
 			t.Error(i, known, changed, m[id])

@@ -88,21 +88,21 @@ func (p *Page) end(prefix, delimiter string) string {
 // reporting that the object does not exist.
 func fold(same []mention, groups int) entry {
 	e := entry{Listed: same[0].Listed, skips: same[0].Skips}
-	agreed, voters := true, 1
+	agreed, replicas := true, 1
 	for i := 1; i < len(same); i++ {
 		m := &same[i]
-		agreed = agreed && m.Vote.Same(&same[0].Vote)
+		agreed = agreed && m.ReplicaState.Same(&same[0].ReplicaState)
 		e.skips = e.skips || m.Skips
 		if !slices.ContainsFunc(same[:i], func(o mention) bool { return o.group == m.group }) {
-			voters++
+			replicas++
 		}
 		// Among equal states, prefer the one with metadata, which only one replica sends, and
 		// then one with a tag, which older builds omit.
-		if e.Vote.Newest.Less(m.Vote.Newest) || e.Vote.Newest == m.Vote.Newest && (m.Described || !e.Described && e.Tag.Content == wire.Untagged) {
+		if e.ReplicaState.Newest.Less(m.ReplicaState.Newest) || e.ReplicaState.Newest == m.ReplicaState.Newest && (m.Described || !e.Described && e.Tag.Content == wire.Untagged) {
 			e.Listed = m.Listed
 		}
 	}
-	e.settled = agreed && voters == groups
+	e.settled = agreed && replicas == groups
 	return e
 }
 

@@ -65,12 +65,12 @@ func (w *world) write(t *rapid.T, key string, op record.Op) {
 	}
 }
 
-// vote is what a read of a quorum finds.
-func (w *world) vote(key string) (v record.Vote) {
+// state is what a read of a quorum finds.
+func (w *world) state(key string) (v record.ReplicaState) {
 	for _, g := range w.groups {
 		for _, r := range g {
-			if k, ok := r.keys[key]; ok && v.Newest.Less(k.Vote.Newest) {
-				v = k.Vote
+			if k, ok := r.keys[key]; ok && v.Newest.Less(k.ReplicaState.Newest) {
+				v = k.ReplicaState
 			}
 		}
 	}
@@ -131,7 +131,7 @@ func (w *world) walk(t *rapid.T, o listing.Options, writes int) (items []listing
 				t.Fatalf("%d keys to read at once", len(step.Read))
 			}
 			for _, k := range step.Read {
-				walk.Found(k, w.vote(k))
+				walk.Found(k, w.state(k))
 			}
 		case len(step.Items) > 0:
 			items = append(items, step.Items...)
@@ -195,11 +195,11 @@ func checkListing(t *rapid.T) {
 	var got []string
 	items := w.walk(t, o, writes)
 	for _, it := range items {
-		if !it.Prefix && it.Tag.Content != wire.Untagged && !it.Tag.Describes(&it.Vote) {
+		if !it.Prefix && it.Tag.Content != wire.Untagged && !it.Tag.Describes(&it.ReplicaState) {
 			t.Fatalf("%q has a tag of other content", it.Key)
 		}
-		if !it.Prefix && len(w.moved) == 0 && it.Vote != w.vote(it.Key) {
-			t.Fatalf("%q: vote %+v, want %+v", it.Key, it.Vote, w.vote(it.Key))
+		if !it.Prefix && len(w.moved) == 0 && it.ReplicaState != w.state(it.Key) {
+			t.Fatalf("%q: vote %+v, want %+v", it.Key, it.ReplicaState, w.state(it.Key))
 		}
 		key := it.Key
 		if it.Prefix {

@@ -26,14 +26,14 @@ type replica struct {
 // holds makes a replica keep a put or a remove.
 func (r *replica) hold(key string, op record.Op, time int64) {
 	e := record.Entry{Version: foci.Version{Time: time, Nonce: 1}, Op: op, Hash: record.Hash{byte(time)}}
-	k := wire.Listed{Key: key, Vote: record.Vote{Base: e.Version, BaseOp: op, Count: 1, Sum: e.Sum(), Size: uint64(time), Newest: e.Version}}
+	k := wire.Listed{Key: key, ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: op, Count: 1, Sum: e.Sum(), Size: uint64(time), Newest: e.Version}}
 	if op == record.OpPut {
 		k.Tag = wire.Tag{Content: wire.Whole, Hash: e.Hash}
 	}
 	if r.keys == nil {
 		r.keys = map[string]wire.Listed{}
 	}
-	if had, ok := r.keys[key]; !ok || had.Vote.Newest.Less(e.Version) {
+	if had, ok := r.keys[key]; !ok || had.ReplicaState.Newest.Less(e.Version) {
 		r.keys[key] = k
 	}
 }
@@ -61,7 +61,7 @@ func (r *replica) list(q *wire.List) *wire.ListReply {
 			break
 		}
 		rows++
-		if grouped && !q.Removed && !k.Vote.Exists() {
+		if grouped && !q.Removed && !k.ReplicaState.Exists() {
 			passed = key
 			continue
 		}

@@ -50,7 +50,7 @@ func (s *teller) event(words []string) []string {
 	case "found":
 		for _, w := range words[1:] {
 			k := s.key(w)
-			s.walk.Found(k.Key, k.Vote)
+			s.walk.Found(k.Key, k.ReplicaState)
 		}
 	default:
 		s.T.Fatalf("an unknown event: %q", words)
@@ -111,7 +111,7 @@ func (s *teller) key(word string) wire.Listed {
 	k := r.keys[name]
 	k.Skips = skips
 	if appended {
-		k.Vote.Count, k.Vote.Sum = 2, record.Hash{1}
+		k.ReplicaState.Count, k.ReplicaState.Sum = 2, record.Hash{1}
 	}
 	return k
 }
@@ -135,7 +135,7 @@ func (s *teller) steps() (out []string) {
 			for _, i := range step.Items {
 				line := "item " + i.Key
 				if !i.Prefix {
-					line += fmt.Sprintf(" of %d", i.Vote.Newest.Time)
+					line += fmt.Sprintf(" of %d", i.ReplicaState.Newest.Time)
 				}
 				if i.Tag.Content != wire.Untagged {
 					line += fmt.Sprintf(", hash %d", i.Tag.Hash[0])

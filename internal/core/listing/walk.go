@@ -21,10 +21,10 @@ type Options struct {
 
 // Item is a key, or the common prefix of several keys.
 type Item struct {
-	Key    string
-	Prefix bool // Key is a common prefix; the other fields are zero
-	Vote   record.Vote
-	Tag    wire.Tag // Untagged, or of the content that Vote counts
+	Key          string
+	Prefix       bool // Key is a common prefix; the other fields are zero
+	ReplicaState record.ReplicaState
+	Tag          wire.Tag // Untagged, or of the content that ReplicaState counts
 
 	Described bool // Meta is valid
 	Meta      []byte
@@ -136,11 +136,11 @@ func (w *Walk) Pages(pages []Page, groups int) {
 }
 
 // Found takes the state of a key as read from a quorum.
-func (w *Walk) Found(key string, v record.Vote) {
+func (w *Walk) Found(key string, v record.ReplicaState) {
 	l := w.level()
 	for i := range l.queue {
 		if e := &l.queue[i]; e.Key == key {
-			e.Listed = &wire.Listed{Key: key, Vote: v, Tag: e.Tag}
+			e.Listed = &wire.Listed{Key: key, ReplicaState: v, Tag: e.Tag}
 			e.settled = true
 			return
 		}
@@ -179,7 +179,7 @@ func (w *Walk) undecided(l *level) (keys []string) {
 func (w *Walk) consume(l *level) {
 	e := l.queue[0]
 	l.queue = l.queue[1:]
-	shown := e.Vote.Exists() || w.o.Removed && e.Vote.BaseOp.IsTombstone()
+	shown := e.ReplicaState.Exists() || w.o.Removed && e.ReplicaState.BaseOp.IsTombstone()
 	switch {
 	case w.inner != nil:
 		if shown {
@@ -191,8 +191,8 @@ func (w *Walk) consume(l *level) {
 		w.show(Item{Key: e.prefix, Prefix: true})
 		l.pass(e.prefix)
 	case shown:
-		it := Item{Key: e.Key, Vote: e.Vote, Described: e.Described, Meta: e.Meta}
-		if e.Tag.Describes(&e.Vote) || mutant.On(mutant.TagUnchecked) {
+		it := Item{Key: e.Key, ReplicaState: e.ReplicaState, Described: e.Described, Meta: e.Meta}
+		if e.Tag.Describes(&e.ReplicaState) || mutant.On(mutant.TagUnchecked) {
 			it.Tag = e.Tag
 		}
 		w.show(it)

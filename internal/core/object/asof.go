@@ -10,8 +10,8 @@ import (
 // it removes.
 type AsOf struct {
 	at    foci.Version
-	found *record.Vote // replica state from an earlier read; nil if unknown
-	vote  record.Vote
+	found *record.ReplicaState // replica state from an earlier read; nil if unknown
+	state record.ReplicaState
 	known bool
 	void  foci.Version // the record that covers the content; zero: none
 	named foci.Version // the record that names the version itself; zero: none
@@ -21,7 +21,7 @@ type AsOf struct {
 
 // NewAsOf returns an AsOf for version at. found is the state that a read resolved before the
 // log was listed, or nil if there was no such read.
-func NewAsOf(at foci.Version, found *record.Vote) *AsOf { return &AsOf{at: at, found: found} }
+func NewAsOf(at foci.Version, found *record.ReplicaState) *AsOf { return &AsOf{at: at, found: found} }
 
 // Add takes the next newer transaction. meta is as in [Voids.Add].
 func (a *AsOf) Add(e *record.Entry, meta []byte) error {
@@ -34,7 +34,7 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 		if err != nil {
 			return err
 		}
-		if w.takes(a.vote.Newest, a.vote.Base) {
+		if w.takes(a.state.Newest, a.state.Base) {
 			a.void = e.Version
 		}
 		if w.Version == a.at {
@@ -45,12 +45,12 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 		return nil
 	}
 	if e.Op.IsBase() {
-		a.vote = record.Vote{Base: e.Version, BaseOp: e.Op}
+		a.state = record.ReplicaState{Base: e.Version, BaseOp: e.Op}
 	}
 	if e.Op != record.OpVoid {
 		a.void = foci.Version{}
-		a.vote.Include(e)
-		a.vote.Newest = e.Version
+		a.state.Include(e)
+		a.state.Newest = e.Version
 	}
 	a.known = e.Version == a.at
 	return nil
@@ -63,20 +63,20 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 // It fails with Gone if the log does not match found. In that case the object was destroyed
 // while its log was read, possibly between a page with a voided version and the page with its
 // void record.
-func (a *AsOf) Result() (record.Vote, error) {
+func (a *AsOf) Result() (record.ReplicaState, error) {
 	switch {
 	case a.Void():
-		return a.vote, foci.Errorf(foci.NotFound, "version %v was voided by %v", a.at, a.named)
+		return a.state, foci.Errorf(foci.NotFound, "version %v was voided by %v", a.at, a.named)
 	case !a.complete():
-		return a.vote, foci.Errorf(foci.Gone, "version %v was destroyed while the log was being read", a.found.Newest)
+		return a.state, foci.Errorf(foci.Gone, "version %v was destroyed while the log was being read", a.found.Newest)
 	case !a.known:
-		return a.vote, foci.Errorf(foci.NotFound, "the object has no version %v: it never existed, or its space was reclaimed; foci history lists the remaining versions", a.at)
+		return a.state, foci.Errorf(foci.NotFound, "the object has no version %v: it never existed, or its space was reclaimed; foci history lists the remaining versions", a.at)
 	case !a.void.IsZero():
-		return a.vote, foci.Errorf(foci.NotFound, "version %v was voided by %v", a.at, a.void)
-	case !a.vote.Exists():
-		return a.vote, foci.Errorf(foci.NotFound, "the object was removed by version %v", a.at)
+		return a.state, foci.Errorf(foci.NotFound, "version %v was voided by %v", a.at, a.void)
+	case !a.state.Exists():
+		return a.state, foci.Errorf(foci.NotFound, "the object was removed by version %v", a.at)
 	}
-	return a.vote, nil
+	return a.state, nil
 }
 
 // Void reports whether a void record names the version. This holds even after the version and

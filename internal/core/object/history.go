@@ -103,15 +103,15 @@ func (h *History) VoidedBy(v foci.Version) (by foci.Version) {
 	return h.voids.By(v, h.base(i))
 }
 
-// Vote returns the replica state for the transactions up to and including a version.
-func (h *History) Vote(to foci.Version) (v record.Vote) {
+// ReplicaState returns the replica state for the transactions up to and including a version.
+func (h *History) ReplicaState(to foci.Version) (v record.ReplicaState) {
 	for i := range h.all {
 		e := &h.all[i]
 		switch {
 		case to.Less(e.Version):
 			return v
 		case e.Op.IsBase():
-			v = record.Vote{Base: e.Version, BaseOp: e.Op}
+			v = record.ReplicaState{Base: e.Version, BaseOp: e.Op}
 		}
 		v.Include(e)
 		v.Newest = e.Version

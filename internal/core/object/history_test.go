@@ -134,7 +134,7 @@ func TestVoidsDoNotChangeTheContent(t *testing.T) {
 	if _, err := with.Add(w); err != nil {
 		t.Fatal(err)
 	}
-	a, b := with.Vote(), without.Vote()
+	a, b := with.ReplicaState(), without.ReplicaState()
 	if a.Same(&b) {
 		t.Error("a replica that lacks a void has the same vote")
 	}
@@ -145,7 +145,7 @@ func TestVoidsDoNotChangeTheContent(t *testing.T) {
 	if _, err := alone.Add(w); err != nil {
 		t.Fatal(err)
 	}
-	if v := alone.Vote(); v.Exists() || v.Count != 0 {
+	if v := alone.ReplicaState(); v.Exists() || v.Count != 0 {
 		t.Errorf("a void alone is content: %+v", v)
 	}
 }
@@ -228,20 +228,20 @@ func TestAsOf(t *testing.T) {
 	}
 	want := map[int64]bool{3: true, 6: true, 7: true, 10: true, 5: false, 4: false}
 	for v := int64(0); v <= 12; v++ {
-		a := NewAsOf(at(v), &record.Vote{Base: at(11), Newest: at(11)})
+		a := NewAsOf(at(v), &record.ReplicaState{Base: at(11), Newest: at(11)})
 		for _, x := range story {
 			meta := (&record.Void{Version: at(x.of), Above: x.above}).Append(nil)
 			if err := a.Add(&record.Entry{Op: x.op, Version: at(x.at), Size: 1}, meta); err != nil {
 				t.Fatal(err)
 			}
 		}
-		vote, err := a.Result()
+		state, err := a.Result()
 		if err != nil && foci.KindOf(err) != foci.NotFound || (err == nil) != want[v] {
 			t.Errorf("as of %d: %v", v, err)
 		}
-		all := historyOf(t, story).Vote(at(v))
-		if err == nil && (vote.Base != all.Base || vote.Count != all.Count || vote.Size != all.Size) {
-			t.Errorf("as of %d: %+v, want %+v", v, vote, all)
+		all := historyOf(t, story).ReplicaState(at(v))
+		if err == nil && (state.Base != all.Base || state.Count != all.Count || state.Size != all.Size) {
+			t.Errorf("as of %d: %+v, want %+v", v, state, all)
 		}
 	}
 }
@@ -256,7 +256,7 @@ func TestLateBaseKeepsNothing(t *testing.T) {
 			t.Errorf("%d is voided by %d, want %d", v, by.Time, want)
 		}
 	}
-	a := NewAsOf(at(3), &record.Vote{Base: at(4), Newest: at(5)})
+	a := NewAsOf(at(3), &record.ReplicaState{Base: at(4), Newest: at(5)})
 	for _, x := range story {
 		if err := a.Add(&record.Entry{Op: x.op, Version: at(x.at), Size: 1}, (&record.Void{Version: at(x.of), Above: x.above}).Append(nil)); err != nil {
 			t.Fatal(err)
@@ -290,7 +290,7 @@ func TestDestroyedAsItIsRead(t *testing.T) {
 			}
 			return at(t)
 		}
-		a := NewAsOf(at(1), &record.Vote{Base: version(c.base), Newest: version(c.newest)})
+		a := NewAsOf(at(1), &record.ReplicaState{Base: version(c.base), Newest: version(c.newest)})
 		for _, x := range c.log {
 			if err := a.Add(&record.Entry{Op: x.op, Version: at(x.at)}, (&record.Void{Version: at(9)}).Append(nil)); err != nil {
 				t.Fatal(err)

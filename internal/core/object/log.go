@@ -10,7 +10,7 @@ import (
 // Log holds one object's transactions in memory, in version order, and its replica state.
 type Log struct {
 	entries []record.Record
-	vote    record.Vote
+	state   record.ReplicaState
 }
 
 // Add adds a record. It reports dup if the log has the same transaction already, and
@@ -20,14 +20,14 @@ func (l *Log) Add(r record.Record) (dup bool, err error) {
 	if found {
 		return true, SameContent(&l.entries[i].Entry, &r.Entry)
 	}
-	v, err := Apply(l.vote, &r.Entry, func(yield func(record.Entry) bool) {
+	v, err := Apply(l.state, &r.Entry, func(yield func(record.Entry) bool) {
 		for k := i; k < len(l.entries) && yield(l.entries[k].Entry); k++ {
 		}
 	})
 	if err != nil {
 		return false, err
 	}
-	l.vote = v
+	l.state = v
 	l.entries = slices.Insert(l.entries, i, r)
 	return false, nil
 }
@@ -41,8 +41,8 @@ func SameContent(have, got *record.Entry) error {
 	return foci.Errorf(foci.Conflict, "version %v is stored with other content: two transactions share a version, which must never happen", got.Version)
 }
 
-// Vote returns the replica's state for the object.
-func (l *Log) Vote() record.Vote { return l.vote }
+// ReplicaState returns the replica's state for the object.
+func (l *Log) ReplicaState() record.ReplicaState { return l.state }
 
 // Get returns the record of a version.
 func (l *Log) Get(v foci.Version) (record.Record, bool) {

@@ -1,4 +1,4 @@
-// Package object defines how one replica's state for an object ([record.Vote]) changes with
+// Package object defines how one replica's state for an object ([record.ReplicaState]) changes with
 // each transaction, and which records a replica accepts. To store a record, the caller does the
 // following, in order:
 //
@@ -57,7 +57,7 @@ func Admit(s *wire.Store, newest foci.Version, watermark record.Watermark, now i
 
 // Apply checks e with [Fits] and then returns the result of [Applied]. e must not be in the log
 // yet.
-func Apply(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) (record.Vote, error) {
+func Apply(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]) (record.ReplicaState, error) {
 	if err := Fits(&v, e); err != nil {
 		return v, err
 	}
@@ -66,7 +66,7 @@ func Apply(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) (record
 
 // Fits fails with TooLarge if e would exceed the number of appends that a replica can hold.
 // Writers stop well before this limit: see [record.MaxCount].
-func Fits(v *record.Vote, e *record.Entry) error {
+func Fits(v *record.ReplicaState, e *record.Entry) error {
 	content := !e.Version.Less(v.Base) && !e.Op.IsBase() && e.Op != record.OpVoid
 	if content && v.Count-baseCount(v) >= record.MaxCount-1 { // a base may arrive later, and must fit
 		return foci.Errorf(foci.TooLarge, "the object has %d transactions since its last put: replace it with a put", v.Count)
@@ -77,7 +77,7 @@ func Fits(v *record.Vote, e *record.Entry) error {
 // Applied returns the replica state after adding the new entry e. newer yields the object's
 // entries that are newer than e, in any order. It is used only when e becomes the base below
 // newer appends.
-func Applied(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) record.Vote {
+func Applied(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]) record.ReplicaState {
 	switch {
 	case e.Version.Less(v.Base):
 		// Older than the base: history, not content.
@@ -93,15 +93,15 @@ func Applied(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) recor
 }
 
 // baseCount is 1 if one of the counted transactions is a base.
-func baseCount(v *record.Vote) uint32 {
+func baseCount(v *record.ReplicaState) uint32 {
 	if v.BaseOp != 0 {
 		return 1
 	}
 	return 0
 }
 
-func rebase(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) record.Vote {
-	n := record.Vote{Base: e.Version, BaseOp: e.Op, Newest: v.Newest, Watermark: v.Watermark}
+func rebase(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]) record.ReplicaState {
+	n := record.ReplicaState{Base: e.Version, BaseOp: e.Op, Newest: v.Newest, Watermark: v.Watermark}
 	n.Include(e)
 	if v.Newest.Less(e.Version) {
 		return n
@@ -110,7 +110,7 @@ func rebase(v record.Vote, e *record.Entry, newer iter.Seq[record.Entry]) record
 }
 
 // including is separate from rebase so that the common case of rebase does not allocate.
-func including(v record.Vote, newer iter.Seq[record.Entry]) record.Vote {
+func including(v record.ReplicaState, newer iter.Seq[record.Entry]) record.ReplicaState {
 	for e := range newer {
 		v.Include(&e)
 	}

@@ -25,13 +25,13 @@ func rec(op record.Op, v foci.Version, payload string) record.Record {
 }
 
 // recomputed is the vote on a set of records, from its definition.
-func recomputed(recs []record.Record) record.Vote {
+func recomputed(recs []record.Record) record.ReplicaState {
 	recs = slices.SortedFunc(slices.Values(recs), func(a, b record.Record) int { return a.Version.Compare(b.Version) })
-	var v record.Vote
+	var v record.ReplicaState
 	for i := range recs {
 		e := &recs[i].Entry
 		if e.Op.IsBase() {
-			v = record.Vote{Base: e.Version, BaseOp: e.Op}
+			v = record.ReplicaState{Base: e.Version, BaseOp: e.Op}
 		}
 		v.Count++
 		v.Sum = v.Sum.Add(e.Sum())
@@ -60,7 +60,7 @@ func TestAnyOrderGivesTheSameVote(t *testing.T) {
 			if dup, err := l.Add(recs[i]); dup || err != nil {
 				t.Fatal(dup, err)
 			}
-			if got, want := l.Vote(), recomputed(recs[:i+1]); got != want {
+			if got, want := l.ReplicaState(), recomputed(recs[:i+1]); got != want {
 				t.Fatalf("after %d records: %+v, want %+v", i+1, got, want)
 			}
 		}
@@ -69,7 +69,7 @@ func TestAnyOrderGivesTheSameVote(t *testing.T) {
 				t.Fatal(dup, err)
 			}
 		}
-		if got, want := l.Vote(), recomputed(recs); got != want || l.Len() != len(recs) {
+		if got, want := l.ReplicaState(), recomputed(recs); got != want || l.Len() != len(recs) {
 			t.Fatalf("after repeating all: %+v of %d, want %+v", got, l.Len(), want)
 		}
 	})
@@ -100,13 +100,13 @@ func TestOneVersionTwoContents(t *testing.T) {
 	if _, err := l.Add(rec(record.OpPut, at(1), "a")); err != nil {
 		t.Fatal(err)
 	}
-	before := l.Vote()
+	before := l.ReplicaState()
 	for _, r := range []record.Record{rec(record.OpPut, at(1), "b"), rec(record.OpAppend, at(1), "a")} {
 		if _, err := l.Add(r); foci.KindOf(err) != foci.Conflict || err == nil {
 			t.Fatalf("%v with %q: %v, want Conflict", r.Op, r.Payload, err)
 		}
 	}
-	if l.Vote() != before || l.Len() != 1 {
+	if l.ReplicaState() != before || l.Len() != 1 {
 		t.Fatal("the refused transaction has changed the object")
 	}
 }
@@ -116,7 +116,7 @@ func TestOneVersionTwoContents(t *testing.T) {
 func TestTooManyAppends(t *testing.T) {
 	none := func(func(record.Entry) bool) {}
 	e := rec(record.OpAppend, at(100), "x").Entry
-	full := record.Vote{Base: at(1), BaseOp: record.OpPut, Count: record.MaxCount, Newest: at(50)}
+	full := record.ReplicaState{Base: at(1), BaseOp: record.OpPut, Count: record.MaxCount, Newest: at(50)}
 	if v, err := Apply(full, &e, none); foci.KindOf(err) != foci.TooLarge || err == nil || v != full {
 		t.Fatalf("one append too many: %+v, %v", v, err)
 	}
@@ -135,7 +135,7 @@ func TestTooManyAppends(t *testing.T) {
 	}
 
 	// Without a base there must be room for one that comes late.
-	bare := record.Vote{Count: record.MaxCount - 1, Newest: at(50)}
+	bare := record.ReplicaState{Count: record.MaxCount - 1, Newest: at(50)}
 	if v, err := Apply(bare, &e, none); foci.KindOf(err) != foci.TooLarge || err == nil {
 		t.Fatalf("one append too many without a base: %+v, %v", v, err)
 	}

@@ -25,7 +25,7 @@ type Attempt struct {
 	Reread bool // the body is the operation's payload, which the shell reads; Body is nil
 	Ref    any  // for the shell's use
 
-	leg       *leg
+	request   *request
 	canceled  bool
 	delivered bool
 
@@ -38,12 +38,12 @@ type Attempt struct {
 }
 
 // send makes an attempt from an effect of the transaction machine.
-func (m *Machine) send(l *leg, e *txn.Effect) {
+func (m *Machine) send(l *request, e *txn.Effect) {
 	a := &l.first
-	if a.leg != nil { // it was sent before, and may not be delivered yet
+	if a.request != nil { // it was sent before, and may not be delivered yet
 		a = new(Attempt)
 	}
-	a.Op, a.leg, a.Number, a.Peer, a.Relay, a.Avoid = l.op, l, e.Attempt, e.Peer, e.Relay, e.Avoid
+	a.Op, a.request, a.Number, a.Peer, a.Relay, a.Avoid = l.op, l, e.Attempt, e.Peer, e.Relay, e.Avoid
 	a.Method, a.Msg, a.place = l.method, l.msg, -1
 	switch s, ok := l.msg.(*wire.Store); {
 	case e.Do == txn.Ask:
@@ -74,7 +74,7 @@ func (m *Machine) send(l *leg, e *txn.Effect) {
 // progress for a whole stall time, and the peer executes every copy, so each copy slows a busy
 // peer further. Attempts of a mutation are not canceled, because the peer applies a mutation
 // only once.
-func (m *Machine) replace(l *leg) {
+func (m *Machine) replace(l *request) {
 	if l.mutation || mutant.On(mutant.ResendsFeed) {
 		return
 	}
@@ -93,7 +93,7 @@ func (m *Machine) cancel(a *Attempt) {
 // Sent records the channel and route table of an attempt, so that the next attempt can avoid
 // the channel. See Progress for others. The shell may call Sent late or not at all.
 func (m *Machine) Sent(a *Attempt, ch txn.Channel, table foci.Table, others int64) {
-	m.txns.Sent(a.leg.id, a.Number, ch, table)
+	m.txns.Sent(a.request.id, a.Number, ch, table)
 	a.others = others
 }
 
@@ -103,13 +103,13 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, a *Attempt, d *txn.
 	invariant.Check(!a.delivered, "an attempt is delivered once")
 	a.delivered = true
 	m.enter(out, now)
-	l := a.leg
+	l := a.request
 	if at := slices.Index(l.open, a); at >= 0 {
 		l.open = slices.Delete(l.open, at, at+1)
 	}
 	l.op.out--
 	m.long.remove(a)
-	if !a.canceled || d.Fate == txn.Answered || foci.KindOf(d.Err) != foci.Canceled {
+	if !a.canceled || d.AttemptOutcome == txn.Answered || foci.KindOf(d.Err) != foci.Canceled {
 		m.work = m.txns.Delivered(m.work, m.now, l.id, a.Number, d)
 		if m.closing && l.op.answered {
 			m.settle(l.op, false) // the request may have learnt that its node is unreachable

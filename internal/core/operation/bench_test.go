@@ -22,7 +22,7 @@ func BenchmarkPut(b *testing.B) {
 	rec := record.Record{ID: foci.ObjectID(foci.Name{Bucket: "books", Key: "emma"}), Payload: make([]byte, 1024)}
 	rec.Op, rec.Size = record.OpPut, 1024
 	rec.Seal()
-	vote, stored := txn.Delivery{Fate: txn.Answered, Msg: &wire.QueryReply{Epoch: 1}}, txn.Delivery{Fate: txn.Answered, Msg: &wire.StoreReply{Epoch: 1}}
+	state, stored := txn.Delivery{AttemptOutcome: txn.Answered, Msg: &wire.QueryReply{Epoch: 1}}, txn.Delivery{AttemptOutcome: txn.Answered, Msg: &wire.StoreReply{Epoch: 1}}
 	out := make([]Effect, 0, 16)
 	now := time.Duration(0)
 	b.ReportAllocs()
@@ -37,7 +37,7 @@ func BenchmarkPut(b *testing.B) {
 			if e := out[i]; e.Do == Send {
 				d := &stored
 				if e.Attempt.Method == wire.MethodQuery {
-					d = &vote
+					d = &state
 				}
 				out = m.Delivered(out, now, e.Attempt, d)
 			}

@@ -43,7 +43,7 @@
 //
 // # The outcome of an attempt
 //
-// A link reports one of four outcomes for each attempt ([txn.Fate]): not sent, refused, lost or
+// A link reports one of four outcomes for each attempt ([txn.AttemptOutcome]): not sent, refused, lost or
 // answered. Whether a mutation may have been applied depends only on that outcome and, for a
 // refusal, on [foci.Kind.NotApplied]. A response to any attempt finishes the replica request. A
 // stalled request is resent on another channel.

@@ -9,11 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// leg is an operation's request to one replica.
-type leg struct {
+// request is an operation's request to one replica.
+type request struct {
 	op       *Operation
-	ask      quorum.Leg
-	id       txn.LegID
+	ask      quorum.RequestID
+	id       txn.ReplicaRequestID
 	msg      codec.Message
 	method   wire.Method
 	group    foci.Group
@@ -38,10 +38,10 @@ const short = 64 << 10
 
 // ask submits the quorum machine's requests to the transaction machine.
 func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
-	var room []leg
+	var room []request
 	for i := range asks {
 		if len(room) == 0 {
-			room = make([]leg, min(len(asks)-i, legsPerAlloc))
+			room = make([]request, min(len(asks)-i, legsPerAlloc))
 		}
 		l := &room[0]
 		room = room[1:]
@@ -53,9 +53,9 @@ func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 		if l.hint {
 			deadline = m.now + HintPatience
 		}
-		o.legs = append(o.legs, l)
+		o.requests = append(o.requests, l)
 		var err error
-		m.work, l.id, err = m.txns.Submit(m.work, m.now, txn.Leg{
+		m.work, l.id, err = m.txns.Submit(m.work, m.now, txn.ReplicaRequest{
 			Target: target, Class: o.Class, Mutation: l.mutation, CanAsk: l.mutation,
 			Size: int(l.size), Reread: l.rereads(), Deadline: deadline, Stall: o.Stall, Resends: o.Resends, Ref: l,
 		})
@@ -66,14 +66,14 @@ func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 }
 
 // init sets up l from a, adds the trace and scope to the message, and returns the target.
-func (l *leg) init(o *Operation, a *quorum.Ask) txn.Target {
+func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 	q := a.Msg.(wire.Aimed)
 	to := q.Aim()
 	to.Trace = o.Trace
 	if m, ok := q.(interface{ Declare(wire.Scope) }); ok && o.Scope.Named() {
 		m.Declare(o.Scope)
 	}
-	l.op, l.ask, l.msg, l.method, l.group = o, a.Leg, q, wire.MethodOf(q), to.Group
+	l.op, l.ask, l.msg, l.method, l.group = o, a.RequestID, q, wire.MethodOf(q), to.Group
 	l.open = l.one[:0]
 	switch m := q.(type) {
 	case *wire.Query:
@@ -95,19 +95,19 @@ func (l *leg) init(o *Operation, a *quorum.Ask) txn.Target {
 }
 
 // have builds the request that checks whether the replica already has the record.
-func (l *leg) have() *wire.Have {
+func (l *request) have() *wire.Have {
 	s := l.msg.(*wire.Store)
 	return &wire.Have{Target: s.Target, ID: s.Record.ID, Version: s.Record.Version, Hash: s.Record.Hash, Scope: l.op.Scope}
 }
 
 // rereads reports whether the shell reads the body for each attempt.
-func (l *leg) rereads() bool {
+func (l *request) rereads() bool {
 	s, ok := l.msg.(*wire.Store)
 	return ok && s.Record.Payload == nil && l.op.Reread > 0
 }
 
 // ended passes the outcome of a request to the quorum machine.
-func (m *Machine) ended(l *leg, o *txn.Outcome) {
+func (m *Machine) ended(l *request, o *txn.Outcome) {
 	l.op.forget(l) // otherwise its payload would stay in memory as long as the operation
 	for _, a := range l.open {
 		m.cancel(a)
@@ -130,4 +130,4 @@ func (m *Machine) ended(l *leg, o *txn.Outcome) {
 }
 
 // Group returns the group that the attempt is addressed to.
-func (a *Attempt) Group() foci.Group { return a.leg.group }
+func (a *Attempt) Group() foci.Group { return a.request.group }

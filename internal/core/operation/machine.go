@@ -107,7 +107,7 @@ func (m *Machine) drain() {
 	for m.next < len(m.work) {
 		e := m.work[m.next] // copy it, because handling may grow m.work
 		m.next++
-		if l := e.Ref.(*leg); e.Do == txn.Finish {
+		if l := e.Ref.(*request); e.Do == txn.Finish {
 			m.ended(l, &e.Outcome)
 		} else {
 			m.send(l, &e)
@@ -198,7 +198,7 @@ func (m *Machine) Bytes() int64 { return m.txns.Bytes() }
 func (m *Machine) Pending(now time.Duration) iter.Seq2[txn.Status, foci.TraceID] {
 	return func(yield func(txn.Status, foci.TraceID) bool) {
 		for s := range m.txns.Pending(now) {
-			if !yield(s, s.Ref.(*leg).op.Trace) {
+			if !yield(s, s.Ref.(*request).op.Trace) {
 				return
 			}
 		}

@@ -12,8 +12,8 @@ import (
 
 // endless asks another question whenever one is answered.
 type endless struct {
-	asked quorum.Leg
-	last  quorum.Leg // ends it
+	asked quorum.RequestID
+	last  quorum.RequestID // ends it
 }
 
 func (e *endless) next() quorum.Out {
@@ -21,11 +21,12 @@ func (e *endless) next() quorum.Out {
 		return quorum.Out{Done: true}
 	}
 	e.asked++
-	return quorum.Out{Asks: []quorum.Ask{{Leg: e.asked, Group: 1, Msg: &wire.Query{}}}}
+	return quorum.Out{Asks: []quorum.Ask{{RequestID: e.asked, Group: 1, Msg: &wire.Query{}}}}
 }
-func (e *endless) Start(time.Duration) quorum.Out                             { return e.next() }
-func (e *endless) Answer(time.Duration, quorum.Leg, quorum.Answer) quorum.Out { return e.next() }
-func (e *endless) Wake(time.Duration) quorum.Out                              { return quorum.Out{} }
+func (e *endless) Start(time.Duration) quorum.Out { return e.next() }
+func (e *endless) Answer(time.Duration, quorum.RequestID, quorum.Answer) quorum.Out { return e.next() }
+
+func (e *endless) Wake(time.Duration) quorum.Out { return quorum.Out{} }
 
 func (e *endless) Replan(time.Duration, quorum.Plan) quorum.Out { return quorum.Out{} }
 
@@ -41,7 +42,7 @@ func TestEndedLegsAreForgotten(t *testing.T) {
 	if len(out) != 2 || out[0].Do != Answer || out[1].Do != Idle {
 		t.Fatalf("%+v", out)
 	}
-	if len(o.legs) > 0 || cap(o.legs) > legsPerAlloc || len(m.work) > 0 {
-		t.Errorf("%d legs are kept, room for %d, %d effects", len(o.legs), cap(o.legs), len(m.work))
+	if len(o.requests) > 0 || cap(o.requests) > legsPerAlloc || len(m.work) > 0 {
+		t.Errorf("%d legs are kept, room for %d, %d effects", len(o.requests), cap(o.requests), len(m.work))
 	}
 }

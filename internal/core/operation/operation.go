@@ -32,10 +32,10 @@ type Op struct {
 // Operation is a running operation.
 type Operation struct {
 	Op
-	legs     []*leg             // open requests
-	few      [legsPerAlloc]*leg // initial backing array of legs
-	out      int                // attempts that were sent and not delivered
-	answered bool               // the Answer effect was emitted
+	requests []*request             // open requests
+	few      [legsPerAlloc]*request // initial backing array of legs
+	out      int                    // attempts that were sent and not delivered
+	answered bool                   // the Answer effect was emitted
 	idle     bool
 	progress bool          // an attempt made progress since the last wake of the quorum machine
 	arrives  bool          // part of a response has arrived since that wake
@@ -55,7 +55,7 @@ func (m *Machine) Start(out []Effect, now time.Duration, op Op) ([]Effect, *Oper
 // Begin is like Start for an Operation that the caller allocated. o.Op must be set.
 func (m *Machine) Begin(out []Effect, now time.Duration, o *Operation) []Effect {
 	m.enter(out, now)
-	o.place, o.legs = -1, o.few[:0]
+	o.place, o.requests = -1, o.few[:0]
 	m.event(o, o.Quorum.Start(m.now))
 	return m.leave()
 }
@@ -119,7 +119,7 @@ func (m *Machine) giveUp(o *Operation) {
 
 // expire ends the open requests of an operation. The quorum machine gets the outcomes.
 func (m *Machine) expire(o *Operation) {
-	for _, l := range slices.Clone(o.legs) {
+	for _, l := range slices.Clone(o.requests) {
 		m.work = m.txns.Expire(m.work, m.now, l.id)
 	}
 	m.drain()
@@ -162,7 +162,7 @@ func (m *Machine) woken(o *Operation) {
 // If all is set, settle cancels the other writes too. Requests that store hints have their own
 // deadline and are never canceled here.
 func (m *Machine) settle(o *Operation, all bool) {
-	for _, l := range o.legs {
+	for _, l := range o.requests {
 		if !l.hint && (all || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id)) {
 			m.work = m.txns.Cancel(m.work, m.now, l.id)
 		}
@@ -174,7 +174,7 @@ func (m *Machine) checkIdle(o *Operation) {
 	if o.idle || !o.answered || o.out > 0 || !o.Quorum.Idle() {
 		return
 	}
-	invariant.Check(len(o.legs) == 0, "an idle operation has %d open legs", len(o.legs))
+	invariant.Check(len(o.requests) == 0, "an idle operation has %d open legs", len(o.requests))
 	o.idle = true
 	m.lingering--
 	m.wakes.set(o, 0)
@@ -182,19 +182,19 @@ func (m *Machine) checkIdle(o *Operation) {
 }
 
 // forget removes a request that has ended.
-func (o *Operation) forget(l *leg) {
-	last := len(o.legs) - 1
-	if at := slices.Index(o.legs, l); at >= 0 {
-		o.legs[at] = o.legs[last]
-		o.legs[last] = nil
-		o.legs = o.legs[:last]
+func (o *Operation) forget(l *request) {
+	last := len(o.requests) - 1
+	if at := slices.Index(o.requests, l); at >= 0 {
+		o.requests[at] = o.requests[last]
+		o.requests[last] = nil
+		o.requests = o.requests[:last]
 	}
 }
 
 // Queued reports whether a request of the operation waits for its turn to be sent, and so
 // still needs the payload.
 func (m *Machine) Queued(o *Operation) bool {
-	return slices.ContainsFunc(o.legs, func(l *leg) bool { return m.txns.Queued(l.id) })
+	return slices.ContainsFunc(o.requests, func(l *request) bool { return m.txns.Queued(l.id) })
 }
 
 // Answered reports whether the Answer effect of the operation was emitted.

@@ -90,8 +90,8 @@ func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
 	if own != a.moved {
 		a.last = now
 		a.Op.arrives = true
-		if a.leg.transfers() && now-a.sent >= quickRefusal {
-			m.txns.Advanced(now, a.leg.id)
+		if a.request.transfers() && now-a.sent >= quickRefusal {
+			m.txns.Advanced(now, a.request.id)
 		}
 	}
 	if a.Method == wire.MethodQuery {
@@ -102,9 +102,9 @@ func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
 	a.moved, a.others = own, others
 	if alive {
 		a.Op.progress = true
-		m.txns.Progress(now, a.leg.id, a.Number)
+		m.txns.Progress(now, a.request.id, a.Number)
 	}
 }
 
 // Long reports whether the transfer of an attempt's bodies may exceed the stall time.
-func (a *Attempt) Long() bool { return a.leg.long }
+func (a *Attempt) Long() bool { return a.request.long }

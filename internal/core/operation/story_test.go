@@ -195,22 +195,22 @@ func (s *player) attempt(verb, name string, words []string) []Effect {
 		s.m.Progress(s.Now, a, a.moved, a.others+1)
 		return nil
 	case "ok":
-		d = txn.Delivery{Fate: txn.Answered, Msg: s.reply(a.Msg)}
+		d = txn.Delivery{AttemptOutcome: txn.Answered, Msg: s.reply(a.Msg)}
 	case "have":
 		states := map[string]wire.HaveState{"no": wire.HaveNo, "storing": wire.HaveInProgress, "stored": wire.HaveStored}
-		d = txn.Delivery{Fate: txn.Answered, Msg: &wire.HaveReply{Epoch: s.epoch, State: states[words[0]]}}
+		d = txn.Delivery{AttemptOutcome: txn.Answered, Msg: &wire.HaveReply{Epoch: s.epoch, State: states[words[0]]}}
 	case "lost":
-		d = txn.Delivery{Fate: txn.Lost, Err: err}
+		d = txn.Delivery{AttemptOutcome: txn.Lost, Err: err}
 	case "relaylost":
-		d = txn.Delivery{Fate: txn.Lost, Relayed: true, Err: err}
+		d = txn.Delivery{AttemptOutcome: txn.Lost, Relayed: true, Err: err}
 	case "unsent":
-		d = txn.Delivery{Fate: txn.NotSent, Err: err}
+		d = txn.Delivery{AttemptOutcome: txn.NotSent, Err: err}
 	case "canceled":
-		d = txn.Delivery{Fate: txn.Lost, Err: foci.Errorf(foci.Canceled, "not wanted")}
+		d = txn.Delivery{AttemptOutcome: txn.Lost, Err: foci.Errorf(foci.Canceled, "not wanted")}
 	case "queuefull":
-		d = txn.Delivery{Fate: txn.Refused, Err: &foci.Error{Kind: foci.Busy, RetryAfter: 4 * time.Second}, Overload: wire.QueueFull}
+		d = txn.Delivery{AttemptOutcome: txn.Refused, Err: &foci.Error{Kind: foci.Busy, RetryAfter: 4 * time.Second}, Overload: wire.QueueFull}
 	case "refused":
-		d = txn.Delivery{Fate: txn.Refused, Err: foci.Errorf(s.Kind(words[0]), "no")}
+		d = txn.Delivery{AttemptOutcome: txn.Refused, Err: foci.Errorf(s.Kind(words[0]), "no")}
 		if len(words) > 1 {
 			d.Epoch = foci.Epoch(s.Number(words[1]))
 		}
@@ -226,7 +226,7 @@ func (s *player) reply(asked codec.Message) codec.Message {
 	case *wire.Query:
 		r := &wire.QueryReply{Epoch: s.epoch, Clock: 1000}
 		if q.For == wire.ForRead {
-			r.Vote = record.Vote{BaseOp: record.OpPut, Count: 1, Size: 100 << 10}
+			r.ReplicaState = record.ReplicaState{BaseOp: record.OpPut, Count: 1, Size: 100 << 10}
 		}
 		return r
 	case *wire.Store:

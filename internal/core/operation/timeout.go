@@ -32,7 +32,7 @@ const (
 )
 
 // transfers reports whether the request stores a long payload.
-func (l *leg) transfers() bool { return l.mutation && l.long }
+func (l *request) transfers() bool { return l.mutation && l.long }
 
 // end returns when the operation ends if it makes no further progress.
 func (o *Operation) end() time.Duration {
@@ -68,7 +68,7 @@ func (t *ProgressTimeout) restart(at time.Duration) { t.Ends = max(t.Ends, at+t.
 // false if the caller must also wake the quorum machine.
 func (m *Machine) checkProgress(o *Operation) bool {
 	times := make([]time.Duration, 0, foci.MaxGroups)
-	for _, l := range o.legs {
+	for _, l := range o.requests {
 		if at := m.txns.LastProgress(l.id); l.transfers() && at > 0 {
 			times = append(times, at)
 		}

@@ -67,10 +67,10 @@ func newModel(t *rapid.T) *model {
 			r = m.chunked(op, time, data)
 		}
 		if op.IsBase() {
-			m.object.Vote.Base = r.Version
+			m.object.ReplicaState.Base = r.Version
 		}
-		m.object.Vote.Include(&r.Entry)
-		m.object.Vote.Newest = r.Version
+		m.object.ReplicaState.Include(&r.Entry)
+		m.object.ReplicaState.Newest = r.Version
 		m.content = append(m.content, data...)
 		for _, g := range allGroups {
 			if g != 3 || rapid.Bool().Draw(t, "group 3 has it") {
@@ -215,7 +215,7 @@ func TestSnapshotKeepsFewRecords(t *testing.T) {
 // which may have gone down since the object was opened.
 func TestReaderAsksNearestGroupFirst(t *testing.T) {
 	e := sealed(record.OpPut, 1, []byte("abc")).Entry
-	r := Inline(Default(), Object{Vote: record.Vote{Base: e.Version}, Holders: []foci.Group{1, 2}}, e, nil, nil).Reader(0, 3, len(allGroups), nil)
+	r := Inline(Default(), Object{ReplicaState: record.ReplicaState{Base: e.Version}, Holders: []foci.Group{1, 2}}, e, nil, nil).Reader(0, 3, len(allGroups), nil)
 	if step, err := r.Next(); err != nil || step.Do != Fetch {
 		t.Fatalf("got step %+v, want a fetch: %v", step, err)
 	}

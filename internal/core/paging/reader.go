@@ -66,8 +66,8 @@ type Reader struct {
 // listing is the state of listing a span again.
 type listing struct {
 	Listed
-	vote record.Vote
-	from foci.Version
+	state record.ReplicaState
+	from  foci.Version
 	// tries counts the listings that differed from the span's summary.
 	tries int
 }
@@ -234,18 +234,18 @@ func (r *Reader) Add(reply *wire.FetchReply, body []byte) (kept bool, err error)
 // addListing takes a part of the span that is being listed again.
 func (r *Reader) addListing(entries []wire.FetchedEntry, more bool) error {
 	l, s := r.listing, &r.snapshot.spans[r.nextSpan]
-	l.add(&r.snapshot.object, &l.vote, entries)
+	l.add(&r.snapshot.object, &l.state, entries)
 	last := entries[len(entries)-1].Version
 	switch {
-	case more && last != s.to && l.vote.Count <= s.vote.Count:
+	case more && last != s.to && l.state.Count <= s.state.Count:
 		l.from = last.Next()
-	case sameRecords(&l.vote, &s.vote):
+	case sameRecords(&l.state, &s.state):
 		r.listed, r.listing = &l.Listed, nil
 	case l.tries+1 < r.groups:
 		r.listing = &listing{Listed: Listed{span: r.nextSpan}, from: s.from, tries: l.tries + 1}
 		r.passed++
 	default:
-		return foci.Errorf(foci.Gone, "version %v was partly destroyed or changed during the read; read the object again", r.snapshot.object.Vote.Newest)
+		return foci.Errorf(foci.Gone, "version %v was partly destroyed or changed during the read; read the object again", r.snapshot.object.ReplicaState.Newest)
 	}
 	return nil
 }

@@ -11,11 +11,11 @@ import (
 // Object is an object as a quorum read has resolved it.
 type Object struct {
 	ID foci.ID
-	// Vote describes the records of the content.
-	Vote record.Vote
+	// ReplicaState describes the records of the content.
+	ReplicaState record.ReplicaState
 	// Holders are the groups that are expected to hold all of those records, best first.
 	Holders []foci.Group
-	// Past reports that Vote describes an earlier version, and so leaves out voids.
+	// Past reports that ReplicaState describes an earlier version, and so leaves out voids.
 	Past bool
 }
 
@@ -25,7 +25,7 @@ func (o *Object) includes(e *record.Entry) bool {
 	if e.Op == record.OpVoid {
 		return !o.Past
 	}
-	return !e.Op.IsBase() || e.Version == o.Vote.Base
+	return !e.Op.IsBase() || e.Version == o.ReplicaState.Base
 }
 
 // Record returns the request for one record, with up to maxBytes of its payload.

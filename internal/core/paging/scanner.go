@@ -17,7 +17,7 @@ var ErrChanged = errors.New("the log changed after the object was resolved")
 type Scanner struct {
 	snapshot *Snapshot
 	next     wire.Fetch
-	total    record.Vote
+	total    record.ReplicaState
 }
 
 // NewScanner returns a scanner whose first request also asks for up to prefetch
@@ -25,7 +25,7 @@ type Scanner struct {
 func NewScanner(cfg Config, o Object, prefetch uint32) Scanner {
 	return Scanner{
 		snapshot: &Snapshot{cfg: cfg, object: o},
-		next:     wire.Fetch{ID: o.ID, From: o.Vote.Base, To: o.Vote.Newest, Limit: cfg.Entries, MaxBytes: min(prefetch, cfg.Bytes)},
+		next:     wire.Fetch{ID: o.ID, From: o.ReplicaState.Base, To: o.ReplicaState.Newest, Limit: cfg.Entries, MaxBytes: min(prefetch, cfg.Bytes)},
 	}
 }
 
@@ -42,7 +42,7 @@ func (s *Scanner) Request() Request {
 // Add fails with [ErrChanged] if the listing is not the resolved set of records, and
 // with Gone if the base has been destroyed.
 func (s *Scanner) Add(reply *wire.FetchReply, body []byte) (*Snapshot, error) {
-	snap, want := s.snapshot, &s.snapshot.object.Vote
+	snap, want := s.snapshot, &s.snapshot.object.ReplicaState
 	p, err := newPage(&s.next, reply, body)
 	if err != nil {
 		return nil, err
@@ -58,10 +58,10 @@ func (s *Scanner) Add(reply *wire.FetchReply, body []byte) (*Snapshot, error) {
 		}
 		snap.first = p
 	}
-	vote := snap.addSpan(p.entries)
-	s.total.Count += vote.Count
-	s.total.Size += vote.Size
-	s.total.Sum = s.total.Sum.Add(vote.Sum)
+	state := snap.addSpan(p.entries)
+	s.total.Count += state.Count
+	s.total.Size += state.Size
+	s.total.Sum = s.total.Sum.Add(state.Sum)
 	if last := p.entries[len(p.entries)-1].Version; reply.More && last != s.next.To {
 		s.next.From, s.next.MaxBytes = last.Next(), 0
 		return nil, nil
@@ -73,6 +73,6 @@ func (s *Scanner) Add(reply *wire.FetchReply, body []byte) (*Snapshot, error) {
 }
 
 // sameRecords reports whether two votes describe the same set of records.
-func sameRecords(a, b *record.Vote) bool {
+func sameRecords(a, b *record.ReplicaState) bool {
 	return a.Count == b.Count && a.Sum == b.Sum && a.Size == b.Size
 }

@@ -22,8 +22,8 @@ type span struct {
 	from, to foci.Version
 	// offset is where the span's content begins within the object.
 	offset int64
-	// vote has the count, sum and size of the span's records.
-	vote record.Vote
+	// state has the count, sum and size of the span's records.
+	state record.ReplicaState
 	// listed holds the records themselves, or is nil if they must be listed again.
 	listed *Listed
 }
@@ -36,13 +36,13 @@ type Listed struct {
 }
 
 // add adds the entries that belong to the object to the vote and to the list.
-func (l *Listed) add(o *Object, vote *record.Vote, entries []wire.FetchedEntry) {
+func (l *Listed) add(o *Object, state *record.ReplicaState, entries []wire.FetchedEntry) {
 	for i := range entries {
 		e := &entries[i].Entry
 		if !o.includes(e) {
 			continue
 		}
-		vote.Include(e)
+		state.Include(e)
 		if e.Size > 0 && e.Op != record.OpVoid && !e.Op.IsTombstone() {
 			l.records = append(l.records, *e)
 		}
@@ -58,9 +58,9 @@ func Inline(cfg Config, o Object, e record.Entry, meta, payload []byte) *Snapsho
 }
 
 // addSpan appends the summary of the next page of the listing, and returns its vote.
-func (s *Snapshot) addSpan(entries []wire.FetchedEntry) record.Vote {
+func (s *Snapshot) addSpan(entries []wire.FetchedEntry) record.ReplicaState {
 	next := span{from: entries[0].Version, to: entries[len(entries)-1].Version, offset: s.Size(), listed: &Listed{span: len(s.spans)}}
-	next.listed.add(&s.object, &next.vote, entries)
+	next.listed.add(&s.object, &next.state, entries)
 	s.spans = append(s.spans, next)
 	// Keep the records of the first span, where most reads begin, and of the last
 	// two. Late appends are ordered near the end, and a span that has gained an
@@ -68,7 +68,7 @@ func (s *Snapshot) addSpan(entries []wire.FetchedEntry) record.Vote {
 	if old := len(s.spans) - 3; old > 0 {
 		s.spans[old].listed = nil
 	}
-	return next.vote
+	return next.state
 }
 
 // Size returns the length of the content.
@@ -77,13 +77,13 @@ func (s *Snapshot) Size() int64 {
 		return 0
 	}
 	last := &s.spans[len(s.spans)-1]
-	return last.offset + int64(last.vote.Size)
+	return last.offset + int64(last.state.Size)
 }
 
 // Base returns the object's base with its metadata, or nil if the object has only
 // appends. The listing of such an object may begin with a base that arrived late.
 func (s *Snapshot) Base() *wire.FetchedEntry {
-	if s.object.Vote.Base.IsZero() {
+	if s.object.ReplicaState.Base.IsZero() {
 		return nil
 	}
 	return &s.first.entries[0]

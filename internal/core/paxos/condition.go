@@ -27,9 +27,9 @@ func (c *Condition) holds(u *union) bool {
 	case !u.admits(&c.Fence):
 		return false
 	case c.Absent:
-		return !u.vote.Exists()
+		return !u.replicaState.Exists()
 	case c.Is != nil:
-		return u.vote.Exists() && u.state().Same(c.Is)
+		return u.replicaState.Exists() && u.state().Same(c.Is)
 	case !c.Version.IsZero():
 		return u.isVersion(c.Version)
 	}
@@ -41,16 +41,16 @@ func (c *Condition) isNone() bool { return *c == Condition{} }
 // isVersion reports whether the content is exactly the put with version v. That put may since
 // have been confirmed under newer ballots, which the lineage lists after it.
 func (u *union) isVersion(v foci.Version) bool {
-	if !u.vote.Exists() || u.vote.Count != 1 {
+	if !u.replicaState.Exists() || u.replicaState.Count != 1 {
 		return false
 	}
 	of := &u.lineage.Of
-	return v == u.vote.Base || !of.Newest.IsZero() && (v == of.Newest && !of.Several || of.Newest.Less(v) && slices.Contains(u.lineage.Done, v))
+	return v == u.replicaState.Base || !of.Newest.IsZero() && (v == of.Newest && !of.Several || of.Newest.Less(v) && slices.Contains(u.lineage.Done, v))
 }
 
 // StateOf returns the identity of the content that replica state v describes. base and meta are
 // the entry and metadata of its base. base is nil if there is none.
-func StateOf(v *record.Vote, base *record.Entry, meta []byte) (record.State, error) {
+func StateOf(v *record.ReplicaState, base *record.Entry, meta []byte) (record.State, error) {
 	s := record.State{Newest: v.Newest, Sum: v.Sum, Several: true}
 	if base == nil {
 		s.Several = v.Count > 0

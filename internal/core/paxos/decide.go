@@ -44,7 +44,7 @@ func (p *Proposer) refusal() error {
 		return p.union.refusal(f)
 	}
 	var f foci.Found
-	if v := &p.union.vote; v.Exists() {
+	if v := &p.union.replicaState; v.Exists() {
 		f = foci.Found{Version: v.Newest, Appends: v.Count > 1}
 	}
 	return &foci.Error{Kind: foci.PreconditionFailed, Msg: f.Error() + ": nothing was changed", Err: foci.Cause(f)}
@@ -55,7 +55,7 @@ func (p *Proposer) holds() bool {
 		return f.Token >= p.union.nearest.Of(f.Lock)
 	}
 	if is := p.change.If.Is; is != nil && mutant.On(mutant.NewestIsState) {
-		return p.union.vote.Exists() && p.union.state().Newest == is.Newest
+		return p.union.replicaState.Exists() && p.union.state().Newest == is.Newest
 	}
 	return p.change.If.holds(p.union)
 }
@@ -80,7 +80,7 @@ func (p *Proposer) isOver() bool {
 		return true
 	}
 	last := p.sent[len(p.sent)-1]
-	return p.union.has(last) || last.Less(p.union.vote.Base)
+	return p.union.has(last) || last.Less(p.union.replicaState.Base)
 }
 
 // stored continues after the store phase.

@@ -69,7 +69,7 @@ func (p *Proposer) begin(now time.Duration) quorum.Out {
 // the object is still in the same state.
 func (p *Proposer) unchanged() Last {
 	l := p.change.Last.Promises
-	if len(l) == 0 || !p.ballot.IsZero() || !p.union.vote.Same(&l[0].Vote) {
+	if len(l) == 0 || !p.ballot.IsZero() || !p.union.replicaState.Same(&l[0].ReplicaState) {
 		return Last{Began: p.began, Lost: true}
 	}
 	return Last{Promises: l, Began: p.began, Ballot: p.change.Last.Ballot, Lost: true}
@@ -89,6 +89,6 @@ func (p *Proposer) lost() Last {
 // follows reports whether the next version after that of the caller's last change can be stored.
 func (p *Proposer) follows(u *union) bool {
 	c := &p.change.Record
-	return (u.vote.BaseOp.IsStrict() || mutant.On(mutant.FollowsPlain)) && p.change.Last.Promises[0].Epoch == p.cfg.Plan.Epoch &&
+	return (u.replicaState.BaseOp.IsStrict() || mutant.On(mutant.FollowsPlain)) && p.change.Last.Promises[0].Epoch == p.cfg.Plan.Epoch &&
 		p.cfg.Clock()-p.change.Last.Ballot.Time <= int64(maxAge) && c.Op != record.OpAppend && !c.Manifest
 }

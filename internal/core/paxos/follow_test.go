@@ -17,10 +17,10 @@ func TestFollows(t *testing.T) {
 	last := func(epoch foci.Epoch, age time.Duration, lock string) Last {
 		l := record.Lineage{Fences: record.Fences{{Lock: record.LockIDOf(lock), Token: 1}}}
 		e := record.Entry{Op: l.Op(false, name), Version: at(now - int64(age)), Length: 1, Size: 1}
-		rep := &wire.PrepareReply{Epoch: epoch, Vote: record.Vote{Base: e.Version, BaseOp: e.Op, Newest: e.Version}}
-		rep.Vote.Include(&e)
+		rep := &wire.PrepareReply{Epoch: epoch, ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: e.Op, Newest: e.Version}}
+		rep.ReplicaState.Include(&e)
 		rep.Entries = []wire.FetchedEntry{{Entry: e, Meta: l.Append(nil)}}
-		return Last{Promises: []quorum.Promise{{Group: 1, PrepareReply: rep}, {Group: 2, PrepareReply: rep}}, Ballot: rep.Vote.Base.Next()}
+		return Last{Promises: []quorum.Promise{{Group: 1, PrepareReply: rep}, {Group: 2, PrepareReply: rep}}, Ballot: rep.ReplicaState.Base.Next()}
 	}
 	known := Condition{Version: at(now)}
 	for _, c := range []struct {

@@ -21,7 +21,7 @@ func TestConditionNeedsAQuorum(t *testing.T) {
 	r := replica{promises: promise.New(promise.Config{}, promise.Durable{})}
 	open, acked := p.Start(0).Asks, 0
 	for done := false; !done; {
-		out := p.Answer(0, open[0].Leg, r.serve(open[0].Msg))
+		out := p.Answer(0, open[0].RequestID, r.serve(open[0].Msg))
 		if _, is := open[0].Msg.(*wire.Store); is {
 			acked++
 		}

@@ -105,7 +105,7 @@ func (p *Proposer) Result() (foci.Version, error) { return p.version, p.err }
 // Found returns the identity of the content that failed the condition, and whether the object
 // exists.
 func (p *Proposer) Found() (s record.State, exists bool) {
-	return *p.union.state(), p.union.vote.Exists()
+	return *p.union.state(), p.union.replicaState.Exists()
 }
 
 // Untouched reports whether no replica has the change, even in its history.
@@ -205,14 +205,14 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 	}
 	m := quorum.NewPrepare(p.cfg, wire.Prepare{ID: p.change.Record.ID, Limit: p.limit})
 	return p.Begin(now, m, func(now time.Duration) quorum.Out {
-		votes, _, err := m.Result()
+		states, _, err := m.Result()
 		if err != nil {
 			return p.fail(err)
 		}
-		if p.union, err = join(votes, &p.cfg); err != nil {
+		if p.union, err = join(states, &p.cfg); err != nil {
 			return p.fail(err)
 		}
-		competes := p.change.Last.Lost && p.union.vote.BaseOp.IsStrict()
+		competes := p.change.Last.Lost && p.union.replicaState.BaseOp.IsStrict()
 		refused := p.union.agreed && !p.holds()
 		switch {
 		case refused && len(p.sent) > 0 && p.isOver():
@@ -220,7 +220,7 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 		case refused && len(p.sent) == 0 && !competes:
 			p.err, p.last = p.refusal(), p.unchanged()
 			return p.End()
-		case p.isUnderWay(votes):
+		case p.isUnderWay(states):
 			if p.rests++; len(p.sent) > 0 {
 				p.rests = 1 // it has to look again before others have made many changes
 			}
@@ -235,15 +235,15 @@ const courtesy = 40 * time.Millisecond
 
 // isUnderWay reports whether another proposer has just obtained a promise and has not stored
 // its record yet. Outbidding it would cost both proposers another attempt.
-func (p *Proposer) isUnderWay(votes []quorum.Promise) bool {
-	newest := p.union.vote.Newest
-	for i := range votes {
-		if newest.Less(votes[i].Promised) {
-			newest = votes[i].Promised
+func (p *Proposer) isUnderWay(states []quorum.Promise) bool {
+	newest := p.union.replicaState.Newest
+	for i := range states {
+		if newest.Less(states[i].Promised) {
+			newest = states[i].Promised
 		}
 	}
 	switch newest {
-	case p.union.vote.Newest, p.ballot, p.change.Last.Ballot: // stored, or its own
+	case p.union.replicaState.Newest, p.ballot, p.change.Last.Ballot: // stored, or its own
 		return false
 	}
 	return time.Duration(p.cfg.Clock()-newest.Time).Abs() < courtesy
@@ -257,7 +257,7 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 	}
 	settled := u.settled(promises, p.known)
 	for i := range promises {
-		p.known[promises[i].Group] = promises[i].Vote.Watermark
+		p.known[promises[i].Group] = promises[i].ReplicaState.Watermark
 	}
 	switch {
 	case u.cut && (!u.agreed || p.change.Record.Op == record.OpAppend):
@@ -294,7 +294,7 @@ func (s *pause) Wake(now time.Duration) quorum.Out {
 	return quorum.Out{Done: true}
 }
 
-func (s *pause) Answer(time.Duration, quorum.Leg, quorum.Answer) quorum.Out {
+func (s *pause) Answer(time.Duration, quorum.RequestID, quorum.Answer) quorum.Out {
 	return quorum.Out{Wake: max(s.until, 1)}
 }
 

@@ -46,7 +46,7 @@ func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Dur
 func (p *Proposer) keep(now time.Duration, recs []record.Record, meta []byte) quorum.Out {
 	l := p.union.next(mutant.On(mutant.AppendsUnnamed))
 	l.Of = *p.union.state()
-	return p.store(now, !p.union.vote.Exists(), &l, recs, meta, false)
+	return p.store(now, !p.union.replicaState.Exists(), &l, recs, meta, false)
 }
 
 // apply stores the changed object. recs is the existing content that the change keeps.

@@ -194,25 +194,25 @@ func (p *teller) answer(now time.Duration, a *proposer, args []string) []string 
 	if args[1] == "hears" {
 		reply = quorum.Answer{Err: foci.Errorf(foci.Stalled, "no answer"), Stray: true}
 	}
-	return p.take(a, a.Answer(now, q.Leg, reply))
+	return p.take(a, a.Answer(now, q.RequestID, reply))
 }
 
 // serve is what a replica answers.
 func (r *replica) serve(m any) quorum.Answer {
 	const clock = 1000
-	vote := r.log.Vote()
+	replicaState := r.log.ReplicaState()
 	switch m := m.(type) {
 	case *wire.Prepare:
 		var outbid foci.Version
 		var err error
 		if !m.Ballot.IsZero() {
-			_, outbid, err = r.promises.Prepare(m, share.Who{}, vote.Newest, clock)
+			_, outbid, err = r.promises.Prepare(m, share.Who{}, replicaState.Newest, clock)
 		}
-		rep := &wire.PrepareReply{Epoch: 1, Outbid: !outbid.IsZero(), Promises: wire.Promises{Promised: r.promises.Of(m.ID)}, Vote: vote}
+		rep := &wire.PrepareReply{Epoch: 1, Outbid: !outbid.IsZero(), Promises: wire.Promises{Promised: r.promises.Of(m.ID)}, ReplicaState: replicaState}
 		if rep.Outbid {
 			rep.Promised = outbid
 		}
-		for _, e := range r.log.From(vote.Base) {
+		for _, e := range r.log.From(replicaState.Base) {
 			rep.Entries = append(rep.Entries, wire.FetchedEntry{Entry: e.Entry, Meta: e.Meta})
 		}
 		return quorum.Answer{Msg: rep, Err: err}
@@ -229,7 +229,7 @@ func (r *replica) serve(m any) quorum.Answer {
 	case *wire.Store:
 		_, err := r.promises.Store(m, clock)
 		if err == nil {
-			err = promise.Fenced(m, &vote)
+			err = promise.Fenced(m, &replicaState)
 		}
 		if err != nil {
 			return quorum.Answer{Err: err}
@@ -248,7 +248,7 @@ func (p *teller) plainly(args []string) (lines []string) {
 	if args[0] == "looks" {
 		for g := 1; g <= 3; g++ {
 			line := fmt.Sprintf("%d:", g)
-			for _, r := range p.replicas[g].log.From(p.replicas[g].log.Vote().Base) {
+			for _, r := range p.replicas[g].log.From(p.replicas[g].log.ReplicaState().Base) {
 				line += " [" + describe(&r) + "]"
 			}
 			lines = append(lines, line)

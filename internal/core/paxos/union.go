@@ -12,17 +12,17 @@ import (
 // union is the merged log, from the newest base up, of a quorum that has promised a ballot. No
 // other record older than the ballot can take effect any more.
 type union struct {
-	vote    record.Vote
-	entries []record.Entry // the oldest first; all, unless cut
-	cut     bool           // a response was truncated
-	holders map[foci.Version][]foci.Group
-	meta    []byte // of the base: its lineage
-	lineage record.Lineage
-	agreed  bool         // all replicas have the same state, and enough did not just inherit it
-	gone    foci.Version // the highest watermark: records up to it may have been destroyed
-	fenced  foci.Version // the newest base that has fencing tokens
-	fences  record.Fences
-	nearest record.Fences // of one replica, for a mutant
+	replicaState record.ReplicaState
+	entries      []record.Entry // the oldest first; all, unless cut
+	cut          bool           // a response was truncated
+	holders      map[foci.Version][]foci.Group
+	meta         []byte // of the base: its lineage
+	lineage      record.Lineage
+	agreed       bool         // all replicas have the same state, and enough did not just inherit it
+	gone         foci.Version // the highest watermark: records up to it may have been destroyed
+	fenced       foci.Version // the newest base that has fencing tokens
+	fences       record.Fences
+	nearest      record.Fences // of one replica, for a mutant
 }
 
 // join builds the union of promises. It does not check whether a replica lacks a record because
@@ -33,20 +33,20 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 	for i := range promises {
 		p := &promises[i]
 		u.cut = u.cut || p.More
-		u.agreed = u.agreed && p.Vote.Same(&promises[0].Vote)
+		u.agreed = u.agreed && p.ReplicaState.Same(&promises[0].ReplicaState)
 		if err := u.fence(p); err != nil {
 			return nil, err
 		}
 		if i == 0 {
 			u.nearest = u.fences
 		}
-		if !p.Doubts(p.Vote.Base) {
+		if !p.Doubts(p.ReplicaState.Base) {
 			sure++
 		}
-		if base.Less(p.Vote.Base) {
-			base = p.Vote.Base
+		if base.Less(p.ReplicaState.Base) {
+			base = p.ReplicaState.Base
 		}
-		if w := p.Vote.Watermark.Version; u.gone.Less(w) {
+		if w := p.ReplicaState.Watermark.Version; u.gone.Less(w) {
 			u.gone = w
 		}
 	}
@@ -68,21 +68,21 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 		}
 	}
 	slices.SortFunc(u.entries, func(a, b record.Entry) int { return a.Version.Compare(b.Version) })
-	return u, u.count(&promises[0].Vote, base)
+	return u, u.count(&promises[0].ReplicaState, base)
 }
 
 // count computes the union's replica state, and decodes the lineage of its base.
-func (u *union) count(first *record.Vote, base foci.Version) (err error) {
+func (u *union) count(first *record.ReplicaState, base foci.Version) (err error) {
 	if u.agreed {
-		u.vote = *first
+		u.replicaState = *first
 	} else {
 		for i := range u.entries {
 			e := &u.entries[i]
 			if e.Op.IsBase() {
-				u.vote.Base, u.vote.BaseOp = e.Version, e.Op
+				u.replicaState.Base, u.replicaState.BaseOp = e.Version, e.Op
 			}
-			u.vote.Include(e)
-			u.vote.Newest = e.Version
+			u.replicaState.Include(e)
+			u.replicaState.Newest = e.Version
 		}
 	}
 	b := u.base()
@@ -110,12 +110,12 @@ func (u *union) base() *record.Entry {
 func (u *union) settled(promises []quorum.Promise, known map[foci.Group]record.Watermark) bool {
 	for i := range promises {
 		p := &promises[i]
-		if w, ok := known[p.Group]; ok && w == p.Vote.Watermark {
+		if w, ok := known[p.Group]; ok && w == p.ReplicaState.Watermark {
 			continue
 		}
 		for k := range u.entries {
 			v := u.entries[k].Version
-			if !p.Vote.Watermark.Version.Less(v) && !slices.Contains(u.holders[v], p.Group) {
+			if !p.ReplicaState.Watermark.Version.Less(v) && !slices.Contains(u.holders[v], p.Group) {
 				return false
 			}
 		}
@@ -125,7 +125,7 @@ func (u *union) settled(promises []quorum.Promise, known map[foci.Group]record.W
 
 // state identifies the content.
 func (u *union) state() *record.State {
-	s, _ := StateOf(&u.vote, u.base(), u.meta) // the lineage was read before
+	s, _ := StateOf(&u.replicaState, u.base(), u.meta) // the lineage was read before
 	return &s
 }
 

@@ -40,8 +40,8 @@ func (y *Any) Start(now time.Duration) Out {
 }
 
 // Answer handles the result of a replica request.
-func (y *Any) Answer(now time.Duration, leg Leg, a Answer) Out {
-	g, current := y.observe(leg, &a)
+func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
+	g, current := y.observe(request, &a)
 	if !current || y.done || y.awaiting != 0 || y.stale(&a) {
 		return y.output()
 	}

@@ -43,8 +43,8 @@ func (w *Await) askNext() {
 }
 
 // Answer handles the result of a replica request.
-func (w *Await) Answer(_ time.Duration, leg Leg, a Answer) Out {
-	g, current := w.observe(leg, &a)
+func (w *Await) Answer(_ time.Duration, request RequestID, a Answer) Out {
+	g, current := w.observe(request, &a)
 	if !current || w.done || w.awaiting != 0 || w.stale(&a) {
 		return w.output()
 	}

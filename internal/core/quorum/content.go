@@ -36,14 +36,14 @@ const (
 // expects reports whether the responses so far imply that the first group, which has not
 // responded yet, will send the content inline.
 func (r *Read) expects() bool {
-	q, v := &r.query, &r.query.votes[0].reply.Vote
+	q, v := &r.query, &r.query.states[0].reply.ReplicaState
 	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.order[0]) && !mutant.On(mutant.ArrivingIsLate)
 }
 
 // asking reports whether a group has not answered in the current phase.
 func (o *op) asking(g foci.Group) bool {
-	for i := range o.legs {
-		if l := &o.legs[i]; l.group == g && l.phase == o.phase && !l.ended {
+	for i := range o.requests {
+		if l := &o.requests[i]; l.group == g && l.phase == o.phase && !l.ended {
 			return true
 		}
 	}
@@ -65,8 +65,8 @@ func (r *Read) answerContent(g foci.Group, a *Answer) {
 		return
 	}
 	reply, ok := a.Msg.(*wire.QueryReply)
-	if ok && a.Err == nil && reply.Epoch == r.cfg.Plan.Epoch && reply.Vote.Same(&r.query.votes[0].reply.Vote) {
-		r.query.votes = append(r.query.votes, vote{group: g, reply: *reply, body: a.Body})
+	if ok && a.Err == nil && reply.Epoch == r.cfg.Plan.Epoch && reply.ReplicaState.Same(&r.query.states[0].reply.ReplicaState) {
+		r.query.states = append(r.query.states, state{group: g, reply: *reply, body: a.Body})
 	}
 	r.resolve()
 }

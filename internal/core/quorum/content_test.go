@@ -12,7 +12,7 @@ import (
 // whole votes with the content of the object.
 func (s *story) whole(what string, r *record.Record) {
 	s.t.Helper()
-	s.answer(what, Answer{Msg: &wire.QueryReply{Epoch: s.epoch, Vote: voteOf(*r), Inline: true, Entry: r.Entry}, Body: r.Payload})
+	s.answer(what, Answer{Msg: &wire.QueryReply{Epoch: s.epoch, ReplicaState: replicaStateOf(*r), Inline: true, Entry: r.Entry}, Body: r.Payload})
 }
 
 // TestContentComesWithTheVote: the others agree before the content is there. It is not fetched
@@ -41,8 +41,8 @@ func TestContentComesWithTheVote(t *testing.T) {
 			r, s := read(t, func(c *Config) { c.LeastAwaited, c.Deadline = 1, 100*deadline })
 			s.passes(hedge)
 			s.asks("query 1", "query 2", "query 3")
-			s.vote("query 2", voteOf(base))
-			s.vote("query 3", voteOf(base))
+			s.state("query 2", replicaStateOf(base))
+			s.state("query 3", replicaStateOf(base))
 			s.going()
 			is.then(s)
 			s.asks()
@@ -63,8 +63,8 @@ func TestLittleContentIsNotAwaited(t *testing.T) {
 			}
 		})
 		s.passes(hedge)
-		s.vote("query 2", voteOf(held...))
-		s.vote("query 3", voteOf(held...))
+		s.state("query 2", replicaStateOf(held...))
+		s.state("query 3", replicaStateOf(held...))
 		s.ended()
 	}
 }

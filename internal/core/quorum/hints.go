@@ -8,7 +8,7 @@ import (
 // hints asks replicas that hold a record to store a hint for each group that missed it (hinted
 // handoff). A hint does not count toward the quorum, and the caller does not wait for it.
 type hints struct {
-	asked map[Leg]*hinting
+	asked map[RequestID]*hinting
 	lost  int // number of groups for which no replica stored a hint
 }
 
@@ -30,19 +30,19 @@ func (h *hints) next(o *op, id foci.ID, k *hinting) {
 		return
 	}
 	if h.asked == nil {
-		h.asked = map[Leg]*hinting{}
+		h.asked = map[RequestID]*hinting{}
 	}
 	g := k.left[0]
 	k.left = k.left[1:]
-	leg := o.ask(g, &wire.Hint{Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: g}, ID: id, Missed: k.missed, Version: k.rec})
-	h.asked[leg] = k
+	request := o.ask(g, &wire.Hint{Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: g}, ID: id, Missed: k.missed, Version: k.rec})
+	h.asked[request] = k
 }
 
 // answer ends a request and reports whether the hint is kept; if not, it asks the next
 // holder.
-func (h *hints) answer(o *op, id foci.ID, leg Leg, a *Answer) (kept bool) {
-	k := h.asked[leg]
-	delete(h.asked, leg)
+func (h *hints) answer(o *op, id foci.ID, request RequestID, a *Answer) (kept bool) {
+	k := h.asked[request]
+	delete(h.asked, request)
 	if _, ok := a.Msg.(*wire.HintReply); a.Err == nil && ok {
 		return true
 	}

@@ -22,7 +22,7 @@ type asked struct {
 // op is the state common to all operations: their requests, deadline and result.
 type op struct {
 	cfg      Config
-	legs     []asked
+	requests []asked
 	fewLegs  [usualLegs]asked // initial backing array of legs
 	fewAsks  [usualGroups]Ask // initial backing array of out.Asks
 	phase    int              // responses from earlier phases are ignored
@@ -41,26 +41,26 @@ const (
 )
 
 // ask adds a request of the current phase.
-func (o *op) ask(g foci.Group, m codec.Message) Leg {
-	if o.legs == nil {
-		o.legs = o.fewLegs[:0]
+func (o *op) ask(g foci.Group, m codec.Message) RequestID {
+	if o.requests == nil {
+		o.requests = o.fewLegs[:0]
 	}
 	if o.out.Asks == nil {
 		o.out.Asks = o.fewAsks[:0]
 	}
-	leg := Leg(len(o.legs))
-	o.legs = append(o.legs, asked{group: g, phase: o.phase})
-	o.out.Asks = append(o.out.Asks, Ask{Leg: leg, Group: g, Msg: m})
-	return leg
+	request := RequestID(len(o.requests))
+	o.requests = append(o.requests, asked{group: g, phase: o.phase})
+	o.out.Asks = append(o.out.Asks, Ask{RequestID: request, Group: g, Msg: m})
+	return request
 }
 
 // observe marks a request as finished. It returns the request's group, and whether the request
 // belongs to the current phase. Duplicate and unknown responses are ignored.
-func (o *op) observe(leg Leg, a *Answer) (foci.Group, bool) {
-	if int(leg) >= len(o.legs) || o.legs[leg].ended {
+func (o *op) observe(request RequestID, a *Answer) (foci.Group, bool) {
+	if int(request) >= len(o.requests) || o.requests[request].ended {
 		return 0, false
 	}
-	l := &o.legs[leg]
+	l := &o.requests[request]
 	l.ended, l.node = true, a.Node
 	return l.group, l.phase == o.phase
 }
@@ -68,7 +68,7 @@ func (o *op) observe(leg Leg, a *Answer) (foci.Group, bool) {
 // silent are the groups that have not answered in the current phase.
 func (o *op) silent() []foci.Group {
 	var gs []foci.Group
-	for _, l := range o.legs {
+	for _, l := range o.requests {
 		if l.phase == o.phase && !l.ended {
 			gs = append(gs, l.group)
 		}
@@ -138,7 +138,7 @@ func (o *op) take() Out {
 
 // Idle reports whether the operation has ended and no request is open.
 func (o *op) Idle() bool {
-	return o.done && !slices.ContainsFunc(o.legs, func(l asked) bool { return !l.ended })
+	return o.done && !slices.ContainsFunc(o.requests, func(l asked) bool { return !l.ended })
 }
 
 // fail records the failure of a request.
@@ -182,8 +182,8 @@ func (o *op) replica(g foci.Group) foci.Replica {
 		}
 	}
 	r := foci.Replica{Group: g, Err: foci.Errorf(foci.Canceled, "no request was sent")}
-	for i := range o.legs {
-		switch l := &o.legs[i]; {
+	for i := range o.requests {
+		switch l := &o.requests[i]; {
 		case l.group != g || l.phase != o.phase:
 		case !l.ended:
 			return foci.Replica{Group: g, Err: foci.Errorf(foci.Stalled, "no answer yet")}

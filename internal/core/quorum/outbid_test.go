@@ -10,8 +10,8 @@ import (
 
 // doubted is a vote for content that the replica took over from owners that differed.
 func doubted(recs ...record.Record) Answer {
-	v := voteOf(recs...)
-	return Answer{Msg: &wire.QueryReply{Epoch: 1, Clock: 1000, Vote: v, Promises: wire.Promises{Inherited: v.Newest}}}
+	v := replicaStateOf(recs...)
+	return Answer{Msg: &wire.QueryReply{Epoch: 1, Clock: 1000, ReplicaState: v, Promises: wire.Promises{Inherited: v.Newest}}}
 }
 
 // TestDoubtedVotes: a vote for what was inherited does not make a quorum. A replica is asked to
@@ -19,13 +19,13 @@ func doubted(recs ...record.Record) Answer {
 func TestDoubtedVotes(t *testing.T) {
 	r, s := read(t, nil)
 	s.asks("query 1", "query 2")
-	s.vote("query 1", voteOf(base))
+	s.state("query 1", replicaStateOf(base))
 	s.answer("query 2", doubted(base))
 	s.asks("bring 1 to 2")
 	s.answer("bring 1 to 2", Answer{Msg: &wire.HintReply{Epoch: 1}})
 	s.asks("query 1", "query 3")
-	s.vote("query 1", voteOf(base))
-	s.vote("query 3", voteOf(base))
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 3", replicaStateOf(base))
 	s.found(r, []foci.Group{1, 3}, base)
 }
 
@@ -34,8 +34,8 @@ func TestDoubtedVotes(t *testing.T) {
 func TestPutIsOutbid(t *testing.T) {
 	w := NewWrite(config(), rec(record.OpPut, 0, "new"))
 	s := begin(t, w)
-	s.vote("query 1", voteOf(base))
-	s.vote("query 2", voteOf(base))
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 2", replicaStateOf(base))
 	s.asks("query 1", "query 2", "store 1", "store 2", "store 3")
 	s.answer("store 1", Answer{Msg: &wire.StoreReply{Epoch: 1}})
 	s.answer("store 2", Answer{Err: foci.Errorf(foci.Outbid, "promised")})
@@ -79,9 +79,9 @@ func TestPrepareGoesOn(t *testing.T) {
 func TestPutBesideCompareAndSet(t *testing.T) {
 	w := NewWrite(config(), rec(record.OpPut, 0, "new"))
 	s := begin(t, w)
-	promised := Answer{Msg: &wire.QueryReply{Epoch: 1, Clock: 1000, Vote: voteOf(base), Promises: wire.Promises{Promised: at(5000)}}}
+	promised := Answer{Msg: &wire.QueryReply{Epoch: 1, Clock: 1000, ReplicaState: replicaStateOf(base), Promises: wire.Promises{Promised: at(5000)}}}
 	s.answer("query 1", promised)
-	s.vote("query 2", voteOf(base))
+	s.state("query 2", replicaStateOf(base))
 	s.asks("query 1", "query 2", "store 1", "store 2", "store 3")
 	if !at(5000).Less(w.Version()) {
 		t.Errorf("version %v is not above %v", w.Version(), at(5000))

@@ -61,8 +61,8 @@ func (p *Prepare) askNext(now time.Duration) {
 }
 
 // Answer handles the result of a replica request.
-func (p *Prepare) Answer(now time.Duration, leg Leg, a Answer) Out {
-	g, current := p.observe(leg, &a)
+func (p *Prepare) Answer(now time.Duration, request RequestID, a Answer) Out {
+	g, current := p.observe(request, &a)
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
 		return p.output()
 	}
@@ -175,8 +175,8 @@ func (w *Write) Promises() []Promise {
 	if !w.done || w.err != nil {
 		return nil
 	}
-	rep := &wire.PrepareReply{Epoch: w.cfg.Plan.Epoch, Vote: record.Vote{Base: e.Version, BaseOp: e.Op, Newest: e.Version}}
-	rep.Vote.Include(&e)
+	rep := &wire.PrepareReply{Epoch: w.cfg.Plan.Epoch, ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: e.Op, Newest: e.Version}}
+	rep.ReplicaState.Include(&e)
 	rep.Entries = []wire.FetchedEntry{{Entry: e, Meta: bytes.Clone(record.Standing(e.Op, w.rec.Meta))}}
 	all := make([]Promise, 0, len(w.store.acked))
 	for _, g := range w.store.acked {

@@ -30,14 +30,14 @@ func (p *Presence) Start(now time.Duration) Out {
 }
 
 // Answer handles the result of a replica request.
-func (p *Presence) Answer(now time.Duration, leg Leg, a Answer) Out {
-	g, current := p.observe(leg, &a)
+func (p *Presence) Answer(now time.Duration, request RequestID, a Answer) Out {
+	g, current := p.observe(request, &a)
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
 		return p.output()
 	}
 	if _, err := p.query.answer(&p.op, now, g, &a); err != nil {
 		p.finish(err)
-	} else if len(p.query.votes) >= p.cfg.needs() {
+	} else if len(p.query.states) >= p.cfg.needs() {
 		p.decide()
 	}
 	return p.output()
@@ -46,8 +46,8 @@ func (p *Presence) Answer(now time.Duration, leg Leg, a Answer) Out {
 // decide ends the operation if the responses allow it, and otherwise asks the remaining groups.
 func (p *Presence) decide() {
 	q, found := &p.query, false
-	for i := range q.votes {
-		newest := q.votes[i].reply.Vote.Newest
+	for i := range q.states {
+		newest := q.states[i].reply.ReplicaState.Newest
 		if p.version.Less(newest) { // Only the record that frees a chunk is newer than the chunk.
 			p.finish(foci.Errorf(foci.Gone, "its content has been freed"))
 			return
@@ -57,7 +57,7 @@ func (p *Presence) decide() {
 	switch {
 	case found:
 		p.finish(nil)
-	case len(q.votes) == len(q.order):
+	case len(q.states) == len(q.order):
 		p.finish(foci.Errorf(foci.Gone, "its content is not in this cluster"))
 	case q.asked == len(q.order) && q.open == 0:
 		p.finish(p.undecided())
@@ -74,7 +74,7 @@ func (p *Presence) undecided() error {
 
 // Wake must be called at the time in Out.Wake.
 func (p *Presence) Wake(now time.Duration) Out {
-	if !p.done && p.expired(now) && len(p.query.votes) >= p.cfg.needs() {
+	if !p.done && p.expired(now) && len(p.query.states) >= p.cfg.needs() {
 		p.finish(p.undecided())
 	}
 	p.query.wake(&p.op, now)

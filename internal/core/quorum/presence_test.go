@@ -9,10 +9,10 @@ import (
 
 func TestPresence(t *testing.T) {
 	const success = foci.NumKinds
-	lacks, has, freed := record.Vote{}, record.Vote{Newest: at(5)}, record.Vote{Newest: at(6)}
+	lacks, has, freed := record.ReplicaState{}, record.ReplicaState{Newest: at(5)}, record.ReplicaState{Newest: at(6)}
 	quorumLacks := func(s *story) {
-		s.vote("query 1", lacks)
-		s.vote("query 2", lacks)
+		s.state("query 1", lacks)
+		s.state("query 2", lacks)
 		s.asks("query 1", "query 2", "query 3")
 		s.going()
 	}
@@ -21,16 +21,16 @@ func TestPresence(t *testing.T) {
 		want foci.Kind
 	}{
 		"one group of the quorum has it": {func(s *story) {
-			s.vote("query 1", has)
-			s.vote("query 2", lacks)
+			s.state("query 1", has)
+			s.state("query 2", lacks)
 			s.asks("query 1", "query 2")
 		}, success},
 		"one group missed that it was freed": {func(s *story) {
-			s.vote("query 1", has)
-			s.vote("query 2", freed)
+			s.state("query 1", has)
+			s.state("query 2", freed)
 		}, foci.Gone},
-		"only the last group has it": {func(s *story) { quorumLacks(s); s.vote("query 3", has) }, success},
-		"no group has it":            {func(s *story) { quorumLacks(s); s.vote("query 3", lacks) }, foci.Gone},
+		"only the last group has it": {func(s *story) { quorumLacks(s); s.state("query 3", has) }, success},
+		"no group has it":            {func(s *story) { quorumLacks(s); s.state("query 3", lacks) }, foci.Gone},
 		"the last group fails":       {func(s *story) { quorumLacks(s); s.fails("query 3", foci.NotReady) }, foci.NoQuorum},
 		"the last group is silent":   {func(s *story) { quorumLacks(s); s.passes(deadline) }, foci.NoQuorum},
 		"too few groups respond": {func(s *story) {

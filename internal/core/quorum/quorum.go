@@ -5,7 +5,7 @@
 // The protocol is the multi-writer form of Attiya, Bar-Noy and Dolev ("Sharing memory robustly
 // in message-passing systems", 1995). A write asks a quorum for the newest version (the version
 // query), and then stores the record under a higher version. A read queries a quorum. If the
-// replica states ([record.Vote]) differ, it writes the missing records back to that quorum
+// replica states ([record.ReplicaState]) differ, it writes the missing records back to that quorum
 // (read repair) before it returns.
 //
 // The caller (the shell) does the following, in order:
@@ -19,7 +19,7 @@
 //  5. When Out.Done is set, read the machine's Result.
 //  6. Keep delivering responses, and keep the payload unchanged, until Idle reports true.
 //
-// In this package a replica request ([Leg]) goes to one group and ends with one response.
+// In this package a replica request ([RequestID]) goes to one group and ends with one response.
 // Package txn chooses the backend and the path, and resends. This package does no I/O and has
 // no goroutines, locks or clock.
 package quorum
@@ -34,14 +34,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Leg identifies one replica request of an operation.
-type Leg uint32
+// RequestID identifies one replica request of an operation.
+type RequestID uint32
 
-// Ask is a request to send. The caller passes the same Leg to Answer.
+// Ask is a request to send. The caller passes the same RequestID to Answer.
 type Ask struct {
-	Leg   Leg
-	Group foci.Group
-	Msg   codec.Message // *wire.Query, *wire.Store or *wire.Fetch; a Store's payload is in its record
+	RequestID RequestID
+	Group     foci.Group
+	Msg       codec.Message // *wire.Query, *wire.Store or *wire.Fetch; a Store's payload is in its record
 }
 
 // Answer is the result of a replica request: a message with its body, or an error.
@@ -57,7 +57,7 @@ type Answer struct {
 // Machine is an operation: a [Write], [Read], [Any], [Stamp], [Presence] or [Single].
 type Machine interface {
 	Start(now time.Duration) Out
-	Answer(now time.Duration, leg Leg, a Answer) Out
+	Answer(now time.Duration, request RequestID, a Answer) Out
 	// Wake must be called at the time in Out.Wake.
 	Wake(now time.Duration) Out
 	// Replan takes the newer layout that Out.Layout asked for.

@@ -42,14 +42,14 @@ const (
 
 // Found is the result of a read.
 type Found struct {
-	Vote    record.Vote  // state of the union of the quorum's logs
-	Holders []foci.Group // groups that certainly hold all of it, nearest first
-	Past    bool         // the result is for an earlier version, and Vote excludes voids
-	Inline  bool         // Entry, Meta and Payload are the whole content
-	Stat    bool         // Entry and Meta are those of the base
-	Entry   record.Entry
-	Meta    []byte
-	Payload []byte
+	ReplicaState record.ReplicaState // state of the union of the quorum's logs
+	Holders      []foci.Group        // groups that certainly hold all of it, nearest first
+	Past         bool                // the result is for an earlier version, and ReplicaState excludes voids
+	Inline       bool                // Entry, Meta and Payload are the whole content
+	Stat         bool                // Entry and Meta are those of the base
+	Entry        record.Entry
+	Meta         []byte
+	Payload      []byte
 }
 
 // Effort counts the work of comparing logs, including failed comparisons.
@@ -100,15 +100,15 @@ func (r *Read) Start(now time.Duration) Out {
 }
 
 // Answer handles the result of a replica request.
-func (r *Read) Answer(now time.Duration, leg Leg, a Answer) Out {
-	g, current := r.observe(leg, &a)
+func (r *Read) Answer(now time.Duration, request RequestID, a Answer) Out {
+	g, current := r.observe(request, &a)
 	switch {
 	case !current || r.awaiting != 0 || r.done:
 	case r.stale(&a):
 	case r.remoteRepair != nil:
 		r.answerRemoteRepair(now, g, &a)
 	case r.reconcile != nil:
-		r.answerReconcile(now, g, leg, &a)
+		r.answerReconcile(now, g, request, &a)
 	case r.content.waits:
 		r.answerContent(g, &a)
 	default:
@@ -144,7 +144,7 @@ func (r *Read) Replan(now time.Duration, p Plan) Out {
 }
 
 // Result returns the object's state once the machine is done. A missing object is not an error:
-// check Found.Vote.
+// check Found.ReplicaState.
 func (r *Read) Result() (Found, error) { return r.found, r.err }
 
 // Effort returns the work of the read so far.
@@ -154,8 +154,8 @@ func (r *Read) Effort() Effort { return r.effort }
 // transaction above it is newer than every write that completed before the read began.
 func (r *Read) Seen() foci.Version {
 	v := r.query.seen()
-	if v.Less(r.found.Vote.Newest) {
-		return r.found.Vote.Newest
+	if v.Less(r.found.ReplicaState.Newest) {
+		return r.found.ReplicaState.Newest
 	}
 	return v
 }
@@ -183,7 +183,7 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	case r.doubted() && r.whole:
 		r.finish(outbid())
 	case r.doubted():
-		r.startRemoteRepair(now, r.query.votes[0].group, r.query.votes[len(r.query.votes)-1].group, foci.Outbid)
+		r.startRemoteRepair(now, r.query.states[0].group, r.query.states[len(r.query.states)-1].group, foci.Outbid)
 	case !r.whole && r.agreed() && r.expects():
 		r.awaitContent(now)
 	case !r.whole && r.agreed():
@@ -198,18 +198,18 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 // records inherited in a range transfer: see [wire.Promises].
 func (r *Read) doubted() bool {
 	var base foci.Version
-	for i := range r.query.votes {
-		if b := r.query.votes[i].reply.Vote.Base; base.Less(b) {
+	for i := range r.query.states {
+		if b := r.query.states[i].reply.ReplicaState.Base; base.Less(b) {
 			base = b
 		}
 	}
 	sure := 0
-	for i := range r.query.votes {
-		if !r.query.votes[i].reply.Doubts(base) {
+	for i := range r.query.states {
+		if !r.query.states[i].reply.Doubts(base) {
 			sure++
 		}
 	}
-	return sure < len(r.query.votes) && !mutant.On(mutant.InheritedCounts) && (sure < r.cfg.Holders() || !r.agreed())
+	return sure < len(r.query.states) && !mutant.On(mutant.InheritedCounts) && (sure < r.cfg.Holders() || !r.agreed())
 }
 
 // outbid returns the error for a repair whose records a replica refused because of a promise.
@@ -221,9 +221,9 @@ func outbid() error {
 
 // agreed reports whether the replica states are equal, so that no write-back is needed.
 func (r *Read) agreed() bool {
-	first := &r.query.votes[0].reply.Vote
-	for i := range r.query.votes {
-		v := &r.query.votes[i].reply.Vote
+	first := &r.query.states[0].reply.ReplicaState
+	for i := range r.query.states {
+		v := &r.query.states[i].reply.ReplicaState
 		switch {
 		case mutant.On(mutant.NoWriteBack):
 		case mutant.On(mutant.NewestOnly) && v.Newest != first.Newest:
@@ -240,34 +240,34 @@ func (r *Read) agreed() bool {
 func (r *Read) resolve() {
 	best := 0
 	r.found.Holders = r.holders[:0]
-	for i := range r.query.votes {
-		v := &r.query.votes[i]
+	for i := range r.query.states {
+		v := &r.query.states[i]
 		r.found.Holders = append(r.found.Holders, v.group)
-		if r.query.votes[best].reply.Vote.Base.Less(v.reply.Vote.Base) {
+		if r.query.states[best].reply.ReplicaState.Base.Less(v.reply.ReplicaState.Base) {
 			best = i
 		}
 	}
-	r.found.Vote = r.query.votes[best].reply.Vote
+	r.found.ReplicaState = r.query.states[best].reply.ReplicaState
 	r.found.Holders = inOrder(r.found.Holders, r.cfg.Plan.Groups)
-	for i := range r.query.votes {
-		v := &r.query.votes[i]
+	for i := range r.query.states {
+		v := &r.query.states[i]
 		switch {
-		case v.whole(&r.found.Vote):
+		case v.whole(&r.found.ReplicaState):
 			r.found.Inline, r.found.Entry, r.found.Meta, r.found.Payload = true, v.reply.Entry, v.reply.Meta, v.body
-		case v.describes(&r.found.Vote) && !r.found.Inline:
+		case v.describes(&r.found.ReplicaState) && !r.found.Inline:
 			r.found.Stat, r.found.Entry, r.found.Meta = true, v.reply.Entry, v.reply.Meta
 		}
 	}
 	r.finish(nil)
 }
 
-func (r *Read) answerReconcile(now time.Duration, g foci.Group, leg Leg, a *Answer) {
-	switch holder, why := r.reconcile.refusal(leg, a); {
+func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestID, a *Answer) {
+	switch holder, why := r.reconcile.refusal(request, a); {
 	case why == foci.Denied, why == foci.Outbid && !r.whole && !mutant.On(mutant.ReadsUnconfirmed):
 		r.startRemoteRepair(now, holder, g, why)
 		return
 	}
-	done, err := r.reconcile.answer(&r.op, g, leg, a)
+	done, err := r.reconcile.answer(&r.op, g, request, a)
 	switch {
 	case foci.KindOf(err) == foci.Outbid && mutant.On(mutant.ReadsUnconfirmed):
 		r.resolve()
@@ -280,7 +280,7 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, leg Leg, a *Answ
 	case done && r.whole && r.reconcile.lagging && r.from.Less(r.reconcile.base):
 		r.restart(now, nil) // every replica has the base now; repeat to copy the voids below it
 	case done:
-		r.found.Vote = r.reconcile.union
+		r.found.ReplicaState = r.reconcile.union
 		r.found.Holders = inOrder(r.reconcile.groups(), r.cfg.Plan.Groups)
 		r.finish(nil)
 	default:
@@ -295,7 +295,7 @@ func (r *Read) wait(now time.Duration) {
 
 // impatient reports whether another group could replace a silent replica.
 func (r *Read) impatient() bool {
-	return r.remoteRepair != nil || len(r.reconcile.voters) < len(r.cfg.Plan.Groups)
+	return r.remoteRepair != nil || len(r.reconcile.responders) < len(r.cfg.Plan.Groups)
 }
 
 // restart repeats the version query, with the groups in last tried last. Records that were
@@ -314,9 +314,9 @@ func (r *Read) restart(now time.Duration, last []foci.Group) {
 	if r.watermarks == nil {
 		r.watermarks = map[foci.Group]record.Watermark{}
 	}
-	for i := range r.query.votes {
-		v := &r.query.votes[i]
-		r.watermarks[v.group] = v.reply.Vote.Watermark
+	for i := range r.query.states {
+		v := &r.query.states[i]
+		r.watermarks[v.group] = v.reply.ReplicaState.Watermark
 	}
 	r.query.start(&r.op, now, order)
 }

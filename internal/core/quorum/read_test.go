@@ -34,9 +34,9 @@ func (s *story) found(r *Read, holders []foci.Group, recs ...record.Record) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	want := voteOf(recs...)
-	if !f.Vote.Same(&want) || f.Vote.Size != want.Size || f.Vote.BaseOp != want.BaseOp {
-		s.t.Fatalf("found %+v, want %+v", f.Vote, want)
+	want := replicaStateOf(recs...)
+	if !f.ReplicaState.Same(&want) || f.ReplicaState.Size != want.Size || f.ReplicaState.BaseOp != want.BaseOp {
+		s.t.Fatalf("found %+v, want %+v", f.ReplicaState, want)
 	}
 	if !slices.Equal(f.Holders, holders) {
 		s.t.Fatalf("holders %v, want %v", f.Holders, holders)
@@ -46,28 +46,28 @@ func (s *story) found(r *Read, holders []foci.Group, recs ...record.Record) {
 func TestVotesThatAgree(t *testing.T) {
 	r, s := read(t, nil)
 	s.asks("query 1", "query 2")
-	s.vote("query 2", voteOf(base, late))
+	s.state("query 2", replicaStateOf(base, late))
 	s.going()
-	s.vote("query 1", voteOf(base, late))
+	s.state("query 1", replicaStateOf(base, late))
 	s.asks()
 	s.found(r, []foci.Group{1, 2}, base, late)
 }
 
 func TestNoSuchObject(t *testing.T) {
 	r, s := read(t, nil)
-	s.vote("query 1", record.Vote{})
-	s.vote("query 2", record.Vote{})
+	s.state("query 1", record.ReplicaState{})
+	s.state("query 2", record.ReplicaState{})
 	s.ended()
-	if f, err := r.Result(); err != nil || f.Vote.Exists() {
+	if f, err := r.Result(); err != nil || f.ReplicaState.Exists() {
 		t.Fatal(f, err)
 	}
 }
 
 func TestInline(t *testing.T) {
-	sound := wire.QueryReply{Epoch: 1, Vote: voteOf(base), Inline: true, Entry: base.Entry}
+	sound := wire.QueryReply{Epoch: 1, ReplicaState: replicaStateOf(base), Inline: true, Entry: base.Entry}
 	otherEntry, otherVote := sound, sound
 	otherEntry.Entry = rec(record.OpPut, 100, "fake").Entry
-	otherVote.Vote = voteOf(base, late)
+	otherVote.ReplicaState = replicaStateOf(base, late)
 	for _, c := range []struct {
 		name string
 		m    wire.QueryReply
@@ -88,7 +88,7 @@ func TestInline(t *testing.T) {
 				t.Fatalf("the second group is asked for %d bytes: want 1, so that it wants the right to read", q.Inline)
 			}
 			s.answer("query 1", Answer{Msg: &c.m, Body: []byte(c.body)})
-			s.vote("query 2", c.m.Vote)
+			s.state("query 2", c.m.ReplicaState)
 			s.ended()
 			f, err := r.Result()
 			if err != nil || f.Inline != c.want || f.Inline && string(f.Payload) != "base" {
@@ -101,9 +101,9 @@ func TestInline(t *testing.T) {
 // TestStatOfTheBase: metadata is believed of the base that the votes count, and of an
 // only record when the sum of the votes is its own.
 func TestStatOfTheBase(t *testing.T) {
-	sound := wire.QueryReply{Epoch: 1, Vote: voteOf(base), Stat: true, Entry: base.Entry, Meta: []byte("m")}
+	sound := wire.QueryReply{Epoch: 1, ReplicaState: replicaStateOf(base), Stat: true, Entry: base.Entry, Meta: []byte("m")}
 	appended, other, older, none := sound, sound, sound, sound
-	appended.Vote = voteOf(base, late)
+	appended.ReplicaState = replicaStateOf(base, late)
 	other.Entry = rec(record.OpPut, 100, "fake").Entry
 	older.Entry.Version = at(50)
 	none.Stat = false
@@ -127,7 +127,7 @@ func TestStatOfTheBase(t *testing.T) {
 				}
 			}
 			s.answer("query 1", Answer{Msg: &c.m})
-			s.vote("query 2", c.m.Vote)
+			s.state("query 2", c.m.ReplicaState)
 			s.ended()
 			f, err := r.Result()
 			if err != nil || f.Inline || f.Stat != c.want || f.Stat && string(f.Meta) != "m" {
@@ -140,10 +140,10 @@ func TestStatOfTheBase(t *testing.T) {
 func TestWhatOneVoterLacksIsWrittenBack(t *testing.T) {
 	r, s := read(t, nil)
 	watermark := record.Watermark{Version: at(50), Drops: 3}
-	behind := voteOf(base)
+	behind := replicaStateOf(base)
 	behind.Watermark = watermark
-	s.vote("query 1", voteOf(base, late))
-	s.vote("query 2", behind)
+	s.state("query 1", replicaStateOf(base, late))
+	s.state("query 2", behind)
 	s.asks("query 1", "query 2", "log 1", "log 2")
 	s.page("log 1", false, base, late)
 	s.page("log 2", false, base)
@@ -161,8 +161,8 @@ func TestWhatOneVoterLacksIsWrittenBack(t *testing.T) {
 
 func TestOverlappingAppendsMeetInTheUnion(t *testing.T) {
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(base, late)) // newest alike or not: each lacks one
-	s.vote("query 2", voteOf(base, early))
+	s.state("query 1", replicaStateOf(base, late)) // newest alike or not: each lacks one
+	s.state("query 2", replicaStateOf(base, early))
 	s.page("log 1", false, base, late)
 	s.page("log 2", false, base, early)
 	s.fresh = nil
@@ -177,8 +177,8 @@ func TestOverlappingAppendsMeetInTheUnion(t *testing.T) {
 
 func TestSameNewestDifferentBelow(t *testing.T) {
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(base, late))
-	s.vote("query 2", voteOf(base, early, late))
+	s.state("query 1", replicaStateOf(base, late))
+	s.state("query 2", replicaStateOf(base, early, late))
 	s.page("log 1", false, base, late)
 	s.page("log 2", false, base, early, late)
 	s.page("fetch 2", false, early)
@@ -189,8 +189,8 @@ func TestSameNewestDifferentBelow(t *testing.T) {
 func TestOlderBaseIsHistory(t *testing.T) {
 	older := rec(record.OpPut, 10, "older")
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(older, rec(record.OpAppend, 20, "lost with it")))
-	s.vote("query 2", voteOf(base))
+	s.state("query 1", replicaStateOf(older, rec(record.OpAppend, 20, "lost with it")))
+	s.state("query 2", replicaStateOf(base))
 	if f := s.pending("log 1").Msg.(*wire.Fetch); f.From != base.Version || f.To != base.Version {
 		t.Fatalf("log asked from %v to %v", f.From, f.To)
 	}
@@ -204,14 +204,14 @@ func TestOlderBaseIsHistory(t *testing.T) {
 func TestTombstoneIsWrittenBack(t *testing.T) {
 	gone := rec(record.OpRemove, 400, "")
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(base))
-	s.vote("query 2", voteOf(gone))
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 2", replicaStateOf(gone))
 	s.page("log 1", false)
 	s.page("log 2", false, gone)
 	s.page("fetch 2", false, gone)
 	s.ack("repair 1")
 	s.found(r, []foci.Group{1, 2}, gone)
-	if f, _ := r.Result(); f.Vote.Exists() {
+	if f, _ := r.Result(); f.ReplicaState.Exists() {
 		t.Fatal("a removed object exists")
 	}
 }
@@ -226,8 +226,8 @@ func TestLongLogsArePaged(t *testing.T) {
 	missing := len(all) - 5
 	short := slices.Concat(all[:missing], all[missing+1:])
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(all...))
-	s.vote("query 2", voteOf(short...))
+	s.state("query 1", replicaStateOf(all...))
+	s.state("query 2", replicaStateOf(short...))
 	s.page("log 1", true, all[:wire.MaxFetchEntries]...)
 	s.page("log 2", true, short[:wire.MaxFetchEntries]...)
 	s.asks("query 1", "query 2", "log 1", "log 2", "log 1", "log 2")
@@ -247,8 +247,8 @@ func TestFewCopiesAtATime(t *testing.T) {
 		all = append(all, rec(record.OpAppend, 1000+i, "x"))
 	}
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(all...))
-	s.vote("query 2", voteOf(base))
+	s.state("query 1", replicaStateOf(all...))
+	s.state("query 2", replicaStateOf(base))
 	s.page("log 1", false, all...)
 	s.page("log 2", false, base)
 	for _, a := range all[1:] {
@@ -264,8 +264,8 @@ func TestFewCopiesAtATime(t *testing.T) {
 // differing is a read whose voters 1 and 2 have voted, and differ.
 func differing(t *testing.T, change func(*Config)) (*Read, *story) {
 	r, s := read(t, change)
-	s.vote("query 1", voteOf(base, late))
-	s.vote("query 2", voteOf(base))
+	s.state("query 1", replicaStateOf(base, late))
+	s.state("query 2", replicaStateOf(base))
 	s.asks("query 1", "query 2", "log 1", "log 2")
 	return r, s
 }
@@ -276,8 +276,8 @@ func TestVoterThatFailsInTheWriteBackIsAskedLast(t *testing.T) {
 	s.asks("query 1", "query 3")
 	s.page("log 1", false, base, late) // of the phase before
 	s.asks()
-	s.vote("query 1", voteOf(base, late))
-	s.vote("query 3", voteOf(base, late))
+	s.state("query 1", replicaStateOf(base, late))
+	s.state("query 3", replicaStateOf(base, late))
 	s.found(r, []foci.Group{1, 3}, base, late)
 }
 
@@ -288,8 +288,8 @@ func TestSilentVoterIsNotWaitedForUntilTheDeadline(t *testing.T) {
 	s.asks()
 	s.passes(time.Nanosecond)
 	s.asks("query 1", "query 3")
-	s.vote("query 1", voteOf(base, late))
-	s.vote("query 3", voteOf(base, late))
+	s.state("query 1", replicaStateOf(base, late))
+	s.state("query 3", replicaStateOf(base, late))
 	s.found(r, []foci.Group{1, 3}, base, late)
 }
 
@@ -305,9 +305,9 @@ func TestProgressRenewsThePatience(t *testing.T) {
 
 func TestWithNobodyElseToAskTheSilentVoterIsAwaited(t *testing.T) {
 	r, s := read(t, func(c *Config) { c.Level = foci.All })
-	s.vote("query 1", voteOf(base))
-	s.vote("query 2", voteOf(base))
-	s.vote("query 3", voteOf(base, late))
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 2", replicaStateOf(base))
+	s.state("query 3", replicaStateOf(base, late))
 	s.fresh = nil
 	s.passes(deadline - time.Nanosecond)
 	s.asks()
@@ -361,8 +361,8 @@ func TestHostilePages(t *testing.T) {
 			for range maxRestarts {
 				c.answer(s)
 				s.going()
-				s.vote("query 1", voteOf(base, late))
-				s.vote("query 2", voteOf(base))
+				s.state("query 1", replicaStateOf(base, late))
+				s.state("query 2", replicaStateOf(base))
 			}
 			c.answer(s)
 			_, err := r.Result()
@@ -375,10 +375,10 @@ func TestHostilePages(t *testing.T) {
 // at any time, and the deadline ends it.
 func TestEndlessLog(t *testing.T) {
 	r, s := read(t, nil)
-	endless := voteOf(base)
+	endless := replicaStateOf(base)
 	endless.Newest = at(1 << 40)
-	s.vote("query 1", endless)
-	s.vote("query 2", record.Vote{})
+	s.state("query 1", endless)
+	s.state("query 2", record.ReplicaState{})
 	s.page("log 2", false)
 	for i := range int64(1000) {
 		next := rec(record.OpPut, base.Version.Time+i, "base")
@@ -405,8 +405,8 @@ func TestReadBeginsAnewWithANewLayout(t *testing.T) {
 	s.take(s.m.Replan(s.now, Plan{Epoch: 3, Groups: []foci.Group{2, 3, 1}}))
 	s.epoch = 3
 	s.asks("query 2", "query 3")
-	s.vote("query 2", voteOf(base, late))
-	s.vote("query 3", voteOf(base, late))
+	s.state("query 2", replicaStateOf(base, late))
+	s.state("query 3", replicaStateOf(base, late))
 	s.found(r, []foci.Group{2, 3}, base, late)
 }
 
@@ -422,12 +422,12 @@ func TestDeniedReadSaysSo(t *testing.T) {
 
 func TestReadDeadline(t *testing.T) {
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(base))
+	s.state("query 1", replicaStateOf(base))
 	s.passes(hedge)
 	s.passes(deadline - hedge)
 	_, err := r.Result()
 	s.failed(err, foci.NoQuorum)
-	s.vote("query 2", voteOf(base)) // too late
+	s.state("query 2", replicaStateOf(base)) // too late
 	s.ended()
 }
 
@@ -436,6 +436,6 @@ func TestReadLevelOne(t *testing.T) {
 	s.asks("query 1")
 	s.passes(hedge)
 	s.asks("query 2")
-	s.vote("query 2", voteOf(base))
+	s.state("query 2", replicaStateOf(base))
 	s.found(r, []foci.Group{2}, base)
 }

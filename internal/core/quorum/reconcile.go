@@ -21,20 +21,20 @@ const maxCopies = 4
 // Comparing only the newest versions is not enough. Of two concurrent appends, a replica may
 // have the newer and lack the older.
 type reconcile struct {
-	id      foci.ID
-	base    foci.Version // the newest reported base; below it only voids are copied
-	to      foci.Version // the newest reported version; newer records are ignored
-	voters  []voter
-	union   record.Vote
-	pending map[Leg]repairTask
-	copies  int
-	effort  *Effort // of the whole read
-	lagging bool    // a voter did not have the base
-	least   uint32  // the highest transaction count reported for the base
+	id         foci.ID
+	base       foci.Version // the newest reported base; below it only voids are copied
+	to         foci.Version // the newest reported version; newer records are ignored
+	responders []responder
+	union      record.ReplicaState
+	pending    map[RequestID]repairTask
+	copies     int
+	effort     *Effort // of the whole read
+	lagging    bool    // a voter did not have the base
+	least      uint32  // the highest transaction count reported for the base
 }
 
-// voter is one group's log as it is read.
-type voter struct {
+// responder is one group's log as it is read.
+type responder struct {
 	group     foci.Group
 	watermark record.Watermark
 	current   bool // the replica reported the newest base
@@ -51,25 +51,25 @@ type transfer struct {
 	entry record.Entry
 	from  foci.Group
 	held  bool  // see [wire.Store]
-	to    []int // voters that lack it
+	to    []int // responders that lack it
 	open  int   // stores in progress
 }
 
 // repairTask is the purpose of a request: fetching a page of a log, fetching a record to copy, or
 // storing that record.
 type repairTask struct {
-	page     bool
-	voter    int
-	transfer *transfer
-	storing  bool
+	page      bool
+	responder int
+	transfer  *transfer
+	storing   bool
 }
 
 func newReconcile(o *op, by *Read) *reconcile {
 	o.begin()
-	votes := by.query.votes
-	r := &reconcile{id: by.query.id, pending: map[Leg]repairTask{}, effort: &by.effort}
-	for i := range votes {
-		v := &votes[i].reply.Vote
+	states := by.query.states
+	r := &reconcile{id: by.query.id, pending: map[RequestID]repairTask{}, effort: &by.effort}
+	for i := range states {
+		v := &states[i].reply.ReplicaState
 		if r.base.Less(v.Base) {
 			r.base = v.Base
 		}
@@ -77,18 +77,18 @@ func newReconcile(o *op, by *Read) *reconcile {
 			r.to = v.Newest
 		}
 	}
-	for i := range votes {
-		g, watermark := votes[i].group, votes[i].reply.Vote.Watermark
+	for i := range states {
+		g, watermark := states[i].group, states[i].reply.ReplicaState.Watermark
 		known, ok := by.watermarks[g]
-		current := votes[i].reply.Vote.Base == r.base
+		current := states[i].reply.ReplicaState.Base == r.base
 		if r.lagging = r.lagging || !current; current {
-			r.least = max(r.least, votes[i].reply.Vote.Count)
+			r.least = max(r.least, states[i].reply.ReplicaState.Count)
 		}
-		r.voters = append(r.voters, voter{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: votes[i].reply.Doubts(r.base), more: true})
+		r.responders = append(r.responders, responder{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: states[i].reply.Doubts(r.base), more: true})
 	}
 	from := r.start(by)
-	for i := range r.voters {
-		r.voters[i].next = from
+	for i := range r.responders {
+		r.responders[i].next = from
 	}
 	if r.base.Less(from) {
 		r.least = 0 // the union lacks what is skipped
@@ -112,8 +112,8 @@ func (r *reconcile) start(by *Read) foci.Version {
 // groups are the voters.
 func (r *reconcile) groups() []foci.Group {
 	var gs []foci.Group
-	for i := range r.voters {
-		gs = append(gs, r.voters[i].group)
+	for i := range r.responders {
+		gs = append(gs, r.responders[i].group)
 	}
 	return gs
 }
@@ -145,8 +145,8 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 // no page is awaited.
 func (r *reconcile) filled(o *op) bool {
 	all := true
-	for i := range r.voters {
-		v := &r.voters[i]
+	for i := range r.responders {
+		v := &r.responders[i]
 		if len(v.page) > 0 || !v.more {
 			continue
 		}
@@ -155,26 +155,26 @@ func (r *reconcile) filled(o *op) bool {
 			continue
 		}
 		v.waiting = true
-		leg := o.ask(v.group, &wire.Fetch{
+		request := o.ask(v.group, &wire.Fetch{
 			Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group},
 			ID:     r.id, From: v.next, To: r.to, Limit: wire.MaxFetchEntries,
 		})
-		r.pending[leg] = repairTask{page: true, voter: i}
+		r.pending[request] = repairTask{page: true, responder: i}
 	}
 	return all
 }
 
 // smallest removes the oldest entry from the pages and returns the voters that have it.
 func (r *reconcile) smallest() (e record.Entry, holders []int) {
-	for i := range r.voters {
-		if p := r.voters[i].page; len(p) > 0 && (holders == nil || p[0].Version.Less(e.Version)) {
+	for i := range r.responders {
+		if p := r.responders[i].page; len(p) > 0 && (holders == nil || p[0].Version.Less(e.Version)) {
 			e, holders = p[0].Entry, []int{i}
 		} else if len(p) > 0 && p[0].Version == e.Version {
 			holders = append(holders, i)
 		}
 	}
 	for _, i := range holders {
-		r.voters[i].page = r.voters[i].page[1:]
+		r.responders[i].page = r.responders[i].page[1:]
 	}
 	return e, holders
 }
@@ -182,7 +182,7 @@ func (r *reconcile) smallest() (e record.Entry, holders []int) {
 // count adds an entry, which is newer than all before it, to the union.
 func (r *reconcile) count(e *record.Entry) {
 	if e.Op.IsBase() {
-		r.union = record.Vote{Base: e.Version, BaseOp: e.Op}
+		r.union = record.ReplicaState{Base: e.Version, BaseOp: e.Op}
 	}
 	r.union.Include(e)
 	r.union.Newest = e.Version
@@ -201,8 +201,8 @@ func (r *reconcile) count(e *record.Entry) {
 // failed, a restore record below it would become content again.
 func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	t := &transfer{entry: *e, held: r.holders(holders) >= o.cfg.heldBy(e.Op)}
-	for i := range r.voters {
-		v := &r.voters[i]
+	for i := range r.responders {
+		v := &r.responders[i]
 		if slices.Contains(holders, i) || e.Version.Less(r.base) && !v.current {
 			continue
 		}
@@ -215,13 +215,13 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 		return nil // all have it
 	}
 	r.copies++
-	g := r.voters[holders[0]].group
+	g := r.responders[holders[0]].group
 	t.from = g
-	leg := o.ask(g, &wire.Fetch{
+	request := o.ask(g, &wire.Fetch{
 		Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: g},
 		ID:     r.id, From: e.Version, To: e.Version, Limit: 1, MaxBytes: foci.MaxPayload,
 	})
-	r.pending[leg] = repairTask{transfer: t}
+	r.pending[request] = repairTask{transfer: t}
 	return nil
 }
 
@@ -229,7 +229,7 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 // earlier quorum may therefore not have counted.
 func (r *reconcile) holders(of []int) (n int) {
 	for _, i := range of {
-		if !r.voters[i].inherited {
+		if !r.responders[i].inherited {
 			n++
 		}
 	}
@@ -238,14 +238,14 @@ func (r *reconcile) holders(of []int) (n int) {
 
 // answer handles a response and reports whether the repair is complete. After an error the
 // caller must repeat the version query.
-func (r *reconcile) answer(o *op, g foci.Group, leg Leg, a *Answer) (bool, error) {
-	e, ok := r.pending[leg]
-	delete(r.pending, leg)
+func (r *reconcile) answer(o *op, g foci.Group, request RequestID, a *Answer) (bool, error) {
+	e, ok := r.pending[request]
+	delete(r.pending, request)
 	err := a.Err
 	switch {
 	case err != nil:
 	case !ok:
-		err = foci.Errorf(foci.Internal, "unknown replica request %d", leg)
+		err = foci.Errorf(foci.Internal, "unknown replica request %d", request)
 	default:
 		err = r.run(o, g, e, a)
 	}
@@ -273,7 +273,7 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	case e.storing || !isFetch || fetched.Epoch != o.cfg.Plan.Epoch:
 		return foci.Errorf(foci.Protocol, "group %d: unexpected %T, or its epoch is not %d", g, a.Msg, o.cfg.Plan.Epoch)
 	case e.page:
-		return r.takePage(e.voter, fetched)
+		return r.takePage(e.responder, fetched)
 	}
 	return r.storeCopies(o, e.transfer, fetched, a.Body)
 }
@@ -281,7 +281,7 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 // takePage validates and takes the next page of a voter's log. Versions must ascend, or
 // a faulty replica could make the merge loop.
 func (r *reconcile) takePage(i int, m *wire.FetchReply) error {
-	v := &r.voters[i]
+	v := &r.responders[i]
 	v.waiting = false
 	last := v.next
 	for k := range m.Entries {
@@ -309,12 +309,12 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 		return err
 	}
 	for _, i := range t.to {
-		v := &r.voters[i]
-		leg := o.ask(v.group, &wire.Store{
+		v := &r.responders[i]
+		request := o.ask(v.group, &wire.Store{
 			Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group},
 			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Record: rec,
 		})
-		r.pending[leg] = repairTask{transfer: t, storing: true}
+		r.pending[request] = repairTask{transfer: t, storing: true}
 		t.open++
 	}
 	return nil
@@ -322,8 +322,8 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 
 // refusal returns the group that holds a record being written back, and the error kind of the
 // response. The kind is Internal if the request was not a write-back or did not fail.
-func (r *reconcile) refusal(leg Leg, a *Answer) (holder foci.Group, why foci.Kind) {
-	e, ok := r.pending[leg]
+func (r *reconcile) refusal(request RequestID, a *Answer) (holder foci.Group, why foci.Kind) {
+	e, ok := r.pending[request]
 	if !ok || !e.storing {
 		return 0, foci.Internal
 	}

@@ -32,8 +32,8 @@ func TestReaderThatMayNotWrite(t *testing.T) {
 	s.brought("bring 1 to 2")
 	s.going()
 	s.asks("query 1", "query 2")
-	s.vote("query 1", voteOf(base, late))
-	s.vote("query 2", voteOf(base, late))
+	s.state("query 1", replicaStateOf(base, late))
+	s.state("query 2", replicaStateOf(base, late))
 	s.found(r, []foci.Group{1, 2}, base, late)
 }
 
@@ -43,8 +43,8 @@ func TestBroughtIsNotBelieved(t *testing.T) {
 	_, s := denied(t)
 	s.brought("bring 1 to 2")
 	s.fresh = nil
-	s.vote("query 1", voteOf(base, late))
-	s.vote("query 2", voteOf(base))
+	s.state("query 1", replicaStateOf(base, late))
+	s.state("query 2", replicaStateOf(base))
 	s.asks("log 1", "log 2")
 	s.going()
 }
@@ -86,7 +86,7 @@ func TestNewLayoutWhileBringing(t *testing.T) {
 	s.epoch = 2
 	s.take(s.m.Replan(s.now+time.Millisecond, Plan{Epoch: 2, Groups: []foci.Group{1, 2, 3}}))
 	s.asks("query 1", "query 2")
-	s.vote("query 1", voteOf(base))
-	s.vote("query 2", voteOf(base))
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 2", replicaStateOf(base))
 	s.found(r, []foci.Group{1, 2}, base)
 }

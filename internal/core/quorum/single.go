@@ -25,7 +25,7 @@ func (s *Single) Start(time.Duration) Out {
 }
 
 // Answer records the response and finishes the operation.
-func (s *Single) Answer(_ time.Duration, _ Leg, a Answer) Out {
+func (s *Single) Answer(_ time.Duration, _ RequestID, a Answer) Out {
 	if s.done {
 		return Out{}
 	}

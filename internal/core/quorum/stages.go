@@ -12,7 +12,7 @@ import (
 type Stages struct {
 	stage Machine
 	next  func(now time.Duration) Out // when the stage is done; nil: the caller is answered
-	first Leg                         // of the stage
+	first RequestID                   // of the stage
 	ended []bool                      // legs of all stages
 	wake  time.Duration
 	over  bool // the caller is answered
@@ -21,7 +21,7 @@ type Stages struct {
 // Begin starts a stage, and calls next when the stage is done. If next is nil, the operation
 // ends with the stage.
 func (s *Stages) Begin(now time.Duration, m Machine, next func(time.Duration) Out) Out {
-	s.first, s.stage, s.next = Leg(len(s.ended)), m, next
+	s.first, s.stage, s.next = RequestID(len(s.ended)), m, next
 	return s.pass(now, m.Start(now))
 }
 
@@ -29,8 +29,8 @@ func (s *Stages) Begin(now time.Duration, m Machine, next func(time.Duration) Ou
 // combines their output.
 func (s *Stages) pass(now time.Duration, out Out) Out {
 	for i := range out.Asks {
-		out.Asks[i].Leg += s.first
-		invariant.Check(int(out.Asks[i].Leg) == len(s.ended), "the legs of a stage are numbered in order")
+		out.Asks[i].RequestID += s.first
+		invariant.Check(int(out.Asks[i].RequestID) == len(s.ended), "the legs of a stage are numbered in order")
 		s.ended = append(s.ended, false)
 	}
 	s.wake = out.Wake
@@ -54,15 +54,15 @@ func (s *Stages) End() Out {
 }
 
 // Answer handles the result of a replica request.
-func (s *Stages) Answer(now time.Duration, leg Leg, a Answer) Out {
-	if int(leg) >= len(s.ended) || s.ended[leg] {
+func (s *Stages) Answer(now time.Duration, request RequestID, a Answer) Out {
+	if int(request) >= len(s.ended) || s.ended[request] {
 		return Out{Wake: s.wake}
 	}
-	s.ended[leg] = true
-	if leg < s.first {
+	s.ended[request] = true
+	if request < s.first {
 		return Out{Wake: s.wake}
 	}
-	return s.pass(now, s.stage.Answer(now, leg-s.first, a))
+	return s.pass(now, s.stage.Answer(now, request-s.first, a))
 }
 
 // Wake must be called at the time in Out.Wake.

@@ -29,8 +29,8 @@ func (s *Stamp) Start(now time.Duration) Out {
 }
 
 // Answer handles the result of a replica request.
-func (s *Stamp) Answer(now time.Duration, leg Leg, a Answer) Out {
-	g, current := s.observe(leg, &a)
+func (s *Stamp) Answer(now time.Duration, request RequestID, a Answer) Out {
+	g, current := s.observe(request, &a)
 	if !current || s.done || s.awaiting != 0 || s.stale(&a) {
 		return s.output()
 	}

@@ -28,9 +28,9 @@ var stampStories = []struct {
 		clock("query 2", 6000)
 	}, foci.NumKinds, 1000},
 	{"not above what the key has, which may be ahead of all clocks", func(s *story, _ func(string, int64)) {
-		ahead := record.Vote{Newest: at(99000)}
-		s.vote("query 1", ahead)
-		s.vote("query 2", ahead)
+		ahead := record.ReplicaState{Newest: at(99000)}
+		s.state("query 1", ahead)
+		s.state("query 2", ahead)
 	}, foci.NumKinds, 1000},
 	{"one that fails is replaced, one that is late too", func(s *story, clock func(string, int64)) {
 		s.fails("query 1", foci.NotReady)

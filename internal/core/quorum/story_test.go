@@ -28,7 +28,7 @@ type story struct {
 
 type machine interface {
 	Start(now time.Duration) Out
-	Answer(now time.Duration, l Leg, a Answer) Out
+	Answer(now time.Duration, l RequestID, a Answer) Out
 	Wake(now time.Duration) Out
 	Replan(now time.Duration, p Plan) Out
 	Idle() bool
@@ -122,13 +122,13 @@ func (s *story) pending(what string) Ask {
 func (s *story) answer(what string, a Answer) {
 	s.t.Helper()
 	q := s.pending(what)
-	s.open = slices.DeleteFunc(s.open, func(o Ask) bool { return o.Leg == q.Leg })
-	s.take(s.m.Answer(s.now, q.Leg, a))
+	s.open = slices.DeleteFunc(s.open, func(o Ask) bool { return o.RequestID == q.RequestID })
+	s.take(s.m.Answer(s.now, q.RequestID, a))
 }
 
-func (s *story) vote(what string, v record.Vote) {
+func (s *story) state(what string, v record.ReplicaState) {
 	s.t.Helper()
-	s.answer(what, Answer{Msg: &wire.QueryReply{Epoch: s.epoch, Clock: 1000, Vote: v}})
+	s.answer(what, Answer{Msg: &wire.QueryReply{Epoch: s.epoch, Clock: 1000, ReplicaState: v}})
 }
 
 func (s *story) ack(what string) {
@@ -215,13 +215,13 @@ func rec(op record.Op, t int64, payload string) record.Record {
 	return r
 }
 
-// voteOf is the vote of a replica that holds these, in version order.
-func voteOf(recs ...record.Record) record.Vote {
-	var v record.Vote
+// replicaStateOf is the vote of a replica that holds these, in version order.
+func replicaStateOf(recs ...record.Record) record.ReplicaState {
+	var v record.ReplicaState
 	for i := range recs {
 		e := &recs[i].Entry
 		if e.Op.IsBase() {
-			v = record.Vote{Base: e.Version, BaseOp: e.Op}
+			v = record.ReplicaState{Base: e.Version, BaseOp: e.Op}
 		}
 		v.Include(e)
 		v.Newest = e.Version

@@ -121,8 +121,8 @@ func TestRepairDeliversVoids(t *testing.T) {
 	m := NewRepair(cfg, foci.ObjectID(name), at(2))
 	s := begin(t, m)
 	s.asks("query 1", "query 2")
-	s.vote("query 1", voteOf(base))
-	s.vote("query 2", voteOf(base))
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 2", replicaStateOf(base))
 	if f := s.pending("log 2").Msg.(*wire.Fetch); f.From != at(2) {
 		t.Errorf("the log is read from %v on", f.From)
 	}
@@ -149,21 +149,21 @@ func TestRepairSkipsOlderAppends(t *testing.T) {
 	base, old, missed := rec(record.OpPut, 1, "b"), rec(record.OpAppend, 2, "o"), rec(record.OpAppend, 3, "m")
 	cfg := config()
 	cfg.Plan.Groups, cfg.Level = []foci.Group{1, 2}, foci.All
-	compares := func(hinted foci.Version, second record.Vote, want foci.Version) (*Read, *story) {
+	compares := func(hinted foci.Version, second record.ReplicaState, want foci.Version) (*Read, *story) {
 		t.Helper()
 		m := NewRepair(cfg, foci.ObjectID(name), hinted)
 		s := begin(t, m)
 		s.asks("query 1", "query 2")
-		s.vote("query 1", voteOf(base, old, missed))
-		s.vote("query 2", second)
+		s.state("query 1", replicaStateOf(base, old, missed))
+		s.state("query 2", second)
 		if f := s.pending("log 1").Msg.(*wire.Fetch); f.From != want {
 			t.Errorf("with a hint for %v the log is read from %v on, want %v", hinted, f.From, want)
 		}
 		return m, s
 	}
-	compares(at(3), voteOf(), at(1))
-	compares(at(9), voteOf(base, old), at(3))
-	m, s := compares(at(3), voteOf(base, old), at(3))
+	compares(at(3), replicaStateOf(), at(1))
+	compares(at(9), replicaStateOf(base, old), at(3))
+	m, s := compares(at(3), replicaStateOf(base, old), at(3))
 	s.asks("log 1", "log 2")
 	s.page("log 1", false, missed)
 	s.page("log 2", false)
@@ -187,8 +187,8 @@ func TestRepairCopiesTheBaseFirst(t *testing.T) {
 	cfg.Plan.Groups, cfg.Level = []foci.Group{1, 2}, foci.All
 	s := begin(t, NewRepair(cfg, foci.ObjectID(name), foci.Version{}))
 	s.asks("query 1", "query 2")
-	s.vote("query 1", voteOf(restore, gone))
-	s.vote("query 2", voteOf())
+	s.state("query 1", replicaStateOf(restore, gone))
+	s.state("query 2", replicaStateOf())
 	s.asks("log 1", "log 2")
 	s.page("log 1", false, restore, gone)
 	s.page("log 2", false)
@@ -198,8 +198,8 @@ func TestRepairCopiesTheBaseFirst(t *testing.T) {
 	s.ack("repair 2")
 	s.going()
 	s.asks("query 1", "query 2")
-	s.vote("query 1", voteOf(restore, gone))
-	s.vote("query 2", voteOf(gone))
+	s.state("query 1", replicaStateOf(restore, gone))
+	s.state("query 2", replicaStateOf(gone))
 	s.asks("log 1", "log 2")
 	s.page("log 1", false, restore, gone)
 	s.page("log 2", false, gone)

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// vote is one group's response to a version query.
-type vote struct {
+// state is one group's response to a version query.
+type state struct {
 	group foci.Group
 	reply wire.QueryReply // a copy, so that the memory of the request is free
 	body  []byte
@@ -20,7 +20,7 @@ type vote struct {
 
 // whole reports whether the response carries the object's only record, with content that
 // matches the resolved state.
-func (v *vote) whole(object *record.Vote) bool {
+func (v *state) whole(object *record.ReplicaState) bool {
 	e := &v.reply.Entry
 	return v.reply.Inline && object.Count == 1 && e.Version == object.Base && e.Sum() == object.Sum &&
 		e.Hash == record.ContentHash(e.Op, e.Manifest, v.reply.Meta, v.body)
@@ -28,7 +28,7 @@ func (v *vote) whole(object *record.Vote) bool {
 
 // describes reports whether the response carries the metadata of the object: that of its
 // base.
-func (v *vote) describes(object *record.Vote) bool {
+func (v *state) describes(object *record.ReplicaState) bool {
 	e := &v.reply.Entry
 	return v.reply.Stat && !e.Version.IsZero() && e.Version == object.Base && (object.Count > 1 || e.Sum() == object.Sum)
 }
@@ -42,7 +42,7 @@ type versionQuery struct {
 	order  []foci.Group
 	asked  int
 	open   int
-	votes  []vote
+	states []state
 	hedge  time.Duration // when one more group is asked
 	unused []wire.Query  // preallocated requests; never reused, as an earlier one may still be in flight
 }
@@ -50,19 +50,19 @@ type versionQuery struct {
 // room is inline storage for an operation's first requests and responses.
 type room struct {
 	queries [2]wire.Query
-	votes   [2]vote
+	states  [2]state
 }
 
 // in makes the phase use r as its storage.
-func (q *versionQuery) in(r *room) { q.unused, q.votes = r.queries[:], r.votes[:0] }
+func (q *versionQuery) in(r *room) { q.unused, q.states = r.queries[:], r.states[:0] }
 
 // start asks the first groups, in a new phase.
 func (q *versionQuery) start(o *op, now time.Duration, order []foci.Group) {
 	o.begin()
-	kept := q.votes
-	*q = versionQuery{id: q.id, inline: q.inline, intent: q.intent, order: order, votes: q.votes[:0], unused: q.unused}
+	kept := q.states
+	*q = versionQuery{id: q.id, inline: q.inline, intent: q.intent, order: order, states: q.states[:0], unused: q.unused}
 	if mutant.On(mutant.KeepVotes) {
-		q.votes = kept
+		q.states = kept
 	}
 	for q.asked < min(o.cfg.needs(), len(order)) || o.cfg.Hedge == 0 && q.asked < len(order) {
 		q.askNext(o)
@@ -103,22 +103,22 @@ func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer)
 		o.fail(g, a, foci.Errorf(foci.Protocol, "group %d: the response is not a replica state of epoch %d", g, o.cfg.Plan.Epoch))
 	default:
 		invariant.Check(!q.voted(g), "group %d votes once in a phase", g)
-		q.votes = append(q.votes, vote{group: g, reply: *reply, body: a.Body})
-		return len(q.votes) >= o.cfg.needs(), nil
+		q.states = append(q.states, state{group: g, reply: *reply, body: a.Body})
+		return len(q.states) >= o.cfg.needs(), nil
 	}
 	if q.asked < len(q.order) {
 		q.askNext(o)
 		q.hedge = now + o.cfg.Hedge
 	}
-	if len(q.votes)+q.open < o.cfg.needs() {
-		return false, o.noQuorum(len(q.votes))
+	if len(q.states)+q.open < o.cfg.needs() {
+		return false, o.noQuorum(len(q.states))
 	}
 	return false, nil
 }
 
 // voted reports whether a group's response has already been counted.
 func (q *versionQuery) voted(g foci.Group) bool {
-	return slices.ContainsFunc(q.votes, func(v vote) bool { return v.group == g })
+	return slices.ContainsFunc(q.states, func(v state) bool { return v.group == g })
 }
 
 // wake asks one more group when the others are late (hedging), and ends the operation at
@@ -127,7 +127,7 @@ func (q *versionQuery) wake(o *op, now time.Duration) {
 	switch {
 	case o.done:
 	case o.expired(now):
-		o.finish(o.noQuorum(len(q.votes)))
+		o.finish(o.noQuorum(len(q.states)))
 	case o.awaiting == 0 && now >= q.hedge && q.asked < len(q.order):
 		q.askNext(o)
 		q.hedge = now + o.cfg.Hedge
@@ -146,8 +146,8 @@ func (q *versionQuery) next(o *op) time.Duration {
 // seen is the newest version that any voter knows of.
 func (q *versionQuery) seen() foci.Version {
 	var v foci.Version
-	for i := range q.votes {
-		if s := q.votes[i].reply.Seen(); v.Less(s) {
+	for i := range q.states {
+		if s := q.states[i].reply.Seen(); v.Less(s) {
 			v = s
 		}
 	}
@@ -158,8 +158,8 @@ func (q *versionQuery) seen() foci.Version {
 func (q *versionQuery) count() uint32 {
 	var base foci.Version
 	n := uint32(0)
-	for i := range q.votes {
-		v := &q.votes[i].reply.Vote
+	for i := range q.states {
+		v := &q.states[i].reply.ReplicaState
 		switch c := v.Base.Compare(base); {
 		case c > 0:
 			base, n = v.Base, v.Count
@@ -172,8 +172,8 @@ func (q *versionQuery) count() uint32 {
 
 // refuses reports whether a replica has a base that forbids an unconditional op above it.
 func (q *versionQuery) refuses(op record.Op) bool {
-	return slices.ContainsFunc(q.votes, func(v vote) bool {
-		base := v.reply.Vote.BaseOp
+	return slices.ContainsFunc(q.states, func(v state) bool {
+		base := v.reply.ReplicaState.BaseOp
 		return base.IsStrict() || op.IsBase() && base.IsFenced()
 	})
 }
@@ -181,8 +181,8 @@ func (q *versionQuery) refuses(op record.Op) bool {
 // clocks are the voters' clocks.
 func (q *versionQuery) clocks() []int64 {
 	c := make([]int64, 0, foci.MaxGroups)
-	for i := range q.votes {
-		c = append(c, q.votes[i].reply.Clock)
+	for i := range q.states {
+		c = append(c, q.states[i].reply.Clock)
 	}
 	return c
 }

@@ -129,7 +129,7 @@ func (v *Void) survey(now time.Duration, from foci.Version) Out {
 // decide plans what is stored, unless the content has changed since it was resolved.
 func (v *Void) decide(now time.Duration) (out Out) {
 	found, _ := v.read.Result()
-	if vote := v.history.Vote(foci.Version{Time: foci.MaxTime}); !vote.Same(&found.Vote) {
+	if state := v.history.ReplicaState(foci.Version{Time: foci.MaxTime}); !state.Same(&found.ReplicaState) {
 		if v.tries++; v.tries == maxVoidTries {
 			return v.finish(&foci.Error{Kind: foci.Busy, Msg: "the object changes faster than it can be read", Fix: "try again", RetryAfter: 50 * time.Millisecond})
 		}

@@ -15,10 +15,10 @@ func TestRefusedRepairAsksAnew(t *testing.T) {
 	s.page("fetch 1", false, late)
 	s.fails("repair 2", foci.BelowWatermark)
 	s.fresh = nil
-	s.vote("query 1", record.Vote{}) // destroyed meanwhile
-	s.vote("query 2", record.Vote{})
+	s.state("query 1", record.ReplicaState{}) // destroyed meanwhile
+	s.state("query 2", record.ReplicaState{})
 	s.ended()
-	if f, err := r.Result(); err != nil || f.Vote.Exists() {
+	if f, err := r.Result(); err != nil || f.ReplicaState.Exists() {
 		t.Fatal(f, err)
 	}
 }
@@ -29,14 +29,14 @@ func TestRefusedRepairAsksAnew(t *testing.T) {
 func TestVoteOlderThanTheWatermarkBesideIt(t *testing.T) {
 	watermark := record.Watermark{Version: at(150), Drops: 1}
 	r, s := read(t, nil)
-	s.vote("query 1", voteOf(base))
-	s.vote("query 2", record.Vote{Watermark: watermark})
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 2", record.ReplicaState{Watermark: watermark})
 	s.page("log 1", false, base)
 	s.asks("query 1", "query 2", "log 1", "log 2")
 	s.page("log 2", false)
 	s.asks("query 1", "query 2") // anew: what they say now is newer than the watermark
-	s.vote("query 1", voteOf(rec(record.OpRemove, 150, "")))
-	s.vote("query 2", record.Vote{Watermark: watermark})
+	s.state("query 1", replicaStateOf(rec(record.OpRemove, 150, "")))
+	s.state("query 2", record.ReplicaState{Watermark: watermark})
 	s.page("log 1", false, rec(record.OpRemove, 150, ""))
 	s.page("log 2", false)
 	s.page("fetch 1", false, rec(record.OpRemove, 150, ""))
@@ -50,8 +50,8 @@ func TestLiveBelowTheWatermark(t *testing.T) {
 	watermark := record.Watermark{Version: at(150), Drops: 1}
 	r, s := read(t, nil)
 	for range 2 {
-		s.vote("query 1", voteOf(base))
-		s.vote("query 2", record.Vote{Watermark: watermark})
+		s.state("query 1", replicaStateOf(base))
+		s.state("query 2", record.ReplicaState{Watermark: watermark})
 		s.page("log 1", false, base)
 		s.page("log 2", false)
 	}
@@ -69,8 +69,8 @@ func TestWatermarkThatRisesBetweenTwoVotes(t *testing.T) {
 	_, s := read(t, nil)
 	for drops := range uint64(3) {
 		s.asks("query 1", "query 2")
-		s.vote("query 1", voteOf(base))
-		s.vote("query 2", record.Vote{Watermark: record.Watermark{Version: at(150), Drops: 1 + drops}})
+		s.state("query 1", replicaStateOf(base))
+		s.state("query 2", record.ReplicaState{Watermark: record.Watermark{Version: at(150), Drops: 1 + drops}})
 		s.asks("log 1", "log 2")
 		s.page("log 1", false, base)
 		s.page("log 2", false)
@@ -82,8 +82,8 @@ func TestWatermarkThatRisesBetweenTwoVotes(t *testing.T) {
 // have been newer.
 func TestWhatIsAboveTheWatermarkNeedsNoSecondVote(t *testing.T) {
 	_, s := read(t, nil)
-	s.vote("query 1", voteOf(base))
-	s.vote("query 2", record.Vote{Watermark: record.Watermark{Version: at(99), Drops: 1}})
+	s.state("query 1", replicaStateOf(base))
+	s.state("query 2", record.ReplicaState{Watermark: record.Watermark{Version: at(99), Drops: 1}})
 	s.page("log 1", false, base)
 	s.page("log 2", false)
 	s.asks("query 1", "query 2", "log 1", "log 2", "fetch 1")

@@ -90,12 +90,12 @@ func (w *Write) Start(now time.Duration) Out {
 }
 
 // Answer handles the result of a replica request.
-func (w *Write) Answer(now time.Duration, leg Leg, a Answer) Out {
-	g, current := w.observe(leg, &a)
+func (w *Write) Answer(now time.Duration, request RequestID, a Answer) Out {
+	g, current := w.observe(request, &a)
 	switch {
 	case !current || w.awaiting != 0:
-	case w.hints.asked[leg] != nil:
-		if w.hints.answer(&w.op, w.rec.ID, leg, &a) && mutant.On(mutant.HintVotes) {
+	case w.hints.asked[request] != nil:
+		if w.hints.answer(&w.op, w.rec.ID, request, &a) && mutant.On(mutant.HintVotes) {
 			w.store.acks++
 			w.checkAcks()
 		}
@@ -185,7 +185,7 @@ func (w *Write) choose() {
 	}
 	invariant.Check(!w.chosen && seen.Less(v), "a version is fixed once, and above %v that was seen: %v", seen, v)
 	w.rec.Version, w.seen, w.chosen = v, seen.Time, true
-	clear(w.query.votes) // release the responses, because the put may wait a long time
+	clear(w.query.states) // release the responses, because the put may wait a long time
 	w.beginStore()
 }
 

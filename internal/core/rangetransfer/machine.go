@@ -23,13 +23,13 @@ const (
 // Config is one move.
 type Config struct {
 	Group foci.Group // of the backend that takes over
-	// Pieces are the fragments to take over, split wherever their owners differ. Each lists
+	// Fragments are the fragments to take over, split wherever their owners differ. Each lists
 	// its owners before the move, at most one per group. The owner in Group is absent if its
 	// content is lost.
-	Pieces   []ring.Piece
-	Sets     [][]foci.Group // the groups of each kind of bucket that contain Group
-	Switched bool           // the backend owns the fragments already: it merges; else it copies
-	Accepted bool           // the loss of data held only by lost owners is accepted
+	Fragments []ring.Fragment
+	Sets      [][]foci.Group // the groups of each kind of bucket that contain Group
+	Switched  bool           // the backend owns the fragments already: it merges; else it copies
+	Accepted  bool           // the loss of data held only by lost owners is accepted
 	// Parts is the approximate number of parts to cut the fragments into. An interrupted pull
 	// loses its progress on the parts that it covers. If Parts is 0, fragments are not cut and
 	// one pull takes everything that an owner has.
@@ -42,18 +42,18 @@ type Do uint8
 // The kinds of steps.
 const (
 	Wait   Do = iota // for Step.After, then ask again
-	Pull             // bring Step.Arcs from Step.From, then call Pulled
+	Pull             // bring Step.TokenRanges from Step.From, then call Pulled
 	Switch           // propose that the backend owns the fragments
 	Finish           // make what was brought durable, then propose that the move is done
 )
 
 // Step is the shell's next action.
 type Step struct {
-	Do    Do
-	From  ring.Member   // of Pull
-	Arcs  []ring.Arc    // of Pull; ascending
-	Why   string        // of Wait: what is missing, for people
-	After time.Duration // of Wait
+	Do          Do
+	From        ring.Member       // of Pull
+	TokenRanges []ring.TokenRange // of Pull; ascending
+	Why         string            // of Wait: what is missing, for people
+	After       time.Duration     // of Wait
 }
 
 // Machine is the state of a move at the backend that takes over.
@@ -75,7 +75,7 @@ type Machine struct {
 
 // fragment is a fragment, or a part of one, with the sources that have it.
 type fragment struct {
-	arcs    []ring.Arc
+	ranges  []ring.TokenRange
 	sources []int
 	pulled  []bool // by index of sources: pulled in this pass
 }
@@ -92,8 +92,8 @@ type source struct {
 func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg, partsPerPull: 1}
 	index := map[ring.Member]int{}
-	for _, part := range cut(cfg.Pieces, cfg.Parts) {
-		p := fragment{arcs: part.Arcs}
+	for _, part := range cut(cfg.Fragments, cfg.Parts) {
+		p := fragment{ranges: part.TokenRanges}
 		for _, o := range part.Owners {
 			s, ok := index[o]
 			if !ok {
@@ -226,23 +226,23 @@ func (m *Machine) prefer(a, b int, gives []int) bool {
 // pull begins to pull the next fragments for which a source helps.
 func (m *Machine) pull(now time.Duration, from int) Step {
 	m.covers, m.since = m.covers[:0], now
-	var arcs []ring.Arc
+	var ranges []ring.TokenRange
 	for i := 0; i < len(m.fragments) && len(m.covers) < m.partsPerPull; i++ {
 		p := &m.fragments[i]
 		if k := slices.Index(p.sources, from); k >= 0 && m.helps(p, k) {
 			m.covers = append(m.covers, i)
-			arcs = append(arcs, p.arcs...)
+			ranges = append(ranges, p.ranges...)
 		}
 	}
-	m.pulling = Step{Do: Pull, From: m.sources[from].Member, Arcs: join(arcs)}
+	m.pulling = Step{Do: Pull, From: m.sources[from].Member, TokenRanges: join(ranges)}
 	return m.pulling
 }
 
-// join sorts arcs and joins neighbours.
-func join(arcs []ring.Arc) []ring.Arc {
-	slices.SortFunc(arcs, func(a, b ring.Arc) int { return cmp.Compare(a.First, b.First) })
-	joined := arcs[:0]
-	for _, a := range arcs {
+// join sorts ranges and joins neighbours.
+func join(ranges []ring.TokenRange) []ring.TokenRange {
+	slices.SortFunc(ranges, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
+	joined := ranges[:0]
+	for _, a := range ranges {
 		if n := len(joined); n > 0 && joined[n-1].Last+1 == a.First {
 			joined[n-1].Last = a.Last
 		} else {

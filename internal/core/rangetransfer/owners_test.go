@@ -26,15 +26,15 @@ func TestMergeMeetsEveryQuorum(t *testing.T) {
 		cfg := Config{Group: 1, Switched: true, Sets: [][]foci.Group{all, all[:(n+1)/2]}, Parts: r.IntN(9)}
 		lost := n > 3 && r.IntN(2) == 0
 		for i := range uint64(3) {
-			p := ring.Piece{Arcs: []ring.Arc{{First: i * 10, Last: i*10 + 9}}}
+			p := ring.Fragment{TokenRanges: []ring.TokenRange{{First: i * 10, Last: i*10 + 9}}}
 			for _, g := range all {
 				if g != 1 || !lost {
 					p.Owners = append(p.Owners, ring.Member{Group: g, Backend: foci.BackendID{byte(r.IntN(2))}})
 				}
 			}
-			cfg.Pieces = append(cfg.Pieces, p)
+			cfg.Fragments = append(cfg.Fragments, p)
 		}
-		pulled := map[ring.Member][]ring.Arc{}
+		pulled := map[ring.Member][]ring.TokenRange{}
 		m := New(cfg)
 		now := time.Duration(0)
 		for steps := 0; ; steps++ {
@@ -60,7 +60,7 @@ func TestMergeMeetsEveryQuorum(t *testing.T) {
 				m.Pulled(now, 0, errors.New("unreachable"))
 				continue
 			}
-			pulled[s.From] = append(pulled[s.From], s.Arcs...)
+			pulled[s.From] = append(pulled[s.From], s.TokenRanges...)
 			m.Pulled(now, 1, nil)
 		}
 		for prefix := range uint64(30) {
@@ -70,13 +70,13 @@ func TestMergeMeetsEveryQuorum(t *testing.T) {
 }
 
 // missesNone fails the test if a quorum of the old owners of a prefix was not pulled from.
-func missesNone(t *testing.T, seed uint64, cfg *Config, pulled map[ring.Member][]ring.Arc, prefix uint64) {
+func missesNone(t *testing.T, seed uint64, cfg *Config, pulled map[ring.Member][]ring.TokenRange, prefix uint64) {
 	t.Helper()
 	for _, set := range cfg.Sets {
 		missed := 0 // old owners that may have a write alone
 		for _, g := range set {
-			if !slices.ContainsFunc(cfg.Pieces[prefix/10].Owners, func(o ring.Member) bool {
-				return o.Group == g && slices.ContainsFunc(pulled[o], func(a ring.Arc) bool { return a.First <= prefix && prefix <= a.Last })
+			if !slices.ContainsFunc(cfg.Fragments[prefix/10].Owners, func(o ring.Member) bool {
+				return o.Group == g && slices.ContainsFunc(pulled[o], func(a ring.TokenRange) bool { return a.First <= prefix && prefix <= a.Last })
 			}) {
 				missed++
 			}

@@ -15,13 +15,13 @@ const (
 
 // cut splits fragments into parts of equal size, so that there are roughly parts in total. It
 // never joins fragments.
-func cut(fragments []ring.Piece, parts int) (all []ring.Piece) {
+func cut(fragments []ring.Fragment, parts int) (all []ring.Fragment) {
 	if parts <= 1 {
 		return fragments
 	}
 	unit := uint64(0) // prefixes in a part
 	for i := range fragments {
-		for _, a := range fragments[i].Arcs {
+		for _, a := range fragments[i].TokenRanges {
 			unit += (a.Last-a.First)/uint64(parts) + 1
 		}
 	}
@@ -31,24 +31,24 @@ func cut(fragments []ring.Piece, parts int) (all []ring.Piece) {
 	return all
 }
 
-func cutFragment(p *ring.Piece, unit uint64) (parts []ring.Piece) {
-	part, room := ring.Piece{Owners: p.Owners}, unit
-	add := func(a ring.Arc) {
-		part.Arcs = append(part.Arcs, a)
+func cutFragment(p *ring.Fragment, unit uint64) (parts []ring.Fragment) {
+	part, room := ring.Fragment{Owners: p.Owners}, unit
+	add := func(a ring.TokenRange) {
+		part.TokenRanges = append(part.TokenRanges, a)
 		if room -= a.Last - a.First + 1; room == 0 {
 			parts = append(parts, part)
-			part, room = ring.Piece{Owners: p.Owners}, unit
+			part, room = ring.Fragment{Owners: p.Owners}, unit
 		}
 	}
-	for _, a := range p.Arcs {
+	for _, a := range p.TokenRanges {
 		for a.Last-a.First >= room {
 			next := a.First + room
-			add(ring.Arc{First: a.First, Last: next - 1})
+			add(ring.TokenRange{First: a.First, Last: next - 1})
 			a.First = next
 		}
 		add(a)
 	}
-	if len(part.Arcs) > 0 {
+	if len(part.TokenRanges) > 0 {
 		parts = append(parts, part)
 	}
 	return parts

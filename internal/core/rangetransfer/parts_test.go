@@ -19,14 +19,14 @@ func TestCut(t *testing.T) {
 		if seed%2 == 0 {
 			top = r.Uint64N(300) + 1
 		}
-		fragments := []ring.Piece{{Owners: []ring.Member{{Group: 1}}}, {Owners: []ring.Member{{Group: 2}}}}
+		fragments := []ring.Fragment{{Owners: []ring.Member{{Group: 1}}}, {Owners: []ring.Member{{Group: 2}}}}
 		for first := r.Uint64N(top); ; {
 			last := first + r.Uint64N(top-first+1)
 			if seed == 1 {
 				first, last = 0, top
 			}
 			p := &fragments[r.IntN(2)]
-			p.Arcs = append(p.Arcs, ring.Arc{First: first, Last: last})
+			p.TokenRanges = append(p.TokenRanges, ring.TokenRange{First: first, Last: last})
 			if last >= top-1 || r.IntN(9) == 0 {
 				break
 			}
@@ -38,14 +38,14 @@ func TestCut(t *testing.T) {
 			t.Errorf("seed %d: %d parts, want about %d", seed, len(parts), most)
 		}
 		for i := range fragments {
-			var arcs []ring.Arc
+			var ranges []ring.TokenRange
 			for _, p := range parts {
 				if reflect.DeepEqual(p.Owners, fragments[i].Owners) {
-					arcs = append(arcs, p.Arcs...)
+					ranges = append(ranges, p.TokenRanges...)
 				}
 			}
-			if got := join(arcs); len(got)+len(fragments[i].Arcs) > 0 && !reflect.DeepEqual(got, fragments[i].Arcs) {
-				t.Fatalf("seed %d: the parts of %v have %v", seed, fragments[i].Arcs, got)
+			if got := join(ranges); len(got)+len(fragments[i].TokenRanges) > 0 && !reflect.DeepEqual(got, fragments[i].TokenRanges) {
+				t.Fatalf("seed %d: the parts of %v have %v", seed, fragments[i].TokenRanges, got)
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func TestCut(t *testing.T) {
 // TestNoteOfAnotherMove has another number of parts: it is not used.
 func TestNoteOfAnotherMove(t *testing.T) {
 	owners := []ring.Member{{Group: 1, Backend: foci.BackendID{1}}}
-	cfg := Config{Group: 1, Switched: true, Sets: [][]foci.Group{{1}}, Pieces: []ring.Piece{{Arcs: []ring.Arc{{First: 0, Last: 99}}, Owners: owners}}, Parts: 4}
+	cfg := Config{Group: 1, Switched: true, Sets: [][]foci.Group{{1}}, Fragments: []ring.Fragment{{TokenRanges: []ring.TokenRange{{First: 0, Last: 99}}, Owners: owners}}, Parts: 4}
 	for _, pulled := range [][]byte{nil, {0xff, 0xff}} {
 		m := New(cfg)
 		if m.Resume(&Note{Through: pulled}, 0); m.Next(0).Do != Pull {

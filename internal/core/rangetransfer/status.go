@@ -18,9 +18,9 @@ type Status struct {
 // Owner is the progress with one old owner.
 type Owner struct {
 	ring.Member
-	Pieces  int   // that it has, or parts of fragments
-	Through int   // of them pulled: since the switch, or in this pass of copying
-	Err     error // of the last pull; nil: it succeeded, or there was none
+	Fragments int   // that it has, or parts of fragments
+	Through   int   // of them pulled: since the switch, or in this pass of copying
+	Err       error // of the last pull; nil: it succeeded, or there was none
 }
 
 // Status returns the progress.
@@ -31,7 +31,7 @@ func (m *Machine) Status() Status {
 	}
 	for i := range m.fragments {
 		for k, from := range m.fragments[i].sources {
-			s.Owners[from].Pieces++
+			s.Owners[from].Fragments++
 			if m.fragments[i].pulled[k] {
 				s.Owners[from].Through++
 			}
@@ -50,7 +50,7 @@ func (s Status) String() string {
 		b.WriteString("merging")
 	}
 	for _, o := range s.Owners {
-		fmt.Fprintf(&b, ", %s %d/%d", o.Backend.Short(), o.Through, o.Pieces)
+		fmt.Fprintf(&b, ", %s %d/%d", o.Backend.Short(), o.Through, o.Fragments)
 	}
 	return b.String()
 }

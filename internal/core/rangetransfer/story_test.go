@@ -58,7 +58,7 @@ func (p *teller) event(words []string) []string {
 	s := p.m.Next(now)
 	switch s.Do {
 	case Pull:
-		return []string{fmt.Sprintf("pull %v from %s", s.Arcs, name(s.From))}
+		return []string{fmt.Sprintf("pull %v from %s", s.TokenRanges, name(s.From))}
 	case Wait:
 		return []string{fmt.Sprintf("wait %v: %s", s.After, s.Why)}
 	}
@@ -84,11 +84,11 @@ func (p *teller) config(merge bool, args []string) Config {
 			continue
 		}
 		first, last, _ := strings.Cut(what, "-")
-		fragment := ring.Piece{Arcs: []ring.Arc{{First: uint64(p.Number(first)), Last: uint64(p.Number(last))}}}
+		fragment := ring.Fragment{TokenRanges: []ring.TokenRange{{First: uint64(p.Number(first)), Last: uint64(p.Number(last))}}}
 		for _, o := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
 			fragment.Owners = append(fragment.Owners, ring.Member{Group: p.group(o[:1]), Backend: foci.BackendID{o[1]}})
 		}
-		cfg.Pieces = append(cfg.Pieces, fragment)
+		cfg.Fragments = append(cfg.Fragments, fragment)
 	}
 	return cfg
 }
@@ -101,7 +101,7 @@ func (p *teller) status() []string {
 	s := p.m.Status()
 	lines := []string{fmt.Sprintf("%d objects, %d passes", s.Moved, s.Passes)}
 	for _, o := range s.Owners {
-		line := fmt.Sprintf("%s: %d of %d", name(o.Member), o.Through, o.Pieces)
+		line := fmt.Sprintf("%s: %d of %d", name(o.Member), o.Through, o.Fragments)
 		if o.Err != nil {
 			line += ", " + o.Err.Error()
 		}

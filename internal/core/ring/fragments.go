@@ -7,10 +7,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Piece is a fragment of the ring whose IDs all have the same owners.
-type Piece struct {
-	Arcs   []Arc    // ascending
-	Owners []Member // by group
+// Fragment is a fragment of the ring whose IDs all have the same owners.
+type Fragment struct {
+	TokenRanges []TokenRange // ascending
+	Owners      []Member     // by group
 }
 
 // Held is a token range in one group's ring, with its previous owner. By is zero if no backend
@@ -20,22 +20,22 @@ type Held struct {
 	By foci.BackendID
 }
 
-// Pieces splits ranges wherever the owner changes in any group. In group g the owner is
+// Fragments splits ranges wherever the owner changes in any group. In group g the owner is
 // Held.By, and in other groups it is the current owner. The fragments are sorted by their first
 // token range.
-func (r *Ring) Pieces(g foci.Group, ranges []Held) []Piece {
+func (r *Ring) Fragments(g foci.Group, ranges []Held) []Fragment {
 	type part struct {
-		Arc
+		TokenRange
 		by foci.BackendID
 	}
 	var parts []part
 	for _, h := range ranges {
-		for _, a := range h.Arcs() {
+		for _, a := range h.TokenRanges() {
 			parts = append(parts, part{a, h.By})
 		}
 	}
 	slices.SortFunc(parts, func(a, b part) int { return cmp.Compare(a.First, b.First) })
-	var out []Piece
+	var out []Fragment
 	known := make(map[string]int) // pieces by their owners
 	var key []byte
 	owners := make([]Member, 0, len(r.circles))
@@ -59,9 +59,9 @@ func (r *Ring) Pieces(g foci.Group, ranges []Held) []Piece {
 			if !ok {
 				i = len(out)
 				known[string(key)] = i
-				out = append(out, Piece{Owners: slices.Clone(owners)})
+				out = append(out, Fragment{Owners: slices.Clone(owners)})
 			}
-			out[i].add(Arc{First: first, Last: last})
+			out[i].add(TokenRange{First: first, Last: last})
 			if last == p.Last {
 				break
 			}
@@ -71,10 +71,10 @@ func (r *Ring) Pieces(g foci.Group, ranges []Held) []Piece {
 	return out
 }
 
-func (p *Piece) add(a Arc) {
-	if n := len(p.Arcs); n > 0 && p.Arcs[n-1].Last+1 == a.First {
-		p.Arcs[n-1].Last = a.Last
+func (p *Fragment) add(a TokenRange) {
+	if n := len(p.TokenRanges); n > 0 && p.TokenRanges[n-1].Last+1 == a.First {
+		p.TokenRanges[n-1].Last = a.Last
 		return
 	}
-	p.Arcs = append(p.Arcs, a)
+	p.TokenRanges = append(p.TokenRanges, a)
 }

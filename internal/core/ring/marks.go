@@ -64,15 +64,15 @@ func ownerAt(marks []mark, prefix uint64) int {
 	return marks[(i+len(marks)-1)%len(marks)].owner
 }
 
-// Handover is a token range whose owner changes.
-type Handover struct {
+// Transfer is a token range whose owner changes.
+type Transfer struct {
 	Range
 	Old, New int // indexes into the group
 }
 
-// Handovers returns the token ranges whose owner differs between before and after, in ascending
+// Transfers returns the token ranges whose owner differs between before and after, in ascending
 // order of From. Both slices must list the same backends of one group.
-func Handovers(before, after []Backend) ([]Handover, error) {
+func Transfers(before, after []Backend) ([]Transfer, error) {
 	old, err := marksOf(before)
 	if err != nil {
 		return nil, err
@@ -87,16 +87,16 @@ func Handovers(before, after []Backend) ([]Handover, error) {
 	}
 	slices.Sort(borders)
 	borders = slices.Compact(borders)
-	var out []Handover
+	var out []Transfer
 	for i, from := range borders {
-		h := Handover{Range{from, borders[(i+1)%len(borders)]}, ownerAt(old, from), ownerAt(now, from)}
+		h := Transfer{Range{from, borders[(i+1)%len(borders)]}, ownerAt(old, from), ownerAt(now, from)}
 		if n := len(out); n > 0 && out[n-1].To == from && out[n-1].Old == h.Old && out[n-1].New == h.New {
 			out[n-1].To = h.To
 		} else {
 			out = append(out, h)
 		}
 	}
-	return slices.DeleteFunc(out, func(h Handover) bool { return h.Old == h.New }), nil
+	return slices.DeleteFunc(out, func(h Transfer) bool { return h.Old == h.New }), nil
 }
 
 // Owned returns the token ranges of backend i of a group, in ascending order of From.

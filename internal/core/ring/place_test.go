@@ -79,7 +79,7 @@ func TestNewcomersTakeTheirShareOnly(t *testing.T) {
 		if err := Place(now, 0); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		moved, err := Handovers(now[:len(now):len(now)], now)
+		moved, err := Transfers(now[:len(now):len(now)], now)
 		if err != nil || len(moved) > 0 {
 			t.Fatalf("%s: nothing has changed, but %v moves: %v", name, moved, err)
 		}
@@ -90,7 +90,7 @@ func TestNewcomersTakeTheirShareOnly(t *testing.T) {
 				before[i].Points = old[i].Points
 			}
 		}
-		if moved, err = Handovers(before, now); err != nil {
+		if moved, err = Transfers(before, now); err != nil {
 			t.Fatal(err)
 		}
 		for _, h := range moved {

@@ -17,15 +17,15 @@ func (r Range) Contains(prefix uint64) bool {
 // Fraction returns the fraction of the ring that the range covers, in (0, 1].
 func (r Range) Fraction() float64 { return arcLength(r.From, r.To) / ringSize }
 
-// Arcs returns the range as one arc, or as two if it wraps; in ascending order.
-func (r Range) Arcs() []Arc {
+// TokenRanges returns the range as one arc, or as two if it wraps; in ascending order.
+func (r Range) TokenRanges() []TokenRange {
 	switch {
 	case r.To == 0:
-		return []Arc{{First: r.From, Last: math.MaxUint64}}
+		return []TokenRange{{First: r.From, Last: math.MaxUint64}}
 	case r.From < r.To:
-		return []Arc{{First: r.From, Last: r.To - 1}}
+		return []TokenRange{{First: r.From, Last: r.To - 1}}
 	}
-	return []Arc{{First: 0, Last: r.To - 1}, {First: r.From, Last: math.MaxUint64}}
+	return []TokenRange{{First: 0, Last: r.To - 1}, {First: r.From, Last: math.MaxUint64}}
 }
 
 // Ranges yields the arcs between neighbouring points of the union of all groups'

@@ -13,7 +13,7 @@ import (
 // the load is to be exactly even.
 func moved(t *testing.T, before, after []Backend) (got, least float64) {
 	t.Helper()
-	hs, err := Handovers(before, after)
+	hs, err := Transfers(before, after)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@
 //
 // The caller does the following, in order:
 //
-//  1. When the backends of a group change, call [Place] to assign their points. [Handovers]
+//  1. When the backends of a group change, call [Place] to assign their points. [Transfers]
 //     lists the token ranges that change owner.
 //  2. Call [New] with the backends of all groups.
 //  3. Call [Ring.Owner] to find an ID's replica in each group.

@@ -109,15 +109,15 @@ func TestAgainstDefinition(t *testing.T) {
 		for range 20 {
 			x := rapid.Uint64().Draw(t, "x")
 			in := 0
-			for _, arc := range ranges {
-				if !arc.Contains(x) {
+			for _, tokenRange := range ranges {
+				if !tokenRange.Contains(x) {
 					continue
 				}
 				in++
 				for g := range r.Groups() {
 					want := slowOwner(all, g, x)
 					got, _ := r.OwnerAt(g, x)
-					start, _ := r.OwnerAt(g, arc.From)
+					start, _ := r.OwnerAt(g, tokenRange.From)
 					if got.Backend != want || start != got {
 						t.Fatalf("group %d, %x: owner %v, of its range %v, want %v", g, x, got.Backend, start.Backend, want)
 					}

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Arc is a token range that does not wrap: the prefixes from First to Last inclusive.
-type Arc = wire.Arc
+// TokenRange is a token range that does not wrap: the prefixes from First to Last inclusive.
+type TokenRange = wire.TokenRange
 
 // Member is a backend and its group.
 type Member struct {
@@ -20,16 +20,16 @@ type Member struct {
 
 // Shared returns the IDs that both backends own, each in its group, as a minimal ascending list
 // of token ranges. The two backends can compare these ranges.
-func (r *Ring) Shared(one, other Member) []Arc {
+func (r *Ring) Shared(one, other Member) []TokenRange {
 	theirs := r.circle(other.Group)
 	if theirs == nil {
 		return nil
 	}
-	var all []Arc
+	var all []TokenRange
 	for _, a := range r.Owned(one) {
 		all = theirs.appendOwned(all, other.Backend, a)
 	}
-	slices.SortFunc(all, func(a, b Arc) int { return cmp.Compare(a.First, b.First) })
+	slices.SortFunc(all, func(a, b TokenRange) int { return cmp.Compare(a.First, b.First) })
 	joined := all[:0]
 	for _, a := range all {
 		if n := len(joined); n > 0 && joined[n-1].Last+1 == a.First {
@@ -43,8 +43,8 @@ func (r *Ring) Shared(one, other Member) []Arc {
 
 // Alike returns the token range, starting at first, in which all IDs have the same owners in
 // every group. The range does not wrap.
-func (r *Ring) Alike(first uint64) Arc {
-	a := Arc{First: first, Last: math.MaxUint64}
+func (r *Ring) Alike(first uint64) TokenRange {
+	a := TokenRange{First: first, Last: math.MaxUint64}
 	for i := range r.circles {
 		c := &r.circles[i]
 		at := c.at(first)
@@ -67,7 +67,7 @@ func (r *Ring) Owns(m Member, of Range) bool {
 	if c == nil {
 		return false
 	}
-	for _, a := range of.Arcs() {
+	for _, a := range of.TokenRanges() {
 		for first := a.First; ; {
 			i := c.at(first)
 			if c.owners[c.owner[i]].Backend != m.Backend {
@@ -83,24 +83,24 @@ func (r *Ring) Owns(m Member, of Range) bool {
 	return true
 }
 
-// Outside returns the token ranges that arcs does not cover, in ascending order.
-func Outside(arcs []Arc) (left []Arc) {
-	arcs = slices.SortedFunc(slices.Values(arcs), func(a, b Arc) int { return cmp.Compare(a.First, b.First) })
+// Outside returns the token ranges that tokenRanges does not cover, in ascending order.
+func Outside(tokenRanges []TokenRange) (left []TokenRange) {
+	tokenRanges = slices.SortedFunc(slices.Values(tokenRanges), func(a, b TokenRange) int { return cmp.Compare(a.First, b.First) })
 	next := uint64(0) // the first prefix that is in no arc so far
-	for _, a := range arcs {
+	for _, a := range tokenRanges {
 		if a.First > next {
-			left = append(left, Arc{First: next, Last: a.First - 1})
+			left = append(left, TokenRange{First: next, Last: a.First - 1})
 		}
 		if a.Last == math.MaxUint64 {
 			return left
 		}
 		next = max(next, a.Last+1)
 	}
-	return append(left, Arc{First: next, Last: math.MaxUint64})
+	return append(left, TokenRange{First: next, Last: math.MaxUint64})
 }
 
 // Owned returns the token ranges that a backend owns in its group.
-func (r *Ring) Owned(m Member) (all []Arc) {
+func (r *Ring) Owned(m Member) (all []TokenRange) {
 	c := r.circle(m.Group)
 	if c == nil {
 		return nil
@@ -110,24 +110,24 @@ func (r *Ring) Owned(m Member) (all []Arc) {
 			continue
 		}
 		if i+1 < len(c.points) {
-			all = append(all, Arc{First: first, Last: c.points[i+1] - 1})
+			all = append(all, TokenRange{First: first, Last: c.points[i+1] - 1})
 			continue
 		}
-		all = append(all, Arc{First: first, Last: math.MaxUint64})
+		all = append(all, TokenRange{First: first, Last: math.MaxUint64})
 		if c.points[0] > 0 { // the last arc wraps
-			all = append(all, Arc{First: 0, Last: c.points[0] - 1})
+			all = append(all, TokenRange{First: 0, Last: c.points[0] - 1})
 		}
 	}
 	return all
 }
 
 // appendOwned appends the parts of an arc that a backend owns.
-func (c *circle) appendOwned(all []Arc, b foci.BackendID, within Arc) []Arc {
+func (c *circle) appendOwned(all []TokenRange, b foci.BackendID, within TokenRange) []TokenRange {
 	for first := within.First; ; {
 		i := c.at(first)
 		last := min(c.end(i, first), within.Last)
 		if c.owners[c.owner[i]].Backend == b {
-			all = append(all, Arc{First: first, Last: last})
+			all = append(all, TokenRange{First: first, Last: last})
 		}
 		if last == within.Last {
 			return all

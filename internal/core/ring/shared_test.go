@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// TestShared compares the arcs of each pair of backends with the owners of ids around
+// TestShared compares the tokenRanges of each pair of backends with the owners of ids around
 // all points.
 func TestShared(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
@@ -35,25 +35,25 @@ func TestShared(t *testing.T) {
 		for i := range all {
 			for j := range all {
 				one, other := Member{all[i].Group, all[i].ID}, Member{all[j].Group, all[j].ID}
-				arcs := ring.Shared(one, other)
-				for k := range arcs {
-					if arcs[k].First > arcs[k].Last || k > 0 && arcs[k-1].Last+1 >= arcs[k].First {
-						t.Fatalf("arcs %x", arcs)
+				tokenRanges := ring.Shared(one, other)
+				for k := range tokenRanges {
+					if tokenRanges[k].First > tokenRanges[k].Last || k > 0 && tokenRanges[k-1].Last+1 >= tokenRanges[k].First {
+						t.Fatalf("arcs %x", tokenRanges)
 					}
 				}
 				for _, p := range edges {
 					a, _ := ring.OwnerAt(one.Group, p)
 					b, _ := ring.OwnerAt(other.Group, p)
 					want := a.Backend == one.Backend && b.Backend == other.Backend
-					if got := slices.ContainsFunc(arcs, func(a Arc) bool { return a.First <= p && p <= a.Last }); got != want {
-						t.Fatalf("%x is in %x: %v, want %v", p, arcs, got, want)
+					if got := slices.ContainsFunc(tokenRanges, func(a TokenRange) bool { return a.First <= p && p <= a.Last }); got != want {
+						t.Fatalf("%x is in %x: %v, want %v", p, tokenRanges, got, want)
 					}
 				}
 			}
 		}
 	}
 	ring, _ := New([]Backend{{Group: 1, ID: foci.BackendID{1}, Weight: 1, Points: []uint64{7}}})
-	if a := ring.Shared(Member{1, foci.BackendID{1}}, Member{1, foci.BackendID{1}}); !slices.Equal(a, []Arc{{First: 0, Last: math.MaxUint64}}) {
+	if a := ring.Shared(Member{1, foci.BackendID{1}}, Member{1, foci.BackendID{1}}); !slices.Equal(a, []TokenRange{{First: 0, Last: math.MaxUint64}}) {
 		t.Errorf("one point owns %x", a)
 	}
 	if a := ring.Shared(Member{1, foci.BackendID{1}}, Member{2, foci.BackendID{1}}); a != nil {
@@ -61,7 +61,7 @@ func TestShared(t *testing.T) {
 	}
 }
 
-// TestAlike walks along rings by arcs of equal owners: neighbouring ones differ.
+// TestAlike walks along rings by tokenRanges of equal owners: neighbouring ones differ.
 func TestAlike(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 50 {

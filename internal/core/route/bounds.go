@@ -24,14 +24,14 @@ func Latest(now int64) foci.Incarnation {
 	return foci.Incarnation(max(now, 0)/int64(time.Millisecond)) + foci.Incarnation(MaxAhead/time.Millisecond)
 }
 
-// Believable reports whether an incarnation is within bounds. Every incarnation from a peer is
+// Plausible reports whether an incarnation is within bounds. Every incarnation from a peer is
 // checked, in route entries, hello, welcome and beacons, so that a forged incarnation cannot
 // take over a node's ID permanently.
-func Believable(inc foci.Incarnation, now int64) bool { return inc <= Latest(now) }
+func Plausible(inc foci.Incarnation, now int64) bool { return inc <= Latest(now) }
 
 // inBounds reports whether a node may have an entry of a version.
 func inBounds(v wire.RouteVersion, now int64) bool {
-	return (Believable(v.Incarnation, now) || mutant.On(mutant.AnyRouteIncarnation)) &&
+	return (Plausible(v.Incarnation, now) || mutant.On(mutant.AnyRouteIncarnation)) &&
 		(v.Counter <= MaxCounter || mutant.On(mutant.AnyRouteCounter))
 }
 

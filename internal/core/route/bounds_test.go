@@ -34,7 +34,7 @@ func TestBelievable(t *testing.T) {
 		{day, -1, true},
 		{day + 1, -now, false},
 	} {
-		if got := Believable(c.inc, c.now); got != c.want {
+		if got := Plausible(c.inc, c.now); got != c.want {
 			t.Errorf("incarnation %d at %d: %v", c.inc, c.now, got)
 		}
 	}
@@ -141,7 +141,7 @@ func TestNextIncarnation(t *testing.T) {
 		"far ahead after one in bound": {[]foci.Incarnation{ms + 500, 1 << 61}, ms + 501, true},
 		"in bounds again":              {[]foci.Incarnation{1 << 61, ms + 500}, ms + 501, false},
 	} {
-		if next, reset := NextIncarnation(c.past, now); next != c.next || reset != c.reset || !Believable(next, now) {
+		if next, reset := NextIncarnation(c.past, now); next != c.next || reset != c.reset || !Plausible(next, now) {
 			t.Errorf("%s: %d, %v; want %d, %v", name, next, reset, c.next, c.reset)
 		}
 	}
@@ -155,7 +155,7 @@ func TestNoIncarnationTwice(t *testing.T) {
 	for n := range 300 {
 		clock := []int64{now, now + 9000*int64(MaxAhead), 5}[n/7%3]
 		next, _ := NextIncarnation(past, clock)
-		if used[next] || !Believable(next, clock) {
+		if used[next] || !Plausible(next, clock) {
 			t.Fatalf("start %d has incarnation %d at %d again; it remembers %v", n, next, clock, past)
 		}
 		used[next] = true

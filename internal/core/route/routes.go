@@ -86,7 +86,7 @@ func (r *Routes) raise(above wire.RouteVersion, addrs []Address, now int64) bool
 	if counter > MaxCounter || counter == 0 {
 		inc, counter = inc+1, 1
 	}
-	if inc > r.self.Incarnation && !Believable(inc, now) && !mutant.On(mutant.RaisePastBound) {
+	if inc > r.self.Incarnation && !Plausible(inc, now) && !mutant.On(mutant.RaisePastBound) {
 		return false
 	}
 	r.self.Incarnation, r.self.Counter = inc, counter

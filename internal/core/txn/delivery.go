@@ -6,13 +6,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Fate is the outcome of one attempt, as far as the sender can tell.
-type Fate uint8
+// AttemptOutcome is the outcome of one attempt, as far as the sender can tell.
+type AttemptOutcome uint8
 
 // The outcomes of an attempt.
 const (
 	// NotSent: no channel took the attempt. The replica will never receive it.
-	NotSent Fate = iota + 1
+	NotSent AttemptOutcome = iota + 1
 	// Refused: the replica responded with an error. [foci.Kind.NotApplied] reports whether the
 	// error rules out that the mutation was applied.
 	Refused
@@ -23,18 +23,18 @@ const (
 	Answered
 )
 
-var fateNames = [...]string{"none", "not sent", "refused", "lost", "answered"}
+var outcomeNames = [...]string{"none", "not sent", "refused", "lost", "answered"}
 
 // String returns the name of the outcome.
-func (f Fate) String() string { return fateNames[min(int(f), len(fateNames)-1)] }
+func (f AttemptOutcome) String() string { return outcomeNames[min(int(f), len(outcomeNames)-1)] }
 
 // Delivery is a link's report of one attempt. There is exactly one for each attempt.
 type Delivery struct {
-	Fate  Fate
-	Msg   codec.Message // with Answered
-	Body  []byte        // the response body
-	Err   error         // unless Answered
-	Epoch foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
+	AttemptOutcome AttemptOutcome
+	Msg            codec.Message // with Answered
+	Body           []byte        // the response body
+	Err            error         // unless Answered
+	Epoch          foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
 	// Overload is the kind of overload that the replica reported with Busy, or zero.
 	Overload wire.Overload
 	// Relayed: the relay itself failed, not the replica behind it.
@@ -48,11 +48,11 @@ type Delivery struct {
 func (d *Delivery) kind() foci.Kind {
 	k := foci.KindOf(d.Err)
 	switch {
-	case d.Fate == Lost && d.Relayed:
+	case d.AttemptOutcome == Lost && d.Relayed:
 		return foci.Unreachable
-	case d.Fate == Lost:
+	case d.AttemptOutcome == Lost:
 		return foci.Closed
-	case d.Fate == NotSent && (k == foci.Unreachable || k == foci.Closed || d.Relayed && k != foci.Busy):
+	case d.AttemptOutcome == NotSent && (k == foci.Unreachable || k == foci.Closed || d.Relayed && k != foci.Busy):
 		return foci.NoRoute
 	}
 	return k
@@ -60,5 +60,5 @@ func (d *Delivery) kind() foci.Kind {
 
 // notApplied reports whether this attempt has not been applied, and will not be.
 func (d *Delivery) notApplied() bool {
-	return d.Fate == NotSent || d.Fate == Refused && d.kind().NotApplied()
+	return d.AttemptOutcome == NotSent || d.AttemptOutcome == Refused && d.kind().NotApplied()
 }

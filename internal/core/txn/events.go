@@ -10,7 +10,7 @@ import (
 
 // Sent records that an attempt may reach the replica from now on. Resends avoid the channel ch,
 // if it is not zero. The table is used only in status output.
-func (m *Machine) Sent(id LegID, attempt uint32, ch Channel, table foci.Table) {
+func (m *Machine) Sent(id ReplicaRequestID, attempt uint32, ch Channel, table foci.Table) {
 	p := m.find(id)
 	if p == nil || attempt == 0 || attempt > p.attempt {
 		return
@@ -40,7 +40,7 @@ func (m *Machine) Sent(id LegID, attempt uint32, ch Channel, table foci.Table) {
 // the stall timer, so that a body is not sent twice over a slow link. The deadline does not
 // change. Progress on any attempt counts, because a response to any attempt finishes the
 // request.
-func (m *Machine) Progress(now time.Duration, id LegID, attempt uint32) {
+func (m *Machine) Progress(now time.Duration, id ReplicaRequestID, attempt uint32) {
 	m.advance(now)
 	p := m.find(id)
 	if p == nil || attempt == 0 || attempt > p.attempt || !p.waiting() || mutant.On(mutant.NewestMovesOnly) && attempt < p.attempt {
@@ -51,7 +51,7 @@ func (m *Machine) Progress(now time.Duration, id LegID, attempt uint32) {
 
 // Delivered records the outcome of an attempt. A successful response to any attempt finishes
 // the request. Deliveries for finished requests are counted and ignored.
-func (m *Machine) Delivered(out []Effect, now time.Duration, id LegID, attempt uint32, d *Delivery) []Effect {
+func (m *Machine) Delivered(out []Effect, now time.Duration, id ReplicaRequestID, attempt uint32, d *Delivery) []Effect {
 	m.advance(now)
 	p := m.find(id)
 	if p == nil || attempt == 0 || attempt > p.attempt {
@@ -60,9 +60,9 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, id LegID, attempt u
 	}
 	have, asked := d.Msg.(*wire.HaveReply)
 	switch {
-	case d.Fate == Answered && asked:
+	case d.AttemptOutcome == Answered && asked:
 		return m.haveAnswered(out, p, attempt, have.State)
-	case d.Fate == Answered:
+	case d.AttemptOutcome == Answered:
 		m.acknowledged(p)
 		return m.finish(out, p, Outcome{Msg: d.Msg, Body: d.Body})
 	}
@@ -143,7 +143,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 }
 
 // Cancel ends a request whose caller gave up.
-func (m *Machine) Cancel(out []Effect, now time.Duration, id LegID) []Effect {
+func (m *Machine) Cancel(out []Effect, now time.Duration, id ReplicaRequestID) []Effect {
 	m.advance(now)
 	if p := m.find(id); p != nil {
 		return m.abandon(out, p, foci.Canceled, "the caller canceled the request")
@@ -152,7 +152,7 @@ func (m *Machine) Cancel(out []Effect, now time.Duration, id LegID) []Effect {
 }
 
 // Expire ends a request as if its deadline had passed.
-func (m *Machine) Expire(out []Effect, now time.Duration, id LegID) []Effect {
+func (m *Machine) Expire(out []Effect, now time.Duration, id ReplicaRequestID) []Effect {
 	m.advance(now)
 	if p := m.find(id); p != nil {
 		return m.expire(out, p)
@@ -164,9 +164,9 @@ func (m *Machine) Expire(out []Effect, now time.Duration, id LegID) []Effect {
 func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	m.advance(now)
 	m.closed = true
-	legs := append(m.scratch[:0], m.timers...)
-	sortBySubmission(legs)
-	for _, p := range legs {
+	requests := append(m.scratch[:0], m.timers...)
+	sortBySubmission(requests)
+	for _, p := range requests {
 		out = m.abandon(out, p, foci.Closed, "this process is shutting down")
 	}
 	return out

@@ -40,11 +40,11 @@ type Router func(Target, foci.Class) (Path, error)
 // Channel is the shell's identifier for the channel that carried an attempt. Zero means none.
 type Channel uint64
 
-// LegID identifies a request within one machine. IDs are never zero and never reused.
-type LegID uint64
+// ReplicaRequestID identifies a request within one machine. IDs are never zero and never reused.
+type ReplicaRequestID uint64
 
-// Leg is a replica request: the part of one transaction or query that goes to one replica.
-type Leg struct {
+// ReplicaRequest is a replica request: the part of one transaction or query that goes to one replica.
+type ReplicaRequest struct {
 	Target   Target
 	Class    foci.Class
 	Mutation bool // false for a query
@@ -79,7 +79,7 @@ type Effect struct {
 	Do      Action
 	Class   foci.Class
 	Attempt uint32 // counts from 1
-	Leg     LegID
+	Leg     ReplicaRequestID
 	Ref     any
 	Peer    foci.NodeID
 	Relay   foci.NodeID
@@ -102,25 +102,25 @@ type Outcome struct {
 
 // Config holds a machine's router, limits and defaults.
 type Config struct {
-	Route    Router
-	MaxLegs  int           // limit on pending requests; 0 = 65,536
-	MaxBytes int64         // limit on their payload bytes in memory; 0 = 256 MiB
-	Stall    time.Duration // 0 = 2 s; at least 1 ms
-	Resends  int           // 0 = 5; < 0 = none
-	Growth   int           // maximum doublings of a request's stall time; 0 = 3; < 0 = none
-	AskAbove int           // payload bytes above which a resend starts with Have; 0 = 16 KiB
-	Window   int64         // limit on unacknowledged large-payload bytes per peer and class; 0 = 32 MiB
+	Route       Router
+	MaxRequests int           // limit on pending requests; 0 = 65,536
+	MaxBytes    int64         // limit on their payload bytes in memory; 0 = 256 MiB
+	Stall       time.Duration // 0 = 2 s; at least 1 ms
+	Resends     int           // 0 = 5; < 0 = none
+	Growth      int           // maximum doublings of a request's stall time; 0 = 3; < 0 = none
+	AskAbove    int           // payload bytes above which a resend starts with Have; 0 = 16 KiB
+	Window      int64         // limit on unacknowledged large-payload bytes per peer and class; 0 = 32 MiB
 }
 
 // The defaults of [Config], and the bounds of waiting after Busy.
 const (
-	DefaultMaxLegs  = 1 << 16
-	DefaultMaxBytes = 256 << 20
-	DefaultStall    = 2 * time.Second
-	DefaultResends  = 5
-	DefaultGrowth   = 3
-	DefaultAskAbove = 16 << 10
-	DefaultWindow   = 32 << 20 // DefaultWindow equals the bytes that a node admits for one backend.
+	DefaultMaxRequests = 1 << 16
+	DefaultMaxBytes    = 256 << 20
+	DefaultStall       = 2 * time.Second
+	DefaultResends     = 5
+	DefaultGrowth      = 3
+	DefaultAskAbove    = 16 << 10
+	DefaultWindow      = 32 << 20 // DefaultWindow equals the bytes that a node admits for one backend.
 
 	minStall      = time.Millisecond
 	firstBackoff  = 10 * time.Millisecond
@@ -133,10 +133,10 @@ const (
 )
 
 func (c Config) withDefaults() Config {
-	if c.MaxLegs <= 0 {
-		c.MaxLegs = DefaultMaxLegs
+	if c.MaxRequests <= 0 {
+		c.MaxRequests = DefaultMaxRequests
 	}
-	c.MaxLegs = min(c.MaxLegs, slotMask)
+	c.MaxRequests = min(c.MaxRequests, slotMask)
 	if c.MaxBytes <= 0 {
 		c.MaxBytes = DefaultMaxBytes
 	}

@@ -40,17 +40,17 @@ func TestFaultyLink(t *testing.T) {
 
 // world is the link, the servers and the clock.
 type world struct {
-	t      *rapid.T
-	m      *Machine
-	now    time.Duration
-	queue  []happening
-	n      int
-	peers  [3]foci.NodeID // the last one only forwards
-	up     [3]bool        // really
-	legs   []*lab
-	byID   map[LegID]*lab
-	faulty int // per cent
-	lag    time.Duration
+	t        *rapid.T
+	m        *Machine
+	now      time.Duration
+	queue    []happening
+	n        int
+	peers    [3]foci.NodeID // the last one only forwards
+	up       [3]bool        // really
+	requests []*lab
+	byID     map[ReplicaRequestID]*lab
+	faulty   int // per cent
+	lag      time.Duration
 }
 
 type happening struct {
@@ -61,7 +61,7 @@ type happening struct {
 
 // lab is one leg and what really became of it.
 type lab struct {
-	leg      Leg
+	request  ReplicaRequest
 	refused  bool
 	finished int
 	outcome  Outcome
@@ -72,13 +72,13 @@ type lab struct {
 }
 
 func newWorld(t *rapid.T) *world {
-	w := &world{t: t, byID: map[LegID]*lab{}}
+	w := &world{t: t, byID: map[ReplicaRequestID]*lab{}}
 	w.faulty = rapid.SampledFrom([]int{0, 10, 30, 60}).Draw(t, "faulty")
 	w.lag = rapid.SampledFrom([]time.Duration{0, 20 * time.Millisecond}).Draw(t, "lag")
 	for i := range w.peers {
 		w.peers[i][0] = byte(i + 1)
 	}
-	w.m = New(Config{Route: w.route, Stall: 200 * time.Millisecond, Resends: 3, MaxLegs: 12, MaxBytes: 1 << 20, Window: 150_000})
+	w.m = New(Config{Route: w.route, Stall: 200 * time.Millisecond, Resends: 3, MaxRequests: 12, MaxBytes: 1 << 20, Window: 150_000})
 	for range rapid.IntRange(1, 20).Draw(t, "legs") {
 		w.after(w.delay(3000), w.submit)
 	}
@@ -142,16 +142,16 @@ func (w *world) run() {
 }
 
 func (w *world) submit() {
-	l := &lab{leg: Leg{
+	l := &lab{request: ReplicaRequest{
 		Mutation: w.chance(70), CanAsk: w.chance(70), Class: foci.Reg,
 		Size:     rapid.SampledFrom([]int{0, 100, 100_000}).Draw(w.t, "size"),
 		Deadline: w.now + w.delay(3000),
 	}}
-	l.leg.Ref = l
-	l.leg.Target.Group = foci.Group(rapid.IntRange(0, 1).Draw(w.t, "owner"))
-	l.leg.Target.ID[0] = byte(rapid.IntRange(0, 2).Draw(w.t, "way"))
-	w.legs = append(w.legs, l)
-	effects, id, err := w.m.Submit(nil, w.now, l.leg)
+	l.request.Ref = l
+	l.request.Target.Group = foci.Group(rapid.IntRange(0, 1).Draw(w.t, "owner"))
+	l.request.Target.ID[0] = byte(rapid.IntRange(0, 2).Draw(w.t, "way"))
+	w.requests = append(w.requests, l)
+	effects, id, err := w.m.Submit(nil, w.now, l.request)
 	if err != nil {
 		l.refused = true
 		if len(effects) > 0 {
@@ -265,7 +265,7 @@ func (w *world) serve(e Effect, l *lab, verdict foci.Kind, again *bool) {
 			has = wire.HaveInProgress
 		}
 		w.answer(func() {
-			w.do(w.m.Delivered(nil, w.now, e.Leg, e.Attempt, &Delivery{Fate: Answered, Msg: &wire.HaveReply{State: has}}))
+			w.do(w.m.Delivered(nil, w.now, e.Leg, e.Attempt, &Delivery{AttemptOutcome: Answered, Msg: &wire.HaveReply{State: has}}))
 		})
 	case verdict != applied:
 		if verdict == foci.ReadOnly || verdict == foci.Unreachable {
@@ -297,7 +297,7 @@ func (w *world) answer(deliver func()) {
 }
 
 func (w *world) judge(seen *[3]int) {
-	for i, l := range w.legs {
+	for i, l := range w.requests {
 		if l.refused {
 			if l.finished != 0 || l.applied {
 				w.t.Fatalf("leg %d: refused, and yet it went on", i)
@@ -307,8 +307,8 @@ func (w *world) judge(seen *[3]int) {
 		switch {
 		case l.finished != 1:
 			w.t.Fatalf("leg %d: finished %d times", i, l.finished)
-		case l.endedAt > l.leg.Deadline:
-			w.t.Fatalf("leg %d: ended at %v, deadline %v", i, l.endedAt, l.leg.Deadline)
+		case l.endedAt > l.request.Deadline:
+			w.t.Fatalf("leg %d: ended at %v, deadline %v", i, l.endedAt, l.request.Deadline)
 		case l.outcome.Err == nil:
 			seen[0]++
 			if !l.atEnd {
@@ -316,12 +316,12 @@ func (w *world) judge(seen *[3]int) {
 			}
 		case !l.outcome.MayApply:
 			seen[1]++
-			if l.leg.Mutation && l.applied {
+			if l.request.Mutation && l.applied {
 				w.t.Fatalf("leg %d: %v says that nothing was done, but it was applied", i, l.outcome.Err)
 			}
 		default:
 			seen[2]++
-			if !l.leg.Mutation {
+			if !l.request.Mutation {
 				w.t.Fatalf("leg %d: a query cannot be applied", i)
 			}
 		}
@@ -330,12 +330,12 @@ func (w *world) judge(seen *[3]int) {
 		w.t.Fatalf("left behind: %d legs, %d bytes, %d timers", w.m.Len(), w.m.Bytes(), len(w.m.timers))
 	}
 	for _, q := range w.m.peers {
-		if q.legs != nil {
+		if q.requests != nil {
 			w.t.Fatalf("peer %v still has legs", q.id.Short())
 		}
 	}
 	for _, s := range w.m.slots {
-		if s.leg != nil {
+		if s.request != nil {
 			w.t.Fatal("a slot still has its leg")
 		}
 	}

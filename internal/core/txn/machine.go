@@ -32,15 +32,15 @@ type Machine struct {
 	stats      Counters
 }
 
-// slot holds one pending request. A LegID combines the slot's index and generation, so the ID
+// slot holds one pending request. A ReplicaRequestID combines the slot's index and generation, so the ID
 // of a finished request never matches a reused slot.
 type slot struct {
-	leg        *pending
+	request    *pending
 	generation uint64
 }
 
 const (
-	slotBits = 24 // low bits of a LegID; the high bits are the generation
+	slotBits = 24 // low bits of a ReplicaRequestID; the high bits are the generation
 	slotMask = 1<<slotBits - 1
 )
 
@@ -58,18 +58,18 @@ func New(cfg Config) *Machine {
 // returns an error, the request was not accepted and no Finish effect follows. The error is
 // Busy if a limit is reached, Canceled if the deadline has passed, Closed, Invalid, or the
 // router's error.
-func (m *Machine) Submit(out []Effect, now time.Duration, leg Leg) ([]Effect, LegID, error) {
+func (m *Machine) Submit(out []Effect, now time.Duration, request ReplicaRequest) ([]Effect, ReplicaRequestID, error) {
 	m.advance(now)
-	if err := m.admit(&leg); err != nil {
+	if err := m.admit(&request); err != nil {
 		m.stats.Refused++
 		return out, 0, err
 	}
-	path, err := m.cfg.Route(leg.Target, leg.Class)
+	path, err := m.cfg.Route(request.Target, request.Class)
 	if err != nil && foci.KindOf(err) != foci.Unreachable {
 		m.stats.Refused++
 		return out, 0, err
 	}
-	p := m.accept(&leg)
+	p := m.accept(&request)
 	id := p.id
 	if err != nil {
 		return m.awaitRoute(out, p, path, retryAfter(err)), id, nil
@@ -77,24 +77,24 @@ func (m *Machine) Submit(out []Effect, now time.Duration, leg Leg) ([]Effect, Le
 	return m.dispatch(out, p, path, false), id, nil
 }
 
-func (m *Machine) admit(leg *Leg) error {
+func (m *Machine) admit(request *ReplicaRequest) error {
 	switch {
 	case m.closed:
 		return foci.Errorf(foci.Closed, "this process is shutting down")
-	case leg.Deadline <= 0 || leg.Size < 0 || leg.Stall < 0:
+	case request.Deadline <= 0 || request.Size < 0 || request.Stall < 0:
 		return foci.Errorf(foci.Invalid, "a replica request needs a deadline, and its size and stall timeout must not be negative")
-	case leg.Deadline <= m.now:
+	case request.Deadline <= m.now:
 		return foci.Errorf(foci.Canceled, "the deadline passed before anything was sent")
-	case m.count >= m.cfg.MaxLegs:
+	case m.count >= m.cfg.MaxRequests:
 		return &foci.Error{Kind: foci.Busy, Msg: "too many requests are pending", Fix: "try again later", RetryAfter: firstBackoff}
-	case !leg.Reread && int64(leg.Size) > m.cfg.MaxBytes-m.bytes:
+	case !request.Reread && int64(request.Size) > m.cfg.MaxBytes-m.bytes:
 		return &foci.Error{Kind: foci.Busy, Msg: "too many bytes are pending", Fix: "try again later", RetryAfter: firstBackoff}
 	}
 	return nil
 }
 
 // accept gives the request its slot, counter and timer.
-func (m *Machine) accept(leg *Leg) *pending {
+func (m *Machine) accept(request *ReplicaRequest) *pending {
 	var p *pending
 	if n := len(m.spare); n > 0 {
 		p, m.spare = m.spare[n-1], m.spare[:n-1]
@@ -109,20 +109,20 @@ func (m *Machine) accept(leg *Leg) *pending {
 	}
 	s := &m.slots[at]
 	s.generation++
-	s.leg = p
+	s.request = p
 	m.seq++
 	m.count++
 	m.stats.Submitted++
 	*p = pending{
-		id: LegID(s.generation<<slotBits | uint64(at)), seq: m.seq, ref: leg.Ref, target: leg.Target, class: leg.Class,
-		mutation: leg.Mutation, canAsk: leg.CanAsk && leg.Size > m.cfg.AskAbove, size: int64(leg.Size), reread: leg.Reread,
-		submitted: m.now, deadline: leg.Deadline, stall: leg.Stall, state: parked, cause: foci.Unreachable,
+		id: ReplicaRequestID(s.generation<<slotBits | uint64(at)), seq: m.seq, ref: request.Ref, target: request.Target, class: request.Class,
+		mutation: request.Mutation, canAsk: request.CanAsk && request.Size > m.cfg.AskAbove, size: int64(request.Size), reread: request.Reread,
+		submitted: m.now, deadline: request.Deadline, stall: request.Stall, state: parked, cause: foci.Unreachable,
 	}
 	if p.stall == 0 {
 		p.stall = m.cfg.Stall
 	}
 	p.stall = min(max(p.stall, minStall), p.deadline-m.now)
-	resends := leg.Resends
+	resends := request.Resends
 	if resends == 0 {
 		resends = m.cfg.Resends
 	}
@@ -134,12 +134,12 @@ func (m *Machine) accept(leg *Leg) *pending {
 }
 
 // find is the pending request of an id, or nil.
-func (m *Machine) find(id LegID) *pending {
+func (m *Machine) find(id ReplicaRequestID) *pending {
 	at := id & slotMask
 	if uint64(at) >= uint64(len(m.slots)) || m.slots[at].generation != uint64(id>>slotBits) {
 		return nil
 	}
-	return m.slots[at].leg
+	return m.slots[at].request
 }
 
 // free frees the slot of a request.
@@ -148,7 +148,7 @@ func (m *Machine) free(p *pending) {
 	m.unlink(p)
 	m.leaveWindow(p)
 	at := uint32(p.id & slotMask)
-	m.slots[at].leg = nil
+	m.slots[at].request = nil
 	m.vacant = append(m.vacant, at)
 	m.count--
 	m.bytes -= p.held()
@@ -179,7 +179,7 @@ func (m *Machine) idle() {
 func (m *Machine) advance(now time.Duration) { m.now = max(m.now, now) }
 
 // Parked reports whether a request waits for its peer, or for a path.
-func (m *Machine) Parked(id LegID) bool {
+func (m *Machine) Parked(id ReplicaRequestID) bool {
 	p := m.find(id)
 	return p != nil && p.lacksPath()
 }

@@ -28,7 +28,7 @@ func TestMemoryOfALeg(t *testing.T) {
 }
 
 // done is an answer.
-var done = Delivery{Fate: Answered}
+var done = Delivery{AttemptOutcome: Answered}
 
 func TestHealthyPathDoesNotAllocate(t *testing.T) {
 	m := healthy(Config{})
@@ -36,7 +36,7 @@ func TestHealthyPathDoesNotAllocate(t *testing.T) {
 	now := time.Duration(0)
 	allocs := testing.AllocsPerRun(1000, func() {
 		now += time.Microsecond
-		effects, _, _ = m.Submit(effects[:0], now, Leg{Mutation: true, Size: 1024, Deadline: now + time.Second})
+		effects, _, _ = m.Submit(effects[:0], now, ReplicaRequest{Mutation: true, Size: 1024, Deadline: now + time.Second})
 		e := &effects[0]
 		m.Sent(e.Leg, e.Attempt, 1, 0)
 		effects = m.Delivered(effects[:0], now, e.Leg, e.Attempt, &done)
@@ -48,14 +48,14 @@ func TestHealthyPathDoesNotAllocate(t *testing.T) {
 
 func TestNothingRunsByItself(t *testing.T) {
 	m, other := healthy(Config{}), healthy(Config{})
-	_, id, err := m.Submit(nil, 0, Leg{Deadline: time.Second})
+	_, id, err := m.Submit(nil, 0, ReplicaRequest{Deadline: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if out := other.Tick(nil, time.Hour); len(out) != 0 || other.Len() != 0 {
 		t.Errorf("another machine of the process did %v", out)
 	}
-	out, _, err := m.Submit(nil, time.Hour, Leg{Deadline: 2 * time.Hour})
+	out, _, err := m.Submit(nil, time.Hour, ReplicaRequest{Deadline: 2 * time.Hour})
 	if err != nil || len(out) != 1 {
 		t.Fatalf("effects %v, error %v: only Tick may run timers", out, err)
 	}
@@ -71,13 +71,13 @@ func TestNothingRunsByItself(t *testing.T) {
 
 func TestOldIDsAreNotFound(t *testing.T) {
 	m := healthy(Config{})
-	var old []LegID
-	used := make(map[LegID]bool)
+	var old []ReplicaRequestID
+	used := make(map[ReplicaRequestID]bool)
 	for round := range 3 {
 		// More legs than the machine keeps slots for when it is idle.
-		var fresh []LegID
+		var fresh []ReplicaRequestID
 		for range 2 * maxSpare {
-			_, id, err := m.Submit(nil, 0, Leg{Deadline: time.Second})
+			_, id, err := m.Submit(nil, 0, ReplicaRequest{Deadline: time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -109,13 +109,13 @@ func TestOldIDsAreNotFound(t *testing.T) {
 
 func TestErrorNamesEverything(t *testing.T) {
 	m := healthy(Config{Resends: -1})
-	out, id, err := m.Submit(nil, 0, Leg{Mutation: true, Deadline: time.Minute})
+	out, id, err := m.Submit(nil, 0, ReplicaRequest{Mutation: true, Deadline: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	m.Sent(id, out[0].Attempt, 1, 7)
 	cause := &foci.Error{Kind: foci.StaleLayout, Msg: "layout 3 is current"}
-	out = m.Delivered(nil, time.Second, id, 1, &Delivery{Fate: Refused, Err: cause})
+	out = m.Delivered(nil, time.Second, id, 1, &Delivery{AttemptOutcome: Refused, Err: cause})
 	got := out[0].Outcome.Err
 	for _, want := range []string{"node 01000000", "layout 3 is current", "1 attempt"} {
 		if !strings.Contains(got.Error(), want) {
@@ -135,7 +135,7 @@ func TestPeersAreForgotten(t *testing.T) {
 	n := byte(0)
 	m := New(Config{Route: func(Target, foci.Class) (Path, error) { n++; return Path{Peer: foci.NodeID{n}}, nil }})
 	for range 200 {
-		_, id, err := m.Submit(nil, 0, Leg{Deadline: time.Second})
+		_, id, err := m.Submit(nil, 0, ReplicaRequest{Deadline: time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -157,15 +157,15 @@ func BenchmarkLeg(b *testing.B) {
 			now := time.Duration(0)
 			for range bench.pending {
 				now += time.Microsecond
-				effects, _, _ = m.Submit(effects[:0], now, Leg{Mutation: true, Deadline: time.Hour, Stall: time.Hour})
+				effects, _, _ = m.Submit(effects[:0], now, ReplicaRequest{Mutation: true, Deadline: time.Hour, Stall: time.Hour})
 			}
 			b.ReportAllocs()
 			for b.Loop() {
 				now += time.Microsecond
-				effects, _, _ = m.Submit(effects[:0], now, Leg{Mutation: true, Size: 1024, Deadline: now + 30*time.Second})
-				leg, attempt := effects[0].Leg, effects[0].Attempt
-				m.Sent(leg, attempt, 1, 0)
-				effects = m.Delivered(effects[:0], now, leg, attempt, &done)
+				effects, _, _ = m.Submit(effects[:0], now, ReplicaRequest{Mutation: true, Size: 1024, Deadline: now + 30*time.Second})
+				request, attempt := effects[0].Leg, effects[0].Attempt
+				m.Sent(request, attempt, 1, 0)
+				effects = m.Delivered(effects[:0], now, request, attempt, &done)
 			}
 		})
 	}

@@ -14,28 +14,28 @@ func TestMillionPending(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: it measures memory")
 	}
-	const legs = 1_000_000
+	const requests = 1_000_000
 	away := foci.NodeID{1}
-	m := New(Config{MaxLegs: legs, Route: func(Target, foci.Class) (Path, error) { return Path{Peer: away}, nil }})
+	m := New(Config{MaxRequests: requests, Route: func(Target, foci.Class) (Path, error) { return Path{Peer: away}, nil }})
 	before := inUse()
-	for range legs {
-		if _, _, err := m.Submit(nil, 0, Leg{Mutation: true, CanAsk: true, Size: 1, Deadline: time.Hour}); err != nil {
+	for range requests {
+		if _, _, err := m.Submit(nil, 0, ReplicaRequest{Mutation: true, CanAsk: true, Size: 1, Deadline: time.Hour}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	each := (inUse() - before) / legs
+	each := (inUse() - before) / requests
 	t.Logf("%d bytes a leg", each)
 	if each > 512 {
 		t.Errorf("a leg takes %d bytes, want at most 512", each)
 	}
-	if _, _, err := m.Submit(nil, 0, Leg{Deadline: time.Hour}); foci.KindOf(err) != foci.Busy {
+	if _, _, err := m.Submit(nil, 0, ReplicaRequest{Deadline: time.Hour}); foci.KindOf(err) != foci.Busy {
 		t.Errorf("one more: %v", err)
 	}
-	if out := m.PeerUp(nil, time.Minute, away); len(out) != legs {
+	if out := m.PeerUp(nil, time.Minute, away); len(out) != requests {
 		t.Errorf("%d legs were sent when the peer came, want all", len(out))
 	}
 	out := m.Close(nil, time.Minute)
-	if len(out) != legs || m.Len() != 0 {
+	if len(out) != requests || m.Len() != 0 {
 		t.Errorf("%d legs ended, %d are left", len(out), m.Len())
 	}
 	out = nil

@@ -18,9 +18,9 @@ const (
 
 // peer is the first node of the paths of requests: a replica or a relay.
 type peer struct {
-	id   foci.NodeID
-	up   bool
-	legs *pending // list of the requests whose path starts at this peer
+	id       foci.NodeID
+	up       bool
+	requests *pending // list of the requests whose path starts at this peer
 	// scout is the one waiting request that calls the router again after a delay. The other
 	// requests stay parked until the scout finds a path.
 	scout *pending
@@ -65,24 +65,24 @@ func (m *Machine) forgetPeers() {
 
 // assign moves a request to the list of the first node of its path.
 func (m *Machine) assign(p *pending, first uint16) {
-	if p.first == first && (p.prev != nil || m.peers[first].legs == p) {
+	if p.first == first && (p.prev != nil || m.peers[first].requests == p) {
 		return
 	}
 	m.unlink(p)
 	p.first = first
-	head := m.peers[first].legs
+	head := m.peers[first].requests
 	p.next = head
 	if head != nil {
 		head.prev = p
 	}
-	m.peers[first].legs = p
+	m.peers[first].requests = p
 }
 
 func (m *Machine) unlink(p *pending) {
 	if p.prev != nil {
 		p.prev.next = p.next
-	} else if m.peers[p.first].legs == p {
-		m.peers[p.first].legs = p.next
+	} else if m.peers[p.first].requests == p {
+		m.peers[p.first].requests = p.next
 	}
 	if p.next != nil {
 		p.next.prev = p.prev
@@ -107,7 +107,7 @@ func (m *Machine) relieve(p *pending) {
 		return
 	}
 	q.scout = nil
-	if next := q.legs; next != nil && next.state == parked {
+	if next := q.requests; next != nil && next.state == parked {
 		q.scout = next
 		m.retryLater(nil, next, 0)
 	}
@@ -116,19 +116,19 @@ func (m *Machine) relieve(p *pending) {
 // inOrder returns a copy of the requests in a list that satisfy pass, in submission order. The
 // copy is needed because handling a request changes the lists.
 func (m *Machine) inOrder(from *pending, pass func(*pending) bool) []*pending {
-	legs := m.scratch[:0]
+	requests := m.scratch[:0]
 	for p := from; p != nil; p = p.next {
 		if pass(p) {
-			legs = append(legs, p)
+			requests = append(requests, p)
 		}
 	}
-	sortBySubmission(legs)
-	m.scratch = legs
-	return legs
+	sortBySubmission(requests)
+	m.scratch = requests
+	return requests
 }
 
-func sortBySubmission(legs []*pending) {
-	slices.SortFunc(legs, func(a, b *pending) int { return cmp.Compare(a.seq, b.seq) })
+func sortBySubmission(requests []*pending) {
+	slices.SortFunc(requests, func(a, b *pending) int { return cmp.Compare(a.seq, b.seq) })
 }
 
 // PeerUp reports that a peer is reachable. All requests that wait for it are sent at once, in
@@ -144,7 +144,7 @@ func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Ef
 		q.up = true
 		m.down--
 	}
-	for _, p := range m.inOrder(q.legs, (*pending).lacksPath) {
+	for _, p := range m.inOrder(q.requests, (*pending).lacksPath) {
 		m.stats.Unparked++
 		out = m.send(out, p, false)
 	}
@@ -162,7 +162,7 @@ func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []
 	q := m.peers[at]
 	q.up = false
 	m.down++
-	for _, p := range m.inOrder(q.legs, func(*pending) bool { return true }) {
+	for _, p := range m.inOrder(q.requests, func(*pending) bool { return true }) {
 		if p.waiting() {
 			p.log.end(p.attempt, foci.Unreachable)
 		}
@@ -177,15 +177,15 @@ func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []
 // are routed again.
 func (m *Machine) RouteChanged(out []Effect, now time.Duration) []Effect {
 	m.advance(now)
-	legs := m.scratch[:0]
+	requests := m.scratch[:0]
 	for _, p := range m.timers {
 		if p.lacksPath() {
-			legs = append(legs, p)
+			requests = append(requests, p)
 		}
 	}
-	sortBySubmission(legs)
-	m.scratch = legs
-	for _, p := range legs {
+	sortBySubmission(requests)
+	m.scratch = requests
+	for _, p := range requests {
 		out = m.send(out, p, false)
 	}
 	return out

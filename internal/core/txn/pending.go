@@ -23,7 +23,7 @@ var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backof
 // pending is the state of an unfinished request. There can be many, so the struct stays below
 // 512 bytes and refers to peers by index.
 type pending struct {
-	id         LegID
+	id         ReplicaRequestID
 	seq        uint64 // order of submission
 	ref        any
 	target     Target

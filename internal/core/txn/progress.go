@@ -19,7 +19,7 @@ const (
 
 // Advanced reports that the replica has taken more bytes of a request's long payload. The
 // requests that are queued behind it make progress, too.
-func (m *Machine) Advanced(now time.Duration, id LegID) {
+func (m *Machine) Advanced(now time.Duration, id ReplicaRequestID) {
 	m.advance(now)
 	if p := m.find(id); p != nil && p.setbacks <= maxSetbacks {
 		p.moved, p.advanced = m.now, true
@@ -30,7 +30,7 @@ func (m *Machine) Advanced(now time.Duration, id LegID) {
 // LastProgress returns when a request with a long payload last made progress, or 0 if it has made none.
 // A request makes progress when the replica takes its bytes. While the request waits for its turn at a
 // reachable peer, the progress of other requests in its window counts too.
-func (m *Machine) LastProgress(id LegID) time.Duration {
+func (m *Machine) LastProgress(id ReplicaRequestID) time.Duration {
 	p := m.find(id)
 	if p == nil {
 		return 0

@@ -11,7 +11,7 @@ import (
 // forwarders have said that they have no way: one of them asks again, whichever
 // is still there, and when it has found one all of them go.
 func TestOneLooksForAWay(t *testing.T) {
-	const legs = 1000
+	const requests = 1000
 	away, by := foci.NodeID{1}, foci.NodeID{2}
 	asked, found := 0, false
 	m := New(Config{Route: func(Target, foci.Class) (Path, error) {
@@ -21,9 +21,9 @@ func TestOneLooksForAWay(t *testing.T) {
 		return Path{Peer: away}, &foci.Error{Kind: foci.Unreachable, RetryAfter: time.Second}
 	}})
 	m.PeerUp(nil, 0, by)
-	var ids []LegID
-	for range legs {
-		_, id, err := m.Submit(nil, 0, Leg{Mutation: true, Deadline: time.Hour})
+	var ids []ReplicaRequestID
+	for range requests {
+		_, id, err := m.Submit(nil, 0, ReplicaRequest{Mutation: true, Deadline: time.Hour})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,9 +38,9 @@ func TestOneLooksForAWay(t *testing.T) {
 	}
 	run(0, time.Minute)
 	if asked < 20 || asked > 120 {
-		t.Errorf("%d legs asked for a way %d times in a minute", legs, asked)
+		t.Errorf("%d legs asked for a way %d times in a minute", requests, asked)
 	}
-	for _, id := range ids[:legs/2] { // the one that looks is among them
+	for _, id := range ids[:requests/2] { // the one that looks is among them
 		m.Cancel(nil, time.Minute, id)
 	}
 	asked = 0
@@ -53,11 +53,11 @@ func TestOneLooksForAWay(t *testing.T) {
 	if len(out) == 0 {
 		t.Fatal("noPeer has found the way")
 	}
-	went := map[LegID]bool{}
+	went := map[ReplicaRequestID]bool{}
 	for _, e := range m.RouteChanged(out, 2*time.Minute+3*time.Second) {
 		went[e.Leg] = true
 	}
-	if len(went) != legs/2 {
-		t.Errorf("%d of %d went", len(went), legs/2)
+	if len(went) != requests/2 {
+		t.Errorf("%d of %d went", len(went), requests/2)
 	}
 }

@@ -29,18 +29,18 @@ func (m *Machine) Counters() Counters { return m.stats }
 
 // Status describes one pending request.
 type Status struct {
-	Leg      LegID         `json:"leg"`
-	Peer     foci.NodeID   `json:"peer"`
-	Relay    foci.NodeID   `json:"via"` // zero: the path is direct
-	Class    foci.Class    `json:"class"`
-	Table    foci.Table    `json:"table"` // of the last attempt that was sent
-	State    string        `json:"state"`
-	Mutation bool          `json:"mutation"`
-	Size     int64         `json:"size"`
-	Age      time.Duration `json:"age_ns"`
-	Attempts int           `json:"attempts"`
-	Left     int           `json:"left"` // resends remaining
-	Ref      any           `json:"-"`
+	Leg      ReplicaRequestID `json:"leg"`
+	Peer     foci.NodeID      `json:"peer"`
+	Relay    foci.NodeID      `json:"via"` // zero: the path is direct
+	Class    foci.Class       `json:"class"`
+	Table    foci.Table       `json:"table"` // of the last attempt that was sent
+	State    string           `json:"state"`
+	Mutation bool             `json:"mutation"`
+	Size     int64            `json:"size"`
+	Age      time.Duration    `json:"age_ns"`
+	Attempts int              `json:"attempts"`
+	Left     int              `json:"left"` // resends remaining
+	Ref      any              `json:"-"`
 }
 
 // Pending yields the pending requests, in no order. The machine must not be used

@@ -31,16 +31,16 @@ func TestStories(t *testing.T) {
 
 type player struct {
 	*story.Story
-	m     *Machine
-	cfg   Config
-	ways  map[byte]func() (Path, error) // by first byte of the target's id
-	legs  map[string]LegID
-	ended map[string]bool
-	names map[string]string // short ids of nodes
+	m        *Machine
+	cfg      Config
+	ways     map[byte]func() (Path, error) // by first byte of the target's id
+	requests map[string]ReplicaRequestID
+	ended    map[string]bool
+	names    map[string]string // short ids of nodes
 }
 
 func newPlayer(t *story.Story) *player {
-	s := &player{Story: t, ways: map[byte]func() (Path, error){}, legs: map[string]LegID{}, ended: map[string]bool{}, names: map[string]string{}}
+	s := &player{Story: t, ways: map[byte]func() (Path, error){}, requests: map[string]ReplicaRequestID{}, ended: map[string]bool{}, names: map[string]string{}}
 	s.cfg.Route = func(to Target, _ foci.Class) (Path, error) {
 		if way := s.ways[to.ID[0]]; way != nil {
 			return way()
@@ -91,7 +91,7 @@ func (s *player) event(words []string) []string {
 }
 
 func (s *player) answer(now time.Duration, words []string) []Effect {
-	id, ok := s.legs[words[1]]
+	id, ok := s.requests[words[1]]
 	if !ok {
 		s.T.Fatalf("%v: no such leg", words)
 	}
@@ -107,14 +107,14 @@ func (s *player) answer(now time.Duration, words []string) []Effect {
 		s.m.Progress(now, id, n)
 		return nil
 	case "reply":
-		return s.m.Delivered(nil, now, id, n, &Delivery{Fate: Answered, Msg: &wire.StoreReply{}})
+		return s.m.Delivered(nil, now, id, n, &Delivery{AttemptOutcome: Answered, Msg: &wire.StoreReply{}})
 	case "have":
 		states := map[string]wire.HaveState{"no": wire.HaveNo, "storing": wire.HaveInProgress, "stored": wire.HaveStored, "conflict": wire.HaveConflict}
 		state, ok := states[words[3]]
 		if !ok {
 			s.T.Fatalf("%v: no such answer", words)
 		}
-		return s.m.Delivered(nil, now, id, n, &Delivery{Fate: Answered, Msg: &wire.HaveReply{State: state}})
+		return s.m.Delivered(nil, now, id, n, &Delivery{AttemptOutcome: Answered, Msg: &wire.HaveReply{State: state}})
 	case "fail":
 		d := failure(&foci.Error{Kind: s.Kind(words[3])})
 		switch {
@@ -138,61 +138,61 @@ func (s *player) answer(now time.Duration, words []string) []Effect {
 func failure(err *foci.Error) *Delivery {
 	switch err.Kind {
 	case foci.Closed:
-		return &Delivery{Fate: Lost, Err: err}
+		return &Delivery{AttemptOutcome: Lost, Err: err}
 	case foci.NoRoute:
-		return &Delivery{Fate: NotSent, Err: err}
+		return &Delivery{AttemptOutcome: NotSent, Err: err}
 	case foci.Unreachable:
-		return &Delivery{Fate: Lost, Relayed: true, Err: err}
+		return &Delivery{AttemptOutcome: Lost, Relayed: true, Err: err}
 	}
-	return &Delivery{Fate: Refused, Err: err}
+	return &Delivery{AttemptOutcome: Refused, Err: err}
 }
 
 func (s *player) submit(now time.Duration, words []string) []string {
-	leg := Leg{Mutation: words[0] == "put", CanAsk: words[0] == "put", Class: foci.Reg, Deadline: 30 * time.Second, Ref: words[1]}
-	leg.Target.ID[0] = words[2][0]
+	request := ReplicaRequest{Mutation: words[0] == "put", CanAsk: words[0] == "put", Class: foci.Reg, Deadline: 30 * time.Second, Ref: words[1]}
+	request.Target.ID[0] = words[2][0]
 	for _, w := range words[3:] {
 		name, value, _ := strings.Cut(w, "=")
 		switch name {
 		case "size":
-			leg.Size = s.Number(value)
+			request.Size = s.Number(value)
 		case "stall":
-			leg.Stall = s.Duration(value)
+			request.Stall = s.Duration(value)
 		case "resends":
-			leg.Resends = s.Number(value)
+			request.Resends = s.Number(value)
 		case "deadline":
-			leg.Deadline = s.Duration(value)
+			request.Deadline = s.Duration(value)
 		default:
 			s.T.Fatalf("%v: no such option", w)
 		}
 	}
-	effects, id, err := s.m.Submit(nil, now, leg)
+	effects, id, err := s.m.Submit(nil, now, request)
 	if err != nil {
 		if len(effects) > 0 || id != 0 {
 			s.T.Errorf("%v: refused, but with effects %v", words, effects)
 		}
 		return []string{"refused: " + foci.KindOf(err).String()}
 	}
-	s.legs[words[1]] = id
+	s.requests[words[1]] = id
 	return s.render(effects)
 }
 
 func (s *player) render(effects []Effect) []string {
 	var lines []string
 	for _, e := range effects {
-		leg := e.Ref.(string)
-		if s.legs[leg] != 0 && s.legs[leg] != e.Leg {
-			s.T.Errorf("effect of %v carries the id %v, want %v", leg, e.Leg, s.legs[leg])
+		request := e.Ref.(string)
+		if s.requests[request] != 0 && s.requests[request] != e.Leg {
+			s.T.Errorf("effect of %v carries the id %v, want %v", request, e.Leg, s.requests[request])
 		}
-		if s.ended[leg] {
-			s.T.Errorf("%v: an effect after its end: %+v", leg, e)
+		if s.ended[request] {
+			s.T.Errorf("%v: an effect after its end: %+v", request, e)
 		}
 		verb := map[Action]string{Transmit: "transmit", Ask: "ask", Finish: "finish"}[e.Do]
 		if e.Do == Finish {
-			s.ended[leg] = true
-			lines = append(lines, verb+" "+leg+": "+s.outcome(e.Outcome))
+			s.ended[request] = true
+			lines = append(lines, verb+" "+request+": "+s.outcome(e.Outcome))
 			continue
 		}
-		line := fmt.Sprintf("%s %s #%d to %s", verb, leg, e.Attempt, s.name(e.Peer))
+		line := fmt.Sprintf("%s %s #%d to %s", verb, request, e.Attempt, s.name(e.Peer))
 		if !e.Relay.IsZero() {
 			line += " via " + s.name(e.Relay)
 		}
@@ -244,7 +244,7 @@ func (s *player) option(w string) {
 	case "resends":
 		s.cfg.Resends = s.Number(value)
 	case "legs":
-		s.cfg.MaxLegs = s.Number(value)
+		s.cfg.MaxRequests = s.Number(value)
 	case "window":
 		s.cfg.Window = int64(s.Number(value))
 	case "bytes":

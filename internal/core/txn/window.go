@@ -120,13 +120,13 @@ func (w *window) remove(at int) {
 }
 
 // Queued reports whether a request waits for its turn in a send window.
-func (m *Machine) Queued(id LegID) bool {
+func (m *Machine) Queued(id ReplicaRequestID) bool {
 	p := m.find(id)
 	return p != nil && p.state == queued
 }
 
 // Behind reports whether a request is queued behind at least two windows of payload.
-func (m *Machine) Behind(id LegID) bool {
+func (m *Machine) Behind(id ReplicaRequestID) bool {
 	p := m.find(id)
 	if p == nil || p.room != awaitsRoom {
 		return false

@@ -67,7 +67,7 @@ func (c *Repairer) comparable(t *task) error {
 
 // anyOf returns an id that both backends own.
 func anyOf(t *task) (id foci.ID) {
-	binary.BigEndian.PutUint64(id[:], t.arcs[0].First)
+	binary.BigEndian.PutUint64(id[:], t.ranges[0].First)
 	return id
 }
 
@@ -76,11 +76,11 @@ func anyOf(t *task) (id foci.ID) {
 func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most int) (found []foci.ID, more bool, err error) {
 	d := digest.NewDescent(digest.MaxDepth)
 	for q := d.Next(); q != nil; q = d.Next() {
-		ours, depth, err := t.store.Sums(set).Answer(digest.Live, q, t.arcs)
+		ours, depth, err := t.store.Sums(set).Answer(digest.Live, q, t.ranges)
 		if err != nil {
 			return nil, false, err
 		}
-		theirs, err := ask[wire.SumsReply](ctx, c, &wire.Sums{Target: t.target(), Compared: wire.Compared{Arcs: t.arcs}, From: uint8(q.From), To: uint8(q.To), Cells: q.Cells, Set: set})
+		theirs, err := ask[wire.SumsReply](ctx, c, &wire.Sums{Target: t.target(), Compared: wire.Compared{TokenRanges: t.ranges}, From: uint8(q.From), To: uint8(q.To), Cells: q.Cells, Set: set})
 		if err == nil {
 			err = d.Observe(q, min(depth, int(theirs.Depth)), ours, theirs.Sums)
 		}
@@ -98,7 +98,7 @@ func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most in
 
 // objects returns the differing objects in the given digest cells.
 func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, cells []uint32, most int) (found []foci.ID, more bool, err error) {
-	q := wire.Objects{Target: t.target(), Compared: wire.Compared{Arcs: t.arcs}, Level: uint8(level), Cells: cells, Set: set}
+	q := wire.Objects{Target: t.target(), Compared: wire.Compared{TokenRanges: t.ranges}, Level: uint8(level), Cells: cells, Set: set}
 	for {
 		page, err := ask[wire.ObjectsReply](ctx, c, &q)
 		if err != nil {
@@ -109,7 +109,7 @@ func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, 
 		}
 		pairing := digest.Pair(page.Objects, most-len(found))
 		last := len(page.Objects) - 1
-		err = t.store.Sums(set).Objects(digest.Live, level, cells, t.arcs, q.After, func(o *wire.ObjectSum) bool {
+		err = t.store.Sums(set).Objects(digest.Live, level, cells, t.ranges, q.After, func(o *wire.ObjectSum) bool {
 			if page.More && bytes.Compare(o.ID[:], page.Objects[last].ID[:]) > 0 {
 				return false // this object belongs to the next page
 			}

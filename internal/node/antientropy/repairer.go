@@ -67,9 +67,9 @@ type Repairer struct {
 
 	mu      sync.Mutex // guards the fields below
 	reports map[pair]*status.Comparison
-	failed  map[pair]foci.Kind  // error kind of the last comparison, if it failed
-	known   map[pair][]ring.Arc // token ranges of the last successful comparison
-	layout  *layout.Snapshot    // layout from which all was computed
+	failed  map[pair]foci.Kind         // error kind of the last comparison, if it failed
+	known   map[pair][]ring.TokenRange // token ranges of the last successful comparison
+	layout  *layout.Snapshot           // layout from which all was computed
 	all     []task
 }
 
@@ -78,7 +78,7 @@ func New(cfg Config) *Repairer {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
 	}
-	return &Repairer{cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*status.Comparison{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.Arc{}}
+	return &Repairer{cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*status.Comparison{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{}}
 }
 
 // Ask requests an immediate round, and clears the errors of earlier rounds.

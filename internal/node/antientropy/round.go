@@ -81,7 +81,7 @@ func (c *Repairer) conclude(t *task, d difference, repaired int) {
 			r.Error, c.failed[t.pair] = d.err.Error(), foci.KindOf(d.err)
 			return
 		}
-		c.known[t.pair] = t.arcs
+		c.known[t.pair] = t.ranges
 		if r.Differ, r.More = len(d.ids), d.more; len(d.ids) == 0 && !d.more {
 			r.Equal = r.Ended
 		}

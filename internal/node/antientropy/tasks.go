@@ -16,18 +16,18 @@ type pair struct{ own, other ring.Member }
 // task is the comparison of a pair.
 type task struct {
 	pair
-	store *store.Backend
-	epoch foci.Epoch
-	arcs  []ring.Arc // token ranges that both backends own
-	sets  []uint32   // group sets that contain both groups; see [layout.Snapshot.SharedSets]
-	node  string
+	store  *store.Backend
+	epoch  foci.Epoch
+	ranges []ring.TokenRange // token ranges that both backends own
+	sets   []uint32          // group sets that contain both groups; see [layout.Snapshot.SharedSets]
+	node   string
 }
 
 // isNew reports whether the pair's shared token ranges differ from those last compared.
 func (c *Repairer) isNew(t *task) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !slices.Equal(c.known[t.pair], t.arcs)
+	return !slices.Equal(c.known[t.pair], t.ranges)
 }
 
 // failure returns the error kind of the pair's last comparison, or Internal if it did not fail.
@@ -58,8 +58,8 @@ func tasksOf(l *layout.Snapshot, lb *layout.Backend, b *store.Backend) (all []ta
 			continue
 		}
 		other := ring.Member{Group: o.Group, Backend: o.ID}
-		if arcs := l.Ring.Shared(own, other); len(arcs) > 0 {
-			all = append(all, task{pair: pair{own, other}, store: b, epoch: l.Epoch, arcs: arcs, sets: l.SharedSets(lb.Group, o.Group), node: l.NodeName(o.Node)})
+		if ranges := l.Ring.Shared(own, other); len(ranges) > 0 {
+			all = append(all, task{pair: pair{own, other}, store: b, epoch: l.Epoch, ranges: ranges, sets: l.SharedSets(lb.Group, o.Group), node: l.NodeName(o.Node)})
 		}
 	}
 	return all

@@ -33,35 +33,35 @@ func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, 
 	if was == nil || pulls || len(now.Ended) > 0 {
 		return
 	}
-	var arcs []ring.Arc
+	var ranges []ring.TokenRange
 	for name, is := range now.Buckets {
 		if is.Since > max(sealed, was.Epoch) {
-			arcs = append(arcs, keysOf(b, name, maxFormer-len(arcs))...)
+			ranges = append(ranges, keysOf(b, name, maxFormer-len(ranges))...)
 		}
 	}
-	if len(arcs) == 0 {
+	if len(ranges) == 0 {
 		return
 	}
-	slices.SortFunc(arcs, func(a, b ring.Arc) int { return cmp.Compare(a.First, b.First) })
-	n, err := b.Ranges().Forget(ctx, slices.Compact(arcs), now.Epoch, func(int) {})
+	slices.SortFunc(ranges, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
+	n, err := b.Ranges().Forget(ctx, slices.Compact(ranges), now.Epoch, func(int) {})
 	log.Info("dropped objects that were never acknowledged: their buckets have since been created", "backend", b.ID().Short(), "objects", n, "err", err)
 }
 
 // keysOf returns single-token ranges for up to most of a bucket's objects in a backend.
-func keysOf(b *store.Backend, bucket string, most int) (arcs []ring.Arc) {
+func keysOf(b *store.Backend, bucket string, most int) (ranges []ring.TokenRange) {
 	q := wire.List{Bucket: bucket}
-	for len(arcs) < most {
+	for len(ranges) < most {
 		page, err := b.List(&q)
 		if err != nil || len(page.Keys) == 0 {
 			break
 		}
 		for i := range page.Keys {
 			p := foci.ObjectID(foci.Name{Bucket: bucket, Key: page.Keys[i].Key}).Prefix()
-			arcs = append(arcs, ring.Arc{First: p, Last: p})
+			ranges = append(ranges, ring.TokenRange{First: p, Last: p})
 		}
 		if q.After = cmp.Or(page.Until, page.Keys[len(page.Keys)-1].Key); !page.More {
 			break
 		}
 	}
-	return arcs[:min(len(arcs), max(most, 0))]
+	return ranges[:min(len(ranges), max(most, 0))]
 }

@@ -117,7 +117,7 @@ func (c *Collector) round(ctx context.Context) {
 	}
 	now, day := c.cfg.Now(), c.cfg.Age/margin
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
-		after, last := ring.Arc{Last: math.MaxUint64}.IDs()
+		after, last := ring.TokenRange{Last: math.MaxUint64}.IDs()
 		for after != last && ctx.Err() == nil {
 			heads, next, err := b.GCCandidates(after, last, now-int64(c.cfg.Age+day), now-int64(day))
 			if err != nil {

@@ -35,7 +35,7 @@ func TestFencesMove(t *testing.T) {
 	for i, b := range []*store.Backend{first, second, last} {
 		q := &wire.Prepare{ID: foci.ObjectID(foci.Name{Bucket: "bucket", Key: "key"}), Ballot: foci.Version{Time: time.Now().UnixNano(), Nonce: 1}, Limit: 4}
 		rep, err := b.Prepare(q, share.Who{})
-		if err != nil || rep.Vote.BaseOp != record.OpPut || len(rep.Entries) != 2 || rep.Entries[0].Op != record.OpFencedSwap {
+		if err != nil || rep.ReplicaState.BaseOp != record.OpPut || len(rep.Entries) != 2 || rep.Entries[0].Op != record.OpFencedSwap {
 			t.Errorf("new owner %d tells %+v, %v", i, rep, err)
 		}
 	}

@@ -60,7 +60,7 @@ type Filler struct {
 
 	mu      sync.Mutex // guards the maps
 	filling map[foci.BackendID]*filling
-	left    map[foci.BackendID][]ring.Arc // ranges that each backend has dropped since the node started
+	left    map[foci.BackendID][]ring.TokenRange // ranges that each backend has dropped since the node started
 }
 
 // filling is the state of the work on one backend. A single goroutine both fills the backend and
@@ -86,7 +86,7 @@ func (w *filling) paceOf(m *layout.Move) *pace {
 
 // New returns a Filler that does nothing until Run is called.
 func New(cfg Config) *Filler {
-	return &Filler{cfg: cfg, wake: make(chan struct{}, 1), filling: map[foci.BackendID]*filling{}, left: map[foci.BackendID][]ring.Arc{}}
+	return &Filler{cfg: cfg, wake: make(chan struct{}, 1), filling: map[foci.BackendID]*filling{}, left: map[foci.BackendID][]ring.TokenRange{}}
 }
 
 // Wake signals that the layout has changed. It never blocks.
@@ -187,7 +187,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 		w.why.Store(&step.Why)
 		switch step.Do {
 		case rangetransfer.Pull:
-			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, arcs: step.Arcs, count: &w.moved, wait: f.timeoutFor(step.From), history: cfg.Switched, heir: at.heir, sets: now.SharedSets(m.Group, step.From.Group)}
+			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), history: cfg.Switched, heir: at.heir, sets: now.SharedSets(m.Group, step.From.Group)}
 			if at.heir != nil && len(at.heir.Promised) > 0 {
 				f.note(w, &at, true)
 			}
@@ -289,7 +289,7 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 }
 
 func configOf(l *layout.Snapshot, m *layout.Move) rangetransfer.Config {
-	return rangetransfer.Config{Group: m.Group, Pieces: l.Pieces(m), Sets: l.SetsWith(m.Group), Switched: m.Switched != 0, Accepted: m.Accepted, Parts: parts}
+	return rangetransfer.Config{Group: m.Group, Fragments: l.Fragments(m), Sets: l.SetsWith(m.Group), Switched: m.Switched != 0, Accepted: m.Accepted, Parts: parts}
 }
 
 // sameConfig reports whether layout l has move m in the same stage and with the same old owners.

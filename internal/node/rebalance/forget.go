@@ -30,8 +30,8 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	arcs, last, p := l.Left(b), time.Now(), pace{}
-	objects, err := w.to.Ranges().Forget(ctx, arcs, l.Epoch+1, func(int) {
+	ranges, last, p := l.Left(b), time.Now(), pace{}
+	objects, err := w.to.Ranges().Forget(ctx, ranges, l.Epoch+1, func(int) {
 		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || p.rest(ctx, 0, time.Since(last)) != nil {
 			cancel()
 		}
@@ -48,6 +48,6 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 		return
 	}
 	f.mu.Lock()
-	f.left[id] = arcs
+	f.left[id] = ranges
 	f.mu.Unlock()
 }

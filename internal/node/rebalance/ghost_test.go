@@ -33,7 +33,7 @@ func TestGhostsWithoutTheFormerOwner(t *testing.T) {
 	f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
 		linked: func(foci.NodeID) bool { return true }, layout: func() *layout.Snapshot { return s },
 		call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
-			if q, ok := q.(*wire.Sums); ok && q.Backend == s.Moves[0].Arcs[0].Owner {
+			if q, ok := q.(*wire.Sums); ok && q.Backend == s.Moves[0].TokenRanges[0].Owner {
 				return nil, nil, foci.Errorf(foci.Unreachable, "it has burned")
 			}
 			return answer(others, q)

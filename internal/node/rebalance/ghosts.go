@@ -21,13 +21,13 @@ import (
 // destroyed like any other. The candidates are the objects that differ from one old owner; each is
 // checked against all old owners.
 func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
-	for _, piece := range l.Pieces(m) {
-		if len(piece.Owners) == 0 || w.to.NewestWatermark(piece.Arcs).IsZero() {
+	for _, piece := range l.Fragments(m) {
+		if len(piece.Owners) == 0 || w.to.NewestWatermark(piece.TokenRanges).IsZero() {
 			continue // there is no owner to compare with, or no tombstone was ever destroyed
 		}
 		var err error
 		for _, o := range piece.Owners { // one owner is enough, and some may be gone for good
-			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, arcs: piece.Arcs, wait: f.timeoutFor(o), sets: l.SharedSets(m.Group, o.Group)}
+			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, ranges: piece.TokenRanges, wait: f.timeoutFor(o), sets: l.SharedSets(m.Group, o.Group)}
 			if err = p.deleteAllGhosts(ctx, l, piece.Owners, m.Accepted); err == nil {
 				break
 			}
@@ -52,7 +52,7 @@ func (p *puller) deleteAllGhosts(ctx context.Context, l *layout.Snapshot, owners
 func (p *puller) deleteGhostsOfSet(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
 	return p.differing(ctx, func(level int, cells []uint32) error {
 		var ids []foci.ID
-		err := p.to.Sums(p.set).Objects(digest.All, level, cells, p.arcs, foci.ID{}, func(o *wire.ObjectSum) bool {
+		err := p.to.Sums(p.set).Objects(digest.All, level, cells, p.ranges, foci.ID{}, func(o *wire.ObjectSum) bool {
 			ids = append(ids, o.ID)
 			return true
 		})
@@ -110,15 +110,15 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 // suspects returns the objects among ids that may be ghosts.
 func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err error) {
 	for _, id := range ids {
-		vote, _, err := p.to.Query(id, 0)
+		state, _, err := p.to.Query(id, 0)
 		if err != nil {
 			return nil, err
 		}
-		below := vote.Watermark.Version
-		if !vote.Exists() || !vote.Base.IsZero() && below.Less(vote.Base) {
+		below := state.Watermark.Version
+		if !state.Exists() || !state.Base.IsZero() && below.Less(state.Base) {
 			continue
 		}
-		log, _, err := p.to.Fetch(&wire.Fetch{ID: id, From: vote.Base, Limit: 1}, nil)
+		log, _, err := p.to.Fetch(&wire.Fetch{ID: id, From: state.Base, Limit: 1}, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -127,7 +127,7 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 		}
 		// The local watermark may be newer than the other replicas' watermarks. The tombstone must not hide
 		// writes that they still accept below it.
-		cover := vote.Newest.Next()
+		cover := state.Newest.Next()
 		if below.Less(cover) {
 			cover = below
 		}

@@ -22,9 +22,9 @@ const maxScan = 1 << 15
 // About every maxScan rows it also yields an object without history, marked by a nonzero sum. These
 // markers fill up a response, which bounds the work per request and tells the requester where to
 // continue.
-func Histories(b *store.Backend, set uint32, arcs []ring.Arc, after foci.ID, yield func(*wire.ObjectSum) bool) error {
+func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, after foci.ID, yield func(*wire.ObjectSum) bool) error {
 	rows, goOn := 0, true
-	for _, a := range arcs {
+	for _, a := range ranges {
 		from, to := a.IDs()
 		if bytes.Compare(to[:], after[:]) <= 0 {
 			continue

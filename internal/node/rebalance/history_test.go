@@ -46,8 +46,8 @@ func storeIn(t *testing.T, b *store.Backend, key string, r record.Record) {
 func answer(b *store.Backend, q codec.Message) (codec.Message, []byte, error) {
 	switch q := q.(type) {
 	case *wire.Sums:
-		sums, depth, err := b.Sums(q.Set).Answer(digest.All, &digest.Question{From: int(q.From), To: int(q.To), Cells: q.Cells}, q.Arcs)
-		return &wire.SumsReply{Sums: sums, Depth: uint8(depth), Bequest: b.Promises().Bequest(q.Arcs, q.From == 0)}, nil, err
+		sums, depth, err := b.Sums(q.Set).Answer(digest.All, &digest.Question{From: int(q.From), To: int(q.To), Cells: q.Cells}, q.TokenRanges)
+		return &wire.SumsReply{Sums: sums, Depth: uint8(depth), HandoffState: b.Promises().HandoffState(q.TokenRanges, q.From == 0)}, nil, err
 	case *wire.Objects:
 		reply := new(wire.ObjectsReply)
 		add := func(o *wire.ObjectSum) bool {
@@ -55,9 +55,9 @@ func answer(b *store.Backend, q codec.Message) (codec.Message, []byte, error) {
 			return true
 		}
 		if q.History {
-			return reply, nil, Histories(b, q.Set, q.Arcs, q.After, add)
+			return reply, nil, Histories(b, q.Set, q.TokenRanges, q.After, add)
 		}
-		return reply, nil, b.Sums(q.Set).Objects(digest.All, int(q.Level), q.Cells, q.Arcs, q.After, add)
+		return reply, nil, b.Sums(q.Set).Objects(digest.All, int(q.Level), q.Cells, q.TokenRanges, q.After, add)
 	case *wire.Pull:
 		reply, body, err := Serve(b, q)
 		return &reply, body, err
@@ -86,7 +86,7 @@ func TestEarlierVersionsMove(t *testing.T) {
 			cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 				return answer(from, q)
 			}}},
-			pace: new(pace), to: to, sets: []uint32{0}, arcs: []ring.Arc{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64), history: true,
+			pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64), history: true,
 		}
 		for _, b := range []*store.Backend{from, to} {
 			testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })

@@ -41,7 +41,7 @@ func TestNewOwnerKeepsMigratedHistory(t *testing.T) {
 				}
 				return reply, body, err
 			}}},
-			pace: new(pace), to: to, sets: []uint32{0}, arcs: []ring.Arc{{Last: math.MaxUint64}}, count: new(atomic.Int64),
+			pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{Last: math.MaxUint64}}, count: new(atomic.Int64),
 		}
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return from.Stats().AllSum != "" })
 		_, err = p.run(t.Context())

@@ -116,7 +116,7 @@ func TestOwnerGoesAway(t *testing.T) {
 
 func ownerGoesAway(t *testing.T, relayed bool) {
 	from, to, s := backend(t, 1), backend(t, 2), switched(t)
-	owner := s.Moves[0].Arcs[0].Owner
+	owner := s.Moves[0].TokenRanges[0].Owner
 	for _, b := range []*store.Backend{from, to} {
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
@@ -132,7 +132,7 @@ func ownerGoesAway(t *testing.T, relayed bool) {
 		layout: func() *layout.Snapshot { return s }, rate: fast,
 		linked: func(n foci.NodeID) bool { return !away.Load() || n != s.Backend(owner).Node },
 		call: func(ctx context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
-			if q, is := q.(*wire.Sums); is && q.Backend == owner && (!relayed || q.From < digest.MinDepth && q.Arcs[0].First == 0) {
+			if q, is := q.(*wire.Sums); is && q.Backend == owner && (!relayed || q.From < digest.MinDepth && q.TokenRanges[0].First == 0) {
 				away.Store(true)
 				if err := pause(ctx, answers); err != nil {
 					failed.Store(true)

@@ -47,6 +47,6 @@ func (p *puller) given(ctx context.Context) error {
 			return err
 		}
 	}
-	p.heir.Given(p.arcs, p.promised)
+	p.heir.Given(p.ranges, p.promised)
 	return nil
 }

@@ -25,7 +25,7 @@ func inherit(t *testing.T, to *store.Backend, from ...*store.Backend) {
 		cfg := &Config{Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
 		}}}
-		p := puller{cfg: cfg, to: to, pace: new(pace), arcs: []ring.Arc{{Last: 1<<64 - 1}}, history: true, heir: h, sets: []uint32{0}, count: &new(filling).moved}
+		p := puller{cfg: cfg, to: to, pace: new(pace), ranges: []ring.TokenRange{{Last: 1<<64 - 1}}, history: true, heir: h, sets: []uint32{0}, count: &new(filling).moved}
 		if _, err := p.run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +103,7 @@ func TestDoubtsOutliveTheProcess(t *testing.T) {
 		if first == has {
 			second = promised
 		}
-		old := owners{s.Moves[0].Arcs[0].Owner: first, {}: second}
+		old := owners{s.Moves[0].TokenRanges[0].Owner: first, {}: second}
 		for life := 1; ; life++ {
 			to, _, lives := takeOver(t, s, old, life, 1<<20)
 			v, _, err := to.Query(id, 0)

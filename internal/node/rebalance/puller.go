@@ -36,16 +36,16 @@ const (
 
 // puller copies token ranges from a source backend (from) to a local backend (to).
 type puller struct {
-	cfg   *Config
-	pace  *pace
-	to    *store.Backend
-	from  ring.Member
-	epoch foci.Epoch
-	arcs  []ring.Arc
-	wait  time.Duration // request timeout; requestTimeout after the first response
-	sets  []uint32      // group sets that contain both groups; see [layout.Snapshot.SharedSets]
-	set   uint32        // the set that is being compared
-	depth int           // depth of the shallower digest tree, once known
+	cfg    *Config
+	pace   *pace
+	to     *store.Backend
+	from   ring.Member
+	epoch  foci.Epoch
+	ranges []ring.TokenRange
+	wait   time.Duration // request timeout; requestTimeout after the first response
+	sets   []uint32      // group sets that contain both groups; see [layout.Snapshot.SharedSets]
+	set    uint32        // the set that is being compared
+	depth  int           // depth of the shallower digest tree, once known
 	// history makes the puller also fetch earlier versions, which digest sums do not cover.
 	history    bool
 	heir       *heir                 // nil in the copy stage, while the old owner is still in quorum
@@ -78,7 +78,7 @@ func (p *puller) run(ctx context.Context) (moved int, err error) {
 
 // differing calls found with batches of the cells whose sums differ.
 func (p *puller) differing(ctx context.Context, found func(level int, cells []uint32) error) error {
-	cells, level, err := p.descend(ctx, descentInto(p.arcs))
+	cells, level, err := p.descend(ctx, descentInto(p.ranges))
 	for len(cells) > 0 && err == nil {
 		n := min(len(cells), topCells)
 		var leaves []uint32
@@ -92,13 +92,13 @@ func (p *puller) differing(ctx context.Context, found func(level int, cells []ui
 	return err
 }
 
-// descentInto starts a comparison directly at the cells that cover arcs, if there are few of them,
+// descentInto starts a comparison directly at the cells that cover ranges, if there are few of them,
 // because each level costs a round trip. The starting level is shallow enough that the first
 // request fits every digest tree.
-func descentInto(arcs []ring.Arc) *digest.Descent {
+func descentInto(ranges []ring.TokenRange) *digest.Descent {
 	const level, few = digest.MinDepth - 4, 16
 	var cells []uint32
-	for _, a := range arcs { // ascending
+	for _, a := range ranges { // ascending
 		for c := uint32(a.First >> (64 - level)); c <= uint32(a.Last>>(64-level)); c++ {
 			if n := len(cells); n == 0 || cells[n-1] != c {
 				cells = append(cells, c)
@@ -120,10 +120,10 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 		}
 		theirs, _, err := ask[wire.SumsReply](ctx, p, &wire.Sums{Target: p.target(), Compared: p.compared(), From: uint8(q.From), To: uint8(q.To), Cells: q.Cells, Set: p.set})
 		if err == nil {
-			err = p.to.RaiseWatermarks(p.arcs, theirs.Watermark)
+			err = p.to.RaiseWatermarks(p.ranges, theirs.Watermark)
 		}
 		if err == nil {
-			err = p.to.Promises().Inherit(&theirs.Bequest)
+			err = p.to.Promises().Inherit(&theirs.HandoffState)
 		}
 		if err == nil && theirs.KeepsHistory {
 			err = p.to.Directory().KeepHistory()
@@ -151,7 +151,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 // crash.
 func (p *puller) ours(ctx context.Context, q *digest.Question) (sums []record.Sum, depth int, err error) {
 	for {
-		sums, depth, err = p.to.Sums(p.set).Answer(digest.All, q, p.arcs)
+		sums, depth, err = p.to.Sums(p.set).Answer(digest.All, q, p.ranges)
 		var e *foci.Error
 		if !errors.As(err, &e) || e.Kind != foci.Busy {
 			return sums, depth, err
@@ -202,7 +202,7 @@ func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bo
 		if both {
 			pairing = digest.Pair(page.Objects, math.MaxInt)
 		}
-		err = p.to.Sums(p.set).Objects(digest.All, level, cells, p.arcs, q.After, func(o *wire.ObjectSum) bool {
+		err = p.to.Sums(p.set).Objects(digest.All, level, cells, p.ranges, q.After, func(o *wire.ObjectSum) bool {
 			return (both && !page.More || bytes.Compare(o.ID[:], last[:]) <= 0) && pairing.Own(o)
 		})
 		if err != nil {
@@ -266,7 +266,7 @@ func (p *puller) target() wire.Target {
 	return wire.Target{Epoch: p.epoch, Group: p.from.Group, Backend: p.from.Backend}
 }
 
-func (p *puller) compared() wire.Compared { return wire.Compared{Arcs: p.arcs, Removed: true} }
+func (p *puller) compared() wire.Compared { return wire.Compared{TokenRanges: p.ranges, Removed: true} }
 
 // ask sends a request to the source and checks the type of the response.
 func ask[A any, PA interface {

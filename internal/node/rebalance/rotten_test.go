@@ -66,7 +66,7 @@ func TestOneRottenRecord(t *testing.T) {
 		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
 		}}},
-		pace: new(pace), to: to, sets: []uint32{0}, arcs: []ring.Arc{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
+		pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
 	}
 	moved, err := p.run(t.Context())
 	if moved != objects-1 || foci.KindOf(err) != foci.Corrupt || err == nil {

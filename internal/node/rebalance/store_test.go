@@ -43,7 +43,7 @@ func TestPullWhileTombstonesAreDestroyed(t *testing.T) {
 		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(from, q)
 		}}},
-		to: to, sets: []uint32{0}, arcs: []ring.Arc{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
+		to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
 	}
 	moved, err := p.run(t.Context())
 	cancel()

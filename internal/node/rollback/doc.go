@@ -7,7 +7,7 @@
 // it knew earlier. A response that contradicts the local directory reveals the loss. Package
 // diskgen has the rules.
 //
-// Goroutines: [Lives.Run] acts on the verdicts. It starts one goroutine that reports to each other
+// Goroutines: [Detector.Run] acts on the verdicts. It starts one goroutine that reports to each other
 // storage node, one that writes the file, and one that watches for new log segments. Lives.mu
 // guards judge and memory, and is never held while sending or writing.
 package rollback

@@ -22,13 +22,13 @@ type Host interface {
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
 	// Tell sends a report to another node and waits for the response.
-	Tell(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error)
+	Tell(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error)
 	// Lost is called once for each backend that is found to be lost. By then the directory has a new
 	// disk generation, with which it can replace the lost directory.
 	Lost(foci.BackendID)
 }
 
-// Config configures [Lives].
+// Config configures [Detector].
 type Config struct {
 	Host Host
 	FS   vfs.FS
@@ -43,9 +43,9 @@ type Config struct {
 	Log  *slog.Logger
 }
 
-// Lives detects rollbacks of one node's backends, and remembers the state of the other nodes'
+// Detector detects rollbacks of one node's backends, and remembers the state of the other nodes'
 // backends.
-type Lives struct {
+type Detector struct {
 	cfg      Config
 	own      atomic.Pointer[map[foci.BackendID]*own] // replaced under mu
 	founding bool
@@ -54,7 +54,7 @@ type Lives struct {
 	tasks    sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
-	judge  *diskgen.Judge
+	judge  *diskgen.Validator
 	memory diskgen.Memory
 	peers  map[foci.NodeID]chan struct{} // signals that a link to the node has come up
 }
@@ -62,7 +62,7 @@ type Lives struct {
 type own struct {
 	*store.Backend
 	dir      string
-	life     wire.Life // state when the backend was opened
+	life     wire.Generation // state when the backend was opened
 	verdict  atomic.Pointer[verdict]
 	reported bool // whether the loss was reported; used by the goroutine of Run
 }
@@ -74,12 +74,12 @@ type verdict struct {
 }
 
 // New loads the persisted reports of other nodes. Nothing is sent until Run is called.
-func New(cfg Config) *Lives {
-	r := &Lives{
+func New(cfg Config) *Detector {
+	r := &Detector{
 		cfg: cfg, judged: make(chan struct{}, 1), learned: make(chan struct{}, 1), peers: map[foci.NodeID]chan struct{}{},
 	}
 	all := map[foci.BackendID]*own{}
-	var began []wire.Life
+	var began []wire.Generation
 	for id, b := range cfg.Backends {
 		if o := newOwn(b, cfg.Dirs[id]); o != nil {
 			all[id] = o
@@ -87,7 +87,7 @@ func New(cfg Config) *Lives {
 		}
 	}
 	r.own.Store(&all)
-	r.judge = diskgen.NewJudge(began)
+	r.judge = diskgen.NewValidator(began)
 	r.founding = r.judge.Founding()
 	for _, id := range cfg.Anew {
 		if o := all[id]; o != nil && o.life.New {
@@ -104,14 +104,14 @@ func newOwn(b *store.Backend, dir string) *own {
 	if b.Stats().NotReady != "" {
 		return nil
 	}
-	o := &own{Backend: b, dir: dir, life: wire.Life{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
+	o := &own{Backend: b, dir: dir, life: wire.Generation{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
 	o.life.Began.Segment, o.life.Began.Offset = b.Directory().LogEndAtOpen()
 	return o
 }
 
 // Add registers a backend that the node opened after startup, and reports it to the other nodes. If
 // lost is set, the directory replaces a lost directory, and the caller must claim it in the layout.
-func (r *Lives) Add(b *store.Backend, dir string, lost bool) {
+func (r *Detector) Add(b *store.Backend, dir string, lost bool) {
 	o := newOwn(b, dir)
 	if o == nil {
 		return
@@ -129,8 +129,8 @@ func (r *Lives) Add(b *store.Backend, dir string, lost bool) {
 	signal(r.judged)
 }
 
-// Judge decides whether a backend may take part in quorums.
-func (r *Lives) Judge(id foci.BackendID) diskgen.Verdict {
+// Validate decides whether a backend may take part in quorums.
+func (r *Detector) Validate(id foci.BackendID) diskgen.Verdict {
 	o, l := (*r.own.Load())[id], r.cfg.Host.Layout()
 	if o == nil || l == nil {
 		return diskgen.Votes
@@ -169,7 +169,7 @@ func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
 	for _, a := range l.Ring.Shared(self, self) {
 		left += a.Last - a.First + 1
 	}
-	for _, a := range m.Arcs {
+	for _, a := range m.TokenRanges {
 		left -= uint64(a.End - a.From)
 	}
 	return left == 0
@@ -189,8 +189,8 @@ func othersOf(l *layout.Snapshot, self foci.NodeID) (all []foci.NodeID) {
 
 // Refusal returns nil for a backend that may take part in quorums. It returns Busy while responses
 // from other nodes are needed, and NotReady if the backend is lost.
-func (r *Lives) Refusal(id foci.BackendID) error {
-	v := r.Judge(id)
+func (r *Detector) Refusal(id foci.BackendID) error {
+	v := r.Validate(id)
 	if v == diskgen.Votes {
 		return nil
 	}
@@ -211,7 +211,7 @@ func (r *Lives) Refusal(id foci.BackendID) error {
 }
 
 // handleReply processes another node's response.
-func (r *Lives) handleReply(from foci.NodeID, reply *wire.LivesReply) {
+func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply) {
 	r.mu.Lock()
 	r.judge.Hear(from, reply)
 	r.forgetVerdicts()
@@ -220,7 +220,7 @@ func (r *Lives) handleReply(from foci.NodeID, reply *wire.LivesReply) {
 }
 
 // forgetVerdicts clears the cached verdicts. The caller holds mu.
-func (r *Lives) forgetVerdicts() {
+func (r *Detector) forgetVerdicts() {
 	for _, o := range *r.own.Load() {
 		o.verdict.Store(nil)
 	}

@@ -57,7 +57,7 @@ func node(t *testing.T, fs vfs.FS) (Config, foci.BackendID) {
 }
 
 // run runs until the test has ended.
-func run(t *testing.T, r *Lives) {
+func run(t *testing.T, r *Detector) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -80,7 +80,7 @@ func soon(t *testing.T, what string, is func() bool) {
 func TestNodeOfAnEarlierVersion(t *testing.T) {
 	cfg, id := node(t, vfs.NewCrashable())
 	var up atomic.Bool
-	hostOf(cfg).tell = func(_ context.Context, to foci.NodeID, _ *wire.Lives) (*wire.LivesReply, error) {
+	hostOf(cfg).tell = func(_ context.Context, to foci.NodeID, _ *wire.Generations) (*wire.GenerationsReply, error) {
 		if !up.Load() {
 			return nil, foci.Errorf(foci.Unreachable, "no link")
 		}
@@ -106,25 +106,25 @@ func TestLossIsReportedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := b.Directory().Birth()
-	hostOf(cfg).tell = func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error) {
-		return &wire.LivesReply{Known: []wire.Life{{Backend: id, Birth: first, End: wire.LogPos{Segment: 99}}}}, nil
+	hostOf(cfg).tell = func(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error) {
+		return &wire.GenerationsReply{Known: []wire.Generation{{Backend: id, Birth: first, End: wire.LogPos{Segment: 99}}}}, nil
 	}
 	lost := make(chan foci.Birth, 9)
 	hostOf(cfg).lost = func(foci.BackendID) { lost <- b.Directory().Birth() }
 	r := New(cfg)
-	if v := r.Judge(id); v != diskgen.Votes {
+	if v := r.Validate(id); v != diskgen.Votes {
 		t.Errorf("before anybody contradicts: %v", v)
 	}
 	run(t, r)
 	if birth := <-lost; birth == first || birth != b.Directory().Birth() || !b.Directory().IsNew() {
 		t.Errorf("its birth was %v when its loss was reported, %v before", birth, first)
 	}
-	if err := r.Refusal(id); r.Judge(id) != diskgen.Older || foci.KindOf(err) != foci.NotReady {
+	if err := r.Refusal(id); r.Validate(id) != diskgen.Older || foci.KindOf(err) != foci.NotReady {
 		t.Errorf("%v", err)
 	}
 	r.Met(cfg.Host.Layout().Nodes[1].ID)
-	r.handleReply(cfg.Host.Layout().Nodes[1].ID, &wire.LivesReply{})
-	if len(lost) > 0 || r.Judge(id) != diskgen.Older {
+	r.handleReply(cfg.Host.Layout().Nodes[1].ID, &wire.GenerationsReply{})
+	if len(lost) > 0 || r.Validate(id) != diskgen.Older {
 		t.Error("it was reported again, or votes")
 	}
 }
@@ -142,8 +142,8 @@ func TestMemoryIsKept(t *testing.T) {
 	}))
 	other := cfg.Host.Layout().Backends[1].ID
 	r := New(cfg)
-	r.memory.Observe(1, &wire.Life{Backend: other, Birth: foci.Birth{1}, End: wire.LogPos{Segment: 2, Offset: 3}}, foci.Birth{})
-	r.memory.Observe(1, &wire.Life{Backend: foci.BackendID{9}}, foci.Birth{}) // of no layout
+	r.memory.Observe(1, &wire.Generation{Backend: other, Birth: foci.Birth{1}, End: wire.LogPos{Segment: 2, Offset: 3}}, foci.Birth{})
+	r.memory.Observe(1, &wire.Generation{Backend: foci.BackendID{9}}, foci.Birth{}) // of no layout
 	want := r.memory[other]
 	if !r.save() {
 		t.Error("not saved")
@@ -203,9 +203,9 @@ func TestGrowingBackendIsJudged(t *testing.T) {
 func TestAddedBackendIsJudged(t *testing.T) {
 	cfg, id := node(t, vfs.NewCrashable())
 	told := make(chan int, 99)
-	hostOf(cfg).tell = func(_ context.Context, _ foci.NodeID, m *wire.Lives) (*wire.LivesReply, error) {
-		told <- len(m.Lives)
-		return &wire.LivesReply{Known: []wire.Life{{Backend: id, Birth: foci.Birth{1}}}}, nil
+	hostOf(cfg).tell = func(_ context.Context, _ foci.NodeID, m *wire.Generations) (*wire.GenerationsReply, error) {
+		told <- len(m.Generations)
+		return &wire.GenerationsReply{Known: []wire.Generation{{Backend: id, Birth: foci.Birth{1}}}}, nil
 	}
 	later := cfg.Backends[id]
 	cfg.Backends = nil
@@ -215,13 +215,13 @@ func TestAddedBackendIsJudged(t *testing.T) {
 	if n := <-told; n != 1 {
 		t.Errorf("told of %d backends", n)
 	}
-	soon(t, "it is lost", func() bool { return r.Judge(id) == diskgen.Replaced })
+	soon(t, "it is lost", func() bool { return r.Validate(id) == diskgen.Replaced })
 }
 
 // fakeHost is a Host with a fixed layout.
 type fakeHost struct {
 	layout *layout.Snapshot
-	tell   func(context.Context, foci.NodeID, *wire.Lives) (*wire.LivesReply, error)
+	tell   func(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error)
 	lost   func(foci.BackendID) // may be nil
 }
 
@@ -229,7 +229,7 @@ func hostOf(cfg Config) *fakeHost { return cfg.Host.(*fakeHost) }
 
 func (h *fakeHost) Layout() *layout.Snapshot { return h.layout }
 
-func (h *fakeHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Lives) (*wire.LivesReply, error) {
+func (h *fakeHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Generations) (*wire.GenerationsReply, error) {
 	return h.tell(ctx, to, q)
 }
 

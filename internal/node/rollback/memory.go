@@ -23,20 +23,20 @@ const (
 )
 
 // Serve records another node's report on its backends, and responds with what was known about them.
-func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
+func (r *Detector) Serve(in *mesh.Incoming, m *wire.Generations) {
 	l := r.cfg.Host.Layout()
 	if l == nil {
 		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node has no layout yet", RetryAfter: reportRetry})
 		return
 	}
-	reply := wire.LivesReply{Founding: r.founding}
+	reply := wire.GenerationsReply{Founding: r.founding}
 	r.mu.Lock()
-	for i := range m.Lives {
-		b := l.Backend(m.Lives[i].Backend)
+	for i := range m.Generations {
+		b := l.Backend(m.Generations[i].Backend)
 		if b == nil || b.Node != in.From.Node {
 			continue // a node may report only its own backends
 		}
-		known, changed := r.memory.Observe(in.From.Incarnation, &m.Lives[i], b.Birth)
+		known, changed := r.memory.Observe(in.From.Incarnation, &m.Generations[i], b.Birth)
 		if known != nil {
 			reply.Known = append(reply.Known, *known)
 		}
@@ -49,7 +49,7 @@ func (r *Lives) Serve(in *mesh.Incoming, m *wire.Lives) {
 }
 
 // saveLoop saves memory after each change, at most once per saveEvery, until ctx ends.
-func (r *Lives) saveLoop(ctx context.Context) {
+func (r *Detector) saveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -74,7 +74,7 @@ func (r *Lives) saveLoop(ctx context.Context) {
 
 // save persists the reports on the layout's backends, and returns whether it succeeded. A failure
 // is not fatal: the node only knows less after its next start.
-func (r *Lives) save() bool {
+func (r *Detector) save() bool {
 	r.mu.Lock()
 	memory := maps.Clone(r.memory)
 	r.mu.Unlock()
@@ -92,7 +92,7 @@ func (r *Lives) save() bool {
 }
 
 // load reads the persisted reports. If the file is unreadable, the node starts with none.
-func (r *Lives) load() diskgen.Memory {
+func (r *Detector) load() diskgen.Memory {
 	m := diskgen.Memory{}
 	b, err := vfs.ReadFile(r.cfg.FS, r.path(), maxFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -108,4 +108,4 @@ func (r *Lives) load() diskgen.Memory {
 	return m
 }
 
-func (r *Lives) path() string { return filepath.Join(r.cfg.Dir, file) }
+func (r *Detector) path() string { return filepath.Join(r.cfg.Dir, file) }

@@ -21,7 +21,7 @@ const (
 )
 
 // Run reports to the other nodes and acts on their responses until ctx ends.
-func (r *Lives) Run(ctx context.Context) {
+func (r *Detector) Run(ctx context.Context) {
 	defer r.tasks.Wait()
 	r.tasks.Go(func() { r.saveLoop(ctx) })
 	r.tasks.Go(func() { r.watch(ctx) })
@@ -48,7 +48,7 @@ func (r *Lives) Run(ctx context.Context) {
 }
 
 // Met triggers an immediate report to a node whose link has come up. It does not block.
-func (r *Lives) Met(n foci.NodeID) {
+func (r *Detector) Met(n foci.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if up := r.peers[n]; up != nil {
@@ -57,7 +57,7 @@ func (r *Lives) Met(n foci.NodeID) {
 }
 
 // follow starts the goroutine that reports to a node, unless it is already running.
-func (r *Lives) follow(ctx context.Context, n foci.NodeID) {
+func (r *Detector) follow(ctx context.Context, n foci.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.peers[n] == nil {
@@ -69,7 +69,7 @@ func (r *Lives) follow(ctx context.Context, n foci.NodeID) {
 
 // reportLoop reports to a node whenever its link comes up, and periodically. Repeats are needed
 // because logs grow, and because a node ignores backends that are not in its layout yet.
-func (r *Lives) reportLoop(ctx context.Context, n foci.NodeID, up <-chan struct{}) {
+func (r *Detector) reportLoop(ctx context.Context, n foci.NodeID, up <-chan struct{}) {
 	again := reportRetry
 	for {
 		next := reportEvery
@@ -92,7 +92,7 @@ func (r *Lives) reportLoop(ctx context.Context, n foci.NodeID, up <-chan struct{
 // watch triggers a report to all nodes when a log starts a new segment. A log does so with its
 // first record after each start. A restored copy from before that start is therefore detected,
 // however briefly the node ran.
-func (r *Lives) watch(ctx context.Context) {
+func (r *Detector) watch(ctx context.Context) {
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
 	for told := uint64(0); ; { // start at 0: there may already be unreported records
@@ -111,7 +111,7 @@ func (r *Lives) watch(ctx context.Context) {
 }
 
 // reportToAll triggers an immediate report to all nodes. The caller holds mu.
-func (r *Lives) reportToAll() {
+func (r *Detector) reportToAll() {
 	for _, up := range r.peers {
 		signal(up)
 	}
@@ -119,7 +119,7 @@ func (r *Lives) reportToAll() {
 
 // newest returns the sum of the backends' newest segment numbers, which grows whenever any backend
 // starts a segment.
-func (r *Lives) newest() (sum uint64) {
+func (r *Detector) newest() (sum uint64) {
 	for _, o := range *r.own.Load() {
 		segment, _ := o.Directory().LogEnd()
 		sum += segment
@@ -128,8 +128,8 @@ func (r *Lives) newest() (sum uint64) {
 }
 
 // lives returns the current disk generation and log position of each backend.
-func (r *Lives) lives() []wire.Life {
-	all := make([]wire.Life, 0, len(*r.own.Load()))
+func (r *Detector) lives() []wire.Generation {
+	all := make([]wire.Generation, 0, len(*r.own.Load()))
 	for _, o := range *r.own.Load() {
 		l := o.life
 		l.Birth, l.New = o.Directory().Birth(), o.Directory().IsNew()
@@ -140,12 +140,12 @@ func (r *Lives) lives() []wire.Life {
 }
 
 // report reports the local backends to a node and processes its responses.
-func (r *Lives) report(ctx context.Context, n foci.NodeID) error {
+func (r *Detector) report(ctx context.Context, n foci.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	var heard wire.LivesReply
-	for part := range slices.Chunk(r.lives(), wire.MaxLives) {
-		reply, err := r.cfg.Host.Tell(ctx, n, &wire.Lives{Founding: r.founding, Lives: part})
+	var heard wire.GenerationsReply
+	for part := range slices.Chunk(r.lives(), wire.MaxGenerations) {
+		reply, err := r.cfg.Host.Tell(ctx, n, &wire.Generations{Founding: r.founding, Generations: part})
 		var refused *mesh.PeerError
 		switch {
 		case errors.As(err, &refused) && foci.KindOf(err) == foci.Protocol: // a node without this method knows nothing
@@ -161,8 +161,8 @@ func (r *Lives) report(ctx context.Context, n foci.NodeID) error {
 }
 
 // act persists a verdict in the backend's directory, and reports a loss.
-func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
-	switch v := r.Judge(id); {
+func (r *Detector) act(ctx context.Context, id foci.BackendID, o *own) {
+	switch v := r.Validate(id); {
 	case v.Lost():
 		if o.reported {
 			return
@@ -187,7 +187,7 @@ func (r *Lives) act(ctx context.Context, id foci.BackendID, o *own) {
 
 // rebirth gives a lost directory a new disk generation. Otherwise the backend would join quorums at
 // the next start, before another node could contradict it.
-func (r *Lives) rebirth(id foci.BackendID, o *own) bool {
+func (r *Detector) rebirth(id foci.BackendID, o *own) bool {
 	if err := o.Directory().Rebirth(); err != nil {
 		r.cfg.Log.Warn("cannot mark a backend as lost: it would count toward quorums at the next start", "backend", id.Short(), "err", err)
 		return false

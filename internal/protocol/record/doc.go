@@ -2,7 +2,7 @@
 //
 //   - [Record] is one transaction, and [Entry] is its fixed-size header.
 //   - [Manifest] and [ChunkMeta] describe the chunks of a large object.
-//   - [Vote] and [Watermark] are a replica's state of an object.
+//   - [ReplicaState] and [Watermark] are a replica's state of an object.
 //
 // A base is a transaction that replaces everything before it, such as a put or
 // a remove. An object's current content is its latest base plus the later

@@ -21,7 +21,7 @@ type Entry struct {
 // EntrySize is the length of an encoded Entry.
 const EntrySize = 16 + 1 + 1 + 8 + 4 + 16
 
-// Sum returns the entry's contribution to [Vote.Sum]: a hash of its version,
+// Sum returns the entry's contribution to [ReplicaState.Sum]: a hash of its version,
 // operation and content hash.
 func (e *Entry) Sum() Hash {
 	var b [16 + 1 + 16]byte

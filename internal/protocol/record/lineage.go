@@ -29,7 +29,7 @@ type Lineage struct {
 // confirmed under a new ballot.
 type State struct {
 	Newest  foci.Version // the content's newest transaction; zero if there is none
-	Sum     Hash         // sum of the content's transactions, as in a [Vote]
+	Sum     Hash         // sum of the content's transactions, as in a [ReplicaState]
 	Several bool         // the content has appends, so Newest alone does not identify it
 }
 

@@ -38,10 +38,10 @@ func (f Watermark) Raise(v foci.Version) Watermark {
 // could never converge.
 const MaxCount = 2*foci.MaxAppends + 1
 
-// Vote is a replica's state of one object, as returned by a version query. Its
+// ReplicaState is a replica's state of one object, as returned by a version query. Its
 // size is independent of the object's size. Two replicas hold the same current
 // content if Base, Count and Sum are equal.
-type Vote struct {
+type ReplicaState struct {
 	Base      foci.Version // latest base; zero when there is none
 	BaseOp    Op           // of the base; 0 when there is none
 	Count     uint32       // transactions from the base onward, excluding voids
@@ -53,7 +53,7 @@ type Vote struct {
 
 // Include adds a transaction at or above the base. A void is not content, so it
 // changes only Sum, which lets replicas detect that one of them lacks it.
-func (v *Vote) Include(e *Entry) {
+func (v *ReplicaState) Include(e *Entry) {
 	v.Sum = v.Sum.Add(e.Sum())
 	if e.Op != OpVoid {
 		v.Count++
@@ -62,12 +62,12 @@ func (v *Vote) Include(e *Entry) {
 }
 
 // Same reports whether both replicas hold the same current content.
-func (v *Vote) Same(w *Vote) bool {
+func (v *ReplicaState) Same(w *ReplicaState) bool {
 	return v.Base == w.Base && v.Count == w.Count && v.Sum == w.Sum
 }
 
 // Seen is the newest version known to the replica, dropped ones included.
-func (v *Vote) Seen() foci.Version {
+func (v *ReplicaState) Seen() foci.Version {
 	if v.Newest.Less(v.Watermark.Version) {
 		return v.Watermark.Version
 	}
@@ -75,18 +75,18 @@ func (v *Vote) Seen() foci.Version {
 }
 
 // Exists reports whether the object has content: a put, or appends without one.
-func (v *Vote) Exists() bool {
+func (v *ReplicaState) Exists() bool {
 	if v.BaseOp.IsTombstone() {
 		return v.Count > 1
 	}
 	return v.Count > 0
 }
 
-// VoteSize is the length of an encoded Vote.
-const VoteSize = 16 + 1 + 4 + 16 + 8 + 16 + watermarkSize
+// ReplicaStateSize is the length of an encoded ReplicaState.
+const ReplicaStateSize = 16 + 1 + 4 + 16 + 8 + 16 + watermarkSize
 
 // Append encodes.
-func (v *Vote) Append(b []byte) []byte {
+func (v *ReplicaState) Append(b []byte) []byte {
 	b = append(codec.AppendVersion(b, v.Base), byte(v.BaseOp))
 	b = append(codec.AppendU32(b, v.Count), v.Sum[:]...)
 	b = codec.AppendU64(b, v.Size)
@@ -94,7 +94,7 @@ func (v *Vote) Append(b []byte) []byte {
 }
 
 // Decode decodes.
-func (v *Vote) Decode(r *codec.Reader) {
+func (v *ReplicaState) Decode(r *codec.Reader) {
 	v.Base = r.Version()
 	v.BaseOp = Op(r.U8())
 	v.Count = r.U32()

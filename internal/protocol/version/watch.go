@@ -42,9 +42,9 @@ func Off(others []Offset) time.Duration {
 	return -m.By
 }
 
-// Astray describes the skew of a node whose clock differs from most other
+// ClockSkew describes the skew of a node whose clock differs from most other
 // clocks in the same direction.
-type Astray struct {
+type ClockSkew struct {
 	Off    time.Duration // this node's clock minus the median of those that differ
 	Differ int           // number of nodes that differ in that direction
 	Of     int           // number of storage nodes in the layout, including this one
@@ -57,7 +57,7 @@ type Astray struct {
 //
 // Unknown clocks do not count as different, so an isolated node keeps answering
 // version queries. With two nodes, neither can tell which clock is wrong.
-func Watch(others []Offset, of int) (Astray, bool) {
+func Watch(others []Offset, of int) (ClockSkew, bool) {
 	for _, direction := range []int{1, -1} {
 		var by []time.Duration
 		for _, o := range others {
@@ -67,14 +67,14 @@ func Watch(others []Offset, of int) (Astray, bool) {
 		}
 		if 2*len(by) > of {
 			slices.Sort(by)
-			return Astray{Off: -by[len(by)/2], Differ: len(by), Of: of}, true
+			return ClockSkew{Off: -by[len(by)/2], Differ: len(by), Of: of}, true
 		}
 	}
-	return Astray{}, false
+	return ClockSkew{}, false
 }
 
 // Err returns the error with which a clock-skewed node answers version queries.
-func (a Astray) Err() *foci.Error {
+func (a ClockSkew) Err() *foci.Error {
 	where := "ahead of"
 	off := a.Off.Round(time.Second)
 	if off < 0 {

@@ -40,9 +40,9 @@ func TestWatch(t *testing.T) {
 		{"clocks without measure", off(math.MaxInt64, math.MinInt64+1, math.MinInt64+1), 3, math.MaxInt64},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, astray := Watch(c.others, c.of)
-			if astray != (c.off != 0) || a.Off != c.off {
-				t.Fatalf("got %+v, %v, want off by %v", a, astray, c.off)
+			a, skew := Watch(c.others, c.of)
+			if skew != (c.off != 0) || a.Off != c.off {
+				t.Fatalf("got %+v, %v, want off by %v", a, skew, c.off)
 			}
 		})
 	}
@@ -65,7 +65,7 @@ func TestMostGoOn(t *testing.T) {
 					near++
 				}
 			}
-			if _, astray := Watch(others, len(clocks)); astray && 2*near >= len(clocks) {
+			if _, skew := Watch(others, len(clocks)); skew && 2*near >= len(clocks) {
 				t.Fatalf("the clock %d of %d is astray, and %d are near it", mine, clocks, near)
 			}
 		}
@@ -80,7 +80,7 @@ func TestAstrayText(t *testing.T) {
 		{70 * time.Second, "1m10s ahead of those of 2 of 3 storage nodes"},
 		{-70 * time.Second, "1m10s behind those of 2 of 3 storage nodes"},
 	} {
-		err := Astray{Off: c.off, Differ: 2, Of: 3}.Err()
+		err := ClockSkew{Off: c.off, Differ: 2, Of: 3}.Err()
 		if err.Kind != foci.NotReady || err.Fix == "" || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("off by %v: %v", c.off, err)
 		}

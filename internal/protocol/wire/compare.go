@@ -10,18 +10,18 @@ import (
 
 // The limits of a comparison of two replicas.
 const (
-	MaxCells      = 4096          // in one request
-	MaxCellSums   = 16 * MaxCells // in one answer
-	MaxObjectSums = 4096          // objects in one answer
-	MaxArcs       = 4096          // in one request
+	MaxCells       = 4096          // in one request
+	MaxCellSums    = 16 * MaxCells // in one answer
+	MaxObjectSums  = 4096          // objects in one answer
+	MaxTokenRanges = 4096          // in one request
 )
 
-// Arc is a token range: the IDs whose first 8 bytes are between First and Last
+// TokenRange is a token range: the IDs whose first 8 bytes are between First and Last
 // inclusive. It does not wrap around.
-type Arc struct{ First, Last uint64 }
+type TokenRange struct{ First, Last uint64 }
 
 // IDs returns the first and the last id in a.
-func (a Arc) IDs() (first, last foci.ID) {
+func (a TokenRange) IDs() (first, last foci.ID) {
 	for i := range last {
 		last[i] = 0xff
 	}
@@ -31,15 +31,15 @@ func (a Arc) IDs() (first, last foci.ID) {
 }
 
 // Within returns the part of a that lies in o; ok is false if there is none.
-func (a Arc) Within(o Arc) (part Arc, ok bool) {
-	part = Arc{max(a.First, o.First), min(a.Last, o.Last)}
+func (a TokenRange) Within(o TokenRange) (part TokenRange, ok bool) {
+	part = TokenRange{max(a.First, o.First), min(a.Last, o.Last)}
 	return part, part.First <= part.Last
 }
 
 // Compared selects the IDs that two replicas compare, as ascending token
 // ranges.
 type Compared struct {
-	Arcs []Arc
+	TokenRanges []TokenRange
 	// Removed includes objects that consist only of a tombstone. A range transfer
 	// needs them. Anti-entropy excludes them, because replicas destroy tombstones
 	// at different times.
@@ -47,8 +47,8 @@ type Compared struct {
 }
 
 func (c *Compared) append(b []byte) []byte {
-	b = codec.AppendU32(codec.AppendBool(b, c.Removed), uint32(len(c.Arcs)))
-	for _, a := range c.Arcs {
+	b = codec.AppendU32(codec.AppendBool(b, c.Removed), uint32(len(c.TokenRanges)))
+	for _, a := range c.TokenRanges {
 		b = codec.AppendU64(codec.AppendU64(b, a.First), a.Last)
 	}
 	return b
@@ -56,11 +56,11 @@ func (c *Compared) append(b []byte) []byte {
 
 func (c *Compared) decode(r *codec.Reader) {
 	c.Removed = r.Bool()
-	c.Arcs = make([]Arc, r.Count(MaxArcs, 16))
-	for i := range c.Arcs {
-		a := &c.Arcs[i]
+	c.TokenRanges = make([]TokenRange, r.Count(MaxTokenRanges, 16))
+	for i := range c.TokenRanges {
+		a := &c.TokenRanges[i]
 		a.First, a.Last = r.U64(), r.U64()
-		if a.First > a.Last || i > 0 && a.First <= c.Arcs[i-1].Last {
+		if a.First > a.Last || i > 0 && a.First <= c.TokenRanges[i-1].Last {
 			r.Fail()
 		}
 	}
@@ -124,8 +124,8 @@ type SumsReply struct {
 	Sums  []record.Sum
 	// Watermark is the newest watermark in the token ranges, if Compared.Removed
 	// was set. The new owner of the ranges must keep rejecting older records.
-	Watermark foci.Version
-	Bequest   // only if Compared.Removed was set
+	Watermark    foci.Version
+	HandoffState // only if Compared.Removed was set
 	// KeepsHistory reports that the replica keeps all history until a retention is configured.
 	// A backend that takes over the token ranges must do the same.
 	KeepsHistory bool
@@ -137,7 +137,7 @@ func (s *SumsReply) Append(b []byte) []byte {
 	for _, sum := range s.Sums {
 		b = sum.Append(b)
 	}
-	return codec.AppendBool(s.Bequest.append(codec.AppendVersion(b, s.Watermark)), s.KeepsHistory)
+	return codec.AppendBool(s.HandoffState.append(codec.AppendVersion(b, s.Watermark)), s.KeepsHistory)
 }
 
 // Decode decodes.
@@ -150,7 +150,7 @@ func (s *SumsReply) Decode(r *codec.Reader) {
 	if s.Watermark = (foci.Version{}); r.More() {
 		s.Watermark = r.Version()
 	}
-	s.Bequest.decode(r)
+	s.HandoffState.decode(r)
 	s.KeepsHistory = r.More() && r.Bool()
 }
 

@@ -14,7 +14,7 @@ import (
 // fields mean what they meant there, and that build understands those of this one.
 func TestEarlierMessages(t *testing.T) {
 	target := Target{Epoch: 3, Group: 2}
-	vote := record.Vote{Base: foci.Version{Time: 9, Nonce: 1}, BaseOp: record.OpPut, Count: 1, Newest: foci.Version{Time: 9, Nonce: 1}}
+	replicaState := record.ReplicaState{Base: foci.Version{Time: 9, Nonce: 1}, BaseOp: record.OpPut, Count: 1, Newest: foci.Version{Time: 9, Nonce: 1}}
 	earlier := []struct {
 		now, want codec.Message
 		encoded   []byte
@@ -24,9 +24,9 @@ func TestEarlierMessages(t *testing.T) {
 			codec.AppendBytes(codec.AppendU32(append(target.append(nil), (&foci.ID{1})[:]...), 7), nil),
 		},
 		{
-			&QueryReply{Epoch: 3, Clock: 5, Vote: vote, Entry: record.Entry{Op: record.OpPut}, Meta: []byte("m"), Stat: true},
-			&QueryReply{Epoch: 3, Clock: 5, Vote: vote},
-			codec.AppendBool(vote.Append(codec.AppendU64(codec.AppendU64(nil, 3), 5)), false),
+			&QueryReply{Epoch: 3, Clock: 5, ReplicaState: replicaState, Entry: record.Entry{Op: record.OpPut}, Meta: []byte("m"), Stat: true},
+			&QueryReply{Epoch: 3, Clock: 5, ReplicaState: replicaState},
+			codec.AppendBool(replicaState.Append(codec.AppendU64(codec.AppendU64(nil, 3), 5)), false),
 		},
 		{
 			&List{Target: target, Bucket: "bucket", Prefix: "p", After: "q", Limit: 1000, Delimiter: "/", Removed: true},
@@ -34,12 +34,12 @@ func TestEarlierMessages(t *testing.T) {
 			codec.AppendU32(codec.AppendString(codec.AppendString(codec.AppendString(target.append(nil), "bucket"), "p"), "q"), 1000),
 		},
 		{
-			&ListReply{Epoch: 3, Keys: []Listed{{Key: "k", Vote: vote, Skips: true, Tag: Tag{Content: Whole}}}, More: true, Until: "l"},
-			&ListReply{Epoch: 3, Keys: []Listed{{Key: "k", Vote: vote}}, More: true},
-			vote.Append(codec.AppendString(codec.AppendU32(codec.AppendBool(codec.AppendU64(nil, 3), true), 1), "k")),
+			&ListReply{Epoch: 3, Keys: []Listed{{Key: "k", ReplicaState: replicaState, Skips: true, Tag: Tag{Content: Whole}}}, More: true, Until: "l"},
+			&ListReply{Epoch: 3, Keys: []Listed{{Key: "k", ReplicaState: replicaState}}, More: true},
+			replicaState.Append(codec.AppendString(codec.AppendU32(codec.AppendBool(codec.AppendU64(nil, 3), true), 1), "k")),
 		},
 		{
-			&FetchReply{Epoch: 3, Entries: []FetchedEntry{}, Since: vote.Base}, &FetchReply{Epoch: 3, Entries: []FetchedEntry{}},
+			&FetchReply{Epoch: 3, Entries: []FetchedEntry{}, Since: replicaState.Base}, &FetchReply{Epoch: 3, Entries: []FetchedEntry{}},
 			codec.AppendU32(codec.AppendBool(codec.AppendString(codec.AppendString(codec.AppendU64(nil, 3), ""), ""), false), 0),
 		},
 	}
@@ -99,14 +99,14 @@ func TestTagDescribes(t *testing.T) {
 	v := foci.Version{Time: 9, Nonce: 1}
 	put := record.Entry{Version: v, Op: record.OpPut, Hash: record.Hash{1}}
 	add := record.Entry{Version: v, Op: record.OpAppend, Hash: record.Hash{1}}
-	of := record.Vote{Base: v, BaseOp: record.OpPut, Count: 1, Sum: put.Sum(), Newest: v}
-	lone := record.Vote{Count: 1, Sum: add.Sum(), Newest: v}
+	of := record.ReplicaState{Base: v, BaseOp: record.OpPut, Count: 1, Sum: put.Sum(), Newest: v}
+	lone := record.ReplicaState{Count: 1, Sum: add.Sum(), Newest: v}
 	above := of
 	above.Count, above.Sum = 2, put.Sum().Add(add.Sum())
 	for _, c := range []struct {
-		tag  Tag
-		vote record.Vote
-		want bool
+		tag          Tag
+		replicaState record.ReplicaState
+		want         bool
 	}{
 		{Tag{Whole, record.Hash{1}}, of, true},
 		{Tag{Chunked, record.Hash{1}}, of, true},
@@ -114,10 +114,10 @@ func TestTagDescribes(t *testing.T) {
 		{Tag{Whole, record.Hash{2}}, of, false},
 		{Tag{Untagged, record.Hash{1}}, of, false},
 		{Tag{Whole, record.Hash{1}}, above, false},
-		{Tag{}, record.Vote{}, false},
+		{Tag{}, record.ReplicaState{}, false},
 	} {
-		if got := c.tag.Describes(&c.vote); got != c.want {
-			t.Errorf("%+v of %+v: %v", c.tag, c.vote, got)
+		if got := c.tag.Describes(&c.replicaState); got != c.want {
+			t.Errorf("%+v of %+v: %v", c.tag, c.replicaState, got)
 		}
 	}
 }

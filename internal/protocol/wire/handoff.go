@@ -5,15 +5,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// The limits of a [Bequest].
+// The limits of a [HandoffState].
 const (
 	MaxAhead  = 4096
 	MaxDoubts = 4096
 )
 
-// Bequest is the handoff state of a range transfer: the compare-and-set
+// HandoffState is the handoff state of a range transfer: the compare-and-set
 // promises of the old owner, which the new owner must honor.
-type Bequest struct {
+type HandoffState struct {
 	// Promised is the version below which the old owner rejects records, for all
 	// objects except those in Ahead.
 	Promised foci.Version
@@ -31,14 +31,14 @@ type Ahead struct {
 // Doubt is a token range in which a backend's previous owners had diverged. It
 // is unknown whether records up to version Until took effect.
 type Doubt struct {
-	Arc
+	TokenRange
 	Until foci.Version
 }
 
 // IsNone reports whether the old owner has promised nothing.
-func (q *Bequest) IsNone() bool { return q.Promised.IsZero() && len(q.Ahead) == 0 }
+func (q *HandoffState) IsNone() bool { return q.Promised.IsZero() && len(q.Ahead) == 0 }
 
-func (q *Bequest) append(b []byte) []byte {
+func (q *HandoffState) append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendVersion(b, q.Promised), uint32(len(q.Ahead)))
 	for i := range q.Ahead {
 		b = codec.AppendVersion(append(b, q.Ahead[i].ID[:]...), q.Ahead[i].Ballot)
@@ -46,8 +46,8 @@ func (q *Bequest) append(b []byte) []byte {
 	return AppendDoubts(b, q.Doubts)
 }
 
-func (q *Bequest) decode(r *codec.Reader) {
-	*q = Bequest{}
+func (q *HandoffState) decode(r *codec.Reader) {
+	*q = HandoffState{}
 	if r.More() {
 		q.Promised = r.Version()
 	}

@@ -85,9 +85,9 @@ func (l *List) Decode(r *codec.Reader) {
 
 // Listed is one key of a bucket and what the backend holds of it.
 type Listed struct {
-	Key  string
-	Vote record.Vote
-	Tag  Tag
+	Key          string
+	ReplicaState record.ReplicaState
+	Tag          Tag
 	// Skips reports that the key is the witness of its common prefix, and that the
 	// page omits the other keys with that prefix.
 	Skips bool
@@ -97,7 +97,7 @@ type Listed struct {
 }
 
 // Tag describes an object that consists of a single put or a single append. The
-// content's size and time are in the [record.Vote].
+// content's size and time are in the [record.ReplicaState].
 type Tag struct {
 	Content Content
 	Hash    record.Hash // of the record (ADR 0003); zero without Content
@@ -115,7 +115,7 @@ const (
 
 // Describes reports whether the tag matches the replica state v. For a single
 // record, the state's sum can be computed from the record's hash.
-func (t *Tag) Describes(v *record.Vote) bool {
+func (t *Tag) Describes(v *record.ReplicaState) bool {
 	e := record.Entry{Version: v.Base, Op: v.BaseOp, Hash: t.Hash}
 	if v.Base.IsZero() {
 		e.Version, e.Op = v.Newest, record.OpAppend
@@ -148,7 +148,7 @@ func (l *ListReply) Append(b []byte) []byte {
 	b = codec.AppendBool(codec.AppendU64(b, uint64(l.Epoch)), l.More)
 	b = codec.AppendU32(b, uint32(len(l.Keys)))
 	for i := range l.Keys {
-		b = l.Keys[i].Vote.Append(codec.AppendString(b, l.Keys[i].Key))
+		b = l.Keys[i].ReplicaState.Append(codec.AppendString(b, l.Keys[i].Key))
 	}
 	return l.appendMore(b)
 }
@@ -179,11 +179,11 @@ func (l *ListReply) appendMore(b []byte) []byte {
 func (l *ListReply) Decode(r *codec.Reader) {
 	l.Epoch = foci.Epoch(r.U64())
 	l.More = r.Bool()
-	n := r.Count(MaxListed, record.VoteSize+4)
+	n := r.Count(MaxListed, record.ReplicaStateSize+4)
 	l.Keys = make([]Listed, n)
 	for i := range l.Keys {
 		l.Keys[i].Key = r.String(foci.MaxKeyLen)
-		l.Keys[i].Vote.Decode(r)
+		l.Keys[i].ReplicaState.Decode(r)
 	}
 	l.Until = ""
 	if r.More() {

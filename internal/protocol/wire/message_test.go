@@ -18,7 +18,7 @@ func samples() []codec.Message {
 	target := Target{Epoch: 3, Group: 2, Backend: foci.BackendID{9}}
 	entry := record.Entry{Version: v, Op: record.OpPut, Size: 5, Length: 5, Hash: record.Hash{1, 2}}
 	name := foci.Name{Bucket: "photos", Key: "2026/a.jpg"}
-	vote := record.Vote{Base: v, BaseOp: record.OpPut, Count: 3, Sum: record.Hash{5}, Size: 77, Newest: v, Watermark: record.Watermark{Version: v, Drops: 2}}
+	replicaState := record.ReplicaState{Base: v, BaseOp: record.OpPut, Count: 3, Sum: record.Hash{5}, Size: 77, Newest: v, Watermark: record.Watermark{Version: v, Drops: 2}}
 	return []codec.Message{
 		&Error{Kind: foci.Busy, Epoch: 4, RetryAfter: time.Second, Text: "full", From: foci.NodeID{7}},
 		&Routes{Epoch: 2, Routes: []Route{{Node: foci.NodeID{1}, Incarnation: 2, Counter: 3, Role: foci.RoleData, Addrs: []string{"10.0.0.1:1025:2-0"}}}},
@@ -35,7 +35,7 @@ func samples() []codec.Message {
 		&Empty{},
 		&Ask{What: "mesh"},
 		&Query{Target: target, ID: foci.ID{1}, Inline: MaxInline, Scope: ObjectScope(name), For: ForWrite},
-		&QueryReply{Epoch: 3, Clock: 99, Vote: vote, Inline: true, Entry: entry, Meta: []byte("type=jpeg")},
+		&QueryReply{Epoch: 3, Clock: 99, ReplicaState: replicaState, Inline: true, Entry: entry, Meta: []byte("type=jpeg")},
 		&Store{Target: target, Seen: 5, Repair: true, Watermark: record.Watermark{Version: v, Drops: 2}, Record: record.Record{Entry: entry, ID: foci.ID{1}, Name: name, Meta: []byte("m")}, Held: true},
 		&StoreReply{Epoch: 3, Clock: 99, Dup: true},
 		&Have{Target: target, ID: foci.ID{1}, Version: v, Hash: record.Hash{3}, Scope: ChunkScope("photos", foci.UploadID{1}, 4)},
@@ -46,7 +46,7 @@ func samples() []codec.Message {
 		&FetchReply{Epoch: 3, Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true, Since: v},
 		&List{Target: target, Bucket: "photos", Prefix: "2026/", After: "2026/0", Limit: 100, Delimiter: "/", Removed: true, Describe: SecondHalf},
 		&ListReply{Epoch: 3, Keys: []Listed{
-			{Key: "2026/a.jpg", Vote: vote, Tag: Tag{Content: Chunked, Hash: record.Hash{8}}, Described: true, Meta: []byte("meta")}, {Key: "2026/b/c.jpg", Vote: vote, Skips: true},
+			{Key: "2026/a.jpg", ReplicaState: replicaState, Tag: Tag{Content: Chunked, Hash: record.Hash{8}}, Described: true, Meta: []byte("meta")}, {Key: "2026/b/c.jpg", ReplicaState: replicaState, Skips: true},
 		}, More: true, Until: "2026/d"},
 		&record.Manifest{Upload: foci.UploadID{1}, Chunk: 1 << 20, Size: 5 << 20, Version: v},
 		&record.ChunkMeta{Upload: foci.UploadID{1}, Index: 4},
@@ -54,22 +54,22 @@ func samples() []codec.Message {
 		sampleRelayed(),
 		&Renew{PublicKey: []byte("public key")},
 		&Renewed{Certificate: []byte("certificate"), Authorities: [][]byte{[]byte("one"), []byte("two")}},
-		&Sums{Target: target, Compared: Compared{Arcs: []Arc{{First: 1, Last: 1 << 60}}, Removed: true}, From: 4, To: 8, Cells: []uint32{1, 15}, Set: 6},
-		&SumsReply{Epoch: 3, Depth: 17, Sums: []record.Sum{{Lo: 1, Hi: 2}, {}}, Watermark: v, Bequest: sampleBequest(v), KeepsHistory: true},
-		&Objects{Target: target, Compared: Compared{Arcs: []Arc{{First: 1, Last: 1 << 60}}, Removed: true}, Level: 17, Cells: []uint32{99}, After: foci.ID{1}, History: true, Set: 6},
+		&Sums{Target: target, Compared: Compared{TokenRanges: []TokenRange{{First: 1, Last: 1 << 60}}, Removed: true}, From: 4, To: 8, Cells: []uint32{1, 15}, Set: 6},
+		&SumsReply{Epoch: 3, Depth: 17, Sums: []record.Sum{{Lo: 1, Hi: 2}, {}}, Watermark: v, HandoffState: sampleBequest(v), KeepsHistory: true},
+		&Objects{Target: target, Compared: Compared{TokenRanges: []TokenRange{{First: 1, Last: 1 << 60}}, Removed: true}, Level: 17, Cells: []uint32{99}, After: foci.ID{1}, History: true, Set: 6},
 		&ObjectsReply{Epoch: 3, Objects: []ObjectSum{{ID: foci.ID{1}, Sum: record.Sum{Lo: 1, Hi: 2}}}, More: true},
 		&Pull{Target: target, From: v, IDs: []foci.ID{{1}, {2}}, Part: PullOutline},
 		&Pulled{Epoch: 3, Logs: []FetchReply{{Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true}}},
 		&Uploads{Target: target, Refuse: true, Uploads: []Upload{{Object: foci.ID{1}, Upload: foci.UploadID{2}, Version: foci.Version{Time: 3, Nonce: 4}}}},
 		&Removed{Target: target, Destroy: true, Objects: []Tombstone{{Object: foci.ID{1}, Version: v}}},
 		&Verdicts{Epoch: 3, Yes: []bool{true, false}},
-		&Lives{Founding: true, Lives: []Life{{Backend: foci.BackendID{1}, Birth: foci.Birth{2}, Began: LogPos{Segment: 3, Offset: 4}, End: LogPos{Segment: 5, Offset: 6}, New: true}}},
-		&LivesReply{Founding: true, Known: []Life{{Backend: foci.BackendID{1}, Birth: foci.Birth{2}, End: LogPos{Segment: 5, Offset: 6}}}},
+		&Generations{Founding: true, Generations: []Generation{{Backend: foci.BackendID{1}, Birth: foci.Birth{2}, Began: LogPos{Segment: 3, Offset: 4}, End: LogPos{Segment: 5, Offset: 6}, New: true}}},
+		&GenerationsReply{Founding: true, Known: []Generation{{Backend: foci.BackendID{1}, Birth: foci.Birth{2}, End: LogPos{Segment: 5, Offset: 6}}}},
 		&Change{Plan: true, Request: []byte(`{"remove":[]}`)},
 		&Buckets{Target: target, After: "music"}, &BucketsReply{Epoch: 3, Names: []string{"photos", "videos"}, Next: "videos"},
-		&QueryReply{Epoch: 3, Clock: 99, Vote: vote, Promises: Promises{Promised: v, Inherited: v}},
+		&QueryReply{Epoch: 3, Clock: 99, ReplicaState: replicaState, Promises: Promises{Promised: v, Inherited: v}},
 		&Prepare{Target: target, ID: foci.ID{1}, Ballot: v, Limit: 16},
-		&PrepareReply{Epoch: 3, Clock: 99, Promises: Promises{Promised: v}, Vote: vote, Entries: []FetchedEntry{{Entry: entry, Meta: []byte("m")}}, More: true},
+		&PrepareReply{Epoch: 3, Clock: 99, Promises: Promises{Promised: v}, ReplicaState: replicaState, Entries: []FetchedEntry{{Entry: entry, Meta: []byte("m")}}, More: true},
 		&Await{Target: target, ID: foci.ID{1}, After: v, Wait: time.Second}, &Awaited{Epoch: 3, Newest: v},
 	}
 }
@@ -79,13 +79,13 @@ func fresh(i int) codec.Message {
 	return []codec.Message{
 		&Error{}, &Routes{}, &Routes{}, &Routes{}, &Digest{}, &Versions{}, &Watch{}, &Watched{}, &Beacon{}, &Empty{}, &Ask{}, &Query{}, &QueryReply{}, &Store{}, &StoreReply{}, &Have{}, &HaveReply{}, &Hint{}, &HintReply{},
 		&Fetch{}, &FetchReply{}, &List{}, &ListReply{}, &record.Manifest{}, &record.ChunkMeta{},
-		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &Verdicts{}, &Lives{}, &LivesReply{}, &Change{}, &Buckets{}, &BucketsReply{},
+		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
 	}[i]
 }
 
-func sampleBequest(v foci.Version) Bequest {
-	return Bequest{Promised: v, Ahead: []Ahead{{ID: foci.ID{1}, Ballot: v}}, Doubts: []Doubt{{Arc: Arc{First: 1, Last: 2}, Until: v}, {Arc: Arc{First: 3, Last: 3}, Until: v}}}
+func sampleBequest(v foci.Version) HandoffState {
+	return HandoffState{Promised: v, Ahead: []Ahead{{ID: foci.ID{1}, Ballot: v}}, Doubts: []Doubt{{TokenRange: TokenRange{First: 1, Last: 2}, Until: v}, {TokenRange: TokenRange{First: 3, Last: 3}, Until: v}}}
 }
 
 func sampleRelayed() *Relayed {
@@ -93,7 +93,7 @@ func sampleRelayed() *Relayed {
 	if err != nil {
 		panic(err)
 	}
-	return &Relayed{Asker: rights.Client("web"), Rights: r, Protocol: 2, Method: MethodStore, Head: []byte("a store")}
+	return &Relayed{Requester: rights.Client("web"), Rights: r, Protocol: 2, Method: MethodStore, Head: []byte("a store")}
 }
 
 func TestMessagesTruncated(t *testing.T) {
@@ -161,7 +161,7 @@ func appended(m codec.Message) []int {
 	case *List:
 		return []int{4 + len(m.Delimiter) + 2, 1}
 	case *SumsReply:
-		rest := len(m.Bequest.append(nil)) + 1
+		rest := len(m.HandoffState.append(nil)) + 1
 		return []int{1, rest - 16, rest, rest + 16}
 	case *ListReply:
 		return []int{len(m.appendMore(nil))}

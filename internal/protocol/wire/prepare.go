@@ -46,18 +46,18 @@ type PrepareReply struct {
 	Clock int64
 	Promises
 	// Outbid reports that the replica has promised or stored a version newer than
-	// the ballot. Promised is then that version, and Vote is not set.
-	Outbid  bool
-	Vote    record.Vote
-	Name    foci.Name
-	Entries []FetchedEntry // without payload; the base, which is the first, has its metadata; see AddFenced
-	More    bool           // there are more entries than the Limit
+	// the ballot. Promised is then that version, and ReplicaState is not set.
+	Outbid       bool
+	ReplicaState record.ReplicaState
+	Name         foci.Name
+	Entries      []FetchedEntry // without payload; the base, which is the first, has its metadata; see AddFenced
+	More         bool           // there are more entries than the Limit
 }
 
 // Append encodes.
 func (p *PrepareReply) Append(b []byte) []byte {
 	b = codec.AppendU64(codec.AppendU64(b, uint64(p.Epoch)), uint64(p.Clock))
-	b = p.Vote.Append(codec.AppendBool(p.Promises.append(b), p.Outbid))
+	b = p.ReplicaState.Append(codec.AppendBool(p.Promises.append(b), p.Outbid))
 	b = codec.AppendString(codec.AppendString(b, p.Name.Bucket), p.Name.Key)
 	return appendEntries(b, p.More, p.Entries)
 }
@@ -68,7 +68,7 @@ func (p *PrepareReply) Decode(r *codec.Reader) {
 	p.Clock = r.I64()
 	p.Promises.decode(r)
 	p.Outbid = r.Bool()
-	p.Vote.Decode(r)
+	p.ReplicaState.Decode(r)
 	p.Name.Bucket = r.String(foci.MaxBucketLen)
 	p.Name.Key = r.String(foci.MaxKeyLen)
 	p.More, p.Entries = decodeEntries(r)

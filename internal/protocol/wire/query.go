@@ -58,12 +58,12 @@ func (q *Query) Decode(r *codec.Reader) {
 // QueryReply carries the replica's state and clock. If Inline is set, it also
 // carries the object's single record, with the payload as the body.
 type QueryReply struct {
-	Epoch  foci.Epoch
-	Clock  int64
-	Vote   record.Vote
-	Inline bool
-	Entry  record.Entry // when Inline or Stat
-	Meta   []byte       // when Inline or Stat
+	Epoch        foci.Epoch
+	Clock        int64
+	ReplicaState record.ReplicaState
+	Inline       bool
+	Entry        record.Entry // when Inline or Stat
+	Meta         []byte       // when Inline or Stat
 
 	// Stat reports that Entry and Meta describe the base record and that there is
 	// no body. It is set only in response to ForStat.
@@ -101,7 +101,7 @@ func (p *Promises) decode(r *codec.Reader) {
 // Append encodes.
 func (q *QueryReply) Append(b []byte) []byte {
 	b = codec.AppendU64(codec.AppendU64(b, uint64(q.Epoch)), uint64(q.Clock))
-	b = codec.AppendBool(q.Vote.Append(b), q.Inline)
+	b = codec.AppendBool(q.ReplicaState.Append(b), q.Inline)
 	if q.Inline {
 		b = codec.AppendBytes(q.Entry.Append(b), q.Meta)
 	}
@@ -119,7 +119,7 @@ func (q *QueryReply) Append(b []byte) []byte {
 func (q *QueryReply) Decode(r *codec.Reader) {
 	q.Epoch = foci.Epoch(r.U64())
 	q.Clock = r.I64()
-	q.Vote.Decode(r)
+	q.ReplicaState.Decode(r)
 	if q.Inline = r.Bool(); q.Inline {
 		q.decodeEntry(r)
 	}
@@ -136,7 +136,7 @@ func (q *QueryReply) Decode(r *codec.Reader) {
 
 // Seen is the newest version that a change must be above.
 func (q *QueryReply) Seen() foci.Version {
-	if v := q.Vote.Seen(); !v.Less(q.Promised) {
+	if v := q.ReplicaState.Seen(); !v.Less(q.Promised) {
 		return v
 	}
 	return q.Promised

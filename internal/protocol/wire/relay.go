@@ -49,22 +49,22 @@ const maxEnvelope = 8 << 10
 // accepts it only from a member, and applies the requester's rights instead of
 // the relay's. Its body is the inner request's body.
 type Relayed struct {
-	Asker    rights.Principal
-	Rights   rights.Rights
-	Protocol uint16 // of the channel from the requester to the relay
-	Method   Method
-	Head     []byte // of the request
+	Requester rights.Principal
+	Rights    rights.Rights
+	Protocol  uint16 // of the channel from the requester to the relay
+	Method    Method
+	Head      []byte // of the request
 }
 
 // Append encodes.
 func (m *Relayed) Append(b []byte) []byte {
-	b = codec.AppendString(codec.AppendString(b, string(m.Asker)), m.Rights.String())
+	b = codec.AppendString(codec.AppendString(b, string(m.Requester)), m.Rights.String())
 	return codec.AppendBytes(codec.AppendU16(codec.AppendU16(b, m.Protocol), uint16(m.Method)), m.Head)
 }
 
 // Decode decodes; Head aliases the message.
 func (m *Relayed) Decode(r *codec.Reader) {
-	m.Asker = rights.Principal(r.String(MaxPrincipal))
+	m.Requester = rights.Principal(r.String(MaxPrincipal))
 	var err error
 	if m.Rights, err = rights.Parse(r.String(rights.MaxText)); err != nil {
 		r.Fail()

@@ -5,8 +5,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxLives is the maximum number of backends in one message.
-const MaxLives = 1024
+// MaxGenerations is the maximum number of backends in one message.
+const MaxGenerations = 1024
 
 // LogPos is a position in the log of a backend.
 type LogPos struct {
@@ -25,9 +25,9 @@ func (p LogPos) append(b []byte) []byte {
 
 func (p *LogPos) decode(r *codec.Reader) { p.Segment, p.Offset = r.U64(), int64(r.U64()) }
 
-// Life describes one disk generation of a backend and its log position. Nodes
+// Generation describes one disk generation of a backend and its log position. Nodes
 // exchange these to detect a disk that was replaced or rolled back.
-type Life struct {
+type Generation struct {
 	Backend foci.BackendID
 	Birth   foci.Birth // the disk generation of the backend's directory
 	Began   LogPos     // the end of the log when the node started
@@ -37,7 +37,7 @@ type Life struct {
 
 const lifeSize = 16 + 16 + 4*8 + 1
 
-func appendLives(b []byte, all []Life) []byte {
+func appendGenerations(b []byte, all []Generation) []byte {
 	b = codec.AppendU32(b, uint32(len(all)))
 	for i := range all {
 		l := &all[i]
@@ -47,8 +47,8 @@ func appendLives(b []byte, all []Life) []byte {
 	return b
 }
 
-func decodeLives(r *codec.Reader) []Life {
-	all := make([]Life, r.Count(MaxLives, lifeSize))
+func decodeGenerations(r *codec.Reader) []Generation {
+	all := make([]Generation, r.Count(MaxGenerations, lifeSize))
 	for i := range all {
 		l := &all[i]
 		r.Fixed(l.Backend[:])
@@ -60,32 +60,36 @@ func decodeLives(r *codec.Reader) []Life {
 	return all
 }
 
-// Lives reports the sender's backends to another node for rollback detection,
+// Generations reports the sender's backends to another node for rollback detection,
 // and asks what that node remembers about them.
-type Lives struct {
-	Founding bool // the sender had only new backends when it was started
-	Lives    []Life
+type Generations struct {
+	Founding    bool // the sender had only new backends when it was started
+	Generations []Generation
 }
 
 // Append encodes.
-func (l *Lives) Append(b []byte) []byte {
-	return appendLives(codec.AppendBool(b, l.Founding), l.Lives)
+func (l *Generations) Append(b []byte) []byte {
+	return appendGenerations(codec.AppendBool(b, l.Founding), l.Generations)
 }
 
 // Decode decodes.
-func (l *Lives) Decode(r *codec.Reader) { l.Founding, l.Lives = r.Bool(), decodeLives(r) }
+func (l *Generations) Decode(r *codec.Reader) {
+	l.Founding, l.Generations = r.Bool(), decodeGenerations(r)
+}
 
-// LivesReply returns what the responder remembers of those backends for which
+// GenerationsReply returns what the responder remembers of those backends for which
 // it knew a different disk generation or a longer log.
-type LivesReply struct {
+type GenerationsReply struct {
 	Founding bool // the responder had only new backends when it was started
-	Known    []Life
+	Known    []Generation
 }
 
 // Append encodes.
-func (l *LivesReply) Append(b []byte) []byte {
-	return appendLives(codec.AppendBool(b, l.Founding), l.Known)
+func (l *GenerationsReply) Append(b []byte) []byte {
+	return appendGenerations(codec.AppendBool(b, l.Founding), l.Known)
 }
 
 // Decode decodes.
-func (l *LivesReply) Decode(r *codec.Reader) { l.Founding, l.Known = r.Bool(), decodeLives(r) }
+func (l *GenerationsReply) Decode(r *codec.Reader) {
+	l.Founding, l.Known = r.Bool(), decodeGenerations(r)
+}

@@ -37,12 +37,12 @@ var (
 
 	MethodAwait = define[Await, Awaited](32, "await", data, ByRights, relayed)
 
-	MethodSums    = define[Sums, SumsReply](22, "sums", recovery, Members, relayed, slow)
-	MethodObjects = define[Objects, ObjectsReply](23, "objects", recovery, Members, relayed, slow)
-	MethodLives   = define[Lives, LivesReply](24, "lives", state, Members)
-	MethodPull    = define[Pull, Pulled](25, "pull", recovery, Members, relayed, slow)
-	MethodUploads = define[Uploads, Verdicts](28, "uploads", recovery, Members, relayed, slow)
-	MethodRemoved = define[Removed, Verdicts](29, "removed", recovery, Members, relayed, slow)
+	MethodSums        = define[Sums, SumsReply](22, "sums", recovery, Members, relayed, slow)
+	MethodObjects     = define[Objects, ObjectsReply](23, "objects", recovery, Members, relayed, slow)
+	MethodGenerations = define[Generations, GenerationsReply](24, "lives", state, Members)
+	MethodPull        = define[Pull, Pulled](25, "pull", recovery, Members, relayed, slow)
+	MethodUploads     = define[Uploads, Verdicts](28, "uploads", recovery, Members, relayed, slow)
+	MethodRemoved     = define[Removed, Verdicts](29, "removed", recovery, Members, relayed, slow)
 
 	MethodKeep   = define[Keep, Empty](26, "keep", state, Members)
 	MethodChange = define[Change, Empty](27, "change", state, Admins, relayed, slow)

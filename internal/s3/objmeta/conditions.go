@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Judge evaluates the conditional headers whose names begin with prefix, in the order that RFC 9110
+// CheckConditions evaluates the conditional headers whose names begin with prefix, in the order that RFC 9110
 // specifies. It fails with PreconditionFailed or, if prefix is "", possibly with NotModified.
-func Judge(h http.Header, prefix string, info *client.Info, a *Attributes) error {
+func CheckConditions(h http.Header, prefix string, info *client.Info, a *Attributes) error {
 	etag, at := a.ETag(info), a.Modified(info).Truncate(time.Second)
 	if match := h.Get(prefix + "If-Match"); match != "" {
 		if !names(match, etag) {

@@ -51,17 +51,17 @@ func ExpectedByDelete(etag, size, modified string) (*Expected, error) {
 	return e, nil
 }
 
-// Condition returns e.Judge, or nil if e is nil.
+// Condition returns e.Validate, or nil if e is nil.
 func (e *Expected) Condition() func(*client.Info, *Attributes) error {
 	if e == nil {
 		return nil
 	}
-	return e.Judge
+	return e.Validate
 }
 
-// Judge fails unless an object meets the precondition. info is nil if the object does not exist. An
+// Validate fails unless an object meets the precondition. info is nil if the object does not exist. An
 // object with appends never meets it, because the object has no version for a compare-and-set.
-func (e *Expected) Judge(info *client.Info, a *Attributes) error {
+func (e *Expected) Validate(info *client.Info, a *Attributes) error {
 	unmet := func(name string) error { return s3err.PreconditionFailed.About("Condition", name) }
 	switch {
 	case info == nil:

@@ -90,8 +90,8 @@ func (l *List) Forget(segment uint64) {
 	l.records = slices.DeleteFunc(l.records, func(r Record) bool { return r.Segment == segment })
 }
 
-// Mended removes the record at a location after it has been repaired.
-func (l *List) Mended(segment uint64, offset uint32) {
+// Repaired removes the record at a location after it has been repaired.
+func (l *List) Repaired(segment uint64, offset uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if i, found := l.find(segment, offset); found {

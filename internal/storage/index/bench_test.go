@@ -49,7 +49,7 @@ func put(x *Index, r *Rows, i int) error {
 	binary.LittleEndian.PutUint64(s.Entry.Hash[8:], mix(7*i))
 	s.Loc = segment.Loc{Segment: 1 + uint64(i)>>18, Offset: uint32(i) << 10 % (1 << 28), Head: 136, Length: 1024}
 	var err error
-	if s.Vote, err = derived(&s.Entry); err == nil {
+	if s.ReplicaState, err = derived(&s.Entry); err == nil {
 		if err = r.SetObject(&id, n, s); err == nil {
 			err = r.SetName(n, s)
 		}

@@ -38,15 +38,15 @@ func TestOpenWaitsForNoCompaction(t *testing.T) {
 	})
 }
 
-// asker is a Pebble that has no compaction at the first offer, and asks for the turn while
+// requester is a Pebble that has no compaction at the first offer, and asks for the turn while
 // that offer returns.
-type asker struct {
+type requester struct {
 	pebble.DBForCompaction
 	turns  *scheduler
 	offers int
 }
 
-func (a *asker) Schedule(pebble.CompactionGrantHandle) bool {
+func (a *requester) Schedule(pebble.CompactionGrantHandle) bool {
 	if a.offers++; a.offers == 1 {
 		a.turns.TrySchedule()
 	}
@@ -55,7 +55,7 @@ func (a *asker) Schedule(pebble.CompactionGrantHandle) bool {
 
 // TestDeniedCompactionGetsItsTurn: Pebble asks once, so a denial must not be forgotten.
 func TestDeniedCompactionGetsItsTurn(t *testing.T) {
-	a := &asker{turns: new(scheduler)}
+	a := &requester{turns: new(scheduler)}
 	a.turns.Register(1, a)
 	a.turns.Done()
 	if granted, _ := a.turns.TrySchedule(); granted || a.offers != 2 {

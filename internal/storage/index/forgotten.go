@@ -15,10 +15,10 @@ import (
 const MaxForgotten = 1 << 12
 
 // Forgotten identifies the log records that have no row because the backend has forgotten their
-// objects: those in Arcs, up to position Until. It is stored in the index and lost with it.
+// objects: those in TokenRanges, up to position Until. It is stored in the index and lost with it.
 type Forgotten struct {
-	Until segment.Pos
-	Arcs  []ring.Arc // ascending, not adjacent; never changed
+	Until       segment.Pos
+	TokenRanges []ring.TokenRange // ascending, not adjacent; never changed
 }
 
 // Has reports whether a record of that prefix and place needs no row.
@@ -26,14 +26,14 @@ func (f *Forgotten) Has(prefix uint64, at segment.Loc) bool {
 	if f.Until.Less(at.End()) {
 		return false
 	}
-	i, _ := slices.BinarySearchFunc(f.Arcs, prefix, func(a ring.Arc, p uint64) int { return cmp.Compare(a.Last, p) })
-	return i < len(f.Arcs) && f.Arcs[i].First <= prefix
+	i, _ := slices.BinarySearchFunc(f.TokenRanges, prefix, func(a ring.TokenRange, p uint64) int { return cmp.Compare(a.Last, p) })
+	return i < len(f.TokenRanges) && f.TokenRanges[i].First <= prefix
 }
 
-// With returns f with more arcs.
-func (f *Forgotten) With(arcs []ring.Arc) Forgotten {
-	all := slices.Concat(f.Arcs, arcs)
-	slices.SortFunc(all, func(a, b ring.Arc) int { return cmp.Compare(a.First, b.First) })
+// With returns f with more ranges.
+func (f *Forgotten) With(ranges []ring.TokenRange) Forgotten {
+	all := slices.Concat(f.TokenRanges, ranges)
+	slices.SortFunc(all, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
 	joined := all[:0]
 	for _, a := range all {
 		if n := len(joined); n > 0 && a.First <= max(joined[n-1].Last+1, joined[n-1].Last) {
@@ -43,7 +43,7 @@ func (f *Forgotten) With(arcs []ring.Arc) Forgotten {
 		}
 	}
 	if n := len(joined); n > MaxForgotten {
-		joined = []ring.Arc{{First: joined[0].First, Last: joined[n-1].Last}}
+		joined = []ring.TokenRange{{First: joined[0].First, Last: joined[n-1].Last}}
 	}
 	return Forgotten{f.Until, joined}
 }
@@ -56,9 +56,9 @@ func (x *Index) Forgotten() (f Forgotten, err error) {
 	}
 	r := codec.NewReader(row)
 	f.Until = segment.Pos{Segment: r.U64(), Offset: r.U32()}
-	f.Arcs = make([]ring.Arc, r.Count(MaxForgotten, 16))
-	for i := range f.Arcs {
-		f.Arcs[i] = ring.Arc{First: r.U64(), Last: r.U64()}
+	f.TokenRanges = make([]ring.TokenRange, r.Count(MaxForgotten, 16))
+	for i := range f.TokenRanges {
+		f.TokenRanges[i] = ring.TokenRange{First: r.U64(), Last: r.U64()}
 	}
 	if r.Bad() {
 		return Forgotten{}, badRow("forgotten")
@@ -70,8 +70,8 @@ func (x *Index) Forgotten() (f Forgotten, err error) {
 func (r *Rows) SetForgotten(f *Forgotten) error {
 	le := binary.LittleEndian
 	b := le.AppendUint32(le.AppendUint64(nil, f.Until.Segment), f.Until.Offset)
-	b = le.AppendUint32(b, uint32(len(f.Arcs)))
-	for _, a := range f.Arcs {
+	b = le.AppendUint32(b, uint32(len(f.TokenRanges)))
+	for _, a := range f.TokenRanges {
 		b = le.AppendUint64(le.AppendUint64(b, a.First), a.Last)
 	}
 	return r.setMeta(metaForgotten, b)

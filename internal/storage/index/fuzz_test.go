@@ -17,18 +17,18 @@ import (
 func FuzzRows(f *testing.F) {
 	e := record.Entry{Version: foci.Version{Time: 7, Nonce: 9}, Op: record.OpPut, Size: 5, Length: 5}
 	loc := segment.Loc{Segment: 1, Offset: 64, Length: 5}
-	s := Summary{Vote: record.Vote{Base: e.Version, BaseOp: record.OpPut, Count: 1, Newest: e.Version}, Total: 1, Sole: true, Placed: Placed{e, loc}}
+	s := Summary{ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: record.OpPut, Count: 1, Newest: e.Version}, Total: 1, Sole: true, Placed: Placed{e, loc}}
 	f.Add(s.append(nil))
 	s.Total, s.Sole = 3, false
 	f.Add(s.append(nil))
 	f.Add(appendPlaced(nil, &s.Placed))
 	f.Add(s.appendState(nil))
-	s.Total, s.Sole, s.Vote.Newest.Time, s.Entry.Manifest, s.Entry.Size = 9, true, 8, true, 500
+	s.Total, s.Sole, s.ReplicaState.Newest.Time, s.Entry.Manifest, s.Entry.Size = 9, true, 8, true, 500
 	f.Add(s.append(nil))
 	f.Add(s.appendState(nil))
 	s.Entry.Version.Time = 3
 	f.Add(s.append(nil))
-	s.Vote, _ = derived(&s.Entry)
+	s.ReplicaState, _ = derived(&s.Entry)
 	f.Add(s.append(nil))
 	f.Add(s.appendState(nil))
 	f.Add(Watermarks(nil).append(nil))

@@ -11,11 +11,11 @@ import (
 
 // Listing is the index entry for one key of a bucket.
 type Listing struct {
-	Key    string
-	Vote   record.Vote // without the watermark
-	Tag    Tag
-	Loc    segment.Loc // location of the content record; zero if there are several
-	Prefix string      // the common prefix that Key belongs to; "" if there is none
+	Key          string
+	ReplicaState record.ReplicaState // without the watermark
+	Tag          Tag
+	Loc          segment.Loc // location of the content record; zero if there are several
+	Prefix       string      // the common prefix that Key belongs to; "" if there is none
 }
 
 // Tag is what a listing shows of an object whose content is one put or append. An
@@ -124,13 +124,13 @@ func (l *Listing) parse(row []byte) error {
 	if r.Bad() {
 		return badRow("name")
 	}
-	l.Vote, l.Tag, l.Loc = s.Vote, s.tag(), s.Loc
+	l.ReplicaState, l.Tag, l.Loc = s.ReplicaState, s.tag(), s.Loc
 	return nil
 }
 
 // tag is the tag of an object.
 func (s *Summary) tag() Tag {
-	if !s.Sole || !s.Vote.Exists() {
+	if !s.Sole || !s.ReplicaState.Exists() {
 		return Tag{}
 	}
 	kind := Whole

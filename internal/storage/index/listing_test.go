@@ -53,7 +53,7 @@ func single(op record.Op, i int) *Summary {
 	if op != record.OpRemove {
 		s.Entry.Size, s.Entry.Length = uint64(i), uint32(i)
 	}
-	s.Vote, _ = derived(&s.Entry)
+	s.ReplicaState, _ = derived(&s.Entry)
 	return s
 }
 
@@ -117,7 +117,7 @@ func TestTags(t *testing.T) {
 	x := openTest(t, testOptions(vfs.NewCrashable()))
 	defer x.Close()
 	put, removed, grown, chunked := single(record.OpPut, 5), single(record.OpRemove, 6), single(record.OpPut, 7), single(record.OpPut, 8)
-	grown.Total, grown.Sole, grown.Vote.Count = 2, false, 2
+	grown.Total, grown.Sole, grown.ReplicaState.Count = 2, false, 2
 	chunked.Entry.Manifest, chunked.Entry.Length = true, 45
 	older := single(record.OpPut, 9) // after it came a record of its history
 	older.Total = 3
@@ -137,8 +137,8 @@ func TestTags(t *testing.T) {
 		"removed": {}, "grown": {},
 	}
 	err := x.Keys(Range{Bucket: "bbb"}, func(l *Listing) Step {
-		if w, ok := want[l.Key]; !ok || l.Tag != w || l.Vote != named[l.Key].Vote {
-			t.Errorf("%s is listed as %+v, want %+v and %+v", l.Key, l, w, named[l.Key].Vote)
+		if w, ok := want[l.Key]; !ok || l.Tag != w || l.ReplicaState != named[l.Key].ReplicaState {
+			t.Errorf("%s is listed as %+v, want %+v and %+v", l.Key, l, w, named[l.Key].ReplicaState)
 		}
 		delete(want, l.Key)
 		return Next
@@ -209,7 +209,7 @@ func TestAfterBehindThePrefix(t *testing.T) {
 	x := openTest(t, testOptions(vfs.NewCrashable()))
 	defer x.Close()
 	commit(t, x, func(rows *Rows) error {
-		s := &Summary{Total: 1, Vote: record.Vote{Base: foci.Version{Time: 1}, BaseOp: record.OpPut, Count: 1}}
+		s := &Summary{Total: 1, ReplicaState: record.ReplicaState{Base: foci.Version{Time: 1}, BaseOp: record.OpPut, Count: 1}}
 		for _, key := range []string{"a/1", "b", "c"} {
 			if err := rows.SetName(foci.Name{Bucket: "bucket", Key: key}, s); err != nil {
 				return err

@@ -14,11 +14,11 @@ import (
 // Summary is the row of an object: its replica state without the watermark and, if its content
 // is one record, that record's location.
 type Summary struct {
-	Vote   record.Vote
-	Total  uint64 // transactions held, history included; above 1 each has a version row
-	Sole   bool   // the content is one record, or the object's only record is a void
-	Set    uint32 // the bucket's set of groups at the last change; 0: the default set
-	Placed        // that record
+	ReplicaState record.ReplicaState
+	Total        uint64 // transactions held, history included; above 1 each has a version row
+	Sole         bool   // the content is one record, or the object's only record is a void
+	Set          uint32 // the bucket's set of groups at the last change; 0: the default set
+	Placed              // that record
 }
 
 // Placed is a transaction and the place of its record.
@@ -38,8 +38,8 @@ const (
 )
 
 // derived returns the replica state of an object whose only record is e.
-func derived(e *record.Entry) (record.Vote, error) {
-	return object.Apply(record.Vote{}, e, func(func(record.Entry) bool) {})
+func derived(e *record.Entry) (record.ReplicaState, error) {
+	return object.Apply(record.ReplicaState{}, e, func(func(record.Entry) bool) {})
 }
 
 // appendState encodes the replica state and, if the content is one record, its entry and
@@ -48,22 +48,22 @@ func (s *Summary) appendState(b []byte) []byte {
 	flags := byte(0)
 	if s.Sole {
 		flags = stateSole
-		if v, err := derived(&s.Entry); err == nil && v == s.Vote {
+		if v, err := derived(&s.Entry); err == nil && v == s.ReplicaState {
 			return appendVersion(appendPlaced(append(b, flags|stateDerived), &s.Placed), s.Entry.Version)
 		}
 	}
-	if s.Vote.Newest == s.Vote.Base {
+	if s.ReplicaState.Newest == s.ReplicaState.Base {
 		flags |= stateNewest
 	}
-	own := s.Sole && s.Entry.Version != s.Vote.Base
+	own := s.Sole && s.Entry.Version != s.ReplicaState.Base
 	if s.Sole && !own {
 		flags |= stateEntry
 	}
-	b = appendVersion(append(b, flags), s.Vote.Base)
-	b = binary.AppendUvarint(append(b, byte(s.Vote.BaseOp)), uint64(s.Vote.Count))
-	b = binary.AppendUvarint(append(b, s.Vote.Sum[:]...), s.Vote.Size)
+	b = appendVersion(append(b, flags), s.ReplicaState.Base)
+	b = binary.AppendUvarint(append(b, byte(s.ReplicaState.BaseOp)), uint64(s.ReplicaState.Count))
+	b = binary.AppendUvarint(append(b, s.ReplicaState.Sum[:]...), s.ReplicaState.Size)
 	if flags&stateNewest == 0 {
-		b = appendVersion(b, s.Vote.Newest)
+		b = appendVersion(b, s.ReplicaState.Newest)
 	}
 	if s.Sole {
 		b = appendPlaced(b, &s.Placed)
@@ -85,29 +85,29 @@ func (s *Summary) readState(r *codec.Reader) {
 		s.Placed = readPlaced(r)
 		s.Entry.Version = readVersion(r)
 		if v, err := derived(&s.Entry); err == nil && s.Sole {
-			s.Vote = v
+			s.ReplicaState = v
 		} else {
 			r.Fail()
 		}
 		return
 	}
-	s.Vote.Base = readVersion(r)
-	s.Vote.BaseOp = record.Op(r.U8())
+	s.ReplicaState.Base = readVersion(r)
+	s.ReplicaState.BaseOp = record.Op(r.U8())
 	count := r.Uvarint()
-	if s.Vote.Count = uint32(count); uint64(s.Vote.Count) != count {
+	if s.ReplicaState.Count = uint32(count); uint64(s.ReplicaState.Count) != count {
 		r.Fail()
 	}
-	r.Fixed(s.Vote.Sum[:])
-	s.Vote.Size = r.Uvarint()
-	s.Vote.Newest = s.Vote.Base
+	r.Fixed(s.ReplicaState.Sum[:])
+	s.ReplicaState.Size = r.Uvarint()
+	s.ReplicaState.Newest = s.ReplicaState.Base
 	if flags&stateNewest == 0 {
-		s.Vote.Newest = readVersion(r)
+		s.ReplicaState.Newest = readVersion(r)
 	}
 	if !s.Sole {
 		return
 	}
 	s.Placed = readPlaced(r)
-	if s.Entry.Version = s.Vote.Base; flags&stateEntry == 0 {
+	if s.Entry.Version = s.ReplicaState.Base; flags&stateEntry == 0 {
 		s.Entry.Version = readVersion(r)
 	}
 }

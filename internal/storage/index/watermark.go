@@ -43,10 +43,10 @@ func (f Watermarks) Of(prefix uint64) record.Watermark {
 }
 
 // Newest returns the highest watermark version in the given token ranges.
-func (f Watermarks) Newest(arcs []ring.Arc) (v foci.Version) {
+func (f Watermarks) Newest(ranges []ring.TokenRange) (v foci.Version) {
 	for i := range f {
 		r := &f[i]
-		if v.Less(r.Watermark.Version) && slices.ContainsFunc(arcs, func(a ring.Arc) bool { return a.First <= r.To && r.From <= a.Last }) {
+		if v.Less(r.Watermark.Version) && slices.ContainsFunc(ranges, func(a ring.TokenRange) bool { return a.First <= r.To && r.From <= a.Last }) {
 			v = r.Watermark.Version
 		}
 	}
@@ -54,27 +54,27 @@ func (f Watermarks) Newest(arcs []ring.Arc) (v foci.Version) {
 }
 
 // Below returns the parts of the token ranges whose watermark is below v.
-func (f Watermarks) Below(arcs []ring.Arc, v foci.Version) (below []ring.Arc) {
+func (f Watermarks) Below(ranges []ring.TokenRange, v foci.Version) (below []ring.TokenRange) {
 	if v.IsZero() {
 		return nil
 	}
-	for _, a := range arcs {
+	for _, a := range ranges {
 		next, open := a.First, true // the part of a that is not yet looked at
 		for i := range f {
 			r := &f[i]
-			part, ok := ring.Arc{First: r.From, Last: r.To}.Within(ring.Arc{First: next, Last: a.Last})
+			part, ok := ring.TokenRange{First: r.From, Last: r.To}.Within(ring.TokenRange{First: next, Last: a.Last})
 			if !open || !ok || r.Watermark.Version.Less(v) {
 				continue
 			}
 			if next < part.First {
-				below = append(below, ring.Arc{First: next, Last: part.First - 1})
+				below = append(below, ring.TokenRange{First: next, Last: part.First - 1})
 			}
 			if open = part.Last < a.Last; open {
 				next = part.Last + 1
 			}
 		}
 		if open {
-			below = append(below, ring.Arc{First: next, Last: a.Last})
+			below = append(below, ring.TokenRange{First: next, Last: a.Last})
 		}
 	}
 	return below

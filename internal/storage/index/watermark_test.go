@@ -49,15 +49,15 @@ func TestWatermarks(t *testing.T) {
 
 // checkBelow compares what is below some version, and the newest one, with each watermark.
 func checkBelow(t *rapid.T, f Watermarks, from, to uint64) {
-	arcs := []ring.Arc{{First: from, Last: to}}
-	newest := f.Newest(arcs)
+	ranges := []ring.TokenRange{{First: from, Last: to}}
+	newest := f.Newest(ranges)
 	for at := range int64(6) {
 		v := foci.Version{Time: at, Nonce: uint64(min(at, 1))}
-		below := f.Below(arcs, v)
+		below := f.Below(ranges, v)
 		for _, p := range []uint64{0, 1, 2, 3, 4, 5, math.MaxUint64 - 1, math.MaxUint64} {
 			own := f.Of(p).Version
 			want := from <= p && p <= to && own.Less(v)
-			if got := slices.ContainsFunc(below, func(a ring.Arc) bool { return a.First <= p && p <= a.Last }); got != want {
+			if got := slices.ContainsFunc(below, func(a ring.TokenRange) bool { return a.First <= p && p <= a.Last }); got != want {
 				t.Fatalf("%d is below %v: %t, want %t: %v", p, v, got, want, f)
 			}
 			if from <= p && p <= to && newest.Less(own) {

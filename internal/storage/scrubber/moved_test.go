@@ -31,7 +31,7 @@ func TestRecordMovesMeanwhile(t *testing.T) {
 	at := func(number uint64) {
 		t.Helper()
 		so := index.Summary{Total: 1, Sole: true, Placed: index.Placed{Entry: h.Entry, Loc: segment.Loc{Segment: number, Offset: 64, Head: 96}}}
-		so.Vote = record.Vote{Base: h.Version, BaseOp: h.Op, Count: 1, Newest: h.Version}
+		so.ReplicaState = record.ReplicaState{Base: h.Version, BaseOp: h.Op, Count: 1, Newest: h.Version}
 		rows := x.NewRows()
 		if err := rows.SetObject(&h.ID, foci.Name{}, &so); err != nil {
 			t.Fatal(err)

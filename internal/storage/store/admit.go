@@ -54,7 +54,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		c.repeat(it, at.batch)
 		return
 	}
-	if err := c.validate(it.store, &o.sum.Vote); err != nil {
+	if err := c.validate(it.store, &o.sum.ReplicaState); err != nil {
 		c.refuse(it, err)
 		return
 	}
@@ -74,14 +74,14 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 
 // validate returns an error if a new record must be rejected. vote is the current state of the
 // record's object.
-func (c *committer) validate(s *wire.Store, vote *record.Vote) error {
+func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) error {
 	c.b.promises.addEvidence(s)
-	err := object.Admit(s, vote.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
+	err := object.Admit(s, replicaState.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
 	if err == nil { // replay skips this check, because compaction can move a base behind its appends
-		err = object.Fits(vote, &s.Record.Entry)
+		err = object.Fits(replicaState, &s.Record.Entry)
 	}
 	if err == nil {
-		err = promise.Fenced(s, vote)
+		err = promise.Fenced(s, replicaState)
 	}
 	if err == nil {
 		err = c.b.promises.validate(s)

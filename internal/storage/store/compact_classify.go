@@ -41,9 +41,9 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 		return unknown, err
 	}
 	s := &seen.sum
-	history := s.Total > 1 && r.Version.Less(s.Vote.Base)
+	history := s.Total > 1 && r.Version.Less(s.ReplicaState.Base)
 	if history && r.ID != j.id {
-		if err := j.lookAt(&r.ID, r.Name.Bucket, s.Vote.Base); err != nil {
+		if err := j.lookAt(&r.ID, r.Name.Bucket, s.ReplicaState.Base); err != nil {
 			return unknown, err
 		}
 	}

@@ -260,7 +260,7 @@ func (r *replayer) forget(rec *segment.Record, loc segment.Loc) error {
 	if err != nil || !found || at.Loc != loc {
 		return err
 	}
-	if !rec.Version.Less(o.sum.Vote.Base) {
+	if !rec.Version.Less(o.sum.ReplicaState.Base) {
 		return foci.Errorf(foci.Corrupt, "content of %s is only in segment %d, which was being removed", rec.ID.Short(), loc.Segment)
 	}
 	if r.rows == nil {

@@ -61,7 +61,7 @@ func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
 	compactNow(t, b)
 	b = withoutIndex(t, b, disk)
 	defer closeIt(t, b)
-	v, err := b.Vote(old.ID)
+	v, err := b.ReplicaState(old.ID)
 	if err != nil || v.Exists() {
 		t.Errorf("the removed object is back: %+v, %v", v, err)
 	}

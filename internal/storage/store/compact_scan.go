@@ -56,7 +56,7 @@ func (w *sweep) drop() error {
 		if err != nil || !found || p.Loc != h.loc {
 			return err
 		}
-		if !h.Version.Less(seen.sum.Vote.Base) {
+		if !h.Version.Less(seen.sum.ReplicaState.Base) {
 			return foci.Errorf(foci.Internal, "content of %s was not copied from segment %d", h.ID.Short(), w.number)
 		}
 		rec := segment.Record{Kind: segment.Object, Record: h.Record}

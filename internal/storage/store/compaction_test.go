@@ -55,7 +55,7 @@ func logBytes(t *testing.T, fs vfs.FS) (total int64) {
 func settled(t *testing.T, b *Backend, m *storetest.Model) (dropped int) {
 	t.Helper()
 	for id, log := range m.Logs {
-		base := log.Vote().Base
+		base := log.ReplicaState().Base
 		for _, r := range log.From(foci.Version{}) {
 			_, _, found, err := b.placeOf(&id, r.Version)
 			if err != nil {

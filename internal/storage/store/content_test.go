@@ -136,7 +136,7 @@ func BenchmarkFetch4M(b *testing.B) {
 	s := open(b, benchOptions(b))
 	defer s.Close()
 	f := &wire.Fetch{ID: fill(b, s, 1, foci.MaxPayload)[0], MaxBytes: foci.MaxPayload}
-	for _, piece := range []int{foci.MaxPayload, frame.MaxPiece} {
+	for _, piece := range []int{foci.MaxPayload, frame.MaxFragment} {
 		b.Run(fmt.Sprintf("%dKiB", piece>>10), func(b *testing.B) {
 			b.SetBytes(foci.MaxPayload)
 			p := make([]byte, piece)

@@ -79,14 +79,14 @@ func (h *history) kept(b *Backend) error {
 
 // mayBeGone reports whether a record is history that need not be kept any more.
 func (h *history) mayBeGone(b *Backend, r *record.Record) (bool, error) {
-	vote, _, err := b.Query(r.ID, 0)
-	if err != nil || !r.Version.Less(vote.Base) || r.Op.Voids() {
+	replicaState, _, err := b.Query(r.ID, 0)
+	if err != nil || !r.Version.Less(replicaState.Base) || r.Op.Voids() {
 		return false, err
 	}
 	newer := 0
 	for i := range h.sent {
 		s := &h.sent[i]
-		if s.ID == r.ID && s.Op.IsBase() && r.Version.Less(s.Version) && !vote.Base.Less(s.Version) {
+		if s.ID == r.ID && s.Op.IsBase() && r.Version.Less(s.Version) && !replicaState.Base.Less(s.Version) {
 			newer++
 		}
 	}
@@ -121,14 +121,14 @@ func (h *history) keptHints(b *Backend) error {
 // withoutWatermark shows votes without watermarks, which the model does not know.
 type withoutWatermark struct{ *Backend }
 
-func (f withoutWatermark) Query(id foci.ID, inline uint32) (record.Vote, *record.Record, error) {
+func (f withoutWatermark) Query(id foci.ID, inline uint32) (record.ReplicaState, *record.Record, error) {
 	v, r, err := f.Backend.Query(id, inline)
 	v.Watermark = record.Watermark{}
 	return v, r, err
 }
 
-func (f withoutWatermark) Scan(from, to foci.ID, fn func(foci.ID, record.Vote) bool) error {
-	return f.Backend.Scan(from, to, func(id foci.ID, v record.Vote) bool {
+func (f withoutWatermark) Scan(from, to foci.ID, fn func(foci.ID, record.ReplicaState) bool) error {
+	return f.Backend.Scan(from, to, func(id foci.ID, v record.ReplicaState) bool {
 		v.Watermark = record.Watermark{}
 		return fn(id, v)
 	})
@@ -137,7 +137,7 @@ func (f withoutWatermark) Scan(from, to foci.ID, fn func(foci.ID, record.Vote) b
 func (f withoutWatermark) List(l *wire.List) (wire.ListReply, error) {
 	rep, err := f.Backend.List(l)
 	for i := range rep.Keys {
-		rep.Keys[i].Vote.Watermark = record.Watermark{}
+		rep.Keys[i].ReplicaState.Watermark = record.Watermark{}
 	}
 	return rep, err
 }

@@ -12,7 +12,7 @@ import (
 // tombstone with fencing tokens is never destroyed. The log may still hold other records of the
 // object; see [originals].
 func onlyTombstone(s *index.Summary) bool {
-	return s.Total == 1 && s.Vote.BaseOp.IsTombstone() && !s.Vote.BaseOp.IsFenced()
+	return s.Total == 1 && s.ReplicaState.BaseOp.IsTombstone() && !s.ReplicaState.BaseOp.IsFenced()
 }
 
 // OnlyTombstone reports whether the object consists of only the tombstone with version v, or is
@@ -27,7 +27,7 @@ func (b *Backend) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	seen, err := b.look(&id, false)
 	if s := &seen.sum; s.Total > 0 {
 		k := b.compaction.running.Load()
-		return onlyTombstone(s) && s.Vote.Base == v && k != nil && !k.copied.any(), err
+		return onlyTombstone(s) && s.ReplicaState.Base == v && k != nil && !k.copied.any(), err
 	}
 	return !b.Watermark(id).Version.Less(v), err
 }
@@ -86,7 +86,7 @@ func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 			gone[i] = true
 			continue
 		}
-		if !onlyTombstone(&seen.sum) || seen.sum.Vote.Base != versions[i] {
+		if !onlyTombstone(&seen.sum) || seen.sum.ReplicaState.Base != versions[i] {
 			continue
 		}
 		err = b.queue.put(eraseItem(r, seen, func(stays bool, err error) {

@@ -49,7 +49,7 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 	defer closeIt(t, b)
 	m := storetest.NewModel()
 	stores(t, b, m, storetest.Record(record.OpPut, "old", 1, nil, nil))
-	if _, err := b.Ranges().Forget(context.Background(), []ring.Arc{{First: 0, Last: math.MaxUint64}}, 1, func(int) {}); err != nil {
+	if _, err := b.Ranges().Forget(context.Background(), []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, 1, func(int) {}); err != nil {
 		t.Fatal(err)
 	}
 	lives, removed := storetest.Record(record.OpPut, "lives", 2, nil, nil), storetest.Record(record.OpRemove, "removed", 3, nil, nil)

@@ -16,7 +16,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 		return
 	}
 	defer c.plan.close(&r.ID, o)
-	if o.sum.Vote != saw.Vote || o.sum.Total > saw.Total { // a lower total only means that compaction dropped history
+	if o.sum.ReplicaState != saw.ReplicaState || o.sum.Total > saw.Total { // a lower total only means that compaction dropped history
 		c.repeat(it, nil)
 		return
 	}
@@ -24,7 +24,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 		c.refuse(it, err)
 		return
 	}
-	destroyed := onlyTombstone(&o.sum) && !c.watermarks.Of(r.ID.Prefix()).Version.Less(o.sum.Vote.Base)
+	destroyed := onlyTombstone(&o.sum) && !c.watermarks.Of(r.ID.Prefix()).Version.Less(o.sum.ReplicaState.Base)
 	batch.forgets = batch.forgets || !destroyed
 	if err := c.plan.erase(batch, o, r); err != nil {
 		panic(err) // as in admit
@@ -51,7 +51,7 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 		at := &p.stale[i]
 		batch.totals.Records--
 		batch.totals.Bytes -= uint64(at.Entry.Length)
-		if !at.Entry.Version.Less(before.Vote.Base) {
+		if !at.Entry.Version.Less(before.ReplicaState.Base) {
 			p.live.ends(at.Loc)
 		}
 		if before.Total == 1 { // a single transaction has no version row
@@ -78,7 +78,7 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 func (c *committer) noteErased(batch *commitBatch) error {
 	end := c.log.End()
 	return batch.rows.SetForgotten(c.b.ranges.changeForgotten(func(f *index.Forgotten) index.Forgotten {
-		return index.Forgotten{Until: end, Arcs: f.Arcs}
+		return index.Forgotten{Until: end, TokenRanges: f.TokenRanges}
 	}))
 }
 

@@ -211,7 +211,7 @@ func (d *faultDir) served(b *Backend) string {
 	}
 	for id, log := range d.m.Logs {
 		v, _, err := b.Query(id, wire.MaxInline)
-		classifier("query", v == log.Vote(), err)
+		classifier("query", v == log.ReplicaState(), err)
 		for _, r := range log.From(foci.Version{}) {
 			state, err := b.Have(id, r.Version, r.Hash)
 			classifier("have", state == wire.HaveStored, err)

@@ -10,7 +10,7 @@ import (
 // Prepare response. Such a record arrives only through a range transfer or a repair; see
 // [promise.Fenced]. The history is therefore read only for plain bases, and is short.
 func (b *Backend) addFenced(id foci.ID, rep *wire.PrepareReply) error {
-	base := &rep.Vote
+	base := &rep.ReplicaState
 	if base.BaseOp == 0 || base.BaseOp.IsBallot() {
 		return nil
 	}

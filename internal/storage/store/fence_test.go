@@ -33,7 +33,7 @@ func TestFencesStay(t *testing.T) {
 		t.Errorf("the same if a quorum has it: %v", err)
 	}
 	rep, err := b.Prepare(&wire.Prepare{ID: other.ID, Ballot: foci.Version{Time: storetest.Now, Nonce: 1}, Limit: 4}, share.Who{})
-	if err != nil || rep.Vote.Base != other.Version || len(rep.Entries) != 2 || rep.Entries[0].Version != late.Version || len(rep.Entries[0].Meta) == 0 {
+	if err != nil || rep.ReplicaState.Base != other.Version || len(rep.Entries) != 2 || rep.Entries[0].Version != late.Version || len(rep.Entries[0].Meta) == 0 {
 		t.Errorf("a promise does not tell the tokens below the base: %+v, %v", rep, err)
 	}
 

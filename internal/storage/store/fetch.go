@@ -40,16 +40,16 @@ func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []
 func (b *Backend) entries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
 	batch := b.visibleBatch.Load()
 	s, ok, err := b.index.Object(&f.ID)
-	if err != nil || !ok || s.Vote.Newest.Less(f.From) {
+	if err != nil || !ok || s.ReplicaState.Newest.Less(f.From) {
 		return nil, false, err
 	}
 	bounded := !f.To.IsZero()
-	goesOn := func(from foci.Version) bool { return from.Less(s.Vote.Newest) && !(bounded && from == f.To) }
+	goesOn := func(from foci.Version) bool { return from.Less(s.ReplicaState.Newest) && !(bounded && from == f.To) }
 	limit := int(f.Limit)
 	if limit == 0 || limit > wire.MaxFetchEntries {
 		limit = wire.MaxFetchEntries
 	}
-	if s.Total == 1 || s.Sole && s.Entry.Version == f.From && (f.From == s.Vote.Newest || f.From == f.To) {
+	if s.Total == 1 || s.Sole && s.Entry.Version == f.From && (f.From == s.ReplicaState.Newest || f.From == f.To) {
 		e := &s.Entry
 		if e.Version.Less(f.From) || bounded && f.To.Less(e.Version) {
 			return nil, false, nil

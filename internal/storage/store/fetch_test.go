@@ -126,7 +126,7 @@ func TestStat(t *testing.T) {
 		if rec != nil && (string(rec.Meta) != c.want && c.want != "-" || rec.Version != v.Base || len(rec.Payload) > 0) {
 			t.Errorf("%d: %+v, want %q", i, rec, c.want)
 		}
-		if v, err := b.Vote(c.r.ID); err != nil || v != want {
+		if v, err := b.ReplicaState(c.r.ID); err != nil || v != want {
 			t.Errorf("%d: for a write %+v, want %+v: %v", i, v, want, err)
 		}
 	}

@@ -28,15 +28,15 @@ const forgetStep = 256
 //
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.
-func (r *Ranges) Forget(ctx context.Context, arcs []ring.Arc, before foci.Epoch, pace func(objects int)) (objects int, err error) {
+func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, before foci.Epoch, pace func(objects int)) (objects int, err error) {
 	if err := r.backend.refusal(); err != nil {
 		return 0, err
 	}
-	r.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(arcs) })
+	r.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(tokenRanges) })
 	f := &forgetting{ranges: r, ctx: ctx, pace: pace}
 	var canceled error
-	for _, a := range arcs {
-		if err := f.arc(a); foci.KindOf(err) == foci.Canceled && err != nil {
+	for _, a := range tokenRanges {
+		if err := f.tokenRange(a); foci.KindOf(err) == foci.Canceled && err != nil {
 			canceled = err // still record the progress: the backend may own the ranges again before the next run
 			break
 		} else if err != nil {
@@ -63,11 +63,11 @@ type forgetting struct {
 	ctx     context.Context
 	pace    func(objects int)
 	objects int
-	gone    []ring.Arc // token ranges that have been deleted completely
-	left    error      // error of the first object that could not be deleted
+	gone    []ring.TokenRange // token ranges that have been deleted completely
+	left    error             // error of the first object that could not be deleted
 }
 
-func (f *forgetting) arc(a ring.Arc) error {
+func (f *forgetting) tokenRange(a ring.TokenRange) error {
 	after, last := a.IDs()
 	for {
 		ids, err := f.ranges.idsAfter(after, last)
@@ -81,7 +81,7 @@ func (f *forgetting) arc(a ring.Arc) error {
 		f.objects += n
 		if err != nil {
 			if p := after.Prefix(); p > a.First { // another object may have the prefix p
-				f.gone = append(f.gone, ring.Arc{First: a.First, Last: p - 1})
+				f.gone = append(f.gone, ring.TokenRange{First: a.First, Last: p - 1})
 			}
 			return err
 		}

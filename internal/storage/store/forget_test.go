@@ -19,12 +19,12 @@ import (
 )
 
 // movedAway is two thirds of all ids.
-var movedAway = []ring.Arc{
+var movedAway = []ring.TokenRange{
 	{First: 0, Last: math.MaxUint64 / 3}, {First: math.MaxUint64 / 9 * 5, Last: math.MaxUint64 / 9 * 7}, {First: math.MaxUint64 / 9 * 8, Last: math.MaxUint64},
 }
 
 func moved(id foci.ID) bool {
-	return slices.ContainsFunc(movedAway, func(a ring.Arc) bool { return a.First <= id.Prefix() && id.Prefix() <= a.Last })
+	return slices.ContainsFunc(movedAway, func(a ring.TokenRange) bool { return a.First <= id.Prefix() && id.Prefix() <= a.Last })
 }
 
 // manyObjects are records of n objects: contents, appends, history, removed ones and

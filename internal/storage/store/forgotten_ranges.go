@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	leftFile     = "left.json"
-	maxLeftBytes = 16 << 20
-	maxLeft      = 64      // most entries in left.json; older entries are discarded
-	maxLeftArcs  = 1 << 18 // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
+	leftFile           = "left.json"
+	maxLeftBytes       = 16 << 20
+	maxLeft            = 64      // most entries in left.json; older entries are discarded
+	maxForgottenRanges = 1 << 18 // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
 )
 
 // left is the content of left.json: the token ranges that Forget has deleted. The index has the
@@ -36,8 +36,8 @@ func (l *left) sum() uint32 {
 
 // leaving describes one call of Forget.
 type leaving struct {
-	Before foci.Epoch  `json:"before"` // records of earlier epochs are ignored
-	Arcs   [][2]uint64 `json:"arcs"`   // first and last prefix, ascending
+	Before      foci.Epoch  `json:"before"` // records of earlier epochs are ignored
+	TokenRanges [][2]uint64 `json:"arcs"`   // first and last prefix, ascending
 }
 
 // has reports whether replay must ignore a record with this prefix and epoch.
@@ -46,34 +46,34 @@ func (l *left) has(prefix uint64, e foci.Epoch) bool {
 		if e >= t.Before {
 			return false
 		}
-		i, _ := slices.BinarySearchFunc(t.Arcs, prefix, func(a [2]uint64, p uint64) int { return cmp.Compare(a[1], p) })
-		return i < len(t.Arcs) && t.Arcs[i][0] <= prefix
+		i, _ := slices.BinarySearchFunc(t.TokenRanges, prefix, func(a [2]uint64, p uint64) int { return cmp.Compare(a[1], p) })
+		return i < len(t.TokenRanges) && t.TokenRanges[i][0] <= prefix
 	})
 }
 
-// arcs returns the token ranges of all entries.
-func (l *left) arcs() (all []ring.Arc) {
+// tokenRanges returns the token ranges of all entries.
+func (l *left) tokenRanges() (all []ring.TokenRange) {
 	for i := range l.Times {
-		all = append(all, l.Times[i].arcs()...)
+		all = append(all, l.Times[i].tokenRanges()...)
 	}
 	return all
 }
 
 // with returns a copy of l with one more entry. Ranges that the new entry supersedes are
 // removed from older entries.
-func (l *left) with(arcs []ring.Arc, before foci.Epoch) *left {
-	times, n := []leaving{leavingOf(arcs, before)}, len(arcs)
+func (l *left) with(tokenRanges []ring.TokenRange, before foci.Epoch) *left {
+	times, n := []leaving{leavingOf(tokenRanges, before)}, len(tokenRanges)
 	if l == nil {
 		return &left{Times: times}
 	}
 	for _, t := range slices.Backward(l.Times) {
 		if t.Before <= before {
-			t = leavingOf(ring.Outside(slices.Concat(ring.Outside(t.arcs()), arcs)), t.Before)
+			t = leavingOf(ring.Outside(slices.Concat(ring.Outside(t.tokenRanges()), tokenRanges)), t.Before)
 		}
-		if n += len(t.Arcs); len(times) == maxLeft || n > maxLeftArcs {
+		if n += len(t.TokenRanges); len(times) == maxLeft || n > maxForgottenRanges {
 			break
 		}
-		if len(t.Arcs) > 0 {
+		if len(t.TokenRanges) > 0 {
 			times = append(times, t)
 		}
 	}
@@ -81,17 +81,17 @@ func (l *left) with(arcs []ring.Arc, before foci.Epoch) *left {
 	return &left{Times: times}
 }
 
-func leavingOf(arcs []ring.Arc, before foci.Epoch) leaving {
+func leavingOf(tokenRanges []ring.TokenRange, before foci.Epoch) leaving {
 	t := leaving{Before: before}
-	for _, a := range arcs {
-		t.Arcs = append(t.Arcs, [2]uint64{a.First, a.Last})
+	for _, a := range tokenRanges {
+		t.TokenRanges = append(t.TokenRanges, [2]uint64{a.First, a.Last})
 	}
 	return t
 }
 
-func (t *leaving) arcs() (all []ring.Arc) {
-	for _, a := range t.Arcs {
-		all = append(all, ring.Arc{First: a[0], Last: a[1]})
+func (t *leaving) tokenRanges() (all []ring.TokenRange) {
+	for _, a := range t.TokenRanges {
+		all = append(all, ring.TokenRange{First: a[0], Last: a[1]})
 	}
 	return all
 }
@@ -121,15 +121,15 @@ func (r *Ranges) readLeft() (*left, error) {
 
 // noteLeft adds an entry to left.json unless the entry exists. It does so even if this run
 // deleted nothing, because an earlier run may have stopped before writing the file.
-func (r *Ranges) noteLeft(arcs []ring.Arc, before foci.Epoch) error {
+func (r *Ranges) noteLeft(tokenRanges []ring.TokenRange, before foci.Epoch) error {
 	r.dir.fileMu.Lock()
 	defer r.dir.fileMu.Unlock()
-	was, now := r.left.Load(), leavingOf(arcs, before)
-	noted := was != nil && slices.ContainsFunc(was.Times, func(t leaving) bool { return t.Before >= before && slices.Equal(t.Arcs, now.Arcs) })
-	if len(arcs) == 0 || noted {
+	was, now := r.left.Load(), leavingOf(tokenRanges, before)
+	noted := was != nil && slices.ContainsFunc(was.Times, func(t leaving) bool { return t.Before >= before && slices.Equal(t.TokenRanges, now.TokenRanges) })
+	if len(tokenRanges) == 0 || noted {
 		return nil
 	}
-	l := was.with(arcs, before)
+	l := was.with(tokenRanges, before)
 	sum := l.sum()
 	l.Sum = &sum
 	text, err := json.Marshal(l)

@@ -43,7 +43,7 @@ func withoutIndex(t *testing.T, b *Backend, disk *vfs.Crashable) *Backend {
 func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
-	all := []ring.Arc{{First: 0, Last: math.MaxUint64}}
+	all := []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
 	forget := func(before foci.Epoch) {
 		t.Helper()
 		if _, err := b.Ranges().Forget(context.Background(), all, before, func(int) {}); err != nil {
@@ -80,7 +80,7 @@ func TestForgetNotesWhatIsGoneWhenCanceled(t *testing.T) {
 	storeUnder(t, b, 1, 3*forgetStep)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	_, err := b.Ranges().Forget(ctx, []ring.Arc{{First: 0, Last: math.MaxUint64}}, 2, func(int) { cancel() })
+	_, err := b.Ranges().Forget(ctx, []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, 2, func(int) { cancel() })
 	wantKind(t, err, foci.Canceled)
 	want := b.Stats().Objects
 	b = withoutIndex(t, b, disk)

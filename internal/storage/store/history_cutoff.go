@@ -41,7 +41,7 @@ func (b *Backend) horizons() (cuts []compaction.Cut) {
 // because it has applied since the object's first record.
 func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
 	s, ok, err := b.index.Object(id)
-	if err != nil || !ok || !from.Less(s.Vote.Base) {
+	if err != nil || !ok || !from.Less(s.ReplicaState.Base) {
 		return newest, err
 	}
 	r, own, err := b.ownRetention(id, &s)

@@ -45,14 +45,14 @@ func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 	size := 0
 	for i := range p.Keys {
 		k := &p.Keys[i]
-		if !k.Vote.Exists() || k.Vote.Base.IsZero() || k.Skips {
+		if !k.ReplicaState.Exists() || k.ReplicaState.Base.IsZero() || k.Skips {
 			continue
 		}
 		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: k.Key})
 		if !share.Has(&id) {
 			continue
 		}
-		rec := b.base(&id, k.Vote.Base, p.places[i])
+		rec := b.base(&id, k.ReplicaState.Base, p.places[i])
 		if rec == nil {
 			continue
 		}
@@ -111,13 +111,13 @@ func (p *page) add(k *index.Listing) index.Step {
 		return index.Stop
 	}
 	p.rows++
-	evidence := p.removed || k.Vote.Exists()
+	evidence := p.removed || k.ReplicaState.Exists()
 	if k.Prefix != "" && !evidence {
 		p.passed = k.Key
 		return index.Next
 	}
 	p.passed = ""
-	p.Keys = append(p.Keys, wire.Listed{Key: k.Key, Vote: k.Vote, Tag: tagOf(&k.Tag), Skips: k.Prefix != ""})
+	p.Keys = append(p.Keys, wire.Listed{Key: k.Key, ReplicaState: k.ReplicaState, Tag: tagOf(&k.Tag), Skips: k.Prefix != ""})
 	p.places = append(p.places, k.Loc)
 	return index.Skip
 }
@@ -143,17 +143,17 @@ func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
 	}
 	for i := range keys {
 		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: keys[i].Key})
-		keys[i].Vote.Watermark = all.Of(id.Prefix())
+		keys[i].ReplicaState.Watermark = all.Of(id.Prefix())
 	}
 }
 
-// votes is Scan without watermarks.
-func (b *Backend) votes(from, to foci.ID, yield func(foci.ID, uint32, *record.Vote) bool) error {
+// states is Scan without watermarks.
+func (b *Backend) states(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
 	if err := b.enterUse(); err != nil {
 		return err
 	}
 	defer b.leaveUse()
-	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool { return yield(id, s.Set, &s.Vote) })
+	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool { return yield(id, s.Set, &s.ReplicaState) })
 }
 
 // Sums returns the digest sums of the objects and chunks in one set of groups. Set 0 is the
@@ -170,20 +170,22 @@ func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, ea
 		return err
 	}
 	defer b.leaveUse()
-	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool { return fn(id, s.Set == set && s.Total > uint64(s.Vote.Count)) })
+	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+		return fn(id, s.Set == set && s.Total > uint64(s.ReplicaState.Count))
+	})
 }
 
 // Scan calls fn for every object and chunk with from ≤ id ≤ to, in order,
 // until it returns false. It reads a snapshot of the backend.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Scan(from, to foci.ID, fn func(id foci.ID, v record.Vote) bool) error {
+func (b *Backend) Scan(from, to foci.ID, fn func(id foci.ID, v record.ReplicaState) bool) error {
 	if err := b.enterUse(); err != nil {
 		return err
 	}
 	defer b.leaveUse()
 	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool {
-		v := s.Vote
+		v := s.ReplicaState
 		v.Watermark = b.Watermark(id)
 		return fn(id, v)
 	})

@@ -45,7 +45,7 @@ func TestListedAsStored(t *testing.T) {
 
 func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 	t.Helper()
-	vote, _, err := b.Query(last.ID, 0)
+	replicaState, _, err := b.Query(last.ID, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,14 +54,14 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 		t.Fatal(err)
 	}
 	var want index.Tag
-	if s.Vote.Exists() && s.Vote.Count == 1 {
-		want = index.Tag{Has: true, Kind: index.Whole, Size: s.Vote.Size, Time: s.Entry.Version.Time, Hash: s.Entry.Hash}
+	if s.ReplicaState.Exists() && s.ReplicaState.Count == 1 {
+		want = index.Tag{Has: true, Kind: index.Whole, Size: s.ReplicaState.Size, Time: s.Entry.Version.Time, Hash: s.Entry.Hash}
 	}
 	n := 0
 	err = b.index.Keys(index.Range{Bucket: last.Name.Bucket}, func(l *index.Listing) index.Step {
 		n++
-		if l.Key != last.Name.Key || l.Vote != vote || l.Tag != want || l.Loc != s.Loc {
-			t.Errorf("after %v at %d it is listed as %+v, want %+v, %+v and %+v", last.Op, last.Version.Time, l, vote, want, s.Loc)
+		if l.Key != last.Name.Key || l.ReplicaState != replicaState || l.Tag != want || l.Loc != s.Loc {
+			t.Errorf("after %v at %d it is listed as %+v, want %+v, %+v and %+v", last.Op, last.Version.Time, l, replicaState, want, s.Loc)
 		}
 		return index.Next
 	})

@@ -100,7 +100,7 @@ func (s *sharedLive) clone() map[uint64]index.Live {
 
 // move changes a transaction's location from from to at.
 func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, from segment.Loc, at placed) error {
-	if !r.Version.Less(o.sum.Vote.Base) {
+	if !r.Version.Less(o.sum.ReplicaState.Base) {
 		p.live.ends(from)
 		p.live.begins(at.Loc)
 	}
@@ -122,7 +122,7 @@ func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, from s
 
 // remove deletes the rows of a transaction below the object's base. at is the result of find.
 func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, at placed, t *index.Totals) error {
-	invariant.Check(r.Version.Less(o.sum.Vote.Base) && o.sum.Total > 1, "only history is dropped")
+	invariant.Check(r.Version.Less(o.sum.ReplicaState.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--
 	t.Bytes -= uint64(r.Length)
 	at.gone = true

@@ -112,7 +112,7 @@ func (p *plan) forget() {
 // find looks up a version among the pending records and then in the index. at.batch is nil if
 // the version is not pending.
 func (p *plan) find(o *pendingObject, id *foci.ID, v foci.Version) (at placed, ok bool, err error) {
-	if o.sum.Total == 0 || o.sum.Vote.Newest.Less(v) {
+	if o.sum.Total == 0 || o.sum.ReplicaState.Newest.Less(v) {
 		return at, false, nil
 	}
 	for i := len(o.entries) - 1; i >= 0; i-- {
@@ -140,25 +140,25 @@ func (p *plan) find(o *pendingObject, id *foci.ID, v foci.Version) (at placed, o
 // records that e supersedes in p.stale.
 func (p *plan) next(o *pendingObject, id *foci.ID, e *record.Entry) (index.Summary, error) {
 	var err error
-	before := &o.sum.Vote
-	vote := object.Applied(*before, e, entriesOf(p.since(o, id, e.Version.Next(), &err)))
+	before := &o.sum.ReplicaState
+	replicaState := object.Applied(*before, e, entriesOf(p.since(o, id, e.Version.Next(), &err)))
 	p.stale = p.stale[:0]
-	if err == nil && vote.Base != before.Base && o.sum.Total > 0 {
+	if err == nil && replicaState.Base != before.Base && o.sum.Total > 0 {
 		err = p.superseded(o, id, e.Version)
 	}
-	return index.Summary{Vote: vote, Total: o.sum.Total + 1}, err
+	return index.Summary{ReplicaState: replicaState, Total: o.sum.Total + 1}, err
 }
 
 // superseded notes the records of the object's content that a base of version v
 // supersedes.
 func (p *plan) superseded(o *pendingObject, id *foci.ID, v foci.Version) (err error) {
-	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.Vote.Sum { // the sums differ if there are also voids
+	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.ReplicaState.Sum { // the sums differ if there are also voids
 		if o.sum.Entry.Version.Less(v) {
 			p.stale = append(p.stale, o.sum.Placed)
 		}
 		return nil
 	}
-	for at := range p.since(o, id, o.sum.Vote.Base, &err) {
+	for at := range p.since(o, id, o.sum.ReplicaState.Base, &err) {
 		if at.Entry.Version.Less(v) {
 			p.stale = append(p.stale, at)
 		}
@@ -215,16 +215,16 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, after i
 	before := &o.sum
 	t.Records++
 	t.Bytes += uint64(r.Length)
-	if !r.Version.Less(after.Vote.Base) {
+	if !r.Version.Less(after.ReplicaState.Base) {
 		p.live.begins(at.Loc)
 	}
 	for i := range p.stale {
 		p.live.ends(p.stale[i].Loc)
 	}
 	switch {
-	case before.Total == 0, after.Vote.Count == 1 && (after.Vote.Base == r.Version || before.Vote.Count == 0):
+	case before.Total == 0, after.ReplicaState.Count == 1 && (after.ReplicaState.Base == r.Version || before.ReplicaState.Count == 0):
 		after.Sole, after.Placed = true, index.Placed{Entry: r.Entry, Loc: at.Loc}
-	case after.Vote.Count == 1: // r is a void above the sole record, or history
+	case after.ReplicaState.Count == 1: // r is a void above the sole record, or history
 		after.Sole, after.Placed = before.Sole, before.Placed
 	}
 	if after.Set = p.setOf(r.Name.Bucket); before.Total == 0 {
@@ -269,8 +269,8 @@ func setObject(rows *index.Rows, r *record.Record, s *index.Summary) error {
 
 // change appends the digest changes that result from an object's change.
 func (p *plan) change(all []digest.Change, id *foci.ID, before, after *index.Summary) []digest.Change {
-	var none record.Vote
-	to := func(set uint32, from, to *record.Vote) {
+	var none record.ReplicaState
+	to := func(set uint32, from, to *record.ReplicaState) {
 		if !from.Same(to) {
 			c := p.key.Change(id, from, to)
 			c.Set = set
@@ -278,10 +278,10 @@ func (p *plan) change(all []digest.Change, id *foci.ID, before, after *index.Sum
 		}
 	}
 	if before.Set == after.Set {
-		to(after.Set, &before.Vote, &after.Vote)
+		to(after.Set, &before.ReplicaState, &after.ReplicaState)
 	} else { // the bucket has moved to another set of groups
-		to(before.Set, &before.Vote, &none)
-		to(after.Set, &none, &after.Vote)
+		to(before.Set, &before.ReplicaState, &none)
+		to(after.Set, &none, &after.ReplicaState)
 	}
 	return all
 }

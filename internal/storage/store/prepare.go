@@ -57,7 +57,7 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 	if o == nil {
 		return
 	}
-	newest := o.sum.Vote.Newest
+	newest := o.sum.ReplicaState.Newest
 	c.plan.close(&m.ID, o)
 	if w := c.watermarks.Of(m.ID.Prefix()).Version; newest.Less(w) {
 		newest = w
@@ -97,7 +97,7 @@ func (b *Backend) fillReplicaState(m *wire.Prepare, rep *wire.PrepareReply) erro
 			rep.Outbid, rep.Promised = true, again.Newest
 			return nil
 		case again == v:
-			rep.Vote, rep.Entries, rep.More = v, log.Entries, log.More
+			rep.ReplicaState, rep.Entries, rep.More = v, log.Entries, log.More
 			rep.Promises = b.promises.Of(m.ID, &v)
 			return b.addFenced(m.ID, rep)
 		}

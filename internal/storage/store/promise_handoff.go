@@ -7,13 +7,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Bequest returns the handoff state for some token ranges: the compare-and-set promises that
+// HandoffState returns the handoff state for some token ranges: the compare-and-set promises that
 // their next owner must honor. If all is true, it includes per-object state.
-func (p *PromiseStore) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
+func (p *PromiseStore) HandoffState(tokenRanges []wire.TokenRange, all bool) (q wire.HandoffState) {
 	if p.any.Load() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		q = p.table.Bequest(arcs, all)
+		q = p.table.HandoffState(tokenRanges, all)
 	}
 	return q
 }
@@ -21,7 +21,7 @@ func (p *PromiseStore) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 // Inherit adopts the promises of a range's previous owner. It returns when they are durable.
 //
 // Kinds of errors: ReadOnly; ClockAhead: too many objects are far ahead of the clock.
-func (p *PromiseStore) Inherit(q *wire.Bequest) error {
+func (p *PromiseStore) Inherit(q *wire.HandoffState) error {
 	if q.IsNone() && len(q.Doubts) == 0 {
 		return nil
 	}

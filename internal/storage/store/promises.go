@@ -142,7 +142,7 @@ func (p *PromiseStore) addEvidence(s *wire.Store) {
 }
 
 // Of returns the promises for an object, which are sent along with its replica state v.
-func (p *PromiseStore) Of(id foci.ID, v *record.Vote) (w wire.Promises) {
+func (p *PromiseStore) Of(id foci.ID, v *record.ReplicaState) (w wire.Promises) {
 	if p.any.Load() && v.BaseOp != record.OpChunk { // chunks never have promises
 		p.mu.Lock()
 		defer p.mu.Unlock()

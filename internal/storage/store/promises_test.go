@@ -43,7 +43,7 @@ func TestPromisesSurvive(t *testing.T) {
 	}
 	ballot := foci.Version{Time: storetest.Now, Nonce: 1}
 	rep, err := b.Prepare(&wire.Prepare{ID: old.ID, Ballot: ballot, Limit: 4}, share.Who{})
-	if err != nil || rep.Outbid || rep.Vote.Base != old.Version || len(rep.Entries) != 1 {
+	if err != nil || rep.Outbid || rep.ReplicaState.Base != old.Version || len(rep.Entries) != 1 {
 		t.Fatalf("%+v, %v", rep, err)
 	}
 	if rep, err := b.Prepare(&wire.Prepare{ID: old.ID, Ballot: old.Version, Limit: 4}, share.Who{}); err != nil || !rep.Outbid || rep.Promised != ballot {
@@ -58,7 +58,7 @@ func TestPromisesSurvive(t *testing.T) {
 		if err := putPlain(b, old); err != nil {
 			t.Errorf("a record that was stored before it: %v", err)
 		}
-		if p := b.Promises().Of(old.ID, new(record.Vote)).Promised; p.Less(ballot) {
+		if p := b.Promises().Of(old.ID, new(record.ReplicaState)).Promised; p.Less(ballot) {
 			t.Errorf("%v is promised, want %v at least", p, ballot)
 		}
 	}
@@ -83,7 +83,7 @@ func TestTakenOver(t *testing.T) {
 	b := open(t, o)
 	old := storetest.Record(record.OpPut, "key", storetest.Now-20, []byte("old"), nil)
 	promised := foci.Version{Time: storetest.Now, Nonce: 1}
-	if err := b.Promises().Inherit(&wire.Bequest{Promised: promised}); err != nil {
+	if err := b.Promises().Inherit(&wire.HandoffState{Promised: promised}); err != nil {
 		t.Fatal(err)
 	}
 	repair := make(chan error, 1)
@@ -92,7 +92,7 @@ func TestTakenOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	var h promise.Heir
-	h.Lacks(old.ID, &record.Vote{Base: old.Version}, promised)
+	h.Lacks(old.ID, &record.ReplicaState{Base: old.Version}, promised)
 	if err := b.Promises().TakeOver(&h); err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestTakenOver(t *testing.T) {
 		if s, err := b.Have(old.ID, old.Version, old.Hash); s != wire.HaveNo || err != nil {
 			t.Errorf("it is asked for: %v, %v", s, err)
 		}
-		if p := b.Promises().Of(old.ID, new(record.Vote)); p.Inherited != promised || p.Promised.Less(promised) {
+		if p := b.Promises().Of(old.ID, new(record.ReplicaState)); p.Inherited != promised || p.Promised.Less(promised) {
 			t.Errorf("the vote says %+v", p)
 		}
 	}

@@ -15,13 +15,13 @@ import (
 // for empty content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Query(id foci.ID, inline uint32) (v record.Vote, rec *record.Record, err error) {
+func (b *Backend) Query(id foci.ID, inline uint32) (v record.ReplicaState, rec *record.Record, err error) {
 	return b.QueryLent(id, inline, nil)
 }
 
 // QueryLent is like Query but borrows the memory for rec from a Lender. If from is nil, it
 // allocates.
-func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v record.Vote, rec *record.Record, err error) {
+func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, nil, err
 	}
@@ -48,14 +48,14 @@ func again(read func() error) (err error) {
 // compaction of a whole segment.
 const maxMoves = 4
 
-func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v record.Vote, rec *record.Record, err error) {
+func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
 	var seen sighting
-	v, err = b.vote(&id, false, &seen)
+	v, err = b.replicaState(&id, false, &seen)
 	s := &seen.sum
 	if err != nil || inline == 0 {
 		return v, nil, err
 	}
-	if !s.Sole || s.Vote.BaseOp == 0 || s.Vote.BaseOp.IsTombstone() || s.Loc.Length > inline {
+	if !s.Sole || s.ReplicaState.BaseOp == 0 || s.ReplicaState.BaseOp.IsTombstone() || s.Loc.Length > inline {
 		return v, nil, nil
 	}
 	h, err := b.read(&id, s.Loc, from)
@@ -65,23 +65,23 @@ func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v recor
 	return v, &h.Record.Record, nil
 }
 
-// Vote returns this replica's state of an object for the first phase of a write. It is
+// ReplicaState returns this replica's state of an object for the first phase of a write. It is
 // optimized for objects that do not exist.
 //
 // Kinds of errors: as Query.
-func (b *Backend) Vote(id foci.ID) (v record.Vote, err error) {
+func (b *Backend) ReplicaState(id foci.ID) (v record.ReplicaState, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, err
 	}
 	defer b.leaveUse()
-	return b.vote(&id, true, new(sighting))
+	return b.replicaState(&id, true, new(sighting))
 }
 
 // Stat is like Query but returns metadata. rec is the base record (a put, restore or chunk)
 // without its payload, regardless of later appends. It is nil if there is no such record.
 //
 // Kinds of errors: as Query.
-func (b *Backend) Stat(id foci.ID) (v record.Vote, rec *record.Record, err error) {
+func (b *Backend) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, nil, err
 	}
@@ -93,9 +93,9 @@ func (b *Backend) Stat(id foci.ID) (v record.Vote, rec *record.Record, err error
 	return v, rec, err
 }
 
-func (b *Backend) stat(id foci.ID) (v record.Vote, rec *record.Record, err error) {
+func (b *Backend) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err error) {
 	var seen sighting
-	v, err = b.vote(&id, false, &seen)
+	v, err = b.replicaState(&id, false, &seen)
 	s := &seen.sum
 	if err != nil || v.BaseOp == 0 || v.BaseOp.IsTombstone() {
 		return v, nil, err
@@ -128,16 +128,16 @@ func (b *Backend) head(id *foci.ID, at segment.Loc) (*segment.Head, error) {
 	return h, err
 }
 
-// vote returns the replica state and caches the row. absent is a hint that the object probably
+// replicaState returns the replica state and caches the row. absent is a hint that the object probably
 // does not exist.
-func (b *Backend) vote(id *foci.ID, absent bool, seen *sighting) (v record.Vote, err error) {
+func (b *Backend) replicaState(id *foci.ID, absent bool, seen *sighting) (v record.ReplicaState, err error) {
 	if *seen, err = b.look(id, absent); err != nil {
 		return v, err
 	}
 	b.sightings.note(id, *seen)
 	// The watermark is read after the object. It is raised before anything is
 	// destroyed, so that one of the two always shows the destroyed version.
-	v = seen.sum.Vote
+	v = seen.sum.ReplicaState
 	v.Watermark = b.Watermark(*id)
 	return v, nil
 }
@@ -206,7 +206,7 @@ func (b *Backend) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sig
 // the version rows.
 func placeIn(s *index.Summary, v foci.Version) (p index.Placed, found, sure bool) {
 	switch {
-	case s.Total == 0 || s.Vote.Newest.Less(v):
+	case s.Total == 0 || s.ReplicaState.Newest.Less(v):
 		return p, false, true
 	case s.Sole && s.Entry.Version == v:
 		return s.Placed, true, true

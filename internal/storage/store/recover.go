@@ -254,9 +254,9 @@ func (r *replayer) watermark(rec *segment.Record) {
 // copy, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	if l := r.b.ranges.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
-		r.forgotten = index.Forgotten{Until: loc.End(), Arcs: r.forgotten.Arcs}
+		r.forgotten = index.Forgotten{Until: loc.End(), TokenRanges: r.forgotten.TokenRanges}
 		if !r.leaves {
-			r.leaves, r.forgotten = true, r.forgotten.With(l.arcs())
+			r.leaves, r.forgotten = true, r.forgotten.With(l.tokenRanges())
 		}
 		return nil
 	}

@@ -73,7 +73,7 @@ func TestReplayOfMovedBases(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	r := &replayer{b: b, index: b.index, plan: newPlan(b.index, map[uint64]index.Live{}, defaultBuckets{}.SetOf)}
 	next := storetest.Record(record.OpAppend, "key", 2, nil, nil)
-	so := index.Summary{Total: record.MaxCount, Vote: record.Vote{Count: record.MaxCount, Newest: foci.Version{Time: 1}}}
+	so := index.Summary{Total: record.MaxCount, ReplicaState: record.ReplicaState{Count: record.MaxCount, Newest: foci.Version{Time: 1}}}
 	if _, err := r.plan.open(&next.ID, &sighting{known: true, sum: so}); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func counted(t *testing.T, b *Backend, m *storetest.Model) map[uint64]index.Live
 	t.Helper()
 	all := map[uint64]index.Live{}
 	for id, log := range m.Logs {
-		for _, r := range log.From(log.Vote().Base) {
+		for _, r := range log.From(log.ReplicaState().Base) {
 			p, _, found, err := b.placeOf(&id, r.Version)
 			if err != nil || !found {
 				t.Fatalf("%v of %s: %v, %v", r.Version, id.Short(), found, err)
@@ -173,7 +173,7 @@ func countLiving(t *testing.T, seed uint64) {
 			if again := relocateNow(t, b, p, was, false); !again {
 				t.Fatal("a record was copied although it is elsewhere")
 			}
-		case seed%2 == 0 && was.Version.Less(log.Vote().Base) && !was.Op.Voids():
+		case seed%2 == 0 && was.Version.Less(log.ReplicaState().Base) && !was.Op.Voids():
 			if relocateNow(t, b, p, was, true) {
 				t.Fatal("a record was not dropped")
 			}

@@ -44,7 +44,7 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 			return err
 		}
 	}
-	g.bad.Mended(bad.Segment, bad.Offset)
+	g.bad.Repaired(bad.Segment, bad.Offset)
 	return nil
 }
 

@@ -120,7 +120,7 @@ func (b *Backend) open() error {
 	}
 	b.sums = sums.NewSets(sums.Config{
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Key: digest.KeyOf(b.opts.Cluster), Log: b.log,
-		Scan: b.votes, Objects: func() uint64 { return b.totals.load().Objects },
+		Scan: b.states, Objects: func() uint64 { return b.totals.load().Objects },
 	})
 	a := b.attempt()
 	select {
@@ -207,16 +207,16 @@ func (b *Backend) leaveUse() { b.life.RUnlock() }
 // Watermark returns the watermark of the id's range.
 func (b *Backend) Watermark(id foci.ID) record.Watermark { return b.watermarks.Load().Of(id.Prefix()) }
 
-// NewestWatermark returns the newest watermark of the ids in some arcs.
-func (b *Backend) NewestWatermark(arcs []ring.Arc) foci.Version {
-	return b.watermarks.Load().Newest(arcs)
+// NewestWatermark returns the newest watermark of the ids in some tokenRanges.
+func (b *Backend) NewestWatermark(tokenRanges []ring.TokenRange) foci.Version {
+	return b.watermarks.Load().Newest(tokenRanges)
 }
 
 // RaiseWatermarks raises the watermark to v in the given token ranges where it is lower. It
 // also raises the gaps between them: a backend has many ranges, and raising each separately
 // would cost an fsync and a watermark range.
-func (b *Backend) RaiseWatermarks(arcs []ring.Arc, v foci.Version) error {
-	below := b.watermarks.Load().Below(arcs, v)
+func (b *Backend) RaiseWatermarks(tokenRanges []ring.TokenRange, v foci.Version) error {
+	below := b.watermarks.Load().Below(tokenRanges, v)
 	if len(below) == 0 {
 		return nil
 	}

@@ -58,7 +58,7 @@ func sumsKept(b *Backend) error {
 // sumsDiffer returns an error if a tree is not that of the rows.
 func sumsDiffer(b *Backend, tree *digest.Tree) error {
 	want, key := digest.New(tree.Depth()), digest.KeyOf(b.opts.Cluster)
-	err := b.Scan(foci.ID{}, lastID, func(id foci.ID, v record.Vote) bool {
+	err := b.Scan(foci.ID{}, lastID, func(id foci.ID, v record.ReplicaState) bool {
 		want.Apply(&digest.Change{Prefix: id.Prefix(), Node: key.Object(&id, &v)})
 		return true
 	})
@@ -181,15 +181,15 @@ func TestDamagedSumsAreNotUsed(t *testing.T) {
 }
 
 // differ returns the leaves of the sums of two backends that differ.
-func differ(t *testing.T, w digest.Which, one, other *Backend, arcs []ring.Arc) (cells []uint32, level int) {
+func differ(t *testing.T, w digest.Which, one, other *Backend, tokenRanges []ring.TokenRange) (cells []uint32, level int) {
 	t.Helper()
 	d := digest.NewDescent(digest.MaxDepth)
 	for q := d.Next(); q != nil; q = d.Next() {
-		ours, _, err := one.Sums(0).Answer(w, q, arcs)
+		ours, _, err := one.Sums(0).Answer(w, q, tokenRanges)
 		if err != nil {
 			t.Fatal(err)
 		}
-		theirs, depth, err := other.Sums(0).Answer(w, q, arcs)
+		theirs, depth, err := other.Sums(0).Answer(w, q, tokenRanges)
 		if err == nil {
 			err = d.Observe(q, depth, ours, theirs)
 		}
@@ -202,16 +202,16 @@ func differ(t *testing.T, w digest.Which, one, other *Backend, arcs []ring.Arc) 
 }
 
 // TestCompareBackends finds the objects that one of two backends lacks or has otherwise,
-// in the arcs that they compare, and no others.
+// in the tokenRanges that they compare, and no others.
 func TestCompareBackends(t *testing.T) {
 	record := func(i int) record.Record {
 		return storetest.Record(record.OpPut, fmt.Sprint("key ", i), int64(1+i), []byte("content"), nil)
 	}
 	lacking := record(50)
 	edge := lacking.ID.Prefix() // the object is alone in a piece of a leaf
-	arcs := []ring.Arc{{First: edge, Last: edge}, {First: edge + 1<<60, Last: edge + 1<<62}}
+	tokenRanges := []ring.TokenRange{{First: edge, Last: edge}, {First: edge + 1<<60, Last: edge + 1<<62}}
 	if edge > 1<<63 {
-		arcs = []ring.Arc{{First: edge - 1<<62, Last: edge - 1<<60}, {First: edge, Last: edge}}
+		tokenRanges = []ring.TokenRange{{First: edge - 1<<62, Last: edge - 1<<60}, {First: edge, Last: edge}}
 	}
 	one, other := open(t, testOptions(vfs.NewCrashable())), open(t, testOptions(vfs.NewCrashable()))
 	var want []foci.ID
@@ -225,19 +225,19 @@ func TestCompareBackends(t *testing.T) {
 			if _, err := storetest.Put(other, r); err != nil {
 				t.Fatal(err)
 			}
-		} else if p := r.ID.Prefix(); slices.ContainsFunc(arcs, func(a ring.Arc) bool { return a.First <= p && p <= a.Last }) {
+		} else if p := r.ID.Prefix(); slices.ContainsFunc(tokenRanges, func(a ring.TokenRange) bool { return a.First <= p && p <= a.Last }) {
 			want = append(want, r.ID)
 		}
 	}
 	slices.SortFunc(want, func(a, b foci.ID) int { return bytes.Compare(a[:], b[:]) })
 	sumsHold(t, one)
 	sumsHold(t, other)
-	cells, level := differ(t, digest.Live, one, other, arcs)
+	cells, level := differ(t, digest.Live, one, other, tokenRanges)
 	var theirs []wire.ObjectSum
 	after := foci.ID{}
 	for more := true; more; { // in small pages
 		n := 0
-		err := other.Sums(0).Objects(digest.Live, level, cells, arcs, after, func(o *wire.ObjectSum) bool {
+		err := other.Sums(0).Objects(digest.Live, level, cells, tokenRanges, after, func(o *wire.ObjectSum) bool {
 			if n++; n <= 3 {
 				theirs, after = append(theirs, *o), o.ID
 			}
@@ -249,7 +249,7 @@ func TestCompareBackends(t *testing.T) {
 		more = n > 3
 	}
 	pair := digest.Pair(theirs, 1000)
-	if err := one.Sums(0).Objects(digest.Live, level, cells, arcs, foci.ID{}, pair.Own); err != nil {
+	if err := one.Sums(0).Objects(digest.Live, level, cells, tokenRanges, foci.ID{}, pair.Own); err != nil {
 		t.Fatal(err)
 	}
 	if got := pair.End(); len(want) == 0 || !slices.Equal(got, want) {
@@ -271,19 +271,19 @@ func TestTombstonesAreHandedOver(t *testing.T) {
 	sumsHold(t, one)
 	sumsHold(t, other)
 	at := removed.ID.Prefix()
-	for _, arcs := range [][]ring.Arc{{{First: 0, Last: math.MaxUint64}}, {{First: at, Last: at}}} {
-		if cells, _ := differ(t, digest.Live, one, other, arcs); len(cells) != 0 {
-			t.Errorf("cells %x of %x differ for anti-entropy", cells, arcs)
+	for _, tokenRanges := range [][]ring.TokenRange{{{First: 0, Last: math.MaxUint64}}, {{First: at, Last: at}}} {
+		if cells, _ := differ(t, digest.Live, one, other, tokenRanges); len(cells) != 0 {
+			t.Errorf("cells %x of %x differ for anti-entropy", cells, tokenRanges)
 		}
-		cells, level := differ(t, digest.All, one, other, arcs)
+		cells, level := differ(t, digest.All, one, other, tokenRanges)
 		for w, want := range map[digest.Which][]foci.ID{digest.Live: nil, digest.All: {removed.ID}} {
 			var found []foci.ID
-			err := one.Sums(0).Objects(w, level, cells, arcs, foci.ID{}, func(o *wire.ObjectSum) bool {
+			err := one.Sums(0).Objects(w, level, cells, tokenRanges, foci.ID{}, func(o *wire.ObjectSum) bool {
 				found = append(found, o.ID)
 				return true
 			})
 			if err != nil || !slices.Equal(found, want) {
-				t.Errorf("%d objects for %d in %x, %v, want %d", len(found), w, arcs, err, len(want))
+				t.Errorf("%d objects for %d in %x, %v, want %d", len(found), w, tokenRanges, err, len(want))
 			}
 		}
 	}

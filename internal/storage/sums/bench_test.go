@@ -15,14 +15,14 @@ import (
 // hash of the object before and after it, and its share of a batch of one record, which has
 // the locks for itself.
 func BenchmarkPut(b *testing.B) {
-	k := keeper(vfs.NewCrashable(), &rows{votes: map[foci.ID]record.Vote{}})
+	k := keeper(vfs.NewCrashable(), &rows{states: map[foci.ID]record.ReplicaState{}})
 	k.tree = digest.New(digest.DepthFor(2_000_000))
 	var id foci.ID
-	var before, after record.Vote
+	var before, after record.ReplicaState
 	changes := make([]digest.Change, 1)
 	for i := range b.N {
 		binary.BigEndian.PutUint64(id[:], uint64(i)*0x9e3779b97f4a7c15) // another leaf each time
-		after = record.Vote{Base: foci.Version{Time: int64(i) + 1, Nonce: uint64(i)}, BaseOp: record.OpPut, Count: 1}
+		after = record.ReplicaState{Base: foci.Version{Time: int64(i) + 1, Nonce: uint64(i)}, BaseOp: record.OpPut, Count: 1}
 		before = after
 		before.Base.Nonce++
 		changes[0] = key.Change(&id, &before, &after)

@@ -15,18 +15,18 @@ import (
 // the depth of the tree.
 //
 // Kinds of errors: Busy while the sums are not complete, Invalid.
-func (k *Keeper) Answer(w digest.Which, q *digest.Question, arcs []ring.Arc) (sums []record.Sum, depth int, err error) {
-	if depth, few := k.uncounted(arcs); few {
-		sums, err := q.Count(depth, func(add func(uint64, record.Sum)) error { return k.each(w, arcs, add) })
+func (k *Keeper) Answer(w digest.Which, q *digest.Question, ranges []ring.TokenRange) (sums []record.Sum, depth int, err error) {
+	if depth, few := k.uncounted(ranges); few {
+		sums, err := q.Count(depth, func(add func(uint64, record.Sum)) error { return k.each(w, ranges, add) })
 		return sums, depth, err
 	}
-	sums, parts, depth, err := k.whole(w, q, arcs)
+	sums, parts, depth, err := k.whole(w, q, ranges)
 	if err != nil {
 		return nil, 0, err
 	}
 	for _, p := range parts { // the tree has no sums for parts of a leaf
 		sum := &sums[p.Sum]
-		if err := k.objects(w, p.Arc, foci.ID{}, func(o *wire.ObjectSum) bool {
+		if err := k.objects(w, p.TokenRange, foci.ID{}, func(o *wire.ObjectSum) bool {
 			*sum = sum.Add(o.Sum)
 			return true
 		}); err != nil {
@@ -43,22 +43,22 @@ const fewObjects = 4096
 
 // uncounted reports whether the sums are incomplete and the token ranges hold few objects. It
 // also returns the depth that the tree will have.
-func (k *Keeper) uncounted(arcs []ring.Arc) (depth int, few bool) {
+func (k *Keeper) uncounted(ranges []ring.TokenRange) (depth int, few bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree != nil || k.next == nil {
 		return 0, false
 	}
 	part := 0.0
-	for _, a := range arcs {
+	for _, a := range ranges {
 		part += float64(a.Last-a.First) / (1 << 64)
 	}
 	return k.next.Depth(), part*float64(k.cfg.Objects()) <= fewObjects
 }
 
-// each calls add for the objects in some arcs.
-func (k *Keeper) each(w digest.Which, arcs []ring.Arc, add func(prefix uint64, s record.Sum)) error {
-	for _, a := range arcs {
+// each calls add for the objects in some ranges.
+func (k *Keeper) each(w digest.Which, ranges []ring.TokenRange, add func(prefix uint64, s record.Sum)) error {
+	for _, a := range ranges {
 		err := k.objects(w, a, foci.ID{}, func(o *wire.ObjectSum) bool {
 			add(o.ID.Prefix(), o.Sum)
 			return true
@@ -70,7 +70,7 @@ func (k *Keeper) each(w digest.Which, arcs []ring.Arc, add func(prefix uint64, s
 	return nil
 }
 
-func (k *Keeper) whole(w digest.Which, q *digest.Question, arcs []ring.Arc) (sums []record.Sum, parts []digest.Part, depth int, err error) {
+func (k *Keeper) whole(w digest.Which, q *digest.Question, ranges []ring.TokenRange) (sums []record.Sum, parts []digest.Part, depth int, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree == nil {
@@ -81,16 +81,16 @@ func (k *Keeper) whole(w digest.Which, q *digest.Question, arcs []ring.Arc) (sum
 			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are being rebuilt from the index", Fix: "wait", RetryAfter: askAgain,
 		}
 	}
-	sums, parts, err = k.tree.Answer(w, q, arcs)
+	sums, parts, err = k.tree.Answer(w, q, ranges)
 	return sums, parts, k.tree.Depth(), err
 }
 
 // Objects calls yield, in id order, for the objects after the given id that lie in both the
 // cells and the token ranges, until yield returns false. It skips objects that add nothing to
 // the sums selected by w. cells must be ascending.
-func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, arcs []ring.Arc, after foci.ID, yield func(*wire.ObjectSum) bool) error {
+func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, ranges []ring.TokenRange, after foci.ID, yield func(*wire.ObjectSum) bool) error {
 	for _, c := range cells {
-		for _, a := range digest.Within(arcs, digest.Span(level, c)) {
+		for _, a := range digest.Within(ranges, digest.Span(level, c)) {
 			enough := false
 			err := k.objects(w, a, after, func(o *wire.ObjectSum) bool {
 				enough = !yield(o)
@@ -105,7 +105,7 @@ func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, arcs []ring.
 }
 
 // objects yields the objects above an id in an arc.
-func (k *Keeper) objects(w digest.Which, a ring.Arc, after foci.ID, yield func(*wire.ObjectSum) bool) error {
+func (k *Keeper) objects(w digest.Which, a ring.TokenRange, after foci.ID, yield func(*wire.ObjectSum) bool) error {
 	if after.Prefix() > a.Last {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (k *Keeper) objects(w digest.Which, a ring.Arc, after foci.ID, yield func(*
 	if bytes.Compare(from[:], after[:]) < 0 {
 		from = after
 	}
-	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.Vote) bool {
+	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.ReplicaState) bool {
 		if set != k.set {
 			return true
 		}

@@ -26,7 +26,7 @@ type Config struct {
 
 	// Scan calls yield for the objects with from <= id <= to, and their sets, until yield
 	// returns false. It must take its snapshot before the first call of yield.
-	Scan func(from, to foci.ID, yield func(id foci.ID, set uint32, v *record.Vote) bool) error
+	Scan func(from, to foci.ID, yield func(id foci.ID, set uint32, v *record.ReplicaState) bool) error
 	// Objects is about how many objects there are, of all sets.
 	Objects func() uint64
 }

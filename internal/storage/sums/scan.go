@@ -122,8 +122,8 @@ func (k *Keeper) read(i, step, depth int) error {
 	k.mu.Lock()
 	k.filled = i + step
 	k.mu.Unlock()
-	from, to := ring.Arc{First: digest.Span(depth, uint32(i)).First, Last: digest.Span(depth, uint32(i+step-1)).Last}.IDs()
-	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.Vote) bool {
+	from, to := ring.TokenRange{First: digest.Span(depth, uint32(i)).First, Last: digest.Span(depth, uint32(i+step-1)).Last}.IDs()
+	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.ReplicaState) bool {
 		release() // the scan has taken its snapshot
 		if set != k.set {
 			return true

@@ -24,7 +24,7 @@ func (d *divided) put(s *Sets, n int, sets ...uint32) {
 	for range n {
 		id, v := draw(d.rng)
 		d.mu.Lock()
-		before, set := d.votes[id], sets[int(id[0])%len(sets)]
+		before, set := d.states[id], sets[int(id[0])%len(sets)]
 		if old, known := d.sets[id]; known {
 			set = old
 		}
@@ -34,7 +34,7 @@ func (d *divided) put(s *Sets, n int, sets ...uint32) {
 		if err := s.Enter([]digest.Change{c}, d.at, func() error {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.votes[id], d.sets[id] = v, set
+			d.states[id], d.sets[id] = v, set
 			return nil
 		}); err != nil {
 			d.Fatal(err)
@@ -48,7 +48,7 @@ func (d *divided) check(s *Sets, sets ...uint32) {
 	for _, set := range sets {
 		complete(d.T, s.Of(set))
 		want := digest.Node{}
-		for id, v := range d.votes {
+		for id, v := range d.states {
 			if d.sets[id] == set {
 				want = want.Add(key.Object(&id, &v))
 			}
@@ -62,7 +62,7 @@ func (d *divided) check(s *Sets, sets ...uint32) {
 // TestSetsAreApart: objects count in the sums of their set alone, whether they came before the
 // set was counted, meanwhile or later, and after a restart.
 func TestSetsAreApart(t *testing.T) {
-	r := &rows{votes: map[foci.ID]record.Vote{}, sets: map[foci.ID]uint32{}}
+	r := &rows{states: map[foci.ID]record.ReplicaState{}, sets: map[foci.ID]uint32{}}
 	d := &divided{rows: r, T: t, rng: rand.New(rand.NewPCG(1, 2)), at: segment.Pos{Segment: 1, Offset: 64}}
 	disk := vfs.NewCrashable()
 	s := NewSets(config(disk, r))

@@ -29,16 +29,16 @@ const key = digest.Key(3)
 // rows is an index in memory.
 type rows struct {
 	mu     sync.Mutex
-	votes  map[foci.ID]record.Vote // guarded by mu
-	sets   map[foci.ID]uint32      // guarded by mu
-	scans  int                     // guarded by mu
-	failed error                   // guarded by mu
+	states map[foci.ID]record.ReplicaState // guarded by mu
+	sets   map[foci.ID]uint32              // guarded by mu
+	scans  int                             // guarded by mu
+	failed error                           // guarded by mu
 }
 
-func (r *rows) scan(from, to foci.ID, yield func(foci.ID, uint32, *record.Vote) bool) error {
+func (r *rows) scan(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
 	r.mu.Lock()
-	moment, sets, err := map[foci.ID]record.Vote{}, maps.Clone(r.sets), r.failed
-	for id, v := range r.votes {
+	moment, sets, err := map[foci.ID]record.ReplicaState{}, maps.Clone(r.sets), r.failed
+	for id, v := range r.states {
 		if bytes.Compare(from[:], id[:]) <= 0 && bytes.Compare(id[:], to[:]) <= 0 {
 			moment[id] = v
 		}
@@ -53,15 +53,15 @@ func (r *rows) scan(from, to foci.ID, yield func(foci.ID, uint32, *record.Vote) 
 }
 
 // change changes one object and returns what that adds.
-func (r *rows) change(k *Keeper, id foci.ID, v record.Vote) error {
+func (r *rows) change(k *Keeper, id foci.ID, v record.ReplicaState) error {
 	r.mu.Lock()
-	before := r.votes[id]
+	before := r.states[id]
 	r.mu.Unlock()
 	c := key.Change(&id, &before, &v)
 	return k.Enter([]digest.Change{c}, segment.Pos{Segment: 1, Offset: 64}, func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.votes[id] = v
+		r.states[id] = v
 		return nil
 	})
 }
@@ -71,20 +71,20 @@ func keeper(fs vfs.FS, r *rows) *Keeper { return New(config(fs, r), 0) }
 func config(fs vfs.FS, r *rows) Config {
 	return Config{
 		FS: fs, Dir: "/", Backend: foci.BackendID{1}, Key: key, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
-		Scan: r.scan, Objects: func() uint64 { r.mu.Lock(); defer r.mu.Unlock(); return uint64(len(r.votes)) },
+		Scan: r.scan, Objects: func() uint64 { r.mu.Lock(); defer r.mu.Unlock(); return uint64(len(r.states)) },
 	}
 }
 
-func draw(rng *rand.Rand) (id foci.ID, v record.Vote) {
+func draw(rng *rand.Rand) (id foci.ID, v record.ReplicaState) {
 	id[0], id[63] = byte(rng.Uint32()), byte(rng.IntN(8))
 	at := foci.Version{Time: 1 + rng.Int64N(1e9), Nonce: 1}
-	return id, record.Vote{Base: at, BaseOp: record.OpPut, Count: 1, Newest: at}
+	return id, record.ReplicaState{Base: at, BaseOp: record.OpPut, Count: 1, Newest: at}
 }
 
 func (r *rows) root() (n digest.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for id, v := range r.votes {
+	for id, v := range r.states {
 		n = n.Add(key.Object(&id, &v))
 	}
 	return n
@@ -106,10 +106,10 @@ func complete(t *testing.T, k *Keeper) *digest.Tree {
 func TestChangesDuringAScan(t *testing.T) {
 	for seed := range uint64(5) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		r := &rows{votes: map[foci.ID]record.Vote{}}
+		r := &rows{states: map[foci.ID]record.ReplicaState{}}
 		for range 500 {
 			id, v := draw(rng)
-			r.votes[id] = v
+			r.states[id] = v
 		}
 		k := keeper(vfs.NewCrashable(), r)
 		k.Start(segment.Pos{}, segment.Pos{})
@@ -128,7 +128,7 @@ func TestChangesDuringAScan(t *testing.T) {
 
 // TestFullTreeGrows while changes go on, and the old sums are there until then.
 func TestFullTreeGrows(t *testing.T) {
-	r := &rows{votes: map[foci.ID]record.Vote{}}
+	r := &rows{states: map[foci.ID]record.ReplicaState{}}
 	k := keeper(vfs.NewCrashable(), r)
 	k.Start(segment.Pos{}, segment.Pos{})
 	complete(t, k)
@@ -158,7 +158,7 @@ func TestFullTreeGrows(t *testing.T) {
 // TestStuckIndexStopsNobody: an index that has failed in the middle of a commit holds
 // the gate for ever.
 func TestStuckIndexStopsNobody(t *testing.T) {
-	r := &rows{votes: map[foci.ID]record.Vote{}}
+	r := &rows{states: map[foci.ID]record.ReplicaState{}}
 	k := keeper(vfs.NewCrashable(), r)
 	stuck, entered := make(chan struct{}), make(chan struct{})
 	defer close(stuck)
@@ -174,7 +174,7 @@ func TestStuckIndexStopsNobody(t *testing.T) {
 // TestFailedScanIsNotTheSum: a scan that failed leaves no sums, and rows that were not
 // committed add nothing.
 func TestFailedScanIsNotTheSum(t *testing.T) {
-	r := &rows{votes: map[foci.ID]record.Vote{}, failed: errors.New("no disk")}
+	r := &rows{states: map[foci.ID]record.ReplicaState{}, failed: errors.New("no disk")}
 	k := keeper(vfs.NewCrashable(), r)
 	if err := k.fill(digest.MinDepth); !errors.Is(err, r.failed) || k.Status().Complete {
 		t.Errorf("a failed scan: %v, %+v", err, k.Status())
@@ -193,7 +193,7 @@ func TestFailedScanIsNotTheSum(t *testing.T) {
 // TestSavedSums are used for the position of which they are only.
 func TestSavedSums(t *testing.T) {
 	fs, at := vfs.NewCrashable(), segment.Pos{Segment: 4, Offset: 72}
-	r := &rows{votes: map[foci.ID]record.Vote{}}
+	r := &rows{states: map[foci.ID]record.ReplicaState{}}
 	k := keeper(fs, r)
 	k.Start(at, segment.Pos{})
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -244,29 +244,29 @@ func FuzzSaved(f *testing.F) {
 // index, and are the same.
 func TestFewObjectsNeedNoScan(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 1))
-	r := &rows{votes: map[foci.ID]record.Vote{}}
+	r := &rows{states: map[foci.ID]record.ReplicaState{}}
 	for range 20_000 {
 		id, v := draw(rng)
 		id[1] = byte(rng.Uint32())
-		r.votes[id] = v
+		r.states[id] = v
 	}
 	k, other := keeper(vfs.NewCrashable(), r), keeper(vfs.NewCrashable(), r)
 	k.next = digest.New(k.depth()) // a scan is under way
 	other.Start(segment.Pos{}, segment.Pos{})
 	defer other.Stop()
 	complete(t, other)
-	arcs := []ring.Arc{{First: 1 << 60, Last: 1<<60 + 1<<59}, {First: 1 << 62, Last: 1<<62 + 12345}}
+	ranges := []ring.TokenRange{{First: 1 << 60, Last: 1<<60 + 1<<59}, {First: 1 << 62, Last: 1<<62 + 12345}}
 	for _, q := range []digest.Question{{To: 4, Cells: []uint32{0}}, {From: 4, To: 8, Cells: []uint32{1, 4, 5}}, {From: 8, To: 10, Cells: []uint32{16, 17, 64}}} {
-		got, depth, err := k.Answer(digest.All, &q, arcs)
-		want, wantDepth, wrong := other.Answer(digest.All, &q, arcs)
+		got, depth, err := k.Answer(digest.All, &q, ranges)
+		want, wantDepth, wrong := other.Answer(digest.All, &q, ranges)
 		if err != nil || wrong != nil || depth != wantDepth || !slices.Equal(got, want) {
 			t.Errorf("%+v: %v, %d levels, %v, want %v, %d levels, %v", q, got, depth, err, want, wantDepth, wrong)
 		}
 	}
-	if _, _, err := k.Answer(digest.All, &digest.Question{To: 4, Cells: []uint32{0}}, []ring.Arc{{Last: math.MaxUint64}}); foci.KindOf(err) != foci.Busy {
+	if _, _, err := k.Answer(digest.All, &digest.Question{To: 4, Cells: []uint32{0}}, []ring.TokenRange{{Last: math.MaxUint64}}); foci.KindOf(err) != foci.Busy {
 		t.Errorf("the whole is read for an answer: %v", err)
 	}
-	if _, _, err := k.Answer(digest.All, &digest.Question{To: 5, Cells: []uint32{0}}, arcs); foci.KindOf(err) != foci.Invalid {
+	if _, _, err := k.Answer(digest.All, &digest.Question{To: 5, Cells: []uint32{0}}, ranges); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("a foreign question: %v", err)
 	}
 }
@@ -277,9 +277,9 @@ func TestAwaitedScanDoesNotRest(t *testing.T) {
 	for w, awaited := range map[digest.Which]bool{digest.Live: false, digest.All: true} {
 		synctest.Test(t, func(t *testing.T) {
 			const work = 100 * time.Millisecond // of each step of the scan
-			k := keeper(vfs.NewCrashable(), &rows{votes: map[foci.ID]record.Vote{}})
+			k := keeper(vfs.NewCrashable(), &rows{states: map[foci.ID]record.ReplicaState{}})
 			steps, scan := 0, k.cfg.Scan
-			k.cfg.Scan = func(from, to foci.ID, yield func(foci.ID, uint32, *record.Vote) bool) error {
+			k.cfg.Scan = func(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
 				steps++
 				time.Sleep(work)
 				return scan(from, to, yield)
@@ -288,7 +288,7 @@ func TestAwaitedScanDoesNotRest(t *testing.T) {
 			began := time.Now()
 			k.Start(segment.Pos{}, segment.Pos{})
 			for !k.Status().Complete {
-				if _, _, err := k.Answer(w, &digest.Question{}, []ring.Arc{{Last: math.MaxUint64}}); err != nil && foci.KindOf(err) != foci.Busy {
+				if _, _, err := k.Answer(w, &digest.Question{}, []ring.TokenRange{{Last: math.MaxUint64}}); err != nil && foci.KindOf(err) != foci.Busy {
 					t.Fatal(err)
 				}
 				time.Sleep(work)

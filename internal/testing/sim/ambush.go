@@ -86,7 +86,7 @@ func (c *cluster) strike(left int) {
 	}
 	a := c.ambush
 	key := c.keys[a.rand.IntN(len(c.keys))]
-	arc, who := arcOf(objectID(key)), a.rand.Perm(len(c.clients))
+	tokenRange, who := arcOf(objectID(key)), a.rand.Perm(len(c.clients))
 	act := func(i int, what check.Action, then func()) {
 		if !c.over {
 			c.clients[who[i]].act(what, key, foci.Quorum, then)
@@ -98,7 +98,7 @@ func (c *cluster) strike(left int) {
 		step{100 * time.Millisecond, nothing, nil}, // let other clients' operations finish
 		step{time.Second, func() { a.torn = true; act(0, check.Put, nothing) }, func() bool { return len(a.late) > 0 }},
 		step{time.Second, func() { a.swap = []func(){}; act(1, check.Swap, nothing) }, func() bool { return len(a.swap) > 0 }},
-		step{2 * time.Second, func() { c.begin(arc, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(arc) }},
+		step{2 * time.Second, func() { c.begin(tokenRange, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(tokenRange) }},
 		step{200 * time.Millisecond, func() { act(2, check.Get, func() { read = true }) }, func() bool { return read }},
 		step{50 * time.Millisecond, func() { c.bereave(who[0]); release(&a.swap) }, nil},
 		step{50 * time.Millisecond, func() { release(&a.late); a.torn, a.key = false, "" }, nil},
@@ -116,13 +116,13 @@ func (c *cluster) bereave(of int) {
 
 // hurried makes all running nodes adopt the newest layout, and reports whether the token range
 // has finished moving.
-func (c *cluster) hurried(arc int) bool {
+func (c *cluster) hurried(tokenRange int) bool {
 	for _, n := range c.nodes {
 		if n.up {
 			n.adopt(c.epoch)
 		}
 	}
-	return !c.layouts[c.epoch].moving(arc)
+	return !c.layouts[c.epoch].moving(tokenRange)
 }
 
 // step is one stage of an ambush. It calls begin, then waits until done returns true or the

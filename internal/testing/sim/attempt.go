@@ -51,7 +51,7 @@ func (s *shell) deny(a *operation.Attempt) {
 	s.After(s.Between(time.Millisecond, 20*time.Millisecond), func() {
 		if !s.closed {
 			s.Denied++
-			s.delivered(a, &txn.Delivery{Fate: txn.Refused, Err: foci.Errorf(foci.Denied, "no right to write")})
+			s.delivered(a, &txn.Delivery{AttemptOutcome: txn.Refused, Err: foci.Errorf(foci.Denied, "no right to write")})
 		}
 	})
 }
@@ -59,19 +59,19 @@ func (s *shell) deny(a *operation.Attempt) {
 // delivery describes the outcome of an attempt.
 func (s *shell) delivery(q *simmesh.Request, answer any, err error) txn.Delivery {
 	a, answered := answer.(quorum.Answer)
-	d := txn.Delivery{Fate: txn.Answered, Msg: a.Msg, Body: a.Body, Err: a.Err}
+	d := txn.Delivery{AttemptOutcome: txn.Answered, Msg: a.Msg, Body: a.Body, Err: a.Err}
 	var stale staleEpoch
 	switch {
 	case answered && a.Err == nil:
 	case answered:
-		d.Fate = txn.Refused
+		d.AttemptOutcome = txn.Refused
 		if errors.As(a.Err, &stale) {
 			d.Epoch = foci.Epoch(stale)
 		}
 	case q.Sent():
-		d.Fate, d.Err = txn.Lost, err
+		d.AttemptOutcome, d.Err = txn.Lost, err
 	default:
-		d.Fate, d.Err = txn.NotSent, err
+		d.AttemptOutcome, d.Err = txn.NotSent, err
 	}
 	d.Moved = d.Err != nil && q.Moved() && s.mutant != MovedIsOnce
 	return d

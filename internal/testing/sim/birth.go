@@ -23,7 +23,9 @@ func (c *cluster) mayBeEmptied() bool {
 // high for the sources of a range transfer, including the old owner, which is asked first.
 func (n *node) decay() float64 {
 	l := n.layouts[n.cluster.epoch]
-	if slices.ContainsFunc(l.moves, func(m move) bool { return m.from == n.at || m.switched != 0 && m.to != n.at && l.gives(n.at, m.arc) }) {
+	if slices.ContainsFunc(l.moves, func(m move) bool {
+		return m.from == n.at || m.switched != 0 && m.to != n.at && l.gives(n.at, m.tokenRange)
+	}) {
 		return 0.6
 	}
 	return 0.1
@@ -47,7 +49,7 @@ func (n *node) lose() {
 	if older && n.mutant != SnapshotVotes || !older && n.mutant != EmptyDirVotes {
 		n.birth++
 	}
-	n.whole = [arcs]bool{}
+	n.whole = [ranges]bool{}
 	n.inspect()
 }
 
@@ -86,19 +88,19 @@ func (n *node) reclaim(next *layout, e foci.Epoch) bool {
 		}
 	}
 	owns := slices.Contains(next.storing(), n.at)
-	for arc := range arcs {
-		m, g := next.moveTo(n.at, arc), next.groupOf(n.at, arc)
+	for tokenRange := range ranges {
+		m, g := next.moveTo(n.at, tokenRange), next.groupOf(n.at, tokenRange)
 		switch {
-		case owns && m != nil && m.switched == 0 && next.othersSwitched(n.at, arc): // the other move may be waiting for this node
+		case owns && m != nil && m.switched == 0 && next.othersSwitched(n.at, tokenRange): // the other move may be waiting for this node
 			have := *m
 			next.moves = slices.DeleteFunc(next.moves, func(m move) bool { return m == have })
 		case owns && m != nil: // the old owner still has the data
 			m.began, m.switched = e, e
-			next.owners[arc][m.group] = n.at
-			next.change(arc, m.group, e)
+			next.owners[tokenRange][m.group] = n.at
+			next.change(tokenRange, m.group, e)
 		case g != 0:
-			next.change(arc, g, e)
-			next.moves = append(next.moves, move{arc: arc, group: g, from: n.at, to: n.at, began: e, switched: e})
+			next.change(tokenRange, g, e)
+			next.moves = append(next.moves, move{tokenRange: tokenRange, group: g, from: n.at, to: n.at, began: e, switched: e})
 		}
 	}
 	n.Claims++

@@ -82,7 +82,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		states:  map[string]content{},
 		kept:    map[*wire.Store]bool{},
 	}
-	first := &layout{groups: c.groups, since: [arcs][maxGroups + 1]foci.Epoch{{1}, {1}}}
+	first := &layout{groups: c.groups, since: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
 	c.layouts = map[foci.Epoch]*layout{1: first}
 	c.Loss = c.Rand.Float64() * 0.06
 	c.Doubled = c.Rand.Float64() * 0.1
@@ -102,9 +102,9 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		at := engine.Endpoint(i)
 		c.nodes = append(c.nodes, &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(v)})
 		c.nodes[i].disk.epoch, c.nodes[i].disk.logged = 1, 1
-		for arc := range arcs {
-			if c.nodes[i].whole[arc] = i < c.groups; i < c.groups {
-				first.owners[arc][i+1] = at
+		for tokenRange := range ranges {
+			if c.nodes[i].whole[tokenRange] = i < c.groups; i < c.groups {
+				first.owners[tokenRange][i+1] = at
 			}
 		}
 	}
@@ -187,9 +187,9 @@ func (c *cluster) skew() time.Duration {
 }
 
 // owners returns the nodes that own a token range in the newest layout, in group order.
-func (c *cluster) owners(arc int) []*node {
+func (c *cluster) owners(tokenRange int) []*node {
 	var ns []*node
-	for _, at := range c.layouts[c.epoch].owners[arc][1 : c.groups+1] {
+	for _, at := range c.layouts[c.epoch].owners[tokenRange][1 : c.groups+1] {
 		ns = append(ns, c.nodes[at])
 	}
 	return ns

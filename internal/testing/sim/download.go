@@ -29,7 +29,7 @@ func (c *client) download(id foci.ID, found *quorum.Found, done func(base *wire.
 	if c.Chance(0.2) {
 		cfg.Bytes = uint32(2 + c.Rand.IntN(12))
 	}
-	o := paging.Object{ID: id, Vote: found.Vote, Holders: found.Holders, Past: found.Past}
+	o := paging.Object{ID: id, ReplicaState: found.ReplicaState, Holders: found.Holders, Past: found.Past}
 	if found.Inline {
 		d.begin(paging.Inline(cfg, o, found.Entry, found.Meta, found.Payload))
 		return
@@ -85,7 +85,7 @@ func (d *download) scan(s *paging.Scanner) {
 // begin reads the snapshot, sometimes as two ranges.
 func (d *download) begin(s *paging.Snapshot) {
 	d.snapshot = s
-	size := int64(d.found.Vote.Size)
+	size := int64(d.found.ReplicaState.Size)
 	if d.mutant == NewestOnly || d.mutant == NoWriteBack {
 		size = s.Size()
 	}

@@ -24,15 +24,15 @@ func (n *node) inquire(m wire.Aimed, at int64, reply func(quorum.Answer), then f
 	n.Inquiries++
 	born, epoch, ended := n.born, n.epoch, false
 	q := object.NewInquiry(at, n.groups-1)
-	asker := n.hints.client
-	asker.adopt(epoch)
+	requester := n.hints.client
+	requester.adopt(epoch)
 	for g := foci.Group(1); g <= foci.Group(n.groups); g++ {
 		if g == m.Aim().Group {
 			continue
 		}
-		vote := &wire.Query{Target: wire.Target{Epoch: epoch, Group: g}, ID: m.About()}
-		ask := quorum.NewSingle(g, vote)
-		asker.runAmong(ask, n.Now+inquiryPatience, nil, func() {
+		replicaState := &wire.Query{Target: wire.Target{Epoch: epoch, Group: g}, ID: m.About()}
+		ask := quorum.NewSingle(g, replicaState)
+		requester.runAmong(ask, n.Now+inquiryPatience, nil, func() {
 			a := ask.Result()
 			q.Answer(seenOf(&a, epoch))
 			if ended || !q.Done() || !n.up || n.born != born {
@@ -74,10 +74,10 @@ func (n *node) finishInquiry(m wire.Aimed, q *object.Inquiry, reply func(quorum.
 // pingBound is the uncertainty of a peer's clock as measured by pings.
 const pingBound = 10 * time.Millisecond
 
-// astray returns an error if the node's clock differs from the clocks of most owners, which
+// clockSkew returns an error if the node's clock differs from the clocks of most owners, which
 // takes the node out of quorum. Only connected owners are compared. Most runs disable this
 // check, so that nodes with wrong clocks take part in quorums.
-func (n *node) astray(m codec.Message) error {
+func (n *node) clockSkew(m codec.Message) error {
 	switch m.(type) {
 	case *wire.Query, *wire.Have, *wire.Store, *wire.Prepare:
 	default:
@@ -93,8 +93,8 @@ func (n *node) astray(m codec.Message) error {
 			others = append(others, version.Offset{By: time.Duration(o.wall() - n.wall()), Bound: pingBound})
 		}
 	}
-	a, astray := version.Watch(others, len(owners))
-	if !astray {
+	a, clockSkew := version.Watch(others, len(owners))
+	if !clockSkew {
 		return nil
 	}
 	n.Astray++

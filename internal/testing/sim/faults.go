@@ -110,7 +110,7 @@ func (c *cluster) strikeDonors() {
 		return
 	}
 	m := l.moves[c.Rand.IntN(len(l.moves))]
-	donors := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.at == m.to || !l.gives(n.at, m.arc) })
+	donors := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.at == m.to || !l.gives(n.at, m.tokenRange) })
 	for i, k := range c.Rand.Perm(len(donors)) {
 		if n := donors[k]; i == 0 {
 			c.crashFor(n, n.unsyncedKept(), c.UpTo(20*time.Millisecond))
@@ -207,17 +207,17 @@ func (c *cluster) collect() {
 		key = c.keys[c.Rand.IntN(len(c.keys))]
 	}
 	id := objectID(key)
-	arc := arcOf(id)
-	owners, since := c.owners(arc), c.layouts[c.epoch].since[arc][0]
-	var first record.Vote
+	tokenRange := arcOf(id)
+	owners, since := c.owners(tokenRange), c.layouts[c.epoch].since[tokenRange][0]
+	var first record.ReplicaState
 	var voids []foci.Version
 	agree := 0
 	for i, n := range owners {
-		v := n.disk.vote(id)
+		v := n.disk.replicaState(id)
 		if i == 0 {
 			first, voids = v, n.disk.voids(id)
 		}
-		if n.destroys(arc, since) && v.BaseOp.IsTombstone() && (!v.BaseOp.IsFenced() || c.mutant == FenceDestroyed) && v.Count == 1 && !n.disk.guards(id) && v.Same(&first) && slices.Equal(voids, n.disk.voids(id)) {
+		if n.destroys(tokenRange, since) && v.BaseOp.IsTombstone() && (!v.BaseOp.IsFenced() || c.mutant == FenceDestroyed) && v.Count == 1 && !n.disk.guards(id) && v.Same(&first) && slices.Equal(voids, n.disk.voids(id)) {
 			agree++
 		}
 	}
@@ -230,7 +230,7 @@ func (c *cluster) collect() {
 			within = time.Second
 		}
 		c.After(c.Between(0, within), func() {
-			if n.destroys(arc, since) {
+			if n.destroys(tokenRange, since) {
 				n.disk.drop(id, &first)
 				c.Drops++
 				n.release()
@@ -246,7 +246,7 @@ func (c *cluster) collect() {
 // owners as of epoch since. It may not while it knows of a transfer of the range. The new
 // owner pulls from one source after another, and would keep records older than a tombstone
 // that was destroyed between two pulls.
-func (n *node) destroys(arc int, since foci.Epoch) bool {
+func (n *node) destroys(tokenRange int, since foci.Epoch) bool {
 	l := n.layouts[n.epoch]
-	return n.up && !n.lost() && l.since[arc][0] == since && (!l.moving(arc) || n.mutant == DestroyMoving)
+	return n.up && !n.lost() && l.since[tokenRange][0] == since && (!l.moving(tokenRange) || n.mutant == DestroyMoving)
 }

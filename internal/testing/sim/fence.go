@@ -84,7 +84,7 @@ func (c *cluster) strikeFences(keys []string) {
 		return
 	}
 	a, key := c.ambush, keys[0]
-	arc, who, groups := arcOf(objectID(key)), a.rand.Perm(len(c.clients)), a.rand.Perm(c.groups)
+	tokenRange, who, groups := arcOf(objectID(key)), a.rand.Perm(len(c.clients)), a.rand.Perm(c.groups)
 	done := false
 	act := func(i int, guarded bool) {
 		if done = c.over; !done {
@@ -104,7 +104,7 @@ func (c *cluster) strikeFences(keys []string) {
 		{100 * time.Millisecond, func() { c.bereave(who[2]); a.frozen = true; release(&a.swap) }, nil},
 	}
 	for _, g := range groups {
-		all = append(all, step{time.Second, func() { c.begin(arc, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(arc) }})
+		all = append(all, step{time.Second, func() { c.begin(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(tokenRange) }})
 	}
 	c.steps(append(all,
 		step{0, func() { c.reclaim(c.nodes...); a.frozen = false }, nil},
@@ -137,12 +137,12 @@ func (s *store) guards(id foci.ID) bool {
 	for _, r := range s.log(id).From(foci.Version{}) {
 		f.Add(&r.Entry)
 	}
-	return !f.At.IsZero() && f.At != s.log(id).Vote().Base
+	return !f.At.IsZero() && f.At != s.log(id).ReplicaState().Base
 }
 
 // base is the replica's newest base of an object, synced or not.
-func (s *store) base(id foci.ID) *record.Vote {
-	v := s.log(id).Vote()
+func (s *store) base(id foci.ID) *record.ReplicaState {
+	v := s.log(id).ReplicaState()
 	v.Newest = s.newest(id)
 	for _, p := range s.unsynced {
 		if r := &p.rec; r.ID == id && r.Op.IsBase() && v.Base.Less(r.Version) {
@@ -155,11 +155,11 @@ func (s *store) base(id foci.ID) *record.Vote {
 // addFenced adds the newest fenced record below a plain base to a Prepare response, as a real
 // backend does.
 func (n *node) addFenced(id foci.ID, rep *wire.PrepareReply) {
-	if op := rep.Vote.BaseOp; op == 0 || op.IsBallot() {
+	if op := rep.ReplicaState.BaseOp; op == 0 || op.IsBallot() {
 		return
 	}
 	for _, r := range slices.Backward(n.disk.from(id, foci.Version{})) {
-		if r.Op.IsFenced() && r.Version.Less(rep.Vote.Base) {
+		if r.Op.IsFenced() && r.Version.Less(rep.ReplicaState.Base) {
 			rep.AddFenced([]wire.FetchedEntry{{Entry: r.Entry, Meta: r.Meta}})
 			return
 		}

@@ -68,7 +68,7 @@ func (c *client) follow(i int, change *paxos.Change) (expected []string) {
 	if o.read == nil || c.fenced || c.Chance(0.2) {
 		return nil
 	}
-	v := o.last.Promises[0].Vote.Base
+	v := o.last.Promises[0].ReplicaState.Base
 	change.If = paxos.Condition{Version: v, Fence: change.If.Fence}
 	if c.Chance(0.5) {
 		change.If = paxos.Condition{Is: &record.State{Newest: v}, Fence: change.If.Fence}
@@ -82,7 +82,7 @@ func (c *client) stored(o *check.Op, change *paxos.Change, p *paxos.Proposer) {
 	if _, err := p.Result(); err != nil || last.Promises == nil {
 		return
 	}
-	v := last.Promises[0].Vote.Base
+	v := last.Promises[0].ReplicaState.Base
 	if v == change.Last.Ballot {
 		c.Followed++
 		if change.Last.Lost {

@@ -21,7 +21,7 @@ func (c *client) get(i int, level foci.Level, then func()) {
 	c.run(r, cfg.Deadline, func() {
 		found, err := r.Result()
 		g := &getting{client: c, op: i, level: level, found: found, then: then}
-		if err != nil || found.Vote.Count == 0 {
+		if err != nil || found.ReplicaState.Count == 0 {
 			g.end(nil, "", err)
 			return
 		}
@@ -53,7 +53,7 @@ func (g *getting) end(base *wire.FetchedEntry, content string, err error) {
 		g.base, g.read = base, g.split(base, content)
 		g.history[g.op].Read = g.read
 		g.note()
-		g.finish(g.op, g.found.Vote.Newest, nil)
+		g.finish(g.op, g.found.ReplicaState.Newest, nil)
 		g.then()
 		if g.early() && g.Chance(0.15) && !g.over {
 			g.After(0, g.blackout) // a value that a get returned must survive
@@ -68,9 +68,9 @@ func (g *getting) note() {
 	if g.base != nil {
 		base, meta = &g.base.Entry, g.base.Meta
 	}
-	if s, err := paxos.StateOf(&g.found.Vote, base, meta); err == nil {
+	if s, err := paxos.StateOf(&g.found.ReplicaState, base, meta); err == nil {
 		c := content{state: s, read: g.read}
-		if g.found.Vote.Count == 1 && g.base != nil {
+		if g.found.ReplicaState.Count == 1 && g.base != nil {
 			c.version = g.base.Version
 		}
 		g.states[g.history[g.op].Key] = c

@@ -57,7 +57,7 @@ func (k *keeper) bring(m *wire.Hint, reply func(quorum.Answer)) {
 		return
 	}
 	born := k.born
-	k.repair(m.ID, k.disk.log(m.ID).Vote().Base, []foci.Group{m.Group, m.Missed}, func(err error) {
+	k.repair(m.ID, k.disk.log(m.ID).ReplicaState().Base, []foci.Group{m.Group, m.Missed}, func(err error) {
 		switch {
 		case !k.up || k.born != born:
 		case foci.KindOf(err) == foci.Outbid:

@@ -9,22 +9,22 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// arcs is the number of token ranges (arcs) in the ring. Each range has its own owners and
+// ranges is the number of token ranges (ranges) in the ring. Each range has its own owners and
 // moves independently.
-const arcs = 2
+const ranges = 2
 
 // arcOf returns the token range of an ID, which is the ID's first bit.
 func arcOf(id foci.ID) int { return int(id[0] >> 7) }
 
 // idsOf returns the bounds of a token range.
-func idsOf(arc int) ring.Arc {
-	return ring.Arc{First: uint64(arc) << 63, Last: uint64(arc)<<63 + (1<<63 - 1)}
+func idsOf(tokenRange int) ring.TokenRange {
+	return ring.TokenRange{First: uint64(tokenRange) << 63, Last: uint64(tokenRange)<<63 + (1<<63 - 1)}
 }
 
 // keysOf returns the keys whose objects are in a token range.
-func (w *workload) keysOf(arc int) (some []string) {
+func (w *workload) keysOf(tokenRange int) (some []string) {
 	for _, key := range w.keys {
-		if arcOf(objectID(key)) == arc {
+		if arcOf(objectID(key)) == tokenRange {
 			some = append(some, key)
 		}
 	}
@@ -35,19 +35,19 @@ func (w *workload) keysOf(arc int) (some []string) {
 // epoch has its own layout.
 type layout struct {
 	groups int
-	owners [arcs][maxGroups + 1]engine.Endpoint // by group; group 0 has none
-	since  [arcs][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
+	owners [ranges][maxGroups + 1]engine.Endpoint // by group; group 0 has none
+	since  [ranges][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
 	moves  []move
 	births [maxGroups + spares]int // disk generation of each node
 }
 
 // move is the transfer of one group's token range to a node.
 type move struct {
-	arc      int
-	group    foci.Group
-	from, to engine.Endpoint // equal when a lost directory is refilled
-	began    foci.Epoch
-	switched foci.Epoch // epoch at which ownership changed; 0 while copying
+	tokenRange int
+	group      foci.Group
+	from, to   engine.Endpoint // equal when a lost directory is refilled
+	began      foci.Epoch
+	switched   foci.Epoch // epoch at which ownership changed; 0 while copying
 }
 
 func (l *layout) clone() *layout {
@@ -57,9 +57,9 @@ func (l *layout) clone() *layout {
 }
 
 // groupOf returns the group in which a node owns a token range, or 0 if there is none.
-func (l *layout) groupOf(at engine.Endpoint, arc int) foci.Group {
+func (l *layout) groupOf(at engine.Endpoint, tokenRange int) foci.Group {
 	for g := foci.Group(1); g <= foci.Group(l.groups); g++ {
-		if l.owners[arc][g] == at {
+		if l.owners[tokenRange][g] == at {
 			return g
 		}
 	}
@@ -67,8 +67,8 @@ func (l *layout) groupOf(at engine.Endpoint, arc int) foci.Group {
 }
 
 // change records that, at epoch e, the range's owner in group g was replaced or lost its data.
-func (l *layout) change(arc int, g foci.Group, e foci.Epoch) {
-	l.since[arc][0], l.since[arc][g] = e, e
+func (l *layout) change(tokenRange int, g foci.Group, e foci.Epoch) {
+	l.since[tokenRange][0], l.since[tokenRange][g] = e, e
 }
 
 // storing returns the nodes that own anything.
@@ -82,8 +82,8 @@ func (l *layout) storing() (all []engine.Endpoint) {
 }
 
 // moveTo returns the move that transfers a token range to a node, or nil.
-func (l *layout) moveTo(at engine.Endpoint, arc int) *move {
-	i := slices.IndexFunc(l.moves, func(m move) bool { return m.to == at && m.arc == arc })
+func (l *layout) moveTo(at engine.Endpoint, tokenRange int) *move {
+	i := slices.IndexFunc(l.moves, func(m move) bool { return m.to == at && m.tokenRange == tokenRange })
 	if i < 0 {
 		return nil
 	}
@@ -91,14 +91,14 @@ func (l *layout) moveTo(at engine.Endpoint, arc int) *move {
 }
 
 // merges reports whether a node already owns a token range but is still out of quorum for it.
-func (l *layout) merges(at engine.Endpoint, arc int) bool {
-	m := l.moveTo(at, arc)
+func (l *layout) merges(at engine.Endpoint, tokenRange int) bool {
+	m := l.moveTo(at, tokenRange)
 	return m != nil && m.switched != 0
 }
 
 // copying returns the move of a group's token range that has not switched owners yet, or nil.
-func (l *layout) copying(arc int, g foci.Group) *move {
-	i := slices.IndexFunc(l.moves, func(m move) bool { return m.arc == arc && m.group == g && m.switched == 0 })
+func (l *layout) copying(tokenRange int, g foci.Group) *move {
+	i := slices.IndexFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.group == g && m.switched == 0 })
 	if i < 0 {
 		return nil
 	}
@@ -106,25 +106,25 @@ func (l *layout) copying(arc int, g foci.Group) *move {
 }
 
 // moving reports whether a token range is being transferred.
-func (l *layout) moving(arc int) bool {
-	return slices.ContainsFunc(l.moves, func(m move) bool { return m.arc == arc })
+func (l *layout) moving(tokenRange int) bool {
+	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange })
 }
 
 // gives reports whether a node owns a token range or is the source of its transfer.
-func (l *layout) gives(at engine.Endpoint, arc int) bool {
-	return l.groupOf(at, arc) != 0 || slices.ContainsFunc(l.moves, func(m move) bool { return m.from == at && m.arc == arc })
+func (l *layout) gives(at engine.Endpoint, tokenRange int) bool {
+	return l.groupOf(at, tokenRange) != 0 || slices.ContainsFunc(l.moves, func(m move) bool { return m.from == at && m.tokenRange == tokenRange })
 }
 
 // leaves reports whether a node is the previous owner of a token range whose new owner is
 // still merging.
-func (l *layout) leaves(at engine.Endpoint, arc int) bool {
-	return slices.ContainsFunc(l.moves, func(m move) bool { return m.arc == arc && m.from == at && m.to != at && m.switched != 0 })
+func (l *layout) leaves(at engine.Endpoint, tokenRange int) bool {
+	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.from == at && m.to != at && m.switched != 0 })
 }
 
 // othersSwitched reports whether another node already owns the token range and is still
 // merging it. Only one node at a time may be in that state.
-func (l *layout) othersSwitched(at engine.Endpoint, arc int) bool {
-	return slices.ContainsFunc(l.moves, func(m move) bool { return m.arc == arc && m.to != at && m.switched != 0 })
+func (l *layout) othersSwitched(at engine.Endpoint, tokenRange int) bool {
+	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.to != at && m.switched != 0 })
 }
 
 // change edits next, the layout for epoch e. It returns false if the edit is not allowed in
@@ -186,10 +186,10 @@ func (n *node) settle() {
 	}
 	before, l := n.epoch, n.layouts[n.disk.epoch]
 	n.epoch = n.disk.epoch
-	for arc := range arcs {
-		if m := l.moveTo(n.at, arc); m != nil && m.began > before || m == nil && !l.gives(n.at, arc) {
-			if n.whole[arc] = false; !l.leaves(n.at, arc) && n.Chance(0.5) {
-				n.disk.clear(arc)
+	for tokenRange := range ranges {
+		if m := l.moveTo(n.at, tokenRange); m != nil && m.began > before || m == nil && !l.gives(n.at, tokenRange) {
+			if n.whole[tokenRange] = false; !l.leaves(n.at, tokenRange) && n.Chance(0.5) {
+				n.disk.clear(tokenRange)
 			}
 		}
 	}
@@ -221,16 +221,16 @@ func (c *cluster) rebalance() {
 	if c.Now < c.silent {
 		return
 	}
-	arc, group := c.Rand.IntN(arcs), foci.Group(1+c.Rand.IntN(c.groups))
+	tokenRange, group := c.Rand.IntN(ranges), foci.Group(1+c.Rand.IntN(c.groups))
 	cancels, first := c.Chance(0.3), c.Rand.IntN(len(c.nodes))
-	c.begin(arc, group, first, cancels)
+	c.begin(tokenRange, group, first, cancels)
 }
 
 // begin starts a transfer to the first eligible node at or after index first. If the range is
 // already being copied, begin starts nothing, and cancels that transfer if cancels is set.
-func (c *cluster) begin(arc int, group foci.Group, first int, cancels bool) {
+func (c *cluster) begin(tokenRange int, group foci.Group, first int, cancels bool) {
 	c.apply(func(next *layout, e foci.Epoch) bool {
-		if m := next.copying(arc, group); m != nil {
+		if m := next.copying(tokenRange, group); m != nil {
 			have := *m
 			if cancels {
 				next.moves = slices.DeleteFunc(next.moves, func(m move) bool { return m == have })
@@ -240,8 +240,8 @@ func (c *cluster) begin(arc int, group foci.Group, first int, cancels bool) {
 		}
 		for i := range c.nodes {
 			to := engine.Endpoint((first + i) % len(c.nodes))
-			if next.groupOf(to, arc) == 0 && next.moveTo(to, arc) == nil {
-				next.moves = append(next.moves, move{arc: arc, group: group, from: next.owners[arc][group], to: to, began: e})
+			if next.groupOf(to, tokenRange) == 0 && next.moveTo(to, tokenRange) == nil {
+				next.moves = append(next.moves, move{tokenRange: tokenRange, group: group, from: next.owners[tokenRange][group], to: to, began: e})
 				return true
 			}
 		}

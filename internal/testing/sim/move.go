@@ -38,25 +38,25 @@ func (n *node) tend() {
 		n.claim()
 		return
 	}
-	for arc := range arcs {
-		m := n.layouts[n.epoch].moveTo(n.at, arc)
-		if m == nil || n.movers[arc] != nil && n.movers[arc].current() {
+	for tokenRange := range ranges {
+		m := n.layouts[n.epoch].moveTo(n.at, tokenRange)
+		if m == nil || n.movers[tokenRange] != nil && n.movers[tokenRange].current() {
 			continue
 		}
-		n.movers[arc] = &mover{node: n, move: *m, life: n.born}
-		n.movers[arc].begin()
-		n.movers[arc].next()
+		n.movers[tokenRange] = &mover{node: n, move: *m, life: n.born}
+		n.movers[tokenRange].begin()
+		n.movers[tokenRange].next()
 	}
 }
 
 // handover returns the rangetransfer configuration for a move.
 func (n *node) handover(m *move) rangetransfer.Config {
-	piece := ring.Piece{Arcs: []ring.Arc{idsOf(m.arc)}}
+	piece := ring.Fragment{TokenRanges: []ring.TokenRange{idsOf(m.tokenRange)}}
 	set := make([]foci.Group, n.groups)
 	for i := range set {
 		g := foci.Group(i + 1)
 		set[i] = g
-		owner := n.layouts[n.epoch].owners[m.arc][g]
+		owner := n.layouts[n.epoch].owners[m.tokenRange][g]
 		if g == m.group {
 			owner = m.from
 		}
@@ -65,7 +65,7 @@ func (n *node) handover(m *move) rangetransfer.Config {
 		}
 	}
 	return rangetransfer.Config{
-		Group: m.group, Pieces: []ring.Piece{piece}, Sets: [][]foci.Group{set}, Switched: m.switched != 0,
+		Group: m.group, Fragments: []ring.Fragment{piece}, Sets: [][]foci.Group{set}, Switched: m.switched != 0,
 	}
 }
 
@@ -74,7 +74,7 @@ func (m *mover) current() bool {
 	if !m.up || m.born != m.life {
 		return false
 	}
-	have := m.layouts[m.epoch].moveTo(m.at, m.move.arc)
+	have := m.layouts[m.epoch].moveTo(m.at, m.move.tokenRange)
 	return have != nil && *have == m.move
 }
 
@@ -88,7 +88,7 @@ func (m *mover) next() {
 		if len(m.heir.Promised) > 0 {
 			m.noteProgress(true)
 		}
-		p := &pull{mover: m, from: s.From, keys: m.keysOf(m.move.arc)}
+		p := &pull{mover: m, from: s.From, keys: m.keysOf(m.move.tokenRange)}
 		p.begin()
 	case rangetransfer.Switch:
 		m.propose(m.switchOver)
@@ -112,7 +112,7 @@ func (m *mover) complete() {
 	if !m.current() {
 		return
 	}
-	m.whole[m.move.arc] = true
+	m.whole[m.move.tokenRange] = true
 	m.propose(m.finish)
 	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
 }
@@ -124,7 +124,7 @@ func (m *mover) destroy() {
 	if m.mutant == UnionMerge {
 		return
 	}
-	for _, key := range m.keysOf(m.move.arc) {
+	for _, key := range m.keysOf(m.move.tokenRange) {
 		id := objectID(key)
 		if l := m.disk.objects[id]; l != nil {
 			m.disk.objects[id] = without(l, func(r *record.Record) bool { return m.had[r.Version] == 0 && !m.below.Less(r.Version) })
@@ -134,13 +134,13 @@ func (m *mover) destroy() {
 
 // switchOver makes the node the owner.
 func (m *mover) switchOver(next *layout, e foci.Epoch) bool {
-	have := next.moveTo(m.at, m.move.arc)
-	if have == nil || *have != m.move || next.othersSwitched(m.at, m.move.arc) && m.mutant != OverlappingMoves {
+	have := next.moveTo(m.at, m.move.tokenRange)
+	if have == nil || *have != m.move || next.othersSwitched(m.at, m.move.tokenRange) && m.mutant != OverlappingMoves {
 		return false
 	}
 	have.switched = e
-	next.owners[have.arc][have.group] = m.at
-	next.change(have.arc, have.group, e)
+	next.owners[have.tokenRange][have.group] = m.at
+	next.change(have.tokenRange, have.group, e)
 	m.Switches++
 	return true
 }
@@ -162,7 +162,7 @@ type pull struct {
 	moved    int
 	had      []foci.Version
 	below    foci.Version // the source's watermark
-	promised wire.Bequest
+	promised wire.HandoffState
 }
 
 // begin requests the source's watermark. A response also proves that the source is sealed,
@@ -170,8 +170,8 @@ type pull struct {
 func (p *pull) begin() {
 	id := objectID(p.keys[0])
 	p.ask(&wire.Query{Target: p.target(), ID: id}, func(a *quorum.Answer) {
-		w := &p.disk.watermark[p.move.arc]
-		have := a.Msg.(*wire.QueryReply).Vote.Watermark
+		w := &p.disk.watermark[p.move.tokenRange]
+		have := a.Msg.(*wire.QueryReply).ReplicaState.Watermark
 		if p.below = have.Version; w.Version.Less(have.Version) && p.mutant != WatermarksLeft {
 			*w = w.Raise(have.Version)
 		}
@@ -237,7 +237,7 @@ func (p *pull) end(err error) {
 		for _, v := range p.had {
 			p.mover.had[v]++
 		}
-		p.compared(p.keysOf(p.move.arc))
+		p.compared(p.keysOf(p.move.tokenRange))
 		if p.mover.below.Less(p.below) {
 			p.mover.below = p.below
 		}
@@ -251,16 +251,16 @@ func (p *pull) end(err error) {
 // refusesPull returns the reason why the node cannot serve as the source of a transfer, or
 // nil. The node serves only layouts that it has adopted, so it is sealed against writes from
 // earlier layouts.
-func (n *node) refusesPull(t *wire.Target, arc int) error {
+func (n *node) refusesPull(t *wire.Target, tokenRange int) error {
 	l := n.layouts[n.epoch]
 	switch {
 	case t.Epoch > n.epoch:
 		return n.behind(t.Epoch)
-	case !l.gives(n.at, arc):
+	case !l.gives(n.at, tokenRange):
 		return foci.Errorf(foci.NotReady, "not an old owner")
 	case n.lost() && n.mutant != AmnesicDonor:
 		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
-	case l.merges(n.at, arc) && n.mutant != UnreadyDonor:
+	case l.merges(n.at, tokenRange) && n.mutant != UnreadyDonor:
 		return foci.Errorf(foci.NotReady, "being filled")
 	case n.Now < n.ready:
 		return foci.Errorf(foci.NotReady, "not compared yet")

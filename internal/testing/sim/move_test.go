@@ -16,15 +16,15 @@ func TestLeftoversOfALostOwner(t *testing.T) {
 		c.heal()
 		rec := record.Record{Entry: record.Entry{Op: record.OpPut, Version: foci.Version{Time: 1, Nonce: 1}}, ID: objectID(plain.keys[0]), Name: foci.Name{Bucket: bucket, Key: plain.keys[0]}}
 		rec.Seal()
-		arc, to := arcOf(rec.ID), c.nodes[c.groups]
-		for _, n := range c.owners(arc) {
-			n.disk.watermark[arc] = n.disk.watermark[arc].Raise(rec.Version.Next())
+		tokenRange, to := arcOf(rec.ID), c.nodes[c.groups]
+		for _, n := range c.owners(tokenRange) {
+			n.disk.watermark[tokenRange] = n.disk.watermark[tokenRange].Raise(rec.Version.Next())
 		}
 		c.apply(func(next *layout, e foci.Epoch) bool {
-			next.moves = append(next.moves, move{arc: arc, group: 1, from: next.owners[arc][1], to: to.at, began: e})
+			next.moves = append(next.moves, move{tokenRange: tokenRange, group: 1, from: next.owners[tokenRange][1], to: to.at, began: e})
 			return true
 		})
-		c.Run(func() bool { return to.movers[arc] == nil })
+		c.Run(func() bool { return to.movers[tokenRange] == nil })
 		to.write(&pending{rec: rec})
 		if err := c.drain(); err != nil {
 			t.Fatal(err)

@@ -24,15 +24,15 @@ type node struct {
 	copied *store        // an older copy of disk; nil: none
 	epoch  foci.Epoch    // epoch of the layout in use, which is recorded in the log
 	birth  int           // disk generation
-	whole  [arcs]bool    // by token range: the directory holds everything that an owner must have
+	whole  [ranges]bool  // by token range: the directory holds everything that an owner must have
 	clock  time.Duration // how far its clock is off
 	ahead  time.Duration // added to clock until it is corrected
 	ready  time.Duration // the node is out of quorum until this time
 	hints  *keeper
 	held   []func() // queries that wait until the node destroys something
 
-	claiming bool         // the node has proposed registering its new directory
-	movers   [arcs]*mover // incoming transfers, by token range
+	claiming bool           // the node has proposed registering its new directory
+	movers   [ranges]*mover // incoming transfers, by token range
 }
 
 // wall reads the node's clock.
@@ -99,13 +99,13 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 	aimed := m.(wire.Aimed)
 	id := aimed.About()
 	if m, ok := m.(*wire.Sums); ok {
-		id, _ = m.Arcs[0].IDs()
+		id, _ = m.TokenRanges[0].IDs()
 	}
 	if err := n.refusal(aimed.Aim(), id); err != nil {
 		reply(quorum.Answer{Err: err})
 		return
 	}
-	if err := n.astray(m); err != nil {
+	if err := n.clockSkew(m); err != nil {
 		reply(quorum.Answer{Err: err})
 		return
 	}
@@ -153,9 +153,9 @@ func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
 // refusal returns the reason why the node cannot serve a target, or nil. A request is stale
 // only if an owner of its token range has changed since the request's epoch.
 func (n *node) refusal(t *wire.Target, id foci.ID) error {
-	arc := arcOf(id)
+	tokenRange := arcOf(id)
 	if !t.Backend.IsZero() {
-		return n.refusesPull(t, arc)
+		return n.refusesPull(t, tokenRange)
 	}
 	l := n.layouts[n.epoch]
 	switch {
@@ -163,11 +163,11 @@ func (n *node) refusal(t *wire.Target, id foci.ID) error {
 		return n.behind(t.Epoch)
 	case n.lost():
 		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
-	case t.Epoch < n.ownersSince(l, arc, t.Group):
+	case t.Epoch < n.ownersSince(l, tokenRange, t.Group):
 		return n.stale(n.epoch)
-	case l.owners[arc][t.Group] != n.at:
+	case l.owners[tokenRange][t.Group] != n.at:
 		return foci.Errorf(foci.NotReady, "not of group %d", t.Group)
-	case l.merges(n.at, arc) && n.mutant != VoteBeforeDone:
+	case l.merges(n.at, tokenRange) && n.mutant != VoteBeforeDone:
 		return &foci.Error{Kind: foci.Busy, Msg: "being filled", RetryAfter: n.UpTo(20 * time.Millisecond)}
 	case n.Now < n.ready:
 		return foci.Errorf(foci.NotReady, "not compared yet")
@@ -187,11 +187,11 @@ func (n *node) sealed(m *wire.Store) error {
 
 // ownersSince returns the epoch at which the range's owner last changed in any group. Requests
 // from earlier epochs are stale.
-func (n *node) ownersSince(l *layout, arc int, own foci.Group) foci.Epoch {
+func (n *node) ownersSince(l *layout, tokenRange int, own foci.Group) foci.Epoch {
 	if n.mutant == OwnGroupOnly {
-		return l.since[arc][own]
+		return l.since[tokenRange][own]
 	}
-	return l.since[arc][0]
+	return l.since[tokenRange][0]
 }
 
 func (n *node) stale(e foci.Epoch) error {
@@ -199,12 +199,12 @@ func (n *node) stale(e foci.Epoch) error {
 }
 
 func (n *node) query(q *wire.Query) (*wire.QueryReply, []byte) {
-	rep := &wire.QueryReply{Epoch: q.Epoch, Clock: n.wall(), Vote: n.disk.vote(q.ID)}
+	rep := &wire.QueryReply{Epoch: q.Epoch, Clock: n.wall(), ReplicaState: n.disk.replicaState(q.ID)}
 	rep.Promised, rep.Inherited = n.disk.promises.Of(q.ID), n.disk.promises.Inherited(q.ID)
-	if rep.Vote.Count != 1 {
+	if rep.ReplicaState.Count != 1 {
 		return rep, nil
 	}
-	for _, r := range n.disk.from(q.ID, rep.Vote.Base) {
+	for _, r := range n.disk.from(q.ID, rep.ReplicaState.Base) {
 		if r.Length <= q.Inline {
 			rep.Inline, rep.Entry, rep.Meta = true, r.Entry, r.Meta
 			return rep, r.Payload

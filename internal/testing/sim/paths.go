@@ -180,9 +180,9 @@ func (s *shell) applyRelay(via, to foci.NodeID, d *txn.Delivery) {
 		d.Relayed = true
 		switch {
 		case v.Lost:
-			d.Fate = txn.Lost
+			d.AttemptOutcome = txn.Lost
 		case v.NotSent:
-			d.Fate = txn.NotSent
+			d.AttemptOutcome = txn.NotSent
 		}
 	}
 	if v.Again {

@@ -24,7 +24,7 @@ type progress struct {
 func (m *mover) begin() {
 	cfg := m.handover(&m.move)
 	m.machine, m.had = rangetransfer.New(cfg), map[foci.Version]int{}
-	p := m.disk.noted[m.move.arc]
+	p := m.disk.noted[m.move.tokenRange]
 	if lost := m.born%4 == 3; p == nil || lost || p.move != m.move || !reflect.DeepEqual(p.cfg, cfg) {
 		return
 	}
@@ -45,13 +45,13 @@ func (m *mover) noteProgress(cautious bool) {
 		p.had, p.below = maps.Clone(m.had), m.below
 	}
 	if len(p.promised) == 0 {
-		m.disk.noted[m.move.arc] = p
+		m.disk.noted[m.move.tokenRange] = p
 		return
 	}
 	m.note(m.disk.promises.TakeOver(&m.heir))
 	m.disk.whenSynced(func() {
 		if m.current() {
-			m.disk.noted[m.move.arc] = p
+			m.disk.noted[m.move.tokenRange] = p
 		}
 	})
 }

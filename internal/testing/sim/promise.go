@@ -60,8 +60,8 @@ func (p *pull) askPromises() {
 		p.page()
 		return
 	}
-	p.ask(&wire.Sums{Target: p.target(), Compared: wire.Compared{Arcs: []wire.Arc{idsOf(p.move.arc)}, Removed: true}}, func(a *quorum.Answer) {
-		p.promised = a.Msg.(*wire.SumsReply).Bequest
+	p.ask(&wire.Sums{Target: p.target(), Compared: wire.Compared{TokenRanges: []wire.TokenRange{idsOf(p.move.tokenRange)}, Removed: true}}, func(a *quorum.Answer) {
+		p.promised = a.Msg.(*wire.SumsReply).HandoffState
 		note, err := p.disk.promises.Inherit(&p.promised, p.wall())
 		if err != nil {
 			p.end(err)
@@ -81,7 +81,7 @@ func (n *node) note(note promise.Note) {
 
 // bequeath returns the handoff state to a backend that takes over a range from this node.
 func (n *node) bequeath(m *wire.Sums) quorum.Answer {
-	return quorum.Answer{Msg: &wire.SumsReply{Epoch: m.Epoch, Bequest: n.disk.promises.Bequest(m.Arcs, true)}}
+	return quorum.Answer{Msg: &wire.SumsReply{Epoch: m.Epoch, HandoffState: n.disk.promises.HandoffState(m.TokenRanges, true)}}
 }
 
 // compared reports to p.heir the objects for which the old owner lacks records that this node
@@ -89,17 +89,17 @@ func (n *node) bequeath(m *wire.Sums) quorum.Answer {
 func (p *pull) compared(keys []string) {
 	for _, key := range keys {
 		id := objectID(key)
-		v := p.disk.vote(id)
+		v := p.disk.replicaState(id)
 		if slices.ContainsFunc(p.disk.from(id, v.Base), func(r record.Record) bool { return !slices.Contains(p.had, r.Version) }) {
 			p.heir.Lacks(id, &v, p.promised.Promised)
 		}
 	}
-	p.heir.Given([]wire.Arc{idsOf(p.move.arc)}, p.promised.Promised)
+	p.heir.Given([]wire.TokenRange{idsOf(p.move.tokenRange)}, p.promised.Promised)
 }
 
 // stands reports whether a newer base has superseded an acknowledged change. The change's own
 // record may then be missing: a change that was blocked by a Paxos promise can be overwritten
 // before any replica stores it, and confirmed content is stored in a different record.
 func (n *node) stands(id foci.ID, v foci.Version) bool {
-	return n.swaps && v.Less(n.disk.log(id).Vote().Base)
+	return n.swaps && v.Less(n.disk.log(id).ReplicaState().Base)
 }

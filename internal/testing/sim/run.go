@@ -294,7 +294,7 @@ func (c *cluster) contents() map[string][][]string {
 		for _, n := range c.owners(arcOf(objectID(key))) {
 			l := n.disk.log(objectID(key))
 			var content []string
-			for _, r := range l.From(l.Vote().Base) {
+			for _, r := range l.From(l.ReplicaState().Base) {
 				if !r.Op.IsTombstone() && r.Op != record.OpVoid {
 					content = append(content, string(r.Payload))
 				}

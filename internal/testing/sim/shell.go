@@ -49,7 +49,7 @@ func newShell(c *client) *shell {
 	}
 	s.machine = operation.New(operation.Config{
 		// Payloads are small here, and Have is to be asked all the same.
-		Txn:    txn.Config{Route: s.route, MaxLegs: 400, Stall: stall, Growth: c.growth, Resends: 5, AskAbove: 1},
+		Txn:    txn.Config{Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.growth, Resends: 5, AskAbove: 1},
 		Linger: c.Between(stall, time.Second), Ended: s.ended,
 	})
 	c.proc.Changed = func(to engine.Endpoint, up bool) {

@@ -17,12 +17,12 @@ type store struct {
 	promises
 	mutant    Mutant
 	objects   map[foci.ID]*object.Log
-	watermark [arcs]record.Watermark
-	told      [arcs]record.Watermark // watermark last reported to a client
-	unsynced  []*pending             // in log order
-	epoch     foci.Epoch             // newest durable epoch record
-	logged    foci.Epoch             // newest epoch record, synced or not
-	noted     [arcs]*progress        // checkpoints of incoming transfers; each is immutable
+	watermark [ranges]record.Watermark
+	told      [ranges]record.Watermark // watermark last reported to a client
+	unsynced  []*pending               // in log order
+	epoch     foci.Epoch               // newest durable epoch record
+	logged    foci.Epoch               // newest epoch record, synced or not
+	noted     [ranges]*progress        // checkpoints of incoming transfers; each is immutable
 }
 
 // pending is a record that was written and not yet fsynced.
@@ -48,12 +48,12 @@ func (s *store) log(id foci.ID) *object.Log {
 	return &object.Log{}
 }
 
-// vote returns the replica's state for an object.
-func (s *store) vote(id foci.ID) record.Vote {
+// replicaState returns the replica's state for an object.
+func (s *store) replicaState(id foci.ID) record.ReplicaState {
 	if s.mutant == ReadBeforeSync {
 		return s.withUnsynced(id)
 	}
-	v := s.log(id).Vote()
+	v := s.log(id).ReplicaState()
 	v.Watermark = s.watermark[arcOf(id)]
 	return v
 }
@@ -73,12 +73,12 @@ func (s *store) from(id foci.ID, v foci.Version) []record.Record {
 	return recs
 }
 
-func (s *store) withUnsynced(id foci.ID) record.Vote {
+func (s *store) withUnsynced(id foci.ID) record.ReplicaState {
 	var l object.Log
 	for _, r := range s.from(id, foci.Version{}) {
 		_, _ = l.Add(r)
 	}
-	v := l.Vote()
+	v := l.ReplicaState()
 	v.Watermark = s.watermark[arcOf(id)]
 	return v
 }
@@ -141,7 +141,7 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done fu
 // newest returns the newest version of an object in the log, synced or not. A crash
 // that loses it also loses every record after it.
 func (s *store) newest(id foci.ID) foci.Version {
-	v := s.log(id).Vote().Newest
+	v := s.log(id).ReplicaState().Newest
 	for _, p := range s.unsynced {
 		if p.rec.ID == id && v.Less(p.rec.Version) {
 			v = p.rec.Version
@@ -262,8 +262,8 @@ func (s *store) voids(id foci.ID) (all []foci.Version) {
 // drop destroys a lone tombstone, all older records and the voids above it, and raises the
 // watermark. It does nothing if the object has changed since all groups reported the state
 // voted.
-func (s *store) drop(id foci.ID, voted *record.Vote) {
-	v := s.log(id).Vote()
+func (s *store) drop(id foci.ID, voted *record.ReplicaState) {
+	v := s.log(id).ReplicaState()
 	if !v.Same(voted) || s.inFlight(id) || s.guards(id) {
 		return
 	}
@@ -319,11 +319,11 @@ func (s *store) clone() *store {
 }
 
 // clear drops all records of a token range.
-func (s *store) clear(arc int) {
+func (s *store) clear(tokenRange int) {
 	for id := range s.objects {
-		if arcOf(id) == arc {
+		if arcOf(id) == tokenRange {
 			delete(s.objects, id)
 		}
 	}
-	s.watermark[arc], s.told[arc], s.noted[arc] = record.Watermark{}, record.Watermark{}, nil
+	s.watermark[tokenRange], s.told[tokenRange], s.noted[tokenRange] = record.Watermark{}, record.Watermark{}, nil
 }

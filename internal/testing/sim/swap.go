@@ -175,7 +175,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	}
 	if m.Ballot.IsZero() {
 		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: n.wall()}
-		n.vote(m, rep)
+		n.replicaState(m, rep)
 		reply(quorum.Answer{Msg: rep})
 		return
 	}
@@ -209,7 +209,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	born := n.born
 	answer := func() {
 		if n.up && n.born == born {
-			n.vote(m, rep)
+			n.replicaState(m, rep)
 			reply(quorum.Answer{Msg: rep})
 		}
 	}
@@ -220,16 +220,16 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	n.disk.whenSynced(answer)
 }
 
-// vote adds the replica's state to a Prepare response.
-func (n *node) vote(m *wire.Prepare, rep *wire.PrepareReply) {
-	rep.Vote, rep.Promised, rep.Inherited = n.disk.vote(m.ID), n.disk.promises.Of(m.ID), n.disk.promises.Inherited(m.ID)
-	for _, r := range n.disk.from(m.ID, rep.Vote.Base) {
+// replicaState adds the replica's state to a Prepare response.
+func (n *node) replicaState(m *wire.Prepare, rep *wire.PrepareReply) {
+	rep.ReplicaState, rep.Promised, rep.Inherited = n.disk.replicaState(m.ID), n.disk.promises.Of(m.ID), n.disk.promises.Inherited(m.ID)
+	for _, r := range n.disk.from(m.ID, rep.ReplicaState.Base) {
 		if len(rep.Entries) == int(m.Limit) {
 			rep.More = true
 			break
 		}
 		e := wire.FetchedEntry{Entry: r.Entry}
-		if r.Version == rep.Vote.Base {
+		if r.Version == rep.ReplicaState.Base {
 			e.Meta = r.Meta
 		}
 		rep.Entries = append(rep.Entries, e)

@@ -154,7 +154,7 @@ func (g *versionGet) resolve() {
 			g.end(err)
 			return
 		}
-		g.found, g.pages = object.NewAsOf(g.history[g.op].Of, &found.Vote), quorum.Pager{}
+		g.found, g.pages = object.NewAsOf(g.history[g.op].Of, &found.ReplicaState), quorum.Pager{}
 		g.survey()
 	})
 }
@@ -180,9 +180,9 @@ func (g *versionGet) survey() {
 				err = g.found.Add(&e.Entry, e.Meta)
 			}
 		}
-		var vote record.Vote
+		var replicaState record.ReplicaState
 		if err == nil && !more {
-			vote, err = g.found.Result()
+			replicaState, err = g.found.Result()
 		}
 		switch {
 		case err != nil && foci.KindOf(err) == foci.Gone:
@@ -192,22 +192,22 @@ func (g *versionGet) survey() {
 		case more:
 			g.survey()
 		default:
-			g.fetch(vote, 0)
+			g.fetch(replicaState, 0)
 		}
 	})
 }
 
 // fetch downloads the content that vote describes. Read repair does not restore old
 // versions, so fetch tries each group in turn as the first holder.
-func (g *versionGet) fetch(vote record.Vote, try int) {
-	found := quorum.Found{Vote: vote, Past: true}
+func (g *versionGet) fetch(replicaState record.ReplicaState, try int) {
+	found := quorum.Found{ReplicaState: replicaState, Past: true}
 	for k := range g.groups {
 		found.Holders = append(found.Holders, foci.Group(1+(try+k)%g.groups))
 	}
 	g.download(objectID(g.history[g.op].Key), &found, func(base *wire.FetchedEntry, content string, err error) {
 		switch {
 		case changed(err) && try+1 < g.groups:
-			g.fetch(vote, try+1)
+			g.fetch(replicaState, try+1)
 		case changed(err):
 			g.end(foci.Errorf(foci.NoQuorum, "no group holds all of the version"))
 		case err != nil:

@@ -47,8 +47,8 @@ func (c *cluster) checkWrite(o *check.Op) {
 // get a version below those that other replicas still hold.
 func (n *node) knows(id foci.ID, v foci.Version) bool {
 	if gone := n.dropped[id]; !gone.Less(v) {
-		vote := n.disk.vote(id)
-		return !vote.Seen().Less(gone)
+		replicaState := n.disk.replicaState(id)
+		return !replicaState.Seen().Less(gone)
 	}
 	_, ok := n.disk.log(id).Get(v)
 	return ok || n.stands(id, v)
@@ -62,20 +62,20 @@ func (c *cluster) inspect() {
 		return
 	}
 	c.eachAcknowledged(c.checkWrite)
-	for arc := range arcs {
-		quorums, voters := 0, map[foci.Epoch]int{} // voters counts owners by the epoch of the last ownership change
+	for tokenRange := range ranges {
+		quorums, replicas := 0, map[foci.Epoch]int{} // replicas counts owners by the epoch of the last ownership change
 		for _, n := range c.nodes {
-			if n.lost() || !n.whole[arc] {
+			if n.lost() || !n.whole[tokenRange] {
 				continue
 			}
-			if l := n.layouts[n.epoch]; l.groupOf(n.at, arc) != 0 && !l.merges(n.at, arc) {
-				since := l.since[arc][0]
-				if voters[since]++; voters[since] == c.groups/2+1 {
+			if l := n.layouts[n.epoch]; l.groupOf(n.at, tokenRange) != 0 && !l.merges(n.at, tokenRange) {
+				since := l.since[tokenRange][0]
+				if replicas[since]++; replicas[since] == c.groups/2+1 {
 					quorums++
 				}
 			}
 		}
-		invariant.Check(quorums <= 1, "part %d of the ring has quorums of two layouts: %v", arc, voters)
+		invariant.Check(quorums <= 1, "part %d of the ring has quorums of two layouts: %v", tokenRange, replicas)
 	}
 }
 
@@ -85,23 +85,23 @@ func (c *cluster) inspect() {
 func (l *layout) inspect() {
 	for i, m := range l.moves {
 		for _, o := range l.moves[:i] {
-			both := m.arc == o.arc && (m.switched == 0) == (o.switched == 0)
+			both := m.tokenRange == o.tokenRange && (m.switched == 0) == (o.switched == 0)
 			invariant.Check(!both || m.group != o.group && (m.switched == 0 || m.from == m.to || o.from == o.to), "moves %+v and %+v overlap", o, m)
 		}
-		invariant.Check(m.switched == 0 || l.owners[m.arc][m.group] == m.to, "move %+v is switched, and the owner is %d", m, l.owners[m.arc][m.group])
+		invariant.Check(m.switched == 0 || l.owners[m.tokenRange][m.group] == m.to, "move %+v is switched, and the owner is %d", m, l.owners[m.tokenRange][m.group])
 	}
 }
 
 // inspectVote checks that a node that answers a client has all that the owner must have,
 // and that its watermark has not fallen since it became the owner.
-func (n *node) inspectVote(arc int) {
+func (n *node) inspectVote(tokenRange int) {
 	if !invariant.On {
 		return
 	}
-	w, told := n.disk.watermark[arc], &n.disk.told[arc]
+	w, told := n.disk.watermark[tokenRange], &n.disk.told[tokenRange]
 	invariant.Check(!w.Version.Less(told.Version) && w.Drops >= told.Drops, "node %d had watermark %v and has %v", n.at, *told, w)
 	*told = w
-	invariant.Check(n.whole[arc], "node %d votes at epoch %d, and does not have all of part %d of the ring", n.at, n.epoch, arc)
+	invariant.Check(n.whole[tokenRange], "node %d votes at epoch %d, and does not have all of part %d of the ring", n.at, n.epoch, tokenRange)
 }
 
 // inspectContent checks that data removed by a destroyed tombstone has not reappeared.
@@ -112,11 +112,11 @@ func (n *node) inspectContent(batch []*pending) {
 	l := n.layouts[n.epoch]
 	for _, p := range batch {
 		id := p.rec.ID
-		arc, log, gone := arcOf(id), n.disk.log(id), n.removed[id]
-		if p.epoch != 0 || gone.IsZero() || n.lost() || !n.whole[arc] || l.groupOf(n.at, arc) == 0 || l.merges(n.at, arc) {
+		tokenRange, log, gone := arcOf(id), n.disk.log(id), n.removed[id]
+		if p.epoch != 0 || gone.IsZero() || n.lost() || !n.whole[tokenRange] || l.groupOf(n.at, tokenRange) == 0 || l.merges(n.at, tokenRange) {
 			continue
 		}
-		for _, r := range log.From(log.Vote().Base) {
+		for _, r := range log.From(log.ReplicaState().Base) {
 			invariant.Check(r.Op.IsTombstone() || r.Op == record.OpVoid || gone.Less(r.Version), "node %d shows %v of %q, which was removed at %v", n.at, r.Version, r.Name.Key, gone)
 		}
 	}

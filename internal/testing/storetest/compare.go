@@ -18,14 +18,14 @@ func Compare(s Store, m *Model) error {
 	seen := make(map[foci.ID]bool)
 	var last foci.ID
 	var failed error
-	err := s.Scan(foci.ID{}, highest(), func(id foci.ID, v record.Vote) bool {
+	err := s.Scan(foci.ID{}, highest(), func(id foci.ID, v record.ReplicaState) bool {
 		switch {
 		case m.Logs[id] == nil:
 			failed = fmt.Errorf("scan shows %s, which nobody stored", id.Short())
 		case len(seen) > 0 && bytes.Compare(last[:], id[:]) >= 0:
 			failed = fmt.Errorf("scan is out of order at %s", id.Short())
-		case v != m.Logs[id].Vote():
-			failed = fmt.Errorf("scan of %s: vote %+v, want %+v", id.Short(), v, m.Logs[id].Vote())
+		case v != m.Logs[id].ReplicaState():
+			failed = fmt.Errorf("scan of %s: vote %+v, want %+v", id.Short(), v, m.Logs[id].ReplicaState())
 		}
 		seen[id], last = true, id
 		return failed == nil
@@ -55,15 +55,15 @@ func highest() (id foci.ID) {
 func CompareObject(s Store, m *Model, id foci.ID) error {
 	log := m.Logs[id]
 	want := log.From(foci.Version{})
-	vote, inline, err := s.Query(id, wire.MaxInline)
+	replicaState, inline, err := s.Query(id, wire.MaxInline)
 	if err != nil {
 		return err
 	}
-	if vote != log.Vote() {
-		return fmt.Errorf("query of %s: vote %+v, want %+v", id.Short(), vote, log.Vote())
+	if replicaState != log.ReplicaState() {
+		return fmt.Errorf("query of %s: vote %+v, want %+v", id.Short(), replicaState, log.ReplicaState())
 	}
-	base, ok := log.Get(vote.Base)
-	one := ok && vote.Count == 1 && !base.Op.IsTombstone() && base.Length <= wire.MaxInline
+	base, ok := log.Get(replicaState.Base)
+	one := ok && replicaState.Count == 1 && !base.Op.IsTombstone() && base.Length <= wire.MaxInline
 	if one != (inline != nil) {
 		return fmt.Errorf("query of %s: content inline %v, want %v", id.Short(), inline != nil, one)
 	}
@@ -97,7 +97,7 @@ func CompareObject(s Store, m *Model, id foci.ID) error {
 	}
 	if m.Forgets {
 		want = slices.DeleteFunc(slices.Clone(want), func(r record.Record) bool {
-			return r.Version.Less(vote.Base) && !slices.ContainsFunc(got, func(e wire.FetchedEntry) bool { return e.Version == r.Version })
+			return r.Version.Less(replicaState.Base) && !slices.ContainsFunc(got, func(e wire.FetchedEntry) bool { return e.Version == r.Version })
 		})
 	}
 	return compareLog(s, m, id, got, body, want)
@@ -150,8 +150,8 @@ func compareLists(s Store, m *Model) error {
 				if len(want) == 0 || want[0].Key != k.Key {
 					return fmt.Errorf("list of %s shows %q, want %v", bucket, k.Key, want)
 				}
-				if v := m.Logs[foci.ObjectID(want[0])].Vote(); k.Vote != v {
-					return fmt.Errorf("list of %s: vote on %q %+v, want %+v", bucket, k.Key, k.Vote, v)
+				if v := m.Logs[foci.ObjectID(want[0])].ReplicaState(); k.ReplicaState != v {
+					return fmt.Errorf("list of %s: vote on %q %+v, want %+v", bucket, k.Key, k.ReplicaState, v)
 				}
 				if tag := tagOf(m.Logs[foci.ObjectID(want[0])]); k.Tag != tag {
 					return fmt.Errorf("list of %s: %q has the tag %+v, want %+v", bucket, k.Key, k.Tag, tag)
@@ -171,7 +171,7 @@ func compareLists(s Store, m *Model) error {
 
 // tagOf is the tag of an object whose content is one record.
 func tagOf(log *object.Log) (t wire.Tag) {
-	v := log.Vote()
+	v := log.ReplicaState()
 	if !v.Exists() || v.Count != 1 {
 		return t
 	}

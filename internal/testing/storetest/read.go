@@ -140,7 +140,7 @@ func testPrefixes(t *testing.T, s Store) {
 
 func listedAs(k *wire.Listed) string {
 	s := k.Key
-	if !k.Vote.Exists() {
+	if !k.ReplicaState.Exists() {
 		s = "-" + s
 	}
 	if k.Skips {
@@ -157,7 +157,7 @@ func testScan(t *testing.T, s Store) {
 	check(t, s, records...)
 	slices.SortFunc(records, func(a, b record.Record) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 	var got []foci.ID
-	must(t, s.Scan(records[3].ID, records[9].ID, func(id foci.ID, _ record.Vote) bool {
+	must(t, s.Scan(records[3].ID, records[9].ID, func(id foci.ID, _ record.ReplicaState) bool {
 		got = append(got, id)
 		return len(got) < 100
 	}))
@@ -165,7 +165,7 @@ func testScan(t *testing.T, s Store) {
 		t.Fatalf("scan of 7 with both ends: %d", len(got))
 	}
 	n := 0
-	must(t, s.Scan(foci.ID{}, highest(), func(foci.ID, record.Vote) bool { n++; return n < 4 }))
+	must(t, s.Scan(foci.ID{}, highest(), func(foci.ID, record.ReplicaState) bool { n++; return n < 4 }))
 	if n != 4 {
 		t.Fatalf("scan went on after false: %d", n)
 	}

@@ -71,7 +71,7 @@ func wantKind(t *testing.T, err error, k foci.Kind) {
 func testEmpty(t *testing.T, s Store) {
 	r := Record(record.OpPut, "nobody", 5, nil, nil)
 	v, rec, err := s.Query(r.ID, 100)
-	if err != nil || rec != nil || v != (record.Vote{}) {
+	if err != nil || rec != nil || v != (record.ReplicaState{}) {
 		t.Fatalf("query: %+v %v %v", v, rec, err)
 	}
 	state, err := s.Have(r.ID, r.Version, r.Hash)
@@ -129,14 +129,14 @@ func testAppendOutOfOrder(t *testing.T, s Store) {
 func testRemove(t *testing.T, s Store) {
 	put := Record(record.OpPut, "k", 1, []byte("x"), nil)
 	m := check(t, s, put, Record(record.OpRemove, "k", 2, nil, nil))
-	if v := m.Logs[put.ID].Vote(); v.Exists() {
+	if v := m.Logs[put.ID].ReplicaState(); v.Exists() {
 		t.Fatal("a removed object exists")
 	}
 	gone := Record(record.OpRemove, "other", 2, nil, []byte("why"))
 	_, err := Put(s, gone)
 	must(t, err)
 	rep, err := s.List(&wire.List{Bucket: "bucket"})
-	if err != nil || len(rep.Keys) != 2 || rep.Keys[0].Vote.Exists() || rep.Keys[1].Vote.Exists() {
+	if err != nil || len(rep.Keys) != 2 || rep.Keys[0].ReplicaState.Exists() || rep.Keys[1].ReplicaState.Exists() {
 		t.Fatalf("list: %+v %v: tombstones must be in it", rep, err)
 	}
 }

@@ -17,11 +17,11 @@ import (
 // Store is the interface of the store under test.
 type Store interface {
 	Put(s *wire.Store, done func(dup bool, err error))
-	Query(id foci.ID, inline uint32) (record.Vote, *record.Record, error)
+	Query(id foci.ID, inline uint32) (record.ReplicaState, *record.Record, error)
 	Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveState, error)
 	Fetch(f *wire.Fetch, dst []byte) (wire.FetchReply, []byte, error)
 	List(l *wire.List) (wire.ListReply, error)
-	Scan(from, to foci.ID, fn func(id foci.ID, v record.Vote) bool) error
+	Scan(from, to foci.ID, fn func(id foci.ID, v record.ReplicaState) bool) error
 	Watermark(id foci.ID) record.Watermark
 	RaiseWatermark(from, to uint64, v foci.Version) error
 	Epoch() foci.Epoch
@@ -118,7 +118,7 @@ func (m *Model) old(id foci.ID, v foci.Version) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l := m.Logs[id]
-	return m.Forgets && l != nil && v.Less(l.Vote().Base)
+	return m.Forgets && l != nil && v.Less(l.ReplicaState().Base)
 }
 
 func must(t testing.TB, err error) {

@@ -76,7 +76,7 @@ func TestDenyListIsReadAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		now = now.Add(reloadEvery)
-		if err := a.Judge(shown); (err == nil) != step.ok || err != nil && foci.KindOf(err) != foci.Denied {
+		if err := a.Validate(shown); (err == nil) != step.ok || err != nil && foci.KindOf(err) != foci.Denied {
 			t.Errorf("%q: judged again: %v", step.text, err)
 		}
 		if dialled, _ := meet(t, a, b); (dialled == nil) != step.ok {

@@ -39,7 +39,7 @@ func TestSlowHandshake(t *testing.T) {
 		t.Fatal(err)
 	}
 	if shown, err := in.Peer(); foci.KindOf(err) != foci.Denied {
-		t.Errorf("let in: %v; judged again: %v", err, h.c.Judge(shown))
+		t.Errorf("let in: %v; judged again: %v", err, h.c.Validate(shown))
 	}
 }
 

@@ -21,10 +21,10 @@ func (s *Shown) Name() Name {
 	return s.name
 }
 
-// Judge revalidates a previously accepted certificate, and fails with Denied.
+// Validate revalidates a previously accepted certificate, and fails with Denied.
 // It verifies signatures only if the authorities or the deny list may have
 // changed.
-func (c *Certificates) Judge(s *Shown) error {
+func (c *Certificates) Validate(s *Shown) error {
 	c.current()                 // reload changed files
 	changes := c.changes.Load() // load before the authorities, as in Conn.Peer
 	l, now := c.cur.Load(), c.now()

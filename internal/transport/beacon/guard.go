@@ -118,7 +118,7 @@ func (g *guard) take(p []byte, from netip.Addr, now time.Time) *wire.Route {
 		g.count.Foreign++
 		return nil
 	case b.Time < now.Add(-window).UnixNano() || b.Time > now.Add(window).UnixNano(),
-		!route.Believable(b.Route.Incarnation, now.UnixNano()):
+		!route.Plausible(b.Route.Incarnation, now.UnixNano()):
 		g.count.Untimely++
 		return nil
 	case b.Route.Node == g.cfg.Node, known && (at.time < before.time || at == before):

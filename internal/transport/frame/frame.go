@@ -36,13 +36,13 @@ import (
 // The contents of a data frame, or of a message that is whole in its first frame, may
 // be compressed. Sum is of the compressed bytes; credit counts the uncompressed ones.
 const (
-	HeaderSize = 32
-	MaxFrame   = 80 << 10 // maximum payload: 64 KiB of body plus the message's head
-	MaxPiece   = 64 << 10 // payload of the data frames that this process sends
-	MaxHello   = 4 << 10  // maximum payload of hello, welcome and refuse, which precede authentication
-	MaxPing    = 16       // contents of a ping
-	PongClock  = 8        // bytes of the clock at the end of a pong
-	MaxGrant   = 1 << 30  // maximum credit in one frame, and maximum outstanding credit
+	HeaderSize  = 32
+	MaxFrame    = 80 << 10 // maximum payload: 64 KiB of body plus the message's head
+	MaxFragment = 64 << 10 // payload of the data frames that this process sends
+	MaxHello    = 4 << 10  // maximum payload of hello, welcome and refuse, which precede authentication
+	MaxPing     = 16       // contents of a ping
+	PongClock   = 8        // bytes of the clock at the end of a pong
+	MaxGrant    = 1 << 30  // maximum credit in one frame, and maximum outstanding credit
 
 	MaxStreams = 1 << 16   // maximum streams per channel; slots are below this value
 	MinWindow  = 64 << 10  // least initial credit of a stream

@@ -4,18 +4,18 @@ import "io"
 
 // sumStep is the most that is read before checksumming, so that the data is
 // still in the CPU cache.
-const sumStep = 4 * MaxPiece
+const sumStep = 4 * MaxFragment
 
 // ReadSummed fills b[have:] from r. It returns the number of valid bytes in b
-// and the checksum of each [MaxPiece] block of them; the last block may be
+// and the checksum of each [MaxFragment] block of them; the last block may be
 // shorter. Its errors are those of [io.ReadFull].
 func ReadSummed(r io.Reader, b []byte, have int) (n int, sums []uint32, err error) {
-	sums = make([]uint32, 0, (len(b)+MaxPiece-1)/MaxPiece)
+	sums = make([]uint32, 0, (len(b)+MaxFragment-1)/MaxFragment)
 	for n = have; n < len(b) && err == nil; {
 		var got int
 		got, err = r.Read(b[n:min(n+sumStep, len(b))])
 		n += got
-		sums = appendSums(sums, b[:n-n%MaxPiece])
+		sums = appendSums(sums, b[:n-n%MaxFragment])
 	}
 	switch {
 	case n == len(b):
@@ -28,8 +28,8 @@ func ReadSummed(r io.Reader, b []byte, have int) (n int, sums []uint32, err erro
 
 // appendSums appends the checksums of the blocks of b that sums lacks.
 func appendSums(sums []uint32, b []byte) []uint32 {
-	for at := len(sums) * MaxPiece; at < len(b); at += MaxPiece {
-		sums = append(sums, Checksum(0, b[at:min(at+MaxPiece, len(b))]))
+	for at := len(sums) * MaxFragment; at < len(b); at += MaxFragment {
+		sums = append(sums, Checksum(0, b[at:min(at+MaxFragment, len(b))]))
 	}
 	return sums
 }

@@ -11,9 +11,9 @@ import (
 
 // TestReadSummed compares with io.ReadFull, for content that ends at and beside the ends of blocks and steps.
 func TestReadSummed(t *testing.T) {
-	content := make([]byte, 2*sumStep+MaxPiece)
+	content := make([]byte, 2*sumStep+MaxFragment)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
-	lengths := []int{0, 1, 2, MaxPiece - 1, MaxPiece, MaxPiece + 1, sumStep - 1, sumStep, sumStep + 1, len(content)}
+	lengths := []int{0, 1, 2, MaxFragment - 1, MaxFragment, MaxFragment + 1, sumStep - 1, sumStep, sumStep + 1, len(content)}
 	for _, room := range lengths {
 		for _, size := range lengths {
 			for have := range min(room, size, 1) + 1 {
@@ -22,7 +22,7 @@ func TestReadSummed(t *testing.T) {
 				n, sums, err := ReadSummed(iotest.HalfReader(bytes.NewReader(content[have:size])), b, have)
 				rest, wantErr := io.ReadFull(bytes.NewReader(content[have:size]), make([]byte, room-have))
 				var want []uint32
-				for block := range slices.Chunk(content[:have+rest], MaxPiece) {
+				for block := range slices.Chunk(content[:have+rest], MaxFragment) {
 					want = append(want, Checksum(0, block))
 				}
 				if err != wantErr || !bytes.Equal(b[:n], content[:have+rest]) || !slices.Equal(sums, want) {

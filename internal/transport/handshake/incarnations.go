@@ -17,7 +17,7 @@ const unprovenFor = time.Minute
 // outgoing channels. Older incarnations are rejected: such a process should
 // have exited, or runs on a copy of the node's directory.
 //
-// An incarnation must pass [route.Believable]. How long it is remembered
+// An incarnation must pass [route.Plausible]. How long it is remembered
 // depends on authentication:
 //
 //   - If a certificate proves the node's ID, only the node can claim an
@@ -74,7 +74,7 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 	known, found := n.seen[node]
 	// Ignore a recorded incarnation that is too far in the future. It was accepted
 	// while the local clock was far ahead.
-	if found && inc < known.inc && route.Believable(known.inc, now) {
+	if found && inc < known.inc && route.Plausible(known.inc, now) {
 		return &foci.Error{
 			Kind: foci.Denied, Where: "node " + node.Short(), Msg: "is an old process of a node that has since been restarted",
 			Fix: "two processes run under one node ID: stop the older one, and never copy a node's directory",
@@ -97,7 +97,7 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 // one of its node is known.
 func (e *Endpoint) meet(peer *Identity) error {
 	now := e.cfg.Now()
-	if !route.Believable(peer.Incarnation, now) {
+	if !route.Plausible(peer.Incarnation, now) {
 		return &foci.Error{
 			Kind: foci.Denied, Where: "node " + peer.Node.Short(),
 			Msg: fmt.Sprintf("its incarnation %d is more than %v ahead of the clock of node %s", peer.Incarnation, route.MaxAhead, e.cfg.Node.Short()),

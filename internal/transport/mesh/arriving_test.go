@@ -61,8 +61,8 @@ func TestMemoryGrowsAsBodiesArrive(t *testing.T) {
 	r.send(frame.Header{Type: frame.Request, Method: methodEcho, Stream: 1 << 16, Head: 10, Body: 4 << 20}, make([]byte, 10))
 	sent := int64(10)
 	for range 60 {
-		r.send(frame.Header{Type: frame.Data, Stream: 1 << 16}, make([]byte, frame.MaxPiece))
-		sent += frame.MaxPiece
+		r.send(frame.Header{Type: frame.Data, Stream: 1 << 16}, make([]byte, frame.MaxFragment))
+		sent += frame.MaxFragment
 		waitFor(t, "the bytes", func() bool { return nd.Stats().BytesHeld >= sent })
 		if held := nd.Stats().BytesHeld; held > 4*sent {
 			t.Fatalf("%d bytes have come, %d are held", sent, held)

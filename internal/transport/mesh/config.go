@@ -113,7 +113,7 @@ type Timing struct {
 	BackoffMax time.Duration // default 10 s
 	Write      time.Duration // closes a channel whose peer reads nothing for this long; default 30 s
 	Progress   time.Duration // fails a request whose sender has credit but sends nothing for this long; default 30 s
-	Judge      time.Duration // interval between revalidations of the certificates of open channels; default 2 s
+	Revalidate time.Duration // interval between revalidations of the certificates of open channels; default 2 s
 	Grace      time.Duration // how long Close waits for requests being served; default 1 s
 }
 
@@ -167,7 +167,7 @@ func (c Config) withDefaults() (Config, error) {
 	or(&t.Write, 30*time.Second)
 	or(&t.Progress, 30*time.Second)
 	or(&t.Grace, time.Second)
-	or(&t.Judge, 2*time.Second)
+	or(&t.Revalidate, 2*time.Second)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -194,7 +194,7 @@ func (c *Config) check() error {
 		return foci.Errorf(foci.Invalid, "cluster name of %d bytes: want at most %d", len(c.Cluster), wire.MaxCluster)
 	case c.Role >= foci.NumRoles:
 		return foci.Errorf(foci.Invalid, "role %d is unknown", c.Role)
-	case !route.Believable(c.Incarnation, c.Now()):
+	case !route.Plausible(c.Incarnation, c.Now()):
 		return foci.Errorf(foci.Invalid, "incarnation %d is more than %v ahead of the clock: no peer would accept it", c.Incarnation, route.MaxAhead)
 	case len(c.Listen) > 0 && (c.Handler == nil || c.Node.IsZero()):
 		return foci.Errorf(foci.Invalid, "a mesh that listens needs a node id and a handler")

@@ -165,7 +165,7 @@ func TestHostileFrames(t *testing.T) {
 	const id = 1<<16 | 1
 	var flood []byte // five times the credit of a stream
 	for range 20 {
-		flood = append(flood, data(id, frame.MaxPiece)...)
+		flood = append(flood, data(id, frame.MaxFragment)...)
 	}
 	for name, b := range map[string][]byte{
 		"a reply":               frame.Append(nil, &frame.Header{Type: frame.Reply, Stream: 1}, nil, nil),

@@ -132,7 +132,7 @@ func TestRemovedKeyProvesNothing(t *testing.T) {
 	}
 	var later atomic.Int64
 	nd := startNode(t, 1, with(auth.WithKeys(keys)), func(c *Config) {
-		c.Timing.Judge = 20 * time.Millisecond
+		c.Timing.Revalidate = 20 * time.Millisecond
 		c.Now = func() int64 { return time.Now().UnixNano() + later.Load() }
 	})
 	dial := func(by *auth.Credentials, inc foci.Incarnation) error {
@@ -162,7 +162,7 @@ func TestRemovedKeyProvesNothing(t *testing.T) {
 	before := nd.cfg.Auth.Certificates().Digest()
 	put(fresh)
 	waitFor(t, "the key to be removed", func() bool { return !bytes.Equal(nd.cfg.Auth.Certificates().Digest(), before) })
-	judged := time.NewTicker(5 * nd.cfg.Timing.Judge) // the next look at what is believed
+	judged := time.NewTicker(5 * nd.cfg.Timing.Revalidate) // the next look at what is believed
 	<-judged.C
 	judged.Stop()
 	later.Store(int64(time.Minute) + int64(time.Second))

@@ -20,8 +20,8 @@ func passes(t *testing.T, change func(*Limits)) (nd *node, relay *Link) {
 		change(&c.Limits)
 		serve := c.Handler
 		c.Handler = HandlerFunc(func(in *Incoming) {
-			if asker := string(in.Head); asker != "" {
-				if err := in.Rebill(share.Who{Principal: rights.Client(asker)}); err != nil {
+			if requester := string(in.Head); requester != "" {
+				if err := in.Rebill(share.Who{Principal: rights.Client(requester)}); err != nil {
 					in.Fail(err)
 					return
 				}
@@ -33,19 +33,19 @@ func passes(t *testing.T, change func(*Limits)) (nd *node, relay *Link) {
 }
 
 // passed is a request that is passed on for a client; "" is the relay itself.
-func passed(asker string, method wire.Method, size int) *Request {
-	return &Request{Class: foci.Bulk, Method: method, Head: []byte(asker), Body: make([]byte, size)}
+func passed(requester string, method wire.Method, size int) *Request {
+	return &Request{Class: foci.Bulk, Method: method, Head: []byte(requester), Body: make([]byte, size)}
 }
 
 // fill passes requests on until one is refused, and returns those that nd holds.
-func fill(t *testing.T, relay *Link, nd *node, asker string, size int) (held []*Incoming, err error) {
+func fill(t *testing.T, relay *Link, nd *node, requester string, size int) (held []*Incoming, err error) {
 	t.Helper()
-	return hold(t, relay, nd, 200, func() *Request { return passed(asker, methodHold, size) })
+	return hold(t, relay, nd, 200, func() *Request { return passed(requester, methodHold, size) })
 }
 
 // spent reports whether an error says that a client holds all that it may.
-func spent(err error, asker string) bool {
-	return foci.KindOf(err) == foci.Busy && strings.Contains(err.Error(), "client/"+asker+" has reached its share")
+func spent(err error, requester string) bool {
+	return foci.KindOf(err) == foci.Busy && strings.Contains(err.Error(), "client/"+requester+" has reached its share")
 }
 
 // TestRelayedRequestsAreTheAskers: a client whose requests come by way of a
@@ -60,8 +60,8 @@ func TestRelayedRequestsAreTheAskers(t *testing.T) {
 	if top := nd.Stats().Shares.Requests.Top; len(top) != 1 || top[0].Principal != "client/web" || top[0].Used != 10 {
 		t.Errorf("stats: %+v", top)
 	}
-	for _, asker := range []string{"a", "b", "c", "d", "e", "f"} {
-		more, _ := fill(t, relay, nd, asker, 10)
+	for _, requester := range []string{"a", "b", "c", "d", "e", "f"} {
+		more, _ := fill(t, relay, nd, requester, 10)
 		held = append(held, more...)
 	}
 	own, err := fill(t, relay, nd, "", 10)
@@ -102,8 +102,8 @@ func TestRelayedBytesAreTheAskers(t *testing.T) {
 // up its own share of the memory for replies.
 func TestRelayedRepliesAreTheAskers(t *testing.T) {
 	nd, relay := passes(t, func(l *Limits) { l.ReplyBytes = 8 << 20 })
-	unread := func(asker string) (*Body, error) {
-		q := passed(asker, methodEcho, 400<<10)
+	unread := func(requester string) (*Body, error) {
+		q := passed(requester, methodEcho, 400<<10)
 		q.Stream = true
 		o := get(t, ask(t, relay, q))
 		if o.err != nil {
@@ -143,9 +143,9 @@ func TestRelayedRepliesAreTheAskers(t *testing.T) {
 // the end no asker is counted for anything and nothing is kept of any.
 func TestRelayedRequestsGiveBack(t *testing.T) {
 	nd, relay := passes(t, func(l *Limits) { l.Requests, l.Bytes, l.ReplyBytes = 400, 32<<20, 32<<20 })
-	askers := []string{"web", "db", "", "mail"}
+	requesters := []string{"web", "db", "", "mail"}
 	for i := range 200 {
-		q := passed(askers[i%len(askers)], methodEcho, []int{0, 10, 5000, 20 << 10, 300 << 10}[i%5])
+		q := passed(requesters[i%len(requesters)], methodEcho, []int{0, 10, 5000, 20 << 10, 300 << 10}[i%5])
 		q.Stream = i%3 == 0
 		o := get(t, ask(t, relay, q))
 		if o.err != nil {
@@ -158,7 +158,7 @@ func TestRelayedRequestsGiveBack(t *testing.T) {
 	var held []*Incoming
 	begin := func(by *Link) (all []*Request) {
 		for i := range 40 {
-			q := passed(askers[i%len(askers)], methodHold, []int{10, 20 << 10, 10, 10, 100 << 10, 20 << 10, 10}[i%7]) // 100 KiB arrive in parts
+			q := passed(requesters[i%len(requesters)], methodHold, []int{10, 20 << 10, 10, 10, 100 << 10, 20 << 10, 10}[i%7]) // 100 KiB arrive in parts
 			ask(t, by, q)
 			held, all = append(held, <-nd.held), append(all, q)
 		}

@@ -63,7 +63,7 @@ func (c *chain) rest() {
 func TestRelayEcho(t *testing.T) {
 	c := startChain(t)
 	rng := rand.New(rand.NewPCG(1, 2))
-	sizes := []int{0, 1, copyMax, copyMax + 1, frame.MaxPiece, frame.MaxFrame - 100, frame.MaxFrame + 1, 300 << 10, 4 << 20, wire.MaxBody}
+	sizes := []int{0, 1, copyMax, copyMax + 1, frame.MaxFragment, frame.MaxFrame - 100, frame.MaxFrame + 1, 300 << 10, 4 << 20, wire.MaxBody}
 	n := int64(0)
 	for _, size := range sizes {
 		for _, headSize := range []int{0, 10, 100 << 10, wire.MaxHead - 8<<10} {

@@ -13,7 +13,7 @@ import (
 // no longer trusted. Their requests move to other channels, as after any
 // channel loss.
 func (m *Mesh) revalidate() {
-	tick := time.NewTicker(m.cfg.Timing.Judge)
+	tick := time.NewTicker(m.cfg.Timing.Revalidate)
 	defer tick.Stop()
 	trusted := m.cfg.Auth.Certificates().Digest()
 	for {
@@ -42,7 +42,7 @@ func (m *Mesh) revalidateOne(o *handshake.Opened, end func(error)) {
 	if o.Certificate == nil {
 		return
 	}
-	if err := m.cfg.Auth.Certificates().Judge(o.Certificate); err != nil {
+	if err := m.cfg.Auth.Certificates().Validate(o.Certificate); err != nil {
 		m.log.Info("closing a channel because its certificate is no longer valid", "peer", o.Peer.Principal, "addr", o.Peer.Addr, "err", err)
 		end(foci.Errorf(foci.Denied, "the peer's certificate is no longer valid: %w", err))
 	}

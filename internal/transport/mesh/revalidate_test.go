@@ -21,7 +21,7 @@ func TestDeniedChannelsAreClosed(t *testing.T) {
 	if err := creds.Deny(files.OS(), deny); err != nil {
 		t.Fatal(err)
 	}
-	nd := startNode(t, 1, with(creds), func(c *Config) { c.Timing.Judge = 100 * time.Millisecond })
+	nd := startNode(t, 1, with(creds), func(c *Config) { c.Timing.Revalidate = 100 * time.Millisecond })
 	member, web, db := startNode(t, 2, with(clusterKey(1))), startClient(t, with(clientKey(t, 1, "web"))), startClient(t, with(clientKey(t, 1, "db")))
 	connect(t, web, nd, false)
 	kept := connect(t, db, nd, false)
@@ -71,7 +71,7 @@ func TestRemovedKeyClosesChannels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nd := startNode(t, 1, with(auth.WithKeys(keys)), func(c *Config) { c.Timing.Judge = 100 * time.Millisecond })
+	nd := startNode(t, 1, with(auth.WithKeys(keys)), func(c *Config) { c.Timing.Revalidate = 100 * time.Millisecond })
 	client := func(n byte) *node {
 		return startClient(t, with(twoKeys(t, n)))
 	}

@@ -85,7 +85,7 @@ func TestPiecesEndWithBlocks(t *testing.T) {
 			if !ok {
 				break
 			}
-			if end := o.off - int64(head); p.n > frame.MaxFrame || end%frame.MaxPiece != 0 && end > 0 {
+			if end := o.off - int64(head); p.n > frame.MaxFrame || end%frame.MaxFragment != 0 && end > 0 {
 				odd++
 			}
 		}

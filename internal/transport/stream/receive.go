@@ -98,9 +98,9 @@ func (b *Body) keepSum(n int64, sum uint32) {
 		return
 	}
 	if b.sums == nil {
-		b.sums = make([]uint32, (b.size+frame.MaxPiece-1)/frame.MaxPiece)
+		b.sums = make([]uint32, (b.size+frame.MaxFragment-1)/frame.MaxFragment)
 	}
-	b.sums[at/frame.MaxPiece] = sum
+	b.sums[at/frame.MaxFragment] = sum
 }
 
 // receivePacked is receive for compressed contents.
@@ -251,7 +251,7 @@ type progress struct {
 func (p *progress) update(left, credit, channelCredit, took int64, arriving int, passed time.Duration) time.Duration {
 	moves := took > p.last
 	p.last = took
-	round := 2 * turnEvery * int64(arriving) * frame.MaxPiece
+	round := 2 * turnEvery * int64(arriving) * frame.MaxFragment
 	switch {
 	case left != p.left:
 		p.left, p.mark, p.idle = left, took, 0

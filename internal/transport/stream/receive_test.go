@@ -38,7 +38,7 @@ func TestStallAndTheRest(t *testing.T) {
 
 // TestProgress is who is to blame for a request that does not move.
 func TestProgress(t *testing.T) {
-	const fragment = frame.MaxPiece
+	const fragment = frame.MaxFragment
 	type look struct {
 		left, credit, channel, took int64
 		arriving                    int

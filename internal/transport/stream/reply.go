@@ -140,7 +140,7 @@ const (
 	// sourceCost is the memory charged for a reply from a Source, in addition to
 	// its head. It covers the fragment being written and one block that the Source
 	// may cache.
-	sourceCost = frame.MaxFrame + frame.MaxPiece + 4<<10
+	sourceCost = frame.MaxFrame + frame.MaxFragment + 4<<10
 
 	// clogged is how many bytes of short replies may be queued on a channel once
 	// the peer has used up its share of reply memory. Above that, the channel reads

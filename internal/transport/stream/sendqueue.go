@@ -53,12 +53,12 @@ func (o *outgoing) may() int64 {
 func (o *outgoing) room() int64 {
 	at := o.off - int64(len(o.head)) // in the body
 	if at >= 0 {
-		return frame.MaxPiece - at%frame.MaxPiece
+		return frame.MaxFragment - at%frame.MaxFragment
 	}
-	if n := frame.MaxPiece - at; n <= frame.MaxFrame {
+	if n := frame.MaxFragment - at; n <= frame.MaxFrame {
 		return n
 	}
-	return frame.MaxPiece
+	return frame.MaxFragment
 }
 
 // fragment is the part of a message that one frame carries.
@@ -212,14 +212,14 @@ func (p *fragment) sum(head, body []byte) uint32 {
 		}
 	}
 	if at := p.off - int64(len(p.o.head)); p.o.sums != nil && at >= 0 && isBlock(at, int64(len(body)), int64(len(p.o.body))) {
-		return p.o.sums[at/frame.MaxPiece]
+		return p.o.sums[at/frame.MaxFragment]
 	}
 	return frame.Checksum(frame.Checksum(0, head), body)
 }
 
 // isBlock reports whether n bytes at an offset are exactly one block of a body of size bytes.
 func isBlock(at, n, size int64) bool {
-	return n > 0 && at%frame.MaxPiece == 0 && n == min(frame.MaxPiece, size-at)
+	return n > 0 && at%frame.MaxFragment == 0 && n == min(frame.MaxFragment, size-at)
 }
 
 // frame is the header of the frame that carries a fragment, without Size and Sum.

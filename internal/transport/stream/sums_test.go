@@ -13,7 +13,7 @@ import (
 // TestSumsOfBlocks cuts a request into frames in several ways. A block has a sum if it was
 // one frame, and then the sum is right.
 func TestSumsOfBlocks(t *testing.T) {
-	const block, head = frame.MaxPiece, 10
+	const block, head = frame.MaxFragment, 10
 	message := make([]byte, head+3*block+5)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(message)
 	for name, c := range map[string]struct {
@@ -56,7 +56,7 @@ func TestSumsOfBlocks(t *testing.T) {
 // TestKnownSums sends a body with the checksums of its blocks. They serve frames that are one block,
 // and no others: the first has the head, too, and credit cuts later ones.
 func TestKnownSums(t *testing.T) {
-	body := make([]byte, 20*frame.MaxPiece+5)
+	body := make([]byte, 20*frame.MaxFragment+5)
 	_, sums, _ := frame.ReadSummed(rand.NewChaCha8([32]byte{}), body, 0)
 	a, b := conntest.Pair(t)
 	cfg := config(t)

@@ -21,7 +21,7 @@
 //     new record, and [Table.Disowns] before acknowledging a record that it already has.
 //  3. Make each returned [Note] durable before it responds, and no later than the record.
 //     [Durable.Apply] adds the note to the durable state.
-//  4. In a range transfer, pass each old owner's [Table.Bequest] to [Table.Inherit], track the
+//  4. In a range transfer, pass each old owner's [Table.HandoffState] to [Table.Inherit], track the
 //     transferred records with an [Heir], and call [Table.TakeOver] before serving the range.
 //
 // The package has no goroutines, locks or clock. The caller serializes all calls.

@@ -65,13 +65,13 @@ type Heir struct {
 	found    []wire.Doubt
 }
 
-// Given records that an old owner has transferred everything in arcs, and what it had promised.
-func (h *Heir) Given(arcs []wire.Arc, promised foci.Version) {
+// Given records that an old owner has transferred everything in ranges, and what it had promised.
+func (h *Heir) Given(ranges []wire.TokenRange, promised foci.Version) {
 	if promised.IsZero() {
 		return
 	}
-	for _, a := range arcs {
-		h.Promised = append(h.Promised, wire.Doubt{Arc: a, Until: promised})
+	for _, a := range ranges {
+		h.Promised = append(h.Promised, wire.Doubt{TokenRange: a, Until: promised})
 	}
 	h.Promised = join(h.Promised, wire.MaxDoubts)
 }
@@ -85,7 +85,7 @@ func (h *Heir) Brought(id foci.ID, e *record.Entry) {
 }
 
 // Lacks records that an old owner lacks part of the content that this backend has.
-func (h *Heir) Lacks(id foci.ID, here *record.Vote, promised foci.Version) {
+func (h *Heir) Lacks(id foci.ID, here *record.ReplicaState, promised foci.Version) {
 	if !promised.Less(here.Base) && here.BaseOp != record.OpChunk {
 		h.doubt(id, promised)
 	}
@@ -99,7 +99,7 @@ func (h *Heir) doubt(id foci.ID, until foci.Version) {
 }
 
 func doubtAbout(id foci.ID, until foci.Version) wire.Doubt {
-	return wire.Doubt{Arc: wire.Arc{First: id.Prefix(), Last: id.Prefix()}, Until: until}
+	return wire.Doubt{TokenRange: wire.TokenRange{First: id.Prefix(), Last: id.Prefix()}, Until: until}
 }
 
 // reached deletes the individual promises in ahead that low, the promise for all objects, has
@@ -117,7 +117,7 @@ func reached(ahead map[foci.ID]Ahead, low foci.Version, doubts []wire.Doubt) []w
 }
 
 // contains reports whether an id is in the given ranges, which ascend.
-func contains(arcs []wire.Arc, id foci.ID) bool {
-	i, found := slices.BinarySearchFunc(arcs, id.Prefix(), func(a wire.Arc, p uint64) int { return cmp.Compare(a.Last, p) })
-	return found || i < len(arcs) && arcs[i].First <= id.Prefix()
+func contains(ranges []wire.TokenRange, id foci.ID) bool {
+	i, found := slices.BinarySearchFunc(ranges, id.Prefix(), func(a wire.TokenRange, p uint64) int { return cmp.Compare(a.Last, p) })
+	return found || i < len(ranges) && ranges[i].First <= id.Prefix()
 }

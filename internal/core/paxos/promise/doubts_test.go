@@ -24,14 +24,14 @@ func TestDoubtsAreBounded(t *testing.T) {
 		if i%2 == 0 { // half of them close together
 			ids[i][0], ids[i][1], ids[i][2] = 7, 7, 7
 		}
-		h.Lacks(ids[i], &record.Vote{Base: at(-5), BaseOp: record.OpPut}, at(0))
+		h.Lacks(ids[i], &record.ReplicaState{Base: at(-5), BaseOp: record.OpPut}, at(0))
 	}
-	h.Lacks(foci.ID{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, &record.Vote{}, at(0))
+	h.Lacks(foci.ID{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, &record.ReplicaState{}, at(0))
 	p := New(Config{}, Durable{})
 	if n := p.TakeOver(&h); !n.IsZero() {
 		t.Errorf("nothing was promised, and yet %+v is noted", n)
 	}
-	if _, err := p.Inherit(&wire.Bequest{Promised: at(0)}, now); err != nil {
+	if _, err := p.Inherit(&wire.HandoffState{Promised: at(0)}, now); err != nil {
 		t.Fatal(err)
 	}
 	n := p.TakeOver(&h)
@@ -46,7 +46,7 @@ func TestDoubtsAreBounded(t *testing.T) {
 	if again := p.TakeOver(&h); !again.IsZero() {
 		t.Errorf("the same is noted again: %d doubts", len(again.Estate.Doubts))
 	}
-	q := p.Bequest([]wire.Arc{{Last: 1 << 63}, {First: 1<<63 + 1, Last: math.MaxUint64}}, true)
+	q := p.HandoffState([]wire.TokenRange{{Last: 1 << 63}, {First: 1<<63 + 1, Last: math.MaxUint64}}, true)
 	if len(q.Doubts) > wire.MaxDoubts || doubtOf(q.Doubts, ids[1]) != at(0) {
 		t.Errorf("%d doubts are bequeathed", len(q.Doubts))
 	}
@@ -55,7 +55,7 @@ func TestDoubtsAreBounded(t *testing.T) {
 // TestDoubts joins those that overlap, and finds them.
 func TestDoubts(t *testing.T) {
 	d := func(first, last uint64, until int64) wire.Doubt {
-		return wire.Doubt{Arc: wire.Arc{First: first, Last: last}, Until: foci.Version{Time: until}}
+		return wire.Doubt{TokenRange: wire.TokenRange{First: first, Last: last}, Until: foci.Version{Time: until}}
 	}
 	const top = math.MaxUint64
 	all := join([]wire.Doubt{d(top, top, 9), d(5, 5, 1), d(1, 2, 1), d(2, 3, 7), d(top-4, top-3, 2), d(5, 5, 4)}, 9)
@@ -81,7 +81,7 @@ func TestHeirsOfObjectsAhead(t *testing.T) {
 	if _, _, err := prepare(old, 1, far, foci.Version{Time: far.Time - 1, Nonce: 1}, 0); err != nil {
 		t.Fatal(err)
 	}
-	q := old.Bequest([]wire.Arc{{Last: math.MaxUint64}}, true)
+	q := old.HandoffState([]wire.TokenRange{{Last: math.MaxUint64}}, true)
 	n, err := heir.Inherit(&q, now)
 	if err != nil || len(q.Ahead) != 1 {
 		t.Fatalf("%+v, %v", q, err)
@@ -100,7 +100,7 @@ func TestHeirsOfObjectsAhead(t *testing.T) {
 	if _, err := later.Inherit(&q, now); err != nil || later.Inherited(id) != far {
 		t.Errorf("inherited %v, %v", later.Inherited(id), err)
 	}
-	if q := old.Bequest([]wire.Arc{{First: math.MaxUint64, Last: math.MaxUint64}}, true); len(q.Ahead) != 0 {
+	if q := old.HandoffState([]wire.TokenRange{{First: math.MaxUint64, Last: math.MaxUint64}}, true); len(q.Ahead) != 0 {
 		t.Errorf("%+v is of another part of the ring", q)
 	}
 	for i := range wire.MaxAhead {

@@ -15,21 +15,21 @@ import (
 // them from other replicas, and a quorum can hold only one of the two. A record marked
 // [wire.Store.Inherited] is always accepted, because it may be either one. Compaction then
 // keeps the tokens below the plain base.
-func Fenced(m *wire.Store, vote *record.Vote) error {
+func Fenced(m *wire.Store, state *record.ReplicaState) error {
 	r := &m.Record
 	switch {
 	case m.Inherited:
 		return nil
-	case r.Op == record.OpAppend && vote.BaseOp.IsStrict() && vote.Base.Less(r.Version):
+	case r.Op == record.OpAppend && state.BaseOp.IsStrict() && state.Base.Less(r.Version):
 		return foci.Errorf(foci.Outbid, "version %v is an append, but the object accepts only compare-and-set", r.Version)
 	case !r.Op.IsBase() || r.Op == record.OpChunk:
 		return nil
-	case r.Op.IsStrict() && !m.Repair && r.Version.Less(vote.Newest):
-		return foci.Errorf(foci.Outbid, "version %v is older than %v", r.Version, vote.Newest)
-	case vote.BaseOp.IsFenced() && !r.Op.IsBallot() && vote.Base.Less(r.Version):
-		return foci.Errorf(foci.Outbid, "version %v would drop the fencing tokens of %v", r.Version, vote.Base)
-	case r.Op.IsFenced() && !(m.Repair && m.Held) && vote.BaseOp != 0 && !vote.BaseOp.IsBallot() && r.Version.Less(vote.Base):
-		return foci.Errorf(foci.Outbid, "version %v has fencing tokens, and %v is newer and has none", r.Version, vote.Base)
+	case r.Op.IsStrict() && !m.Repair && r.Version.Less(state.Newest):
+		return foci.Errorf(foci.Outbid, "version %v is older than %v", r.Version, state.Newest)
+	case state.BaseOp.IsFenced() && !r.Op.IsBallot() && state.Base.Less(r.Version):
+		return foci.Errorf(foci.Outbid, "version %v would drop the fencing tokens of %v", r.Version, state.Base)
+	case r.Op.IsFenced() && !(m.Repair && m.Held) && state.BaseOp != 0 && !state.BaseOp.IsBallot() && r.Version.Less(state.Base):
+		return foci.Errorf(foci.Outbid, "version %v has fencing tokens, and %v is newer and has none", r.Version, state.Base)
 	}
 	return nil
 }

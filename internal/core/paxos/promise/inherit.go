@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Bequest returns the handoff state for a backend that takes over arcs: the promises that it
+// HandoffState returns the handoff state for a backend that takes over ranges: the promises that it
 // must keep. If all is set, the result includes promises and doubts for individual objects.
-func (t *Table) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
+func (t *Table) HandoffState(ranges []wire.TokenRange, all bool) (q wire.HandoffState) {
 	q.Promised = t.low
 	for _, e := range t.byID {
 		q.Promised = later(q.Promised, e.Value.(*promised).ballot)
@@ -21,15 +21,15 @@ func (t *Table) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 		return q
 	}
 	for id, a := range t.ahead {
-		if contains(arcs, id) {
+		if contains(ranges, id) {
 			q.Ahead = append(q.Ahead, wire.Ahead{ID: id, Ballot: a.Ballot})
 		}
 	}
 	slices.SortFunc(q.Ahead, func(a, b wire.Ahead) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 	for _, d := range t.Doubts {
-		for _, a := range arcs {
+		for _, a := range ranges {
 			if part, ok := d.Within(a); ok {
-				q.Doubts = append(q.Doubts, wire.Doubt{Arc: part, Until: d.Until})
+				q.Doubts = append(q.Doubts, wire.Doubt{TokenRange: part, Until: d.Until})
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func (t *Table) Bequest(arcs []wire.Arc, all bool) (q wire.Bequest) {
 }
 
 // Inherit adopts an old owner's promises. Its highest ordinary promise applies to all objects.
-func (t *Table) Inherit(q *wire.Bequest, now int64) (n Note, err error) {
+func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Note, err error) {
 	more, doubts := map[foci.ID]Ahead{}, slices.Concat(t.Doubts, q.Doubts)
 	for _, a := range q.Ahead {
 		have := t.ahead[a.ID]

@@ -136,8 +136,8 @@ func TestAhead(t *testing.T) {
 	var d Durable
 	d.Apply(&n)
 	again := New(Config{}, d)
-	if again.Of(foci.ID{1}) != far || !again.Of(foci.ID{2}).IsZero() || !again.Bequest(nil, false).Promised.IsZero() {
-		t.Errorf("promised %v, of another %v, of all %v", again.Of(foci.ID{1}), again.Of(foci.ID{2}), again.Bequest(nil, false).Promised)
+	if again.Of(foci.ID{1}) != far || !again.Of(foci.ID{2}).IsZero() || !again.HandoffState(nil, false).Promised.IsZero() {
+		t.Errorf("promised %v, of another %v, of all %v", again.Of(foci.ID{1}), again.Of(foci.ID{2}), again.HandoffState(nil, false).Promised)
 	}
 }
 
@@ -187,8 +187,8 @@ func TestStrict(t *testing.T) {
 		{"one that is repaired", record.OpStrictSwap, record.OpSwap, true, 2, false},
 		{"a strict record above all", record.OpStrictSwap, record.OpStrictSwap, false, 4, false},
 	} {
-		vote := record.Vote{Base: at(1), BaseOp: c.has, Newest: at(3)}
-		err := Fenced(&wire.Store{Repair: c.repair, Record: record.Record{Entry: record.Entry{Op: c.op, Version: at(c.v)}}}, &vote)
+		state := record.ReplicaState{Base: at(1), BaseOp: c.has, Newest: at(3)}
+		err := Fenced(&wire.Store{Repair: c.repair, Record: record.Record{Entry: record.Entry{Op: c.op, Version: at(c.v)}}}, &state)
 		if refused := foci.KindOf(err) == foci.Outbid; refused != c.refused || err != nil && !refused {
 			t.Errorf("%s: %v", c.what, err)
 		}
