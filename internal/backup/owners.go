@@ -40,7 +40,7 @@ func (r *reader) read(ctx context.Context, what func() string, f func() error) e
 // owners is a set of owners of a token range that together have every acknowledged write.
 type owners struct {
 	epoch      foci.Epoch
-	tokenRange ring.TokenRange // the ids
+	tokenRange ring.TokenRange // object ids that these owners store
 	all        []ring.Member
 	sets       [][]uint32 // for each owner, the sets of groups that it stores; see [layout.Snapshot.SharedSets]
 }

@@ -161,7 +161,7 @@ func without(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
 			out = append(out, r)
 			continue
 		}
-		if r.From == r.To { // the whole ring may begin at any arc
+		if r.From == r.To { // the whole ring may begin at any range
 			r = ring.Range{From: in[0].From, To: in[0].From}
 		}
 		slices.SortFunc(in, func(a, b ring.Range) int { return cmp.Compare(a.From-r.From, b.From-r.From) })

@@ -17,7 +17,7 @@ type fileSwitch struct {
 	TokenRanges arcList    `json:"arcs"`
 }
 
-// fileRange requires both points to be present, so that an encoded arc is never
+// fileRange requires both points to be present, so that an encoded range is never
 // smaller than a decoded one.
 type fileRange struct {
 	From  *Point         `json:"from"`

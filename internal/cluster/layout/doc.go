@@ -16,7 +16,7 @@
 // [Layout.Claim] starts at step 2 for a backend whose directory was lost. See
 // docs/adr/0036 for how the data is transferred.
 //
-// An [TokenRange] is a token range. A birth ([foci.Birth]) is a disk generation: a
-// random ID that distinguishes a directory from its replacement. A lineage is
-// the sequence of layouts between two recoveries of the keepers.
+// A birth ([foci.Birth]) is a disk generation: a random ID that distinguishes a
+// directory from its replacement. A lineage is the sequence of layouts
+// between two recoveries of the keepers.
 package layout

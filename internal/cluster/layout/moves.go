@@ -29,7 +29,7 @@ type Move struct {
 	TokenRanges []TokenRange `json:"arcs"`
 }
 
-// TokenRange is the token range [From, End) and its owner before the move. The range
+// TokenRange is the ring interval [From, End) and its owner before the move. The range
 // may wrap around. If From equals End, it is the whole ring.
 type TokenRange struct {
 	From  Point          `json:"from"`
@@ -49,7 +49,7 @@ func ringRanges(tokenRanges []TokenRange) []ring.TokenRange {
 	return out
 }
 
-// overlap reports whether two lists of disjoint, ascending tokenRanges have a prefix in common.
+// overlap reports whether two lists of disjoint, ascending token ranges have a prefix in common.
 func overlap(a, b []ring.TokenRange) bool {
 	for len(a) > 0 && len(b) > 0 {
 		if _, ok := a[0].Within(b[0]); ok {

@@ -159,7 +159,7 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	return sets
 }
 
-// Fragments splits the ranges of a move into fragments at every ownership boundary
+// Fragments splits the token ranges of a move at every ownership boundary
 // in any group. The owners of a fragment are its sources: the old owner in the
 // move's group, unless its copy is lost, and the current owners in the other
 // groups. A move with accepted loss leaves out owners that are refilling with

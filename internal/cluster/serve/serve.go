@@ -74,7 +74,7 @@ func Refuse(err error) []Handler {
 	return all
 }
 
-// Requester returns the identity of the requester. For a relayed request, that is
+// Requester returns the identity that a request is made under. For a relayed request, that is
 // the original client.
 func Requester(in *mesh.Incoming) *access.Requester {
 	a := requester(in)

@@ -49,7 +49,7 @@ type Backend struct {
 // Stats describes the contents and state of a backend.
 type Stats = backendstats.Stats
 
-// Txns holds the pending replica requests (legs) and the transaction counters
+// Txns holds the pending replica requests and the transaction counters
 // of a process.
 type Txns struct {
 	Counters txn.Counters     `json:"counters"`

@@ -8,6 +8,6 @@
 // diskgen has the rules.
 //
 // Goroutines: [Detector.Run] acts on the verdicts. It starts one goroutine that reports to each other
-// storage node, one that writes the file, and one that watches for new log segments. Lives.mu
-// guards judge and memory, and is never held while sending or writing.
+// storage node, one that writes the file, and one that watches for new log segments. Detector.mu
+// guards the validator and the remembered reports, and is never held while sending or writing.
 package rollback

@@ -72,8 +72,8 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// validate returns an error if a new record must be rejected. vote is the current state of the
-// record's object.
+// validate returns an error if a new record must be rejected. replicaState is the current state of
+// the record's object.
 func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) error {
 	c.b.promises.addEvidence(s)
 	err := object.Admit(s, replicaState.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())

@@ -15,8 +15,8 @@
 // cutoff is a position in the log, so a token range can move to another backend without losing
 // a write. [Ranges.Forget] then deletes the local copy of the range.
 //
-// Two types from other packages appear throughout: a [record.ReplicaState] is this replica's state of
-// one object, and a [ring.TokenRange] is a token range.
+// Two types from other packages appear throughout: a [record.ReplicaState] summarizes this replica's
+// records of one object, and a [ring.TokenRange] is an interval of object id prefixes.
 //
 // # Parts
 //

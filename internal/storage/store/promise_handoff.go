@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// HandoffState returns the handoff state for some token ranges: the compare-and-set promises that
-// their next owner must honor. If all is true, it includes per-object state.
+// HandoffState returns the compare-and-set promises that the next owner of tokenRanges
+// must honor. If all is true, it includes per-object state.
 func (p *PromiseStore) HandoffState(tokenRanges []wire.TokenRange, all bool) (q wire.HandoffState) {
 	if p.any.Load() {
 		p.mu.Lock()

@@ -207,7 +207,7 @@ func (b *Backend) leaveUse() { b.life.RUnlock() }
 // Watermark returns the watermark of the id's range.
 func (b *Backend) Watermark(id foci.ID) record.Watermark { return b.watermarks.Load().Of(id.Prefix()) }
 
-// NewestWatermark returns the newest watermark of the ids in some tokenRanges.
+// NewestWatermark returns the newest watermark of the ids in tokenRanges.
 func (b *Backend) NewestWatermark(tokenRanges []ring.TokenRange) foci.Version {
 	return b.watermarks.Load().Newest(tokenRanges)
 }

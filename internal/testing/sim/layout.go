@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// ranges is the number of token ranges (ranges) in the ring. Each range has its own owners and
+// ranges is the number of token ranges in the ring. Each range has its own owners and
 // moves independently.
 const ranges = 2
 

@@ -260,8 +260,8 @@ func (s *store) voids(id foci.ID) (all []foci.Version) {
 }
 
 // drop destroys a lone tombstone, all older records and the voids above it, and raises the
-// watermark. It does nothing if the object has changed since all groups reported the state
-// voted.
+// watermark. It does nothing if the object has changed since all groups reported the
+// replica state in the voted argument.
 func (s *store) drop(id foci.ID, voted *record.ReplicaState) {
 	v := s.log(id).ReplicaState()
 	if !v.Same(voted) || s.inFlight(id) || s.guards(id) {

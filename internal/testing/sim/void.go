@@ -197,7 +197,7 @@ func (g *versionGet) survey() {
 	})
 }
 
-// fetch downloads the content that vote describes. Read repair does not restore old
+// fetch downloads the content that replicaState describes. Read repair does not restore old
 // versions, so fetch tries each group in turn as the first holder.
 func (g *versionGet) fetch(replicaState record.ReplicaState, try int) {
 	found := quorum.Found{ReplicaState: replicaState, Past: true}

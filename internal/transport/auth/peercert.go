@@ -21,7 +21,7 @@ func (s *Shown) Name() Name {
 	return s.name
 }
 
-// Validate revalidates a previously accepted certificate, and fails with Denied.
+// Validate returns Denied if a previously accepted certificate has become invalid.
 // It verifies signatures only if the authorities or the deny list may have
 // changed.
 func (c *Certificates) Validate(s *Shown) error {
