@@ -330,7 +330,7 @@ func askAll[T any](ctx context.Context, c *Client, snap *layout.Snapshot, what s
 	return ask[T](ctx, c, snap, snap.Nodes, what)
 }
 
-// ask asks nodes in parallel. It yields each answer, with the node's index, when it arrives.
+// ask asks nodes in parallel. It yields each response, with the node's index, when it arrives.
 func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []layout.Node, what string) iter.Seq2[int, ProcessStatus[T]] {
 	return func(yield func(int, ProcessStatus[T]) bool) {
 		ctx, enough := context.WithCancel(ctx)

@@ -180,7 +180,7 @@ func (r *restoring) load(ctx context.Context, name string) error {
 		if errors.Is(next, io.EOF) {
 			break
 		}
-		if next != nil { // it was whole when it was verified
+		if next != nil { // the archive was intact when it was verified
 			err = &foci.Error{Kind: foci.KindOf(next), Where: r.fs.PathJoin(r.dir, name), Msg: "it cannot be read any more", Err: next}
 			break
 		}

@@ -24,7 +24,7 @@ func (n *Node) callKeeper(ctx context.Context, to foci.NodeID, q []byte) ([]byte
 	return r.Body, nil
 }
 
-// serveKeeper answers a message of another node's keeper.
+// serveKeeper handles a message from another node's keeper.
 func (n *Node) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
 	if err := n.keeperSilenced(); err != nil {
 		in.Fail(err)

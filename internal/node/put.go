@@ -155,7 +155,7 @@ func arrived(err error) error {
 	return err
 }
 
-// have answers whether a record has arrived, so that the sender need not send its
+// have reports whether a record has arrived, so that the sender need not send its
 // body again.
 func (n *Node) have(in *mesh.Incoming, m *wire.Have) {
 	n.noteArrival(in, &m.Target)

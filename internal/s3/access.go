@@ -190,7 +190,7 @@ func (c *call) ownership(bucket string) (string, error) {
 	return v.(string), err
 }
 
-// getOwnership answers GetBucketOwnershipControls.
+// getOwnership handles GetBucketOwnershipControls.
 func (c *call) getOwnership() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -207,7 +207,7 @@ func (c *call) getOwnership() error {
 	return c.answer(http.StatusOK, out)
 }
 
-// deleteOwnership answers DeleteBucketOwnershipControls, after which a bucket may have an ACL.
+// deleteOwnership handles DeleteBucketOwnershipControls, after which a bucket may have an ACL.
 func (c *call) deleteOwnership() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -219,7 +219,7 @@ func (c *call) deleteOwnership() error {
 	return nil
 }
 
-// getBucketACL answers GetBucketAcl.
+// getBucketACL handles GetBucketAcl.
 func (c *call) getBucketACL() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -231,7 +231,7 @@ func (c *call) getBucketACL() error {
 	return c.answer(http.StatusOK, s3xml.NewACL(owner, acl))
 }
 
-// putBucketACL answers PutBucketAcl.
+// putBucketACL handles PutBucketAcl.
 func (c *call) putBucketACL() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -282,7 +282,7 @@ func (c *call) keepACL(acl iam.ACL) error {
 	return c.keepXML(aclDocument, s3xml.NewACL(owner, others))
 }
 
-// getPolicyStatus answers GetBucketPolicyStatus.
+// getPolicyStatus handles GetBucketPolicyStatus.
 func (c *call) getPolicyStatus() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// getObjectACL answers GetObjectAcl.
+// getObjectACL handles GetObjectAcl.
 func (c *call) getObjectACL() error {
 	id, err := c.asked()
 	if err != nil {
@@ -27,7 +27,7 @@ func (c *call) getObjectACL() error {
 // attributes lists the attribute names that GetObjectAttributes accepts.
 var attributes = []string{"ETag", "StorageClass", "ObjectSize", "Checksum", "ObjectParts"}
 
-// getObjectAttributes answers GetObjectAttributes with those that are asked for.
+// getObjectAttributes handles GetObjectAttributes and returns the requested attributes.
 func (c *call) getObjectAttributes() error {
 	id, err := c.asked()
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *call) getObjectAttributes() error {
 	return c.answer(http.StatusOK, out)
 }
 
-// getObjectTagging answers GetObjectTagging.
+// getObjectTagging handles GetObjectTagging.
 func (c *call) getObjectTagging() error {
 	id, err := c.asked()
 	if err != nil {
@@ -99,7 +99,7 @@ func (c *call) getObjectTagging() error {
 	return c.answer(http.StatusOK, s3xml.NewTagging(tags))
 }
 
-// putObjectTagging answers PutObjectTagging.
+// putObjectTagging handles PutObjectTagging.
 func (c *call) putObjectTagging() error {
 	in, err := c.content("")
 	if err != nil {
@@ -118,7 +118,7 @@ func (c *call) putObjectTagging() error {
 	return c.tag(tags.Encode(), http.StatusOK)
 }
 
-// deleteObjectTagging answers DeleteObjectTagging.
+// deleteObjectTagging handles DeleteObjectTagging.
 func (c *call) deleteObjectTagging() error { return c.tag("", http.StatusNoContent) }
 
 // tag replaces an object's tags and keeps its content and other attributes.

@@ -96,7 +96,7 @@ func (c *call) hasObjects(ctx context.Context, name string) (bool, error) {
 	return true, err
 }
 
-// createBucket answers CreateBucket.
+// createBucket handles CreateBucket.
 func (c *call) createBucket() error {
 	if err := refuse(c.r.Header); err != nil {
 		return err
@@ -206,7 +206,7 @@ func bucketAccess(h http.Header) (acl iam.ACL, owns string, err error) {
 	return acl, owns, nil
 }
 
-// headBucket answers HeadBucket.
+// headBucket handles HeadBucket.
 func (c *call) headBucket() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -219,7 +219,7 @@ func (c *call) headBucket() error {
 // region is the region of all buckets. Clients may sign their requests for any region.
 const region = "us-east-1"
 
-// getBucketLocation answers GetBucketLocation. An empty location means us-east-1.
+// getBucketLocation handles GetBucketLocation. An empty location means us-east-1.
 func (c *call) getBucketLocation() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -227,7 +227,7 @@ func (c *call) getBucketLocation() error {
 	return c.answer(http.StatusOK, &s3xml.Location{})
 }
 
-// deleteBucket answers DeleteBucket.
+// deleteBucket handles DeleteBucket.
 func (c *call) deleteBucket() error {
 	ctx := c.r.Context()
 	found, err := c.hasBucket(ctx, c.bucket)
@@ -268,7 +268,7 @@ func (c *call) deleteBucket() error {
 	return nil
 }
 
-// listBuckets answers ListBuckets with the buckets that the client may read or write.
+// listBuckets handles ListBuckets. It lists the buckets that the client may read or write.
 func (c *call) listBuckets() error {
 	ctx, prefix := c.r.Context(), c.query.Get("prefix")
 	limit, err := c.limit("max-buckets", maxBuckets)

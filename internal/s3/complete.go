@@ -22,7 +22,7 @@ import (
 // minPart is the minimum size of every part except the last.
 const minPart = 5 << 20
 
-// completeUpload answers CompleteMultipartUpload by writing one record that references the chunks
+// completeUpload handles CompleteMultipartUpload by writing one record that references the chunks
 // of the parts. A repeated or concurrent completion succeeds as long as the current object is the
 // one that this upload created.
 func (c *call) completeUpload() error {

@@ -121,7 +121,7 @@ func parseSource(text string) (n foci.Name, id string, err error) {
 	return n, id, nil
 }
 
-// copyObject answers CopyObject. The content is read and stored again, in constant memory:
+// copyObject handles CopyObject. The content is read and stored again, in constant memory:
 // objects of different keys never share content.
 func (c *call) copyObject() error {
 	when, err := objmeta.ExpectedBy(c.r.Header)
@@ -219,7 +219,7 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	return c.notDenied("PutObjectTagging", "", c.bucket, c.key)
 }
 
-// uploadPartCopy answers UploadPartCopy.
+// uploadPartCopy handles UploadPartCopy.
 func (c *call) uploadPartCopy() error {
 	number, err := c.partNumber()
 	if err != nil {

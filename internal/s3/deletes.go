@@ -16,7 +16,7 @@ import (
 // deletesAtOnce is how many keys of a DeleteObjects are removed at a time.
 const deletesAtOnce = 64
 
-// deleteObjects answers DeleteObjects. The response has the result for each key.
+// deleteObjects handles DeleteObjects. The response has the result for each key.
 func (c *call) deleteObjects() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (c *call) removeOne(v *s3xml.Victim, status string, done *s3xml.DeletedKey)
 	return c.remove(v.Key, v.VersionID, status, when, done)
 }
 
-// deleteObject answers DeleteObject. Deleting a missing key succeeds.
+// deleteObject handles DeleteObject. Deleting a missing key succeeds.
 func (c *call) deleteObject() error {
 	id, err := c.asked()
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
-// getObject answers GetObject.
+// getObject handles GetObject.
 func (c *call) getObject() error {
 	want, id, err := c.wanted()
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *call) stat(n foci.Name, id string) (info client.Info, a *objmeta.Attrib
 	return info, a, c.missing(err)
 }
 
-// getRange answers a GetObject for a range or for a specific version.
+// getRange handles a GetObject for a range or for a specific version.
 func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) error {
 	o, a, err := c.open(c.name(), id)
 	if err != nil {
@@ -144,7 +144,7 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	return nil
 }
 
-// headObject answers HeadObject.
+// headObject handles HeadObject.
 func (c *call) headObject() error {
 	want, id, err := c.wanted()
 	if err != nil {

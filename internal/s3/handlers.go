@@ -29,7 +29,7 @@ func none(answer *s3err.Fault) func(*call) error {
 	}
 }
 
-// noLock answers requests for an object's lock state. Foci does not support object lock.
+// noLock handles requests for an object's lock state. Foci does not support object lock.
 func (c *call) noLock() error {
 	if _, _, err := c.stat(c.name(), ""); err != nil {
 		return err

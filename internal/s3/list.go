@@ -16,7 +16,7 @@ import (
 
 const maxKeys = 1000
 
-// listObjects answers ListObjects, the first version.
+// listObjects handles ListObjects, the first version.
 func (c *call) listObjects() error {
 	marker := c.query.Get("marker")
 	encode, err := c.encoding()
@@ -32,7 +32,7 @@ func (c *call) listObjects() error {
 	return c.answer(http.StatusOK, out)
 }
 
-// listObjectsV2 answers ListObjectsV2.
+// listObjectsV2 handles ListObjectsV2.
 func (c *call) listObjectsV2() error {
 	after, err := c.token()
 	if err != nil {

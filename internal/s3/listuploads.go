@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// listParts answers ListParts.
+// listParts handles ListParts.
 func (c *call) listParts() error {
 	u, err := c.upload()
 	if err != nil {
@@ -50,7 +50,7 @@ func (c *call) listParts() error {
 	return c.answer(http.StatusOK, out)
 }
 
-// listUploads answers ListMultipartUploads.
+// listUploads handles ListMultipartUploads.
 func (c *call) listUploads() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err

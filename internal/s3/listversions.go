@@ -98,7 +98,7 @@ func (h *history) take() (*line, error) {
 	return l, h.advance()
 }
 
-// listObjectVersions answers ListObjectVersions.
+// listObjectVersions handles ListObjectVersions.
 func (c *call) listObjectVersions() error {
 	encode, err := c.encoding()
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 
 func (s *Server) uploads() upload.Store { return upload.Store{Session: s.s} }
 
-// createUpload answers CreateMultipartUpload.
+// createUpload handles CreateMultipartUpload.
 func (c *call) createUpload() error {
 	a, err := c.newObject()
 	if err != nil {
@@ -93,7 +93,7 @@ func (c *call) upload() (*upload.Upload, error) {
 	return u, err
 }
 
-// uploadPart answers UploadPart.
+// uploadPart handles UploadPart.
 func (c *call) uploadPart() error {
 	number, err := c.partNumber()
 	if err != nil {
@@ -169,7 +169,7 @@ func (c *call) free(ctx context.Context, u *client.Upload) {
 
 const freeTimeout = 10 * time.Second
 
-// abortUpload answers AbortMultipartUpload. It leaves the chunks of the parts to garbage
+// abortUpload handles AbortMultipartUpload. It leaves the chunks of the parts to garbage
 // collection, because another server may be completing the upload concurrently.
 func (c *call) abortUpload() error {
 	u, err := c.upload()

@@ -21,7 +21,7 @@ func validMD5(text string) bool {
 	return err == nil && len(b) == 16
 }
 
-// putObject answers PutObject.
+// putObject handles PutObject.
 func (c *call) putObject() error {
 	a, err := c.newObject()
 	if err != nil {

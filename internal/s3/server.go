@@ -58,7 +58,7 @@ type Config struct {
 	budget        *limit.Budget // budget replaces the default budget unless it is nil.
 }
 
-// Server answers S3 clients.
+// Server handles S3 clients.
 type Server struct {
 	cfg      Config
 	s        *client.Session

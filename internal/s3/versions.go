@@ -23,7 +23,7 @@ func (c *call) versioning(bucket string) (string, error) {
 	return status, err
 }
 
-// getBucketVersioning answers GetBucketVersioning.
+// getBucketVersioning handles GetBucketVersioning.
 func (c *call) getBucketVersioning() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err

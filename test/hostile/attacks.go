@@ -48,7 +48,7 @@ var byClients = []attack{
 	{"flood hints", floodHints},
 }
 
-// target names an owner's group, by the layout that the attacker was told.
+// target names an owner's group, according to the layout that the attacker received.
 func (a *attacker) target(node int) wire.Target {
 	return wire.Target{Epoch: a.nodes[node].Node.Epoch, Group: a.nodes[node].Groups[0]}
 }

@@ -99,7 +99,7 @@ func (c *Cluster) Whole() error {
 	return nil
 }
 
-// AwaitWhole waits until the mesh is whole and returns how long that took.
+// AwaitWhole waits until the mesh is fully connected and returns how long that took.
 func (c *Cluster) AwaitWhole(within time.Duration) time.Duration {
 	c.lab.t.Helper()
 	return c.lab.Eventually(within, "a whole mesh", c.Whole)

@@ -64,7 +64,7 @@ func (r *Resolver) serve(conn *net.UDPConn) {
 	}
 }
 
-// answer makes the reply to a question.
+// answer builds the response to a DNS query.
 func (r *Resolver) answer(question []byte) ([]byte, error) {
 	var p dnsmessage.Parser
 	head, err := p.Start(question)

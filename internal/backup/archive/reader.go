@@ -142,7 +142,7 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 	return start[0], buf[:h:h], buf[h : h+p : h+p], nil
 }
 
-// whole decodes a message that takes all of b.
+// whole decodes a message that must fill all of b.
 func whole(b []byte, m codec.Message) error {
 	r := codec.NewReader(b)
 	if m.Decode(r); r.Bad() || r.More() {

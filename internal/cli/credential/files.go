@@ -17,7 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// File is a file to be written. For tells the operator where to install it.
+// File is a file to be written. Its For field says where to install it.
 type File struct {
 	Name string      `json:"name"`
 	For  string      `json:"for"`

@@ -75,7 +75,7 @@ func (c *child) readStdout(r io.Reader) {
 	_, _ = io.Copy(io.Discard, r) // after an overlong line: never block the child
 }
 
-// eachLine calls do for each line, in pieces if it is overlong.
+// eachLine calls do for each line, and splits a line that is too long.
 func eachLine(r io.Reader, do func(string)) {
 	in := bufio.NewReaderSize(r, 64<<10)
 	for {

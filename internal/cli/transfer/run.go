@@ -146,7 +146,7 @@ func upload(o Objects) func(context.Context, job) (int64, error) {
 
 // download copies one object to a file below target. The folder is opened as a
 // root, so that no link inside it leads a key elsewhere; the file appears under
-// its name only when it is whole.
+// its name only when it is complete.
 func download(o Objects, target *os.Root) func(context.Context, job) (int64, error) {
 	return func(ctx context.Context, j job) (n int64, err error) {
 		dir := path.Dir(j.path)

@@ -19,7 +19,7 @@ const (
 	outcomeUnknown  // leadership was lost or the commit timed out
 )
 
-// verdict is a leader's answer to a proposal.
+// verdict is a leader's response to a proposal.
 type verdict struct {
 	outcome  byte
 	kind     foci.Kind // with msg and fix, the error of outcomeRefused

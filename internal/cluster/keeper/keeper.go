@@ -54,7 +54,7 @@ type Config struct {
 	Idle time.Duration
 }
 
-// MaxMessage is the largest message and the largest answer, in bytes.
+// MaxMessage is the maximum size of a message or response, in bytes.
 const MaxMessage = maxChange + 1024
 
 // Keeper is a node's part in changing the layout. All methods are safe for concurrent use.

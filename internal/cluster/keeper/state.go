@@ -51,7 +51,7 @@ func (s *state) Apply(entry *raft.Log) any {
 	if now != nil {
 		switch {
 		case next.proposal == now.proposal:
-			return nil // sent again, because the first answer was lost
+			return nil // sent again, because the first response was lost
 		case next.cluster != now.cluster:
 			return foci.Errorf(foci.Invalid, "the layout is of cluster %s, want %s", next.cluster, now.cluster)
 		case next.base != now.epoch:

@@ -32,7 +32,7 @@ type transport struct {
 	heard map[raft.ServerID]heartbeat // guarded by mu
 }
 
-// heartbeat is the last answer of a follower to its leader.
+// heartbeat is the last response of a follower to its leader.
 type heartbeat struct {
 	at     time.Time
 	term   uint64

@@ -122,7 +122,7 @@ func (x *exchanger) compare(ctx context.Context, l *mesh.Link) (epoch foci.Epoch
 	return epoch, theirs.Layout, err
 }
 
-// swap sends and requests routes, and merges the answer.
+// swap sends and requests routes, and merges the response.
 func (x *exchanger) swap(ctx context.Context, l *mesh.Link, q *wire.Routes) (foci.Epoch, error) {
 	r, err := l.Call(ctx, foci.State, wire.MethodRoutes, q.Append(nil), nil)
 	if err != nil {

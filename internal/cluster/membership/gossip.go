@@ -88,7 +88,7 @@ func (g *gossip) sendTo(to foci.NodeID, msg *wire.Routes, done func()) bool {
 	return true
 }
 
-// acknowledge queues an exchange if the answer to gossip shows that the peer knows more.
+// acknowledge queues an exchange if the response to gossip shows that the peer knows more.
 // It must not block, as it runs on the goroutine that reads the channel.
 func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
 	var theirs wire.Routes
@@ -101,7 +101,7 @@ func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
 }
 
 // Leave tells every peer that this process leaves, and waits up to leaveTimeout for the
-// answers.
+// responses.
 func (g *gossip) Leave() {
 	if g.view.leave(g.cfg.Host.Wall()) != nil {
 		return // a transport client, which nodes do not track, or a route out of bounds; peers expire the route eventually

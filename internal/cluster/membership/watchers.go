@@ -124,7 +124,7 @@ func (w *watchers) wake() {
 	}
 }
 
-// run answers until the process ends.
+// run responds to watches until the process ends.
 func (w *watchers) run() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

@@ -17,7 +17,7 @@ const (
 	every      = time.Minute // mean time between checks of the certificate
 	minPause   = 5 * time.Second
 	maxPause   = 10 * time.Minute
-	askTimeout = 5 * time.Second // for one node's answer
+	askTimeout = 5 * time.Second // for one node's response
 	maxAsked   = 8               // maximum number of nodes tried per renewal
 	// settleTimeout is how long Settle waits for a running renewal. The wait lets
 	// even a command that finishes in milliseconds renew its certificate.

@@ -20,7 +20,7 @@ const (
 
 	AskCompact = "compact"
 	AskRepair  = "repair"
-	AskLayout  = "layout" // answered by a Layout
+	AskLayout  = "layout" // returns a Layout
 
 	AskEvents = "events " // followed by Unix nanoseconds; returns the events after that time
 )

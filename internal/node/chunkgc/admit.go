@@ -15,8 +15,8 @@ import (
 // busy is the response while a head that references an old upload is being stored.
 var busy = &foci.Error{Kind: foci.Busy, Msg: "an earlier version of an object is being restored", RetryAfter: 100 * time.Millisecond}
 
-// Answer tells a collector which of the uploads in m are old and unreferenced on backend b, under
-// layout l. With m.Refuse it first raises the watermarks, so that the answer stays true.
+// Answer reports which of the uploads in m are old and unreferenced on backend b, under
+// layout l. With m.Refuse it first raises the watermarks, so that the response stays true.
 //
 // It fails with Busy, or with the errors of [store.Backend.ReferencesUpload] and
 // [store.Backend.RaiseWatermark].

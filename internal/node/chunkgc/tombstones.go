@@ -49,7 +49,7 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 	}
 }
 
-// Removed tells a collector which objects have only a tombstone left on b, and destroys those
+// Removed reports which objects have only a tombstone left on b, and destroys those
 // tombstones if m.Destroy is set. It answers no for objects in moving token ranges, and to a
 // collector with a different layout. A backend that takes over an object pulls from the old owners
 // one at a time, so the tombstone must stay until the move ends.

@@ -37,7 +37,7 @@ type Owner struct {
 	DisplayName string
 }
 
-// Buckets answers ListBuckets.
+// Buckets is the response to ListBuckets.
 type Buckets struct {
 	XMLName           xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListAllMyBucketsResult"`
 	Owner             Owner
@@ -53,13 +53,13 @@ type Bucket struct {
 	BucketRegion string
 }
 
-// Location answers GetBucketLocation.
+// Location is the response to GetBucketLocation.
 type Location struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ LocationConstraint"`
 	Region  string   `xml:",chardata"`
 }
 
-// Listing answers both versions of ListObjects.
+// Listing is the response to both versions of ListObjects.
 type Listing struct {
 	XMLName               xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListBucketResult"`
 	Name                  string
@@ -126,7 +126,7 @@ type Object struct {
 // Prefix is a common prefix in a listing.
 type Prefix struct{ Prefix string }
 
-// Deleted answers DeleteObjects.
+// Deleted is the response to DeleteObjects.
 type Deleted struct {
 	XMLName xml.Name     `xml:"http://s3.amazonaws.com/doc/2006-03-01/ DeleteResult"`
 	Deleted []DeletedKey `xml:"Deleted"`
@@ -149,13 +149,13 @@ type NotDeleted struct {
 	Message   string
 }
 
-// Copied answers CopyObject.
+// Copied is the response to CopyObject.
 type Copied struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyObjectResult"`
 	CopyResult
 }
 
-// CopiedPart answers UploadPartCopy.
+// CopiedPart is the response to UploadPartCopy.
 type CopiedPart struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyPartResult"`
 	CopyResult

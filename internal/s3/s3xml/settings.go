@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Versioning answers GetBucketVersioning for buckets that never had it.
+// Versioning is the response to GetBucketVersioning for buckets that never had it.
 type Versioning struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
 }
@@ -64,7 +64,7 @@ func ReadLock(r io.Reader) error {
 	return nil
 }
 
-// ACL answers GetBucketAcl and GetObjectAcl.
+// ACL is the response to GetBucketAcl and GetObjectAcl.
 type ACL struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ AccessControlPolicy"`
 	Owner   Owner
@@ -148,7 +148,7 @@ func ReadACL(r io.Reader) (iam.ACL, error) {
 	return all, err
 }
 
-// Ownership answers GetBucketOwnershipControls.
+// Ownership is the response to GetBucketOwnershipControls.
 type Ownership struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ OwnershipControls"`
 	Rule    struct{ ObjectOwnership string }
@@ -180,13 +180,13 @@ func ReadOwnership(r io.Reader) (string, error) {
 	return all[0], nil
 }
 
-// PolicyStatus answers GetBucketPolicyStatus.
+// PolicyStatus is the response to GetBucketPolicyStatus.
 type PolicyStatus struct {
 	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ PolicyStatus"`
 	IsPublic bool
 }
 
-// Attributes answers GetObjectAttributes.
+// Attributes is the response to GetObjectAttributes.
 type Attributes struct {
 	XMLName      xml.Name   `xml:"http://s3.amazonaws.com/doc/2006-03-01/ GetObjectAttributesResponse"`
 	ETag         string     `xml:",omitempty"`
@@ -199,7 +199,7 @@ type Attributes struct {
 // PartCount is how many parts an object was uploaded in.
 type PartCount struct{ TotalPartsCount int }
 
-// Versions answers ListObjectVersions.
+// Versions is the response to ListObjectVersions.
 type Versions struct {
 	XMLName             xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListVersionsResult"`
 	Name                string

@@ -19,7 +19,7 @@ type Tagging struct {
 // Tag is one tag in a [Tagging].
 type Tag struct{ Key, Value string }
 
-// NewTagging answers GetObjectTagging.
+// NewTagging returns the response to GetObjectTagging.
 func NewTagging(tags url.Values) *Tagging {
 	t := new(Tagging)
 	for _, key := range slices.Sorted(maps.Keys(tags)) {

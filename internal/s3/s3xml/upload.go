@@ -2,7 +2,7 @@ package s3xml
 
 import "encoding/xml"
 
-// Begun answers CreateMultipartUpload.
+// Begun is the response to CreateMultipartUpload.
 type Begun struct {
 	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ InitiateMultipartUploadResult"`
 	Bucket   string
@@ -10,7 +10,7 @@ type Begun struct {
 	UploadID string `xml:"UploadId"`
 }
 
-// Completed answers CompleteMultipartUpload.
+// Completed is the response to CompleteMultipartUpload.
 type Completed struct {
 	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CompleteMultipartUploadResult"`
 	Location string
@@ -20,7 +20,7 @@ type Completed struct {
 	Checksums
 }
 
-// Parts answers ListParts.
+// Parts is the response to ListParts.
 type Parts struct {
 	XMLName              xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListPartsResult"`
 	Bucket               string
@@ -47,7 +47,7 @@ type StoredPart struct {
 	Checksums
 }
 
-// Uploads answers ListMultipartUploads.
+// Uploads is the response to ListMultipartUploads.
 type Uploads struct {
 	XMLName            xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListMultipartUploadsResult"`
 	Bucket             string

@@ -100,7 +100,7 @@ type walk struct {
 	kind    int
 	upper   []byte
 	runs    [][]uint32
-	rest    [][]uint32 // what is ahead, of each run
+	rest    [][]uint32 // the unread part of each run
 	page    []walked   // the next rows
 }
 

@@ -71,8 +71,8 @@ func (r *Rows) SetObject(id *foci.ID, n foci.Name, s *Summary) error {
 	return r.set(len(b), s.append(appendRest(b, id, n)))
 }
 
-// SetListed is SetObject and SetName for an object with that name. What both rows have in
-// common is encoded once.
+// SetListed is SetObject and SetName for an object with that name. The data that both rows
+// share is encoded once.
 func (r *Rows) SetListed(id *foci.ID, n foci.Name, s *Summary) error {
 	if err := r.SetName(n, s); err != nil {
 		return err

@@ -107,7 +107,7 @@ func (p *part) read(length uint32) {
 		p.at, p.found = length, nil
 		p.s.cfg.Damage.Forget(p.number)
 		return
-	default: // what follows cannot be read
+	default: // the rest of the segment cannot be read
 		p.s.cfg.Log.Error("segment cannot be scrubbed", "segment", p.number, "from", p.at, "err", err)
 		at := p.at
 		if at == segment.HeaderSize {

@@ -66,7 +66,7 @@ type Scrubber struct {
 
 	mu    sync.Mutex // guards the fields below
 	m     *scrub.Machine
-	wrong string // what is wrong with the index; empty: nothing was found
+	wrong string // describes the index damage; empty if none was found
 }
 
 // New makes the scrub of a backend and loads its position. Nothing runs before Start.
@@ -121,7 +121,7 @@ type Status struct {
 	Limit int64         // bytes a second
 	Late  bool          // the limit is too low for the period
 	Next  time.Duration // start of the next scheduled pass, since 1970; 0 if a pass is running or none is scheduled
-	Wrong string        // what is wrong with the index; empty: nothing was found since the start
+	Wrong string        // describes the index damage; empty if none was found since the start
 
 	Wanted bool // a pass was asked for, and has not ended
 }

@@ -321,7 +321,7 @@ func (c *Chain) replayNewest(number uint64, from uint32, fn func(*Head, Loc) err
 	return t, w.all(fn, func(from, to uint32) error { return bad(number, from, to) })
 }
 
-// ReadTail calls fn with each whole record of the tail, payload included.
+// ReadTail calls fn with each complete record of the tail, payload included.
 func (c *Chain) ReadTail(t Tail, fn func(r *Record) error) error {
 	if len(t.Whole) == 0 {
 		return nil

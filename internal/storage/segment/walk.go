@@ -17,7 +17,7 @@ type walker struct {
 	head Head
 	err  error
 
-	buf  []byte // what has been read of the file, from base on
+	buf  []byte // bytes read from the file, starting at offset base
 	base uint32
 }
 

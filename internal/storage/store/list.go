@@ -95,7 +95,7 @@ func (b *Backend) Buckets(above string, yield func(bucket string) bool) error {
 	return b.index.Buckets(above, yield)
 }
 
-// page collects the answer to List.
+// page collects the response to List.
 type page struct {
 	*wire.ListReply
 	limit   int

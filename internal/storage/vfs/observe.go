@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/diskhealth"
 )
 
-// Observer is told when each I/O call begins and ends. Its methods are called concurrently and
+// Observer is notified when each I/O call begins and ends. Its methods are called concurrently and
 // must not block.
 type Observer interface {
 	Begin(diskhealth.Call) diskhealth.Ticket

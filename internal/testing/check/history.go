@@ -30,7 +30,7 @@ var actionNames = [...]string{"put", "append", "remove", "get", "void", "get-ver
 // String is the action's name.
 func (a Action) String() string { return actionNames[a] }
 
-// Outcome is what a caller was told.
+// Outcome is the result that a caller received.
 type Outcome uint8
 
 // The outcomes.

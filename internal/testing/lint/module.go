@@ -58,7 +58,7 @@ func Load(root string) (*Module, error) {
 	return m, nil
 }
 
-// listed is the part of go list's answer that is needed.
+// listed is the part of go list's output that is needed.
 type listed struct {
 	Dir, ImportPath, Name              string
 	Module                             *struct{ Path string }

@@ -48,7 +48,7 @@ type cluster struct {
 	voiding  []voiding
 	states   map[string]content // content of each key, as last seen by a client
 	tokens   uint64             // number of fencing tokens granted
-	unseen   error              // the first acknowledged write that a quorum of voters lacked
+	unseen   error              // the first acknowledged write that a quorum of replicas lacked
 	misended error              // error for the first operation that did not end exactly once by its deadline
 	Counts
 }

@@ -39,9 +39,9 @@ func (n *node) signed(a quorum.Answer) quorum.Answer {
 	return a
 }
 
-// forward relays a request over the node's own channel, and the answer back, by the
+// forward relays a request over the node's own channel, and the response back, by the
 // rules of the mesh's relay: NoRoute and Busy when nothing was sent, Unreachable
-// when the owner or its answer was lost.
+// when the owner or its response was lost.
 func (n *node) forward(p *parcel, reply func(quorum.Answer)) {
 	if !n.up {
 		return
@@ -67,10 +67,10 @@ func (n *node) forward(p *parcel, reply func(quorum.Answer)) {
 	}
 }
 
-// relayPatience is how long a relay waits for an answer.
+// relayPatience is how long a relay waits for a response.
 const relayPatience = time.Second
 
-// decline answers that a request was not relayed.
+// decline responds that a request was not relayed.
 func (n *node) decline(reply func(quorum.Answer), k foci.Kind, retry time.Duration) {
 	n.Declined++
 	reply(n.signed(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "not passed on", RetryAfter: retry}}))

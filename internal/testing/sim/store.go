@@ -157,7 +157,7 @@ func (s *store) same(have, got *record.Entry) error {
 	return object.SameContent(have, got)
 }
 
-// have answers Have.
+// have handles a Have request.
 func (s *store) have(m *wire.Have) wire.HaveState {
 	if s.disowns(m.ID, 0, m.Version) {
 		return wire.HaveNo

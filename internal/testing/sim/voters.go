@@ -92,7 +92,7 @@ func (l *layout) inspect() {
 	}
 }
 
-// inspectVote checks that a node that answers a client has all that the owner must have,
+// inspectVote checks that a node that responds to a client has every record an owner must have,
 // and that its watermark has not fallen since it became the owner.
 func (n *node) inspectVote(tokenRange int) {
 	if !invariant.On {

@@ -184,7 +184,7 @@ func (s *keySource) stamp(now time.Time) string {
 
 func (s *keySource) remake(own *x509.Certificate, now time.Time) bool { return renewable(own, now) }
 
-// renewable reports whether two thirds of a certificate's life are over.
+// renewable reports whether two thirds of a certificate's lifetime have passed.
 func renewable(own *x509.Certificate, now time.Time) bool {
 	begun := own.NotBefore.Add(slack)
 	return now.Sub(begun) >= own.NotAfter.Sub(begun)*2/3

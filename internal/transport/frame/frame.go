@@ -27,13 +27,13 @@ import (
 // All numbers are little-endian. A message is its head and then its body, as
 // one run of bytes: the first frame (request or reply) says how long both are
 // and carries as much as it likes, data frames carry the rest in order. A
-// message that is whole in its first frame needs no credit; every byte of a
+// message that fits in its first frame needs no credit; every byte of a
 // longer one costs credit of its stream and of its channel.
 //
 // A header with a wrong checksum ends the channel, because its lengths cannot be
 // trusted; contents with a wrong checksum end their message alone.
 //
-// The contents of a data frame, or of a message that is whole in its first frame, may
+// The contents of a data frame, or of a message that fits in its first frame, may
 // be compressed. Sum is of the compressed bytes; credit counts the uncompressed ones.
 const (
 	HeaderSize  = 32

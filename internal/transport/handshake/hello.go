@@ -78,7 +78,7 @@ func (h *Hello) Protocols() wire.Protocols {
 	return wire.Protocols{Min: h.MinProtocol, Max: h.MaxProtocol}
 }
 
-// Welcome answers a hello; the channel is open once it has been read.
+// Welcome is the response to a hello; the channel is open once it has been read.
 type Welcome struct {
 	Protocol    uint16
 	Cluster     string

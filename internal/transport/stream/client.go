@@ -142,7 +142,7 @@ func (c *Client) onMore(f *frame.Reader, h *frame.Header) error {
 }
 
 // onReply reads the first frame of a reply, and finishes the request when the reply is
-// whole.
+// complete.
 func (c *Client) onReply(f *frame.Reader, h *frame.Header) error {
 	whole := h.Whole()
 	q, b, err := c.begin(h, whole)
@@ -204,7 +204,7 @@ func (c *Client) begin(h *frame.Header, whole bool) (q *Request, b *Body, err er
 	}
 	if q != nil {
 		c.count.answered.Add(1)
-		if q.out != nil { // an answer ends the request's body
+		if q.out != nil { // a reply ends the request's body
 			c.drop(q.out)
 		}
 	}

@@ -89,7 +89,7 @@ func (in *Incoming) Collect(done func(error)) {
 	})
 }
 
-// Canceled reports whether the answer is no longer wanted, so that the handler may
+// Canceled reports whether the reply is no longer wanted, so that the handler may
 // stop its work. It must answer the request all the same.
 func (in *Incoming) Canceled() bool {
 	return in.canceled.Load() || in.asked != nil && in.asked.unwanted.Load()

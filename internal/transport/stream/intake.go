@@ -56,7 +56,7 @@ func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
 	})
 }
 
-// leaveIntake gives the room of an answered request to queued bodies.
+// leaveIntake gives the space of a finished request to queued bodies.
 func (in *Incoming) leaveIntake() {
 	if in.ticket == nil {
 		return

@@ -125,7 +125,7 @@ func (r *relay) done(reply *Reply, err error) {
 	}
 }
 
-// answer passes a long reply on while it arrives.
+// answer forwards a long reply while it arrives.
 func (r *relay) answer(reply *Reply) {
 	in, b := r.in, reply.Stream
 	ch, id := in.ch, in.id

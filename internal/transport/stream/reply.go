@@ -16,7 +16,7 @@ type answer struct {
 	size   int64
 }
 
-// reply queues the answer to a request.
+// reply queues the response to a request.
 func (s *Server) reply(in *Incoming, a answer) {
 	unused := a.source
 	n, over := s.exchange(in, &a)

@@ -82,10 +82,10 @@ type Request struct {
 // The Body is the receiver's.
 type Receiver interface{ Receive(*Reply, error) }
 
-// Reply is the answer to a request. It belongs to its receiver.
+// Reply is the response to a request. It belongs to its receiver.
 type Reply struct {
 	Head []byte
-	Body []byte // whole, unless Stream is there
+	Body []byte // the complete body, unless Stream is set
 	// Stream is the body of a long reply when the request asked for a stream.
 	// It must be read to its end or closed.
 	Stream *Body
@@ -95,7 +95,7 @@ type Reply struct {
 	Memory *buffer.Buffer
 }
 
-// answeredError decodes the error that a peer answered to a request.
+// answeredError decodes the error that a peer returned for a request.
 func (q *Request) answeredError(peer handshake.Identity, head []byte) error {
 	err := frame.DecodeError(peer.Node, head)
 	if e, ok := err.(*frame.PeerError); ok {
@@ -233,7 +233,7 @@ func (q *Request) uncount() {
 
 // Begin validates a request and charges it to a quota. ok is false if the
 // request must not be sent, because of err or because it was canceled.
-// compressed tells whether the request's class compresses bodies.
+// compressed reports whether the request's class compresses bodies.
 func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	size := int64(len(q.Head)) + int64(len(q.Body))
 	if q.Source != nil {

@@ -16,7 +16,7 @@ import (
 // handler and sends the replies.
 type Server struct {
 	conn
-	account *account // what the peer holds of the shares
+	account *account // the peer's share of each limit
 	serial  uint64   // identifies the channel in the intake
 	inUse   Budget   // this channel's requests being served
 
@@ -91,7 +91,7 @@ func (s *Server) serve(f *frame.Reader, h *frame.Header) error {
 }
 
 // onRequest reads the first frame of a request, and serves the request when it is
-// whole.
+// complete.
 func (s *Server) onRequest(f *frame.Reader, h *frame.Header) error {
 	whole, size := h.Whole(), int64(h.Head)+int64(h.Body)
 	in := &Incoming{From: s.Peer, Class: s.Class, Method: h.Method, ch: s, account: s.account, id: h.Stream, size: size, began: latency.Now()}
@@ -220,7 +220,7 @@ func (s *Server) onCancel(h *frame.Header) {
 	b.failHeadless(errCanceledByPeer)
 }
 
-// onPing answers a ping, and counts the answer as a short reply.
+// onPing answers a ping, and counts the pong as a short reply.
 func (s *Server) onPing(contents []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -184,7 +184,7 @@ func failedWith(k foci.Kind) result {
 	return result(k)
 }
 
-// count counts the answer to a request that came over a channel.
+// count counts the reply to a request that came over a channel.
 func (in *Incoming) count(how result) {
 	if in.ch == nil || in.ch.cfg.Served == nil {
 		return
@@ -203,7 +203,7 @@ func (in *Incoming) count(how result) {
 }
 
 // ServedStats are the requests of one method and class that ended in one way. The time is from
-// the first frame of the request until its answer is ready to be sent.
+// the first frame of the request until its reply is ready to be sent.
 type ServedStats struct {
 	Class  foci.Class     `json:"class"`
 	Method string         `json:"method"` // "unknown" for all that are not known here

@@ -41,7 +41,7 @@ func (m *Mesh) anyLink() *Link {
 	return nil
 }
 
-// sendProbe sends a probe, piece by piece.
+// sendProbe sends a probe, one fragment at a time.
 func (c *conn) sendProbe(q *Request) {
 	for n := range q.pieces {
 		c.serve(func() {

@@ -204,8 +204,8 @@ func (c *conn) send(q *Request) error {
 }
 
 // transmit sends a request of the cluster, which may be lost, duplicated and
-// reordered by itself. A request in flight when its connection breaks may arrive; an
-// answer does not.
+// reordered by itself. A request in flight when its connection breaks may arrive; a
+// response does not.
 func (c *conn) transmit(q *Request) {
 	arrive := func() {
 		if c.broken && c.Chance(0.5) {
