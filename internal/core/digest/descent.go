@@ -24,7 +24,7 @@ type Question struct {
 	Cells    []uint32 // of From
 }
 
-// Part is a fragment of a leaf, for which the tree has no sum. The caller must add its objects
+// Part is a token range that covers only some of a leaf, so the tree has no sum for it. The caller must add its objects
 // to the sum at index Sum.
 type Part struct {
 	Sum int
@@ -108,7 +108,7 @@ func Span(level int, i uint32) ring.TokenRange {
 	return ring.TokenRange{First: first, Last: first + 1<<(64-level) - 1}
 }
 
-// Within returns the parts of ranges, which ascend, that lie in a span.
+// Within returns the parts of ranges that lie in span. ranges must be in ascending order.
 func Within(ranges []ring.TokenRange, span ring.TokenRange) (in []ring.TokenRange) {
 	i, _ := slices.BinarySearchFunc(ranges, span.First, func(a ring.TokenRange, first uint64) int {
 		if a.Last < first {

@@ -41,7 +41,7 @@ type backend struct {
 	verdict Verdict    // Votes: nothing contradicts
 }
 
-// NewValidator returns a judge of the backends that a node has when it starts.
+// NewValidator returns a Validator for the backends that a node has when it starts.
 func NewValidator(all []wire.Generation) *Validator {
 	j := &Validator{backends: map[foci.BackendID]*backend{}, founding: len(all) > 0, heard: map[foci.NodeID]bool{}}
 	for _, l := range all {

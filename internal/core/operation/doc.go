@@ -1,6 +1,6 @@
 // Package operation runs a process's operations from start to result. It connects each
 // operation's quorum machine, which decides what to request, to the shared transaction machine,
-// which delivers the replica requests ("legs").
+// which delivers the replica requests.
 //
 // The [Machine] has no goroutines, locks or clock. Its methods take an event and the time, and
 // append effects to a slice. Production and the simulator use the same machine. The caller (the

@@ -33,7 +33,7 @@ type Op struct {
 type Operation struct {
 	Op
 	requests []*request             // open requests
-	few      [legsPerAlloc]*request // initial backing array of legs
+	few      [legsPerAlloc]*request // few is the initial backing array of requests.
 	out      int                    // attempts that were sent and not delivered
 	answered bool                   // the Answer effect was emitted
 	idle     bool

@@ -23,7 +23,7 @@ const (
 // Config is one move.
 type Config struct {
 	Group foci.Group // of the backend that takes over
-	// Fragments are the fragments to take over, split wherever their owners differ. Each lists
+	// Fragments are the ranges to take over, split wherever their owners differ. Each lists
 	// its owners before the move, at most one per group. The owner in Group is absent if its
 	// content is lost.
 	Fragments []ring.Fragment
@@ -73,7 +73,7 @@ type Machine struct {
 	ready        bool          // the last pass brought little
 }
 
-// fragment is a fragment, or a part of one, with the sources that have it.
+// fragment tracks one part of a [ring.Fragment] and the old owners that have it.
 type fragment struct {
 	ranges  []ring.TokenRange
 	sources []int

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Fragment is a fragment of the ring whose IDs all have the same owners.
+// Fragment is a set of token ranges whose IDs all have the same owners.
 type Fragment struct {
 	TokenRanges []TokenRange // ascending
 	Owners      []Member     // by group
@@ -36,7 +36,7 @@ func (r *Ring) Fragments(g foci.Group, ranges []Held) []Fragment {
 	}
 	slices.SortFunc(parts, func(a, b part) int { return cmp.Compare(a.First, b.First) })
 	var out []Fragment
-	known := make(map[string]int) // pieces by their owners
+	known := make(map[string]int) // fragment indexes, keyed by their owners
 	var key []byte
 	owners := make([]Member, 0, len(r.circles))
 	for _, p := range parts {

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// TokenRange is a token range that does not wrap: the prefixes from First to Last inclusive.
+// TokenRange holds the ID prefixes from First to Last inclusive. It does not wrap around.
 type TokenRange = wire.TokenRange
 
 // Member is a backend and its group.

@@ -1,6 +1,6 @@
 // Package txn delivers replica requests over an unreliable network.
 //
-// A [ReplicaRequest] is a replica request: the part of one transaction or query that goes to one replica.
+// A [ReplicaRequest] is the part of one transaction or query that goes to one replica.
 // Each transmission of the request is an attempt. A request stalls when no response arrives in
 // time, and is then resent until its resend counter reaches zero. While its peer is unreachable
 // the request is parked, and it is resent when the peer returns. Every request has a deadline

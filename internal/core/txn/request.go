@@ -43,7 +43,7 @@ type Channel uint64
 // ReplicaRequestID identifies a request within one machine. IDs are never zero and never reused.
 type ReplicaRequestID uint64
 
-// ReplicaRequest is a replica request: the part of one transaction or query that goes to one replica.
+// ReplicaRequest is the part of one transaction or query that goes to one replica.
 type ReplicaRequest struct {
 	Target   Target
 	Class    foci.Class

@@ -38,7 +38,7 @@ func (f Watermark) Raise(v foci.Version) Watermark {
 // could never converge.
 const MaxCount = 2*foci.MaxAppends + 1
 
-// ReplicaState is a replica's state of one object, as returned by a version query. Its
+// ReplicaState summarizes a replica's records of one object, as returned by a version query. Its
 // size is independent of the object's size. Two replicas hold the same current
 // content if Base, Count and Sum are equal.
 type ReplicaState struct {

@@ -42,7 +42,7 @@ func Off(others []Offset) time.Duration {
 	return -m.By
 }
 
-// ClockSkew describes the skew of a node whose clock differs from most other
+// ClockSkew describes a node whose clock differs from most other
 // clocks in the same direction.
 type ClockSkew struct {
 	Off    time.Duration // this node's clock minus the median of those that differ

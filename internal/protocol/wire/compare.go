@@ -16,7 +16,7 @@ const (
 	MaxTokenRanges = 4096          // in one request
 )
 
-// TokenRange is a token range: the IDs whose first 8 bytes are between First and Last
+// TokenRange holds the IDs whose first 8 bytes are between First and Last
 // inclusive. It does not wrap around.
 type TokenRange struct{ First, Last uint64 }
 

@@ -11,7 +11,7 @@ const (
 	MaxDoubts = 4096
 )
 
-// HandoffState is the handoff state of a range transfer: the compare-and-set
+// HandoffState is sent during a range transfer. It holds the compare-and-set
 // promises of the old owner, which the new owner must honor.
 type HandoffState struct {
 	// Promised is the version below which the old owner rejects records, for all

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Fenced checks a new record against the fencing tokens in the object's base. vote is the
+// Fenced checks a new record against the fencing tokens in the object's base, given the
 // replica's state. Fenced fails with Outbid if a plain write would replace such a base and so
 // drop its tokens. The writer then uses compare-and-set, which carries the tokens over.
 //

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// HandoffState returns the handoff state for a backend that takes over ranges: the promises that it
-// must keep. If all is set, the result includes promises and doubts for individual objects.
+// HandoffState returns the promises that a backend must keep when it takes over ranges.
+// If all is set, the result includes promises and doubts for individual objects.
 func (t *Table) HandoffState(ranges []wire.TokenRange, all bool) (q wire.HandoffState) {
 	q.Promised = t.low
 	for _, e := range t.byID {
