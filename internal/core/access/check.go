@@ -78,7 +78,7 @@ func (a *Requester) deny(n *wire.Need, bucket string) error {
 	return e
 }
 
-// unnamed is the error for a request of which the bucket cannot be told.
+// unnamed returns the error for a request whose bucket cannot be determined.
 func (a *Requester) unnamed(why string) error {
 	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (it has " + a.text() + "): " + why, Fix: "upgrade the client to protocol 2"}
 }

@@ -12,7 +12,7 @@ import (
 const (
 	step = 4 // levels descended per request: 16 cells per cell
 
-	// MaxAsked is the most cells that one question names.
+	// MaxAsked is the maximum number of cells in one request.
 	MaxAsked = wire.MaxCells
 )
 
@@ -151,8 +151,8 @@ func (d *Descent) Next() *Question {
 	return &Question{From: d.level, To: min(d.level+step, d.depth), Cells: d.cells}
 }
 
-// Observe takes the responses to a question, and the depth of the shallower tree. Answers of
-// another length fail with Protocol.
+// Observe compares the two trees' responses to q. depth is the depth of the shallower tree.
+// Observe fails with Protocol if a response has the wrong length.
 func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) error {
 	width := q.To - q.From
 	if want := len(q.Cells) << width; len(ours) != want || len(theirs) != want || depth < q.To {

@@ -79,7 +79,7 @@ type Change struct {
 	Node
 }
 
-// Change returns the change from one vote on an object to another.
+// Change returns the difference between two replica states of an object.
 func (k Key) Change(id *foci.ID, before, after *record.ReplicaState) Change {
 	n := k.Object(id, after)
 	if !mutant.On(mutant.HistoryInDigest) {

@@ -34,7 +34,7 @@ type Timing struct {
 	Quiet    int           // beats without a byte, with a ping unanswered, after which a peer is silent; default 12
 }
 
-// State is the state of the peer as far as the link can tell.
+// State is the state of the peer as observed by the link.
 type State uint8
 
 // The states.
@@ -226,7 +226,7 @@ func (m *Machine) Remove(out []Effect, why error) []Effect {
 	return m.failAll(out, why)
 }
 
-// State is the state of the peer as far as the link can tell.
+// State returns the state of the peer as observed by the link.
 func (m *Machine) State() State { return m.state }
 
 // Failures is the number of consecutive failed dials.

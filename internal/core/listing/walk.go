@@ -110,7 +110,7 @@ func (w *Walk) level() *level {
 	return &w.outer
 }
 
-// ask is the question for the next page.
+// ask builds the request for the next page.
 func (w *Walk) ask(l *level) *wire.List {
 	limit := wire.MaxListed
 	if left := w.o.Limit - w.count; w.asked == 0 && left > 0 {

@@ -140,7 +140,7 @@ type Voiding struct {
 	Op    record.Op      // the operation of the record to write, if Done is zero
 	Void  record.Void    // the void data of that record
 	Parts []record.Entry // the content that a restore stores again, the oldest first
-	Taken []foci.Version // what a restore or retract takes away
+	Taken []foci.Version // Taken lists the versions that a restore or retract undoes.
 }
 
 // Plan decides how to remove transaction v. The history must end with the object's current

@@ -61,7 +61,7 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 	l.open = append(l.open, a)
 	l.op.out++
 	if l.long {
-		if l.op.answered && a.Number == 1 { // the request left the send window after the caller was answered
+		if l.op.answered && a.Number == 1 { // the request left the send window after the caller got its result
 			l.op.progress = true
 		}
 		a.sent, a.last = m.now, m.now

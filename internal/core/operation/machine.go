@@ -70,7 +70,7 @@ type Machine struct {
 	now       time.Duration
 	closing   bool // progress does not extend the linger time
 	closed    bool
-	lingering int // operations that are answered and not idle
+	lingering int // lingering counts the operations that have returned their result but are not idle.
 	wakes     wakes
 	long      watch
 	work      []txn.Effect // effects of the transaction machine; work[next:] is unhandled
@@ -184,7 +184,7 @@ func (m *Machine) NextWake() (time.Duration, bool) {
 	return at, ok
 }
 
-// Lingering is the number of operations that are answered and not idle.
+// Lingering returns the number of operations that have returned their result but are not idle.
 func (m *Machine) Lingering() int { return m.lingering }
 
 // Counters returns the counters of the transaction machine.

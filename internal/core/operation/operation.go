@@ -42,7 +42,7 @@ type Operation struct {
 	wake     time.Duration // time of the next wake; 0 = none
 	wanted   time.Duration // wanted is when the quorum machine wants to be woken; 0 = never
 	acks     int           // acks counts the replicas that have acknowledged the long payload that was sent last
-	lingers  time.Duration // latest time until which progress extends lingering; set when answered
+	lingers  time.Duration // lingers is the latest time to which progress can extend lingering. It is set with the result.
 	place    int           // index in the heap of wakes; -1 = not in it
 }
 
@@ -61,7 +61,7 @@ func (m *Machine) Begin(out []Effect, now time.Duration, o *Operation) []Effect 
 }
 
 // GiveUp ends an operation for its caller, as if the deadline had come. It does
-// nothing if the operation is answered.
+// nothing if the operation has returned its result.
 func (m *Machine) GiveUp(out []Effect, now time.Duration, o *Operation) []Effect {
 	m.enter(out, now)
 	m.giveUp(o)
@@ -157,7 +157,7 @@ func (m *Machine) woken(o *Operation) {
 	m.event(o, o.Quorum.Wake(m.now))
 }
 
-// settle cancels the requests that an answered operation does not need: queries, and writes to
+// settle cancels the requests that are not needed once the result is returned: queries, and writes to
 // a node that is unreachable or far behind. Such a node gets a hint instead (hinted handoff).
 // If all is set, settle cancels the other writes too. Requests that store hints have their own
 // deadline and are never canceled here.

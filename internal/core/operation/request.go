@@ -19,7 +19,7 @@ type request struct {
 	group    foci.Group
 	size     int64      // body size in bytes
 	long     bool       // transferring the request or response may take longer than the stall time
-	hint     bool       // the request stores a hint, and continues after the caller is answered
+	hint     bool       // hint marks a request that stores a hint. It continues after the caller has its result.
 	mutation bool       // it stores a record
 	open     []*Attempt // attempts that are not delivered
 

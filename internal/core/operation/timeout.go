@@ -42,7 +42,7 @@ func (o *Operation) end() time.Duration {
 	return min(o.Deadline, o.Timeout.Ends)
 }
 
-// nextWake returns when an operation that is not answered must be woken; 0 = never.
+// nextWake returns when to wake an operation that has no result yet, or 0 for never.
 func (o *Operation) nextWake(now time.Duration) time.Duration {
 	if o.Timeout.Length == 0 {
 		return o.wanted

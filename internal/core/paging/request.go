@@ -20,7 +20,7 @@ type Object struct {
 }
 
 // includes reports whether a record between the base and the newest record counts
-// in the vote. Any other base in that range arrived after the object was resolved.
+// in the replica state. Any other base in that range arrived after the object was resolved.
 func (o *Object) includes(e *record.Entry) bool {
 	if e.Op == record.OpVoid {
 		return !o.Past

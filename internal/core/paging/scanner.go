@@ -13,7 +13,7 @@ import (
 var ErrChanged = errors.New("the log changed after the object was resolved")
 
 // Scanner lists the log of an object from its base to its newest record, and
-// compares the listing with the resolved vote.
+// compares the listing with the resolved replica state.
 type Scanner struct {
 	snapshot *Snapshot
 	next     wire.Fetch
@@ -72,7 +72,7 @@ func (s *Scanner) Add(reply *wire.FetchReply, body []byte) (*Snapshot, error) {
 	return snap, nil
 }
 
-// sameRecords reports whether two votes describe the same set of records.
+// sameRecords reports whether two replica states describe the same set of records.
 func sameRecords(a, b *record.ReplicaState) bool {
 	return a.Count == b.Count && a.Sum == b.Sum && a.Size == b.Size
 }

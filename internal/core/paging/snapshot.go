@@ -35,7 +35,7 @@ type Listed struct {
 	records []record.Entry
 }
 
-// add adds the entries that belong to the object to the vote and to the list.
+// add adds the entries that belong to the object to the replica state and to the list.
 func (l *Listed) add(o *Object, state *record.ReplicaState, entries []wire.FetchedEntry) {
 	for i := range entries {
 		e := &entries[i].Entry
@@ -57,7 +57,7 @@ func Inline(cfg Config, o Object, e record.Entry, meta, payload []byte) *Snapsho
 	return s
 }
 
-// addSpan appends the summary of the next page of the listing, and returns its vote.
+// addSpan appends the summary of the next page of the listing, and returns its replica state.
 func (s *Snapshot) addSpan(entries []wire.FetchedEntry) record.ReplicaState {
 	next := span{from: entries[0].Version, to: entries[len(entries)-1].Version, offset: s.Size(), listed: &Listed{span: len(s.spans)}}
 	next.listed.add(&s.object, &next.state, entries)

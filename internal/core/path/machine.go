@@ -34,7 +34,7 @@ type Machine struct {
 	changes uint64                  // counts the events that invalidate cached relay choices
 }
 
-// peer is a node that this process has, or had, a link to, or that has answered.
+// peer is a node that this process has, or had, a link to, or that has responded.
 type peer struct {
 	linked bool // a link is kept
 	up     bool // it has an open channel, by any table

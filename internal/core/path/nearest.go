@@ -34,14 +34,14 @@ const (
 	noPath      = 64 // of a node without a path
 )
 
-// timing measures how long a node takes to answer.
+// timing measures a node's response time.
 type timing struct {
 	mean     time.Duration // smoothed; 0: no response yet
 	p95      time.Duration // the 95th percentile
 	answered time.Duration // time of the last response
 }
 
-// Observe records how long a node took to answer a query.
+// Observe records how long a node took to respond to a query.
 func (m *Machine) Observe(node foci.NodeID, took, now time.Duration) {
 	m.peer(node).observe(took, now)
 }

@@ -23,7 +23,7 @@ const (
 	spill = 1 << 20
 )
 
-// relayState tells whether requests to a node can be relayed.
+// relayState indicates whether requests to a node can be relayed.
 type relayState uint8
 
 const (

@@ -31,7 +31,7 @@ type table struct {
 	since   time.Duration // when up last changed, or loss was last too high
 	failed  bool          // the table failed and has not been healthy for long enough since
 	why     string        // the reason for the failure
-	rtt     time.Duration // of pings, smoothed; 0: none was answered
+	rtt     time.Duration // rtt is the smoothed round-trip time of pings, or 0 before the first response.
 	heard   time.Duration // time of the last response
 	loss    float64       // fraction of late pings, averaged over about 8 pings
 	slow    float64       // fraction of slow pings, averaged over about 32 pings
@@ -41,10 +41,10 @@ type table struct {
 
 // Pings are the results of the pings of one channel since it was opened.
 type Pings struct {
-	RTT  time.Duration // smoothed; 0: none was answered
+	RTT  time.Duration // RTT is the smoothed round-trip time, or 0 before the first response.
 	Sent int64
-	Late int64 // of these, not answered before the next one was sent
-	Slow int64 // of these, answered so late that a packet was lost and sent again
+	Late int64 // Late counts the pings that had no response before the next ping was sent.
+	Slow int64 // Slow counts the pings whose response time indicates a retransmitted packet.
 }
 
 // Backoff counts the failed dials of one table in a row.
@@ -203,7 +203,7 @@ type health uint8
 
 const (
 	healthy   health = iota // or dialled a moment ago
-	returning               // it has failed, and answers again
+	returning               // the table failed earlier and is responding again
 	silent                  // no ping channel is open
 	refusing                // the last dial of this address failed
 )

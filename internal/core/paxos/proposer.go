@@ -36,7 +36,7 @@ type Proposer struct {
 
 	began     time.Duration
 	ballot    foci.Version
-	seen      foci.Version     // what the next ballot must be above
+	seen      foci.Version     // seen is the version that the next ballot must exceed.
 	clock     int64            // the replicas' time, if they refused the caller's; else 0
 	limit     uint32           // of entries in a promise
 	outbid    int              // number of times the proposer was outbid
@@ -273,7 +273,7 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 	return p.decide(now)
 }
 
-// fail answers the caller with an error.
+// fail returns an error to the caller.
 func (p *Proposer) fail(err error) quorum.Out {
 	if len(p.sent) > 0 && foci.KindOf(err) != foci.OutcomeUnknown {
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "the change may have taken effect, or may still take effect", Fix: "read the object to check", Err: err}

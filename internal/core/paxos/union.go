@@ -141,7 +141,7 @@ func (u *union) next(unlisted bool) record.Lineage {
 		l = u.lineage
 		l.Done = slices.Clone(l.Done)
 		l.Add(b.Version)
-	default: // what was before it is unknown
+	default: // the earlier history is unknown
 		l.Since, l.Done = b.Version, []foci.Version{b.Version}
 		if isBlind(b.Op) {
 			l.Blind = b.Version

@@ -40,7 +40,7 @@ func (r *Read) expects() bool {
 	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.order[0]) && !mutant.On(mutant.ArrivingIsLate)
 }
 
-// asking reports whether a group has not answered in the current phase.
+// asking reports whether a group has not responded in the current phase.
 func (o *op) asking(g foci.Group) bool {
 	for i := range o.requests {
 		if l := &o.requests[i]; l.group == g && l.phase == o.phase && !l.ended {

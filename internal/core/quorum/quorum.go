@@ -62,7 +62,7 @@ type Machine interface {
 	Wake(now time.Duration) Out
 	// Replan takes the newer layout that Out.Layout asked for.
 	Replan(now time.Duration, p Plan) Out
-	// Idle reports whether the caller has been answered and no request is open.
+	// Idle reports whether the caller has its result and no request is open.
 	Idle() bool
 }
 
@@ -134,5 +134,5 @@ func (c *Config) heldBy(op record.Op) int {
 	return c.Holders()
 }
 
-// needs is how many groups must answer.
+// needs returns the number of groups that must respond.
 func (c *Config) needs() int { return c.Level.Need(len(c.Plan.Groups)) }

@@ -18,8 +18,8 @@ import (
 type Read struct {
 	op
 	query        versionQuery
-	whole        bool         // compares the logs, not the current content alone
-	from         foci.Version // where the logs are compared from, if whole
+	whole        bool         // whole selects comparison of the logs, not only of the current content.
+	from         foci.Version // from is the version at which the log comparison starts, if whole is set.
 	reconcile    *reconcile
 	remoteRepair *remoteRepair // instead of reconcile, when this caller may not write
 	patience     time.Duration // when a stalled write-back restarts without the silent replicas
@@ -288,7 +288,7 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestI
 	}
 }
 
-// wait restarts the timeout of the voters.
+// wait restarts the timeout for the replicas in the quorum.
 func (r *Read) wait(now time.Duration) {
 	r.patience = now + max(patienceHedges*r.cfg.Hedge, leastPatience)<<min(r.restarts, 6)
 }

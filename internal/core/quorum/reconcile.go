@@ -13,7 +13,7 @@ import (
 // the same time.
 const maxCopies = 4
 
-// reconcile performs read repair: it brings each replica of a read's quorum (a voter) up to the
+// reconcile performs read repair: it brings each replica of a read's quorum up to the
 // union of the quorum's current content. It merges the logs in version order, a page at a time,
 // so that memory is bounded however many appends there are. Each missing record is fetched from
 // a replica that has it, and stored on those that do not.
@@ -28,8 +28,8 @@ type reconcile struct {
 	union      record.ReplicaState
 	pending    map[RequestID]repairTask
 	copies     int
-	effort     *Effort // of the whole read
-	lagging    bool    // a voter did not have the base
+	effort     *Effort // effort accumulates over the entire read.
+	lagging    bool    // lagging reports whether a replica lacked the base.
 	least      uint32  // the highest transaction count reported for the base
 }
 
@@ -46,7 +46,7 @@ type responder struct {
 	waiting   bool         // for a page
 }
 
-// transfer copies one record from a voter that has it to those that lack it.
+// transfer copies one record from a replica that has it to the replicas that lack it.
 type transfer struct {
 	entry record.Entry
 	from  foci.Group
@@ -97,7 +97,7 @@ func newReconcile(o *op, by *Read) *reconcile {
 	return r
 }
 
-// start returns the version from which the logs are compared. If all voters have the base, a repair
+// start returns the version from which the logs are compared. If all replicas have the base, a repair
 // skips the appends before the first record that was missed: a log may have millions.
 func (r *reconcile) start(by *Read) foci.Version {
 	switch {
@@ -109,7 +109,7 @@ func (r *reconcile) start(by *Read) foci.Version {
 	return by.from
 }
 
-// groups are the voters.
+// groups returns the groups in the quorum.
 func (r *reconcile) groups() []foci.Group {
 	var gs []foci.Group
 	for i := range r.responders {
@@ -164,7 +164,7 @@ func (r *reconcile) filled(o *op) bool {
 	return all
 }
 
-// smallest removes the oldest entry from the pages and returns the voters that have it.
+// smallest removes the oldest entry from the pages and returns the replicas that have it.
 func (r *reconcile) smallest() (e record.Entry, holders []int) {
 	for i := range r.responders {
 		if p := r.responders[i].page; len(p) > 0 && (holders == nil || p[0].Version.Less(e.Version)) {
@@ -278,7 +278,7 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	return r.storeCopies(o, e.transfer, fetched, a.Body)
 }
 
-// takePage validates and takes the next page of a voter's log. Versions must ascend, or
+// takePage validates and takes the next page of a replica's log. Versions must ascend, or
 // a faulty replica could make the merge loop.
 func (r *reconcile) takePage(i int, m *wire.FetchReply) error {
 	v := &r.responders[i]
@@ -299,7 +299,7 @@ func (r *reconcile) takePage(i int, m *wire.FetchReply) error {
 	return nil
 }
 
-// storeCopies sends a fetched record to the voters that lack it.
+// storeCopies sends a fetched record to the replicas that lack it.
 func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []byte) error {
 	if len(m.Entries) != 1 || m.Entries[0].Version != t.entry.Version || m.Entries[0].Bytes != t.entry.Length {
 		return foci.Errorf(foci.Gone, "record %v was destroyed during the repair", t.entry.Version)

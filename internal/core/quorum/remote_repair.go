@@ -26,7 +26,7 @@ func (r *Read) startRemoteRepair(now time.Duration, holder, missed foci.Group, w
 	r.wait(now)
 }
 
-// answerRemoteRepair continues when the holder has answered.
+// answerRemoteRepair continues when the holder has responded.
 func (r *Read) answerRemoteRepair(now time.Duration, g foci.Group, a *Answer) {
 	m, ok := a.Msg.(*wire.HintReply)
 	switch {

@@ -65,7 +65,7 @@ func (o *op) observe(request RequestID, a *Answer) (foci.Group, bool) {
 	return l.group, l.phase == o.phase
 }
 
-// silent are the groups that have not answered in the current phase.
+// silent returns the groups that have not responded in the current phase.
 func (o *op) silent() []foci.Group {
 	var gs []foci.Group
 	for _, l := range o.requests {

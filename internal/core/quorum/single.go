@@ -39,7 +39,7 @@ func (s *Single) Wake(time.Duration) Out { return Out{} }
 // Replan does nothing: the request names its layout.
 func (s *Single) Replan(time.Duration, Plan) Out { return Out{} }
 
-// Idle reports whether it was answered.
+// Idle reports whether the response has arrived.
 func (s *Single) Idle() bool { return s.done }
 
 // Result returns the response after Out.Done.

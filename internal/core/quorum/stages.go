@@ -11,11 +11,11 @@ import (
 // first stage in its Start method.
 type Stages struct {
 	stage Machine
-	next  func(now time.Duration) Out // when the stage is done; nil: the caller is answered
+	next  func(now time.Duration) Out // next runs when the stage is done. If it is nil, the caller gets the result.
 	first RequestID                   // of the stage
-	ended []bool                      // legs of all stages
+	ended []bool                      // ended marks the finished requests of all stages.
 	wake  time.Duration
-	over  bool // the caller is answered
+	over  bool // over reports whether the caller has its result.
 }
 
 // Begin starts a stage, and calls next when the stage is done. If next is nil, the operation

@@ -143,7 +143,7 @@ func (q *versionQuery) next(o *op) time.Duration {
 	return q.hedge
 }
 
-// seen is the newest version that any voter knows of.
+// seen returns the newest version that any responding replica knows of.
 func (q *versionQuery) seen() foci.Version {
 	var v foci.Version
 	for i := range q.states {
@@ -154,7 +154,7 @@ func (q *versionQuery) seen() foci.Version {
 	return v
 }
 
-// count is the most transactions that any voter counts from the newest base up.
+// count returns the highest transaction count that any replica reports from the newest base onward.
 func (q *versionQuery) count() uint32 {
 	var base foci.Version
 	n := uint32(0)
@@ -178,7 +178,7 @@ func (q *versionQuery) refuses(op record.Op) bool {
 	})
 }
 
-// clocks are the voters' clocks.
+// clocks returns the clocks of the responding replicas.
 func (q *versionQuery) clocks() []int64 {
 	c := make([]int64, 0, foci.MaxGroups)
 	for i := range q.states {

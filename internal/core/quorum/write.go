@@ -196,7 +196,7 @@ func (w *Write) beginStore() {
 	kept := w.store.acks
 	w.store = store{}
 	var stores []wire.Store
-	if n := len(w.cfg.Plan.Groups); w.sent > 1 || n > usualGroups { // legs and hints may still refer to an earlier phase
+	if n := len(w.cfg.Plan.Groups); w.sent > 1 || n > usualGroups { // requests and hints may still refer to an earlier phase
 		stores = make([]wire.Store, n)
 	} else {
 		w.store.acked, stores = w.acked[:0], w.stores[:n]
@@ -259,7 +259,7 @@ func (w *Write) outbids(k foci.Kind) bool {
 	return k == foci.Outbid || k == foci.BelowWatermark && w.rec.Op.IsBallot()
 }
 
-// checkAcks decides whether the caller can be answered.
+// checkAcks decides whether the result can be returned to the caller.
 func (w *Write) checkAcks() {
 	s := &w.store
 	left := len(w.cfg.Plan.Groups) - s.answered
@@ -286,7 +286,7 @@ func (w *Write) hint() {
 
 // failStore ends a failed store. The transaction is known not to be applied only if every
 // group that was sent the record, in this phase and in those before a change of layout,
-// has answered that it did not store it. Otherwise the outcome is unknown.
+// has responded that it did not store it. Otherwise the outcome is unknown.
 func (w *Write) failStore() {
 	left := len(w.cfg.Plan.Groups) - w.store.answered
 	if w.store.acks == 0 && w.store.unknown == 0 && left == 0 && w.sent == 1 {

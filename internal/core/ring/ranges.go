@@ -28,7 +28,7 @@ func (r Range) TokenRanges() []TokenRange {
 	return []TokenRange{{First: 0, Last: r.To - 1}, {First: r.From, Last: math.MaxUint64}}
 }
 
-// Ranges yields the arcs between neighbouring points of the union of all groups'
+// Ranges yields the ranges between neighbouring points of the union of all groups'
 // rings, in ascending order. All ids of a range have the same owners, so replicas move
 // and compare whole ranges. Ranges cover the ring without overlap; the last one wraps.
 func (r *Ring) Ranges() iter.Seq[Range] {

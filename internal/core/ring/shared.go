@@ -86,7 +86,7 @@ func (r *Ring) Owns(m Member, of Range) bool {
 // Outside returns the token ranges that tokenRanges does not cover, in ascending order.
 func Outside(tokenRanges []TokenRange) (left []TokenRange) {
 	tokenRanges = slices.SortedFunc(slices.Values(tokenRanges), func(a, b TokenRange) int { return cmp.Compare(a.First, b.First) })
-	next := uint64(0) // the first prefix that is in no arc so far
+	next := uint64(0) // the first prefix that no range has covered so far
 	for _, a := range tokenRanges {
 		if a.First > next {
 			left = append(left, TokenRange{First: next, Last: a.First - 1})
@@ -114,14 +114,14 @@ func (r *Ring) Owned(m Member) (all []TokenRange) {
 			continue
 		}
 		all = append(all, TokenRange{First: first, Last: math.MaxUint64})
-		if c.points[0] > 0 { // the last arc wraps
+		if c.points[0] > 0 { // the last range wraps around
 			all = append(all, TokenRange{First: 0, Last: c.points[0] - 1})
 		}
 	}
 	return all
 }
 
-// appendOwned appends the parts of an arc that a backend owns.
+// appendOwned appends the parts of a token range that a backend owns.
 func (c *circle) appendOwned(all []TokenRange, b foci.BackendID, within TokenRange) []TokenRange {
 	for first := within.First; ; {
 		i := c.at(first)
@@ -140,7 +140,7 @@ func (c *circle) appendOwned(all []TokenRange, b foci.BackendID, within TokenRan
 // range that wraps around is cut at the top of the ring.
 func (c *circle) end(i int, first uint64) uint64 {
 	switch {
-	case first < c.points[0]: // of the arc that wraps
+	case first < c.points[0]: // first is in the range that wraps around
 		return c.points[0] - 1
 	case i+1 < len(c.points):
 		return c.points[i+1] - 1

@@ -28,7 +28,7 @@ type Seeds struct {
 type seed struct {
 	remote  Remote
 	spare   bool
-	reached bool // it has answered, in table
+	reached bool // reached reports whether the seed has responded, through table.
 	table   foci.Table
 	err     error         // of the last dial
 	pause   time.Duration // average delay after the next failure

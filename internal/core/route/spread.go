@@ -29,7 +29,7 @@ type Spread struct {
 	news  map[foci.NodeID]foci.NodeID // nodes whose entries must be forwarded, mapped to the sender
 
 	leaving  bool                // send to every peer, ignoring MaxTells
-	underway map[foci.NodeID]int // messages to a peer that were not answered yet
+	underway map[foci.NodeID]int // underway counts the messages to each peer that await a response.
 }
 
 // Tell is one gossip message: its recipient, and the nodes whose entries it carries.
@@ -83,7 +83,7 @@ func (s *Spread) Moved() { s.self = true }
 // Leave records that this node's entry announces its departure, which is its last message.
 func (s *Spread) Leave() { s.self, s.leaving = true, true }
 
-// Finished records that a message of Flush was answered, was lost or could not be
+// Finished records that a message of Flush got a response, was lost or could not be
 // sent.
 func (s *Spread) Finished(to foci.NodeID) {
 	if s.underway[to]--; s.underway[to] <= 0 {

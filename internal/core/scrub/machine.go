@@ -68,7 +68,7 @@ func New(cfg Config, s State, first time.Duration) *Machine {
 // State returns the state.
 func (m *Machine) State() State { return m.state }
 
-// Measured tells how many bytes per second the disk reads.
+// Measured records the disk's measured read rate in bytes per second.
 func (m *Machine) Measured(rate int64) { m.measured = rate }
 
 // SetRate changes Rate of the configuration.

@@ -16,7 +16,7 @@ import (
 //
 //  1. call Enter when the head of a request has arrived, and follow the verdict;
 //  2. call Arrived when the body is complete;
-//  3. call Leave when the request is answered, for whatever reason;
+//  3. call Leave when the request has a response, whether success or failure;
 //  4. call Tick several times a second;
 //  5. carry out the decisions that Leave and Tick return.
 //
@@ -47,7 +47,7 @@ const (
 	// vanished sender therefore does not block other senders of the same principal.
 	slowSender = 2 * time.Second
 
-	// stuckAfter is how long a backend may hold complete bodies without answering one.
+	// stuckAfter is how long a backend may hold complete bodies without finishing one.
 	// Afterwards no body is queued for the backend.
 	stuckAfter = 8 * time.Second
 )
@@ -86,7 +86,7 @@ type lane struct {
 	tickets     int
 	used        int64
 	storing     int           // storing is the number of complete bodies.
-	moved       time.Duration // moved is when the backend last answered, or was last idle.
+	moved       time.Duration // moved is when the backend last responded, or was last idle.
 	byPrincipal map[Who]int64 // admitted bytes
 	bySender    map[uint64]int64
 }
@@ -159,7 +159,7 @@ func (n *Intake) Arrived(now time.Duration, t *Ticket) {
 	}
 }
 
-// Leave reports that a request is answered, and appends the bodies that are admitted in its
+// Leave reports that a request has finished, and appends the bodies that are admitted in its
 // place. It does nothing for a ticket that has left.
 func (n *Intake) Leave(out []Decision, now time.Duration, t *Ticket) []Decision {
 	switch t.stage {

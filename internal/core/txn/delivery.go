@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// AttemptOutcome is the outcome of one attempt, as far as the sender can tell.
+// AttemptOutcome is the outcome of one attempt, as observed by the sender.
 type AttemptOutcome uint8
 
 // The outcomes of an attempt.
@@ -19,7 +19,7 @@ const (
 	// Lost: the channel failed after accepting the attempt, or the relay lost its channel to
 	// the replica. The replica may have applied the mutation, or may apply it later.
 	Lost
-	// Answered: the replica answered without an error.
+	// Answered means that the replica responded without an error.
 	Answered
 )
 
@@ -40,7 +40,7 @@ type Delivery struct {
 	// Relayed: the relay itself failed, not the replica behind it.
 	Relayed bool
 	// Moved: the attempt was sent twice, because its first channel was lost. The
-	// refusal of one copy does not tell whether the other was applied.
+	// refusal of one copy does not show whether the other was applied.
 	Moved bool
 }
 

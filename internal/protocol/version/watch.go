@@ -55,7 +55,7 @@ type ClockSkew struct {
 // including this one. The clock is skewed if more than half of the nodes differ
 // from it by over [foci.MaxClockAhead] in the same direction.
 //
-// Unknown clocks do not count as different, so an isolated node keeps answering
+// Unknown clocks do not count as different, so an isolated node keeps serving
 // version queries. With two nodes, neither can tell which clock is wrong.
 func Watch(others []Offset, of int) (ClockSkew, bool) {
 	for _, direction := range []int{1, -1} {
@@ -73,7 +73,7 @@ func Watch(others []Offset, of int) (ClockSkew, bool) {
 	return ClockSkew{}, false
 }
 
-// Err returns the error with which a clock-skewed node answers version queries.
+// Err returns the error with which a clock-skewed node refuses version queries.
 func (a ClockSkew) Err() *foci.Error {
 	where := "ahead of"
 	off := a.Off.Round(time.Second)

@@ -11,7 +11,7 @@ type Need struct {
 	Anyone bool      // no right is required
 	Op     rights.Op // the right
 	Or     rights.Op // an alternative right; 0 = none
-	Verb   string    // what the request does, for the error
+	Verb   string    // Verb describes the request in error messages.
 
 	// Scope, ID and Bucket identify the bucket. If Scope is set, the bucket comes
 	// from its preimage, which must hash to ID. Otherwise it is Bucket, where ""

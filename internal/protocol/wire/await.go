@@ -40,7 +40,7 @@ func (a *Await) About() foci.ID { return a.ID }
 
 func (a *Await) needs() Need { return a.reads(a.ID) }
 
-// Awaited answers Await.
+// Awaited is the response to Await.
 type Awaited struct {
 	Epoch  foci.Epoch
 	Newest foci.Version // the replica's newest version; not newer than After on timeout

@@ -5,7 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxBuckets is the most names in one answer to Buckets.
+// MaxBuckets is the maximum number of names in one response to Buckets.
 const MaxBuckets = 1024
 
 // Buckets asks one backend for the sorted names of the buckets in which it has
@@ -28,7 +28,7 @@ func (q *Buckets) Decode(r *codec.Reader) {
 // About returns zero, because the request addresses a whole backend.
 func (q *Buckets) About() foci.ID { return foci.ID{} }
 
-// BucketsReply answers Buckets.
+// BucketsReply is the response to Buckets.
 type BucketsReply struct {
 	Epoch foci.Epoch
 	Names []string

@@ -11,8 +11,8 @@ import (
 // The limits of a comparison of two replicas.
 const (
 	MaxCells       = 4096          // in one request
-	MaxCellSums    = 16 * MaxCells // in one answer
-	MaxObjectSums  = 4096          // objects in one answer
+	MaxCellSums    = 16 * MaxCells // in one response
+	MaxObjectSums  = 4096          // objects in one response
 	MaxTokenRanges = 4096          // in one request
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// MaxFetchEntries is the most entries in one answer to Fetch.
+// MaxFetchEntries is the maximum number of entries in one response to Fetch.
 const MaxFetchEntries = 4096
 
 // Fetch asks for an object's log in version order, starting at From. The
@@ -58,7 +58,7 @@ type FetchedEntry struct {
 	Meta  []byte
 }
 
-// FetchReply answers Fetch; the payloads follow each other in the body.
+// FetchReply is the response to Fetch. The payloads are concatenated in the body.
 type FetchReply struct {
 	Epoch   foci.Epoch
 	Name    foci.Name

@@ -123,7 +123,7 @@ func (t *Tag) Describes(v *record.ReplicaState) bool {
 	return t.Content != Untagged && v.Count == 1 && e.Sum() == v.Sum
 }
 
-// ListReply answers List.
+// ListReply is the response to List.
 type ListReply struct {
 	Epoch foci.Epoch
 	Keys  []Listed

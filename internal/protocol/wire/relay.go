@@ -8,7 +8,7 @@ import (
 
 // Forward asks a node to relay a request to a node that the requester cannot
 // reach. Its body is the inner request's body. The reply is the destination's
-// reply, or an error whose From field tells which of the two nodes failed. A
+// reply, or an error whose From field identifies which of the two nodes failed. A
 // Forward is never itself relayed, so there is at most one hop.
 type Forward struct {
 	Node   foci.NodeID // the request's destination

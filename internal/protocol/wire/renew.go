@@ -22,7 +22,7 @@ func (q *Renew) Append(b []byte) []byte { return codec.AppendBytes(b, q.PublicKe
 // Decode decodes.
 func (q *Renew) Decode(r *codec.Reader) { q.PublicKey = r.Bytes(MaxPublicKey) }
 
-// Renewed answers a Renew.
+// Renewed is the response to Renew.
 type Renewed struct {
 	Certificate []byte   // DER
 	Authorities [][]byte // the responder's trusted authorities, in order, as DER

@@ -50,7 +50,7 @@ func (*Empty) Decode(*codec.Reader) {}
 // Ping asks for a reply; its head and body are ignored.
 type Ping struct{ Empty }
 
-// AskLayout asks for the layout; the answer has it as JSON in the body.
+// AskLayout requests the layout. The response body holds the layout as JSON.
 type AskLayout struct{ Empty }
 
 // passed stands for the head of a reply that a relay passes back.

@@ -106,10 +106,10 @@ func (h *Have) Decode(r *codec.Reader) {
 	h.decodeScope(r)
 }
 
-// HaveState answers Have.
+// HaveState is the state of a record, as reported in response to Have.
 type HaveState uint8
 
-// The answers to Have.
+// The states that a response to Have can report.
 const (
 	HaveNo         HaveState = 0
 	HaveInProgress HaveState = 1 // received, not yet fsynced
@@ -117,7 +117,7 @@ const (
 	HaveConflict   HaveState = 3 // the version is there with other content
 )
 
-// HaveReply answers Have.
+// HaveReply is the response to Have.
 type HaveReply struct {
 	Epoch foci.Epoch
 	State HaveState

@@ -14,11 +14,11 @@ const MaxWatch = 30 * time.Second
 // links differ from its last response, or when Wait has elapsed.
 type Watch struct {
 	Epoch foci.Epoch
-	Sums  []uint64      // of the last answer; none at first
-	Ups   uint64        // of the last answer; 0 at first
+	Sums  []uint64      // Sums is copied from the last response. It is empty in the first request.
+	Ups   uint64        // Ups is copied from the last response. It is 0 in the first request.
 	Wait  time.Duration // at most MaxWatch, whole milliseconds
 
-	Authorities []byte // of the last answer; none at first, and in protocol 1
+	Authorities []byte // Authorities is copied from the last response. It is empty in the first request and in protocol 1.
 }
 
 // MaxDigest is the most bytes of a digest of authorities.
@@ -48,12 +48,12 @@ func decodeAuthorities(r *codec.Reader) []byte {
 	return r.Bytes(MaxDigest)
 }
 
-// Watched answers Watch.
+// Watched is the response to Watch.
 type Watched struct {
 	Epoch  foci.Epoch
 	Sums   []uint64
 	Ups    uint64        // number of links that have come up at the responder
-	Up     []foci.NodeID // the peers of the links that came up since the last answer
+	Up     []foci.NodeID // Up lists the peers whose links came up since the last response.
 	Routes []Route       // the entries whose sums differ
 
 	// Authorities is a digest of the responder's trusted authorities. It tells a
