@@ -11,7 +11,7 @@ import (
 type Requester struct {
 	Principal rights.Principal
 	Rights    rights.Rights
-	Protocol  uint16 // of the channel; in protocol 1 a request has only the id of its object
+	Protocol  uint16 // Protocol is the channel's protocol version. In protocol 1 a request carries only its object's ID.
 }
 
 // Check returns nil if the requester has the right that a request needs. Otherwise it returns a

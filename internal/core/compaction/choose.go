@@ -8,22 +8,22 @@ import (
 // Segment is a sealed segment of a log.
 type Segment struct {
 	Number uint64
-	Bytes  uint64 // of its records
-	Live   uint64 // of these: content of objects; the rest is garbage, or history
+	Bytes  uint64 // Bytes is the total size of the segment's records.
+	Live   uint64 // Live is the part of Bytes that is current content. The rest is garbage or history.
 }
 
 func (s *Segment) garbage() uint64 { return s.Bytes - min(s.Live, s.Bytes) }
 
 // Space describes the disk space available for compaction.
 type Space struct {
-	Free  uint64 // bytes that copies may take
-	Tight bool   // the disk is nearly full: a little garbage is reason enough
+	Free  uint64 // Free is the number of bytes available for copied records.
+	Tight bool   // Tight means that the disk is nearly full, which lowers the garbage threshold.
 }
 
-// Chooser chooses the segment to compact next: the one with the least content among
+// Chooser chooses the segment to compact next: the one with the lowest share of live data among
 // those with enough garbage.
 type Chooser struct {
-	Least int // percent of a segment that must be garbage
+	Least int // Least is the minimum percentage of garbage in a segment worth compacting.
 	// Recheck is the delay before a segment with little to drop is examined again. The delay
 	// doubles each time, up to a day.
 	Recheck time.Duration
@@ -36,14 +36,14 @@ type Chooser struct {
 // history that must still be kept, or the disk has no room for the records to keep.
 type skipped struct {
 	until   time.Duration
-	wait    time.Duration // for until
+	wait    time.Duration // wait is the delay from which until was computed.
 	garbage uint64
 	drops   uint64 // bytes that could be dropped
 	waits   bool   // compaction would pay off once older segments are gone
 	needs   uint64 // free bytes required to compact it; 0 if space is not the obstacle
 }
 
-// tightLeast is the least percentage of garbage on a disk that is nearly full. Less
+// tightLeast is the garbage threshold, in percent, on a nearly full disk. A lower threshold
 // would free hardly more than the copies take.
 const tightLeast = 5
 

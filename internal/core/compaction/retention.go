@@ -8,11 +8,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Retention says how much of an object's history is kept: what a newer base has
-// replaced.
+// Retention specifies how much of an object's history is kept. History consists of the records
+// that a newer base has replaced.
 type Retention struct {
-	Versions int           // bases before the current one, each with its appends
-	Age      time.Duration // history is kept for this long after it was replaced, by the time of the newer base
+	Versions int           // Versions is the number of earlier bases to keep, each with its appends.
+	Age      time.Duration // Age is how long history is kept, measured from the timestamp of the base that replaced it.
 }
 
 // DefaultAge is the Age that applies unless another is configured.
@@ -21,17 +21,17 @@ const DefaultAge = time.Minute
 // MaxVersions bounds Versions.
 const MaxVersions = 1 << 10
 
-// Cut finds up to which version the history of one object may be dropped. Its
-// transactions are given in version order.
+// Cut finds the version below which an object's history may be dropped. The caller adds the
+// object's transactions in version order.
 type Cut struct {
-	until int64          // bases up to this time have replaced their history long enough ago
-	keep  int            // bases to be kept, the current one included
-	bases []foci.Version // the newest ones, oldest first, at most keep
+	until int64          // until is the latest timestamp of a base whose history is old enough to drop.
+	keep  int            // keep is the number of bases to keep, including the current base.
+	bases []foci.Version // bases holds up to keep of the newest bases, oldest first.
 	at    foci.Version
 	Fenced
 }
 
-// Cut begins with an object; now is the clock, in nanoseconds since 1970.
+// Cut returns a Cut for one object. now is the current time in nanoseconds since 1970.
 func (r Retention) Cut(now int64) Cut {
 	return CutAt(now-int64(r.Age), r.Versions)
 }
@@ -61,12 +61,12 @@ func (c *Cut) Add(e *record.Entry) {
 	}
 }
 
-// Settled reports whether no later transaction changes what [Cut.Version] returns: the oldest of the bases
-// that are kept is too young.
+// Settled reports whether [Cut.Version] is final. Later transactions cannot change it once the
+// oldest base to keep is too recent for its history to be dropped.
 func (c *Cut) Settled() bool { return len(c.bases) == c.keep && c.bases[0].Time > c.until }
 
-// Version is the version below which transactions may be dropped, after all have been
-// added: a base, or zero.
+// Version returns the base below which transactions may be dropped, or zero if there is none.
+// Call it after all transactions have been added.
 func (c *Cut) Version() foci.Version { return c.at }
 
 // Reach returns a Reach for one segment. Call it after all transactions have been added.
@@ -76,7 +76,7 @@ func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At} }
 // Usually that is the current base. After a range transfer it can be in the history, below a
 // plain base.
 type Fenced struct {
-	At foci.Version // zero: there is none
+	At foci.Version // At is the record's version, or zero if there is no such record.
 }
 
 // Add takes the next transaction.
@@ -99,9 +99,9 @@ type Reach struct {
 	any    bool
 }
 
-// Add takes the next transaction; here says that it lies in the segment.
+// Add takes the next transaction. here reports whether the transaction is in the segment.
 func (r *Reach) Add(e *record.Entry, here bool) {
-	if !r.any && e.Op != record.OpVoid && e.Version != r.fenced && !(here && r.droppable(e)) { // a void is no content
+	if !r.any && e.Op != record.OpVoid && e.Version != r.fenced && !(here && r.droppable(e)) { // a void record holds no content
 		r.left, r.any = e.Version, true
 	}
 }
@@ -113,7 +113,7 @@ func (r *Reach) droppable(e *record.Entry) bool {
 	return e.Version.Less(r.cut) && e.Version != r.fenced && (!e.Op.Voids() || mutant.On(mutant.VoidForgotten))
 }
 
-// Waits reports whether a transaction stays only because of an older one.
+// Waits reports whether a transaction is kept only because an older transaction remains.
 func (r *Reach) Waits(e *record.Entry) bool { return r.droppable(e) && !r.Drops(e) }
 
 // Drops reports whether a transaction may be dropped with the segment. A base is kept while an

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	step = 4 // levels descended per request: 16 cells per cell
+	step = 4 // levels descended per request, which splits each cell into 16
 
 	// MaxAsked is the maximum number of cells in one request.
 	MaxAsked = wire.MaxCells
@@ -20,8 +20,8 @@ const (
 // level n is the set of IDs that share an n-bit prefix. The leaves are the cells of the last
 // level.
 type Question struct {
-	From, To int      // levels
-	Cells    []uint32 // of From
+	From, To int      // From and To are tree levels.
+	Cells    []uint32 // Cells are indexes of cells at level From.
 }
 
 // Part is a token range that covers only some of a leaf, so the tree has no sum for it. The caller must add its objects
@@ -102,7 +102,7 @@ func (t *Tree) sum(w Which, a ring.TokenRange, part func(ring.TokenRange)) (sum 
 	return sum
 }
 
-// Span is the prefixes in the i-th cell of a level.
+// Span returns the token range of cell i at the given level.
 func Span(level int, i uint32) ring.TokenRange {
 	first := uint64(i) << (64 - level) // 0 at the root
 	return ring.TokenRange{First: first, Last: first + 1<<(64-level) - 1}
@@ -127,23 +127,23 @@ func Within(ranges []ring.TokenRange, span ring.TokenRange) (in []ring.TokenRang
 }
 
 // Descent compares the trees of two replicas, from the root down. They may differ in
-// depth: it ends at the leaves of the shallower one.
+// depth. The comparison ends at the leaves of the shallower tree.
 type Descent struct {
-	depth int // at which it ends
-	level int // of cells
+	depth int // depth is the level at which the comparison ends.
+	level int // level is the level of the entries in cells.
 	cells []uint32
 	cut   bool
 }
 
-// NewDescent begins a comparison of trees of at most that depth.
+// NewDescent starts a comparison at the root. It descends at most depth levels.
 func NewDescent(depth int) *Descent { return &Descent{depth: depth, cells: []uint32{0}} }
 
-// NewDescentFrom begins at some cells of a level, at most [MaxAsked].
+// NewDescentFrom starts a comparison at the given cells of a level. Pass at most [MaxAsked] cells.
 func NewDescentFrom(level int, cells []uint32, depth int) *Descent {
 	return &Descent{depth: depth, level: level, cells: cells}
 }
 
-// Next returns what to ask both trees; nil at the end.
+// Next returns the next request for both trees, or nil when the comparison is complete.
 func (d *Descent) Next() *Question {
 	if d.level >= d.depth || len(d.cells) == 0 {
 		return nil

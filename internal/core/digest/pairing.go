@@ -9,22 +9,22 @@ import (
 
 // Pairing compares two replicas' objects in the same ID range. Both lists must ascend by ID.
 type Pairing struct {
-	theirs []wire.ObjectSum // the rest
-	lacks  bool             // what only this replica has does not count
+	theirs []wire.ObjectSum // theirs holds the other replica's objects that remain to be compared.
+	lacks  bool             // lacks ignores objects that only the local replica has.
 	most   int
 	found  []foci.ID
 }
 
-// Pair starts a comparison with the other replica's objects. It finds at most most differences.
+// Pair starts a comparison with the other replica's objects. most limits the differences found.
 func Pair(theirs []wire.ObjectSum, most int) *Pairing { return &Pairing{theirs: theirs, most: most} }
 
-// PairLacking finds only objects of which the other replica may have something that this
-// one lacks.
+// PairLacking is like [Pair], but has no limit and ignores objects that only the local
+// replica has.
 func PairLacking(theirs []wire.ObjectSum) *Pairing {
 	return &Pairing{theirs: theirs, lacks: true, most: len(theirs) + 1}
 }
 
-// Own takes the next object of this replica. It reports false when enough was found.
+// Own compares the next local object. It returns false when the limit on differences is reached.
 func (p *Pairing) Own(o *wire.ObjectSum) bool {
 	for len(p.theirs) > 0 && bytes.Compare(p.theirs[0].ID[:], o.ID[:]) < 0 {
 		if !p.differs(p.theirs[0].ID) {
@@ -40,7 +40,7 @@ func (p *Pairing) Own(o *wire.ObjectSum) bool {
 	return p.lacks || p.differs(o.ID)
 }
 
-// End returns the objects that differ, once all own ones were taken.
+// End returns the objects that differ. Call it after passing all local objects to Own.
 func (p *Pairing) End() []foci.ID {
 	for _, o := range p.theirs {
 		if !p.differs(o.ID) {
@@ -51,7 +51,7 @@ func (p *Pairing) End() []foci.ID {
 	return p.found
 }
 
-// differs notes an object, and reports whether there is room for more.
+// differs records a difference, and reports whether there is room for more.
 func (p *Pairing) differs(id foci.ID) bool {
 	if len(p.found) < p.most {
 		p.found = append(p.found, id)

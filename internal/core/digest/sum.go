@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Key is the key of the hash. Replicas that compare their sums have the same.
+// Key seeds the hash. Replicas must use the same key to compare their sums.
 type Key uint64
 
-// KeyOf is the key of a cluster.
+// KeyOf returns the hash key of a cluster.
 func KeyOf(cluster string) Key {
 	h := sha256.Sum256([]byte("foci digest\x00" + cluster))
 	return Key(binary.LittleEndian.Uint64(h[:]))
@@ -23,16 +23,16 @@ func KeyOf(cluster string) Key {
 
 // Node holds the sums of one tree node or one object.
 type Node struct {
-	Objects uint64     // with at least one transaction, tombstones included
-	Live    record.Sum // for anti-entropy: a lone tombstone counts as nothing
-	All     record.Sum // for range transfer: includes lone tombstones
+	Objects uint64     // Objects counts the objects with at least one transaction, including tombstones.
+	Live    record.Sum // Live is for anti-entropy. It excludes objects that are only a tombstone.
+	All     record.Sum // All is for range transfer. It includes objects that are only a tombstone.
 }
 
-// Which says which of the two sums of a [Node] a comparison is about.
+// Which selects one of the two sums of a [Node].
 type Which uint8
 
 const (
-	Live Which = iota // for anti-entropy, which need not bring lone tombstones
+	Live Which = iota // for anti-entropy, which need not copy objects that are only a tombstone
 	All               // for range transfer: without its tombstone a removed object would come back
 )
 
@@ -72,10 +72,10 @@ func (k Key) Object(id *foci.ID, v *record.ReplicaState) Node {
 	return n
 }
 
-// Change is what a transaction changes: the object's new part minus its old one.
+// Change is a transaction's effect on a tree: the object's new contribution minus its old one.
 type Change struct {
-	Set    uint32 // the set of groups on which its bucket is; 0: the default ones
-	Prefix uint64 // of the object's id
+	Set    uint32 // Set identifies the groups that store the object's bucket. 0 means the default groups.
+	Prefix uint64 // Prefix is the prefix of the object's ID.
 	Node
 }
 

@@ -11,7 +11,7 @@ const (
 	MinDepth = 10
 	MaxDepth = 19
 
-	perLeaf = 16 // objects, at the depth that DepthFor returns
+	perLeaf = 16 // target number of objects per leaf, used by DepthFor
 )
 
 // DepthFor returns the depth of a tree for the given number of objects.
@@ -22,14 +22,14 @@ func DepthFor(objects uint64) int {
 	return min(bits.Len64((objects-1)/perLeaf), MaxDepth)
 }
 
-// Tree is the sums of a set of objects, by prefix of their ids.
+// Tree holds the sums of a set of objects, grouped by ID prefix.
 type Tree struct {
 	depth  int
 	root   Node
 	leaves []Node
 }
 
-// New returns the tree of no objects. The depth is between the two bounds.
+// New returns an empty tree. depth must be between MinDepth and MaxDepth.
 func New(depth int) *Tree { return &Tree{depth: depth, leaves: make([]Node, 1<<depth)} }
 
 // Depth is the length of a leaf's prefix, in bits.
@@ -52,7 +52,7 @@ func (t *Tree) Clone() *Tree {
 	return &Tree{depth: t.depth, root: t.root, leaves: slices.Clone(t.leaves)}
 }
 
-// Holder is the number of the leaf that holds the ids with a prefix.
+// Holder returns the index of the leaf that holds the IDs with the given prefix.
 func (t *Tree) Holder(prefix uint64) int { return int(prefix >> (64 - t.depth)) }
 
 // Apply adds a change.

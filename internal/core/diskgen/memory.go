@@ -9,11 +9,11 @@ import (
 type Known struct {
 	Birth foci.Birth       `json:"birth,omitzero"`
 	End   wire.LogPos      `json:"end"`
-	Start foci.Incarnation `json:"start"`         // of the reporting node, at the time of the report
+	Start foci.Incarnation `json:"start"`         // Start is the reporting node's incarnation at the time of the report.
 	New   bool             `json:"new,omitempty"` // the backend is not known to have joined a quorum
 }
 
-// Memory is what a node remembers of the backends of other nodes.
+// Memory holds the last known state of other nodes' backends.
 type Memory map[foci.BackendID]Known
 
 // Observe records a node's report about one of its backends, and reports whether the memory

@@ -17,13 +17,13 @@ const (
 	Older            // lost: the directory is an older copy of itself
 )
 
-// Lost reports whether the directory does not hold what the backend held.
+// Lost reports whether the directory has lost data that the backend once held.
 func (v Verdict) Lost() bool { return v >= Replaced }
 
-// Place is what the layout says of a backend.
+// Place holds the layout's information about a backend.
 type Place struct {
 	Birth  foci.Birth    // generation that replaced a lost directory; zero if none was lost
-	Moving bool          // the backend is still receiving all its ranges; that transfer gates it
+	Moving bool          // Moving means that the backend is still receiving all its ranges. The transfer decides when it joins quorums.
 	Others []foci.NodeID // the other data nodes
 }
 
@@ -38,7 +38,7 @@ type backend struct {
 	life    wire.Generation
 	voted   bool
 	known   foci.Birth // the conflicting generation that another node remembers
-	verdict Verdict    // Votes: nothing contradicts
+	verdict Verdict    // verdict is Votes unless the generation has been contradicted.
 }
 
 // NewValidator returns a Validator for the backends that a node has when it starts.
@@ -76,7 +76,7 @@ func (j *Validator) Hear(from foci.NodeID, r *wire.GenerationsReply) {
 	}
 }
 
-// Replace says that a backend had another directory before, which is lost.
+// Replace records that a backend's previous directory was lost and replaced.
 func (j *Validator) Replace(id foci.BackendID) {
 	if b := j.backends[id]; b != nil {
 		b.known, b.verdict = foci.Birth{}, Replaced

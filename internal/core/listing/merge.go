@@ -17,13 +17,13 @@ type Page struct {
 
 // entry is one key of the merged pages.
 type entry struct {
-	*wire.Listed        // of the backend with the newest state
+	*wire.Listed        // Listed comes from the backend with the newest state.
 	settled      bool   // all groups agree, or a quorum read has decided
-	prefix       string // its common prefix; "" = the key is an item itself
+	prefix       string // prefix is the key's common prefix, or empty if the key is listed by itself.
 	skips        bool   // a backend has skipped the rest of the prefix after this key
 }
 
-// mention is a key in the page of one backend.
+// mention is one occurrence of a key in one backend's page.
 type mention struct {
 	*wire.Listed
 	group foci.Group
@@ -106,7 +106,7 @@ func fold(same []mention, groups int) entry {
 	return e
 }
 
-// sorted merges sorted runs, two by two.
+// sorted merges sorted runs pairwise into one run.
 func sorted(runs [][]mention) []mention {
 	for len(runs) > 1 {
 		var next [][]mention

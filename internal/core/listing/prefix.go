@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// CommonPrefix is the common prefix that stands for a key; false: the key is an item
-// itself.
+// CommonPrefix returns the common prefix under which a key is grouped. It returns false if
+// the key is listed by itself.
 func CommonPrefix(key, prefix, delimiter string) (string, bool) {
 	rest, ok := strings.CutPrefix(key, prefix)
 	if !ok || delimiter == "" {

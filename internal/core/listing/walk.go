@@ -8,15 +8,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Options say which keys a Walk lists.
+// Options select the keys that a Walk lists.
 type Options struct {
 	Bucket    string
-	Prefix    string // the keys begin with it
-	Delimiter string // makes one item of the keys of a common prefix; "" = none
-	After     string // list only greater keys; a common prefix stands for all its keys
-	Removed   bool   // removed keys are items too
-	Describe  bool   // items have metadata, as far as a replica tells it
-	Limit     int    // the most items; 0 = all
+	Prefix    string // Prefix restricts the listing to keys that begin with it.
+	Delimiter string // Delimiter, if not empty, groups the keys with a common prefix into one item.
+	After     string // After is the exclusive start. If it is a common prefix, all keys under it are skipped.
+	Removed   bool   // Removed includes removed keys in the listing.
+	Describe  bool   // Describe includes each item's metadata, if a replica provides it.
+	Limit     int    // Limit is the maximum number of items, or 0 for no limit.
 }
 
 // Item is a key, or the common prefix of several keys.
@@ -24,23 +24,23 @@ type Item struct {
 	Key          string
 	Prefix       bool // Key is a common prefix; the other fields are zero
 	ReplicaState record.ReplicaState
-	Tag          wire.Tag // Untagged, or of the content that ReplicaState counts
+	Tag          wire.Tag // Tag identifies the content that ReplicaState describes, or is Untagged.
 
 	Described bool // Meta is valid
 	Meta      []byte
 }
 
-// Step is what to do next; exactly one field is set.
+// Step is the caller's next action. Exactly one field is set.
 type Step struct {
 	Ask   *wire.List // ask all backends of a quorum of groups, then call Pages
 	Read  []string   // read these keys from a quorum, then call Found for each
-	Items []Item     // for the caller, in order
+	Items []Item     // return these items to the user, in order
 	Done  bool
 }
 
 // Limits of a Walk.
 const (
-	// MaxReads is the most keys of one Read.
+	// MaxReads is the maximum number of keys in one Read step.
 	MaxReads = 64
 	// fewKeys is the minimum page size, because removed keys take up part of a page.
 	fewKeys = 24
@@ -52,14 +52,14 @@ type Walk struct {
 	outer level
 	inner *level // searches for a key of outer's first common prefix; nil = none
 	items []Item
-	count int // items so far
-	asked int // pages so far
+	count int // count is the number of items produced.
+	asked int // asked is the number of pages requested.
 }
 
 // level is a walk over the keys of one prefix.
 type level struct {
 	prefix, delimiter string
-	at                string  // the next page is of keys above it
+	at                string  // at is the key after which the next page starts.
 	last              bool    // there is no next page
 	queue             []entry // entries of the page that are still to be processed
 	// first is the current common prefix's first witness that was removed and after which its
@@ -76,7 +76,7 @@ func New(o Options) *Walk {
 	return w
 }
 
-// Next returns what to do.
+// Next returns the caller's next action.
 func (w *Walk) Next() Step {
 	for {
 		l := w.level()
@@ -127,7 +127,7 @@ func (w *Walk) ask(l *level) *wire.List {
 	return q
 }
 
-// Pages takes the pages of all backends of a number of groups.
+// Pages supplies the responses to an Ask step, from all backends of the given number of groups.
 func (w *Walk) Pages(pages []Page, groups int) {
 	l := w.level()
 	var more bool
@@ -135,7 +135,7 @@ func (w *Walk) Pages(pages []Page, groups int) {
 	l.last = !more
 }
 
-// Found takes the state of a key as read from a quorum.
+// Found supplies the state of a key, as read from a quorum.
 func (w *Walk) Found(key string, v record.ReplicaState) {
 	l := w.level()
 	for i := range l.queue {
@@ -160,7 +160,7 @@ func (w *Walk) undecided(l *level) (keys []string) {
 		most = min(most, left)
 	}
 	if w.inner != nil {
-		most = min(most, fewKeys) // one that exists will do
+		most = min(most, fewKeys) // one live key is enough to confirm the prefix
 	}
 	prefix := ""
 	for i := range l.queue {
@@ -175,7 +175,7 @@ func (w *Walk) undecided(l *level) (keys []string) {
 	return keys
 }
 
-// consume decides on the first key of the queue.
+// consume removes the first key from the queue and decides whether to list it.
 func (w *Walk) consume(l *level) {
 	e := l.queue[0]
 	l.queue = l.queue[1:]
@@ -222,7 +222,7 @@ func (w *Walk) search(l *level, e *entry) {
 	}
 }
 
-// pass leaves the rest of a common prefix out.
+// pass skips the remaining keys of a common prefix.
 func (l *level) pass(prefix string) {
 	l.first = ""
 	for len(l.queue) > 0 && l.queue[0].prefix == prefix {

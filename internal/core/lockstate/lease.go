@@ -12,7 +12,7 @@ const (
 	MaxTTL = time.Hour
 )
 
-// CheckTTL fails with Invalid unless a session may have the TTL.
+// CheckTTL fails with Invalid unless ttl is between MinTTL and MaxTTL.
 func CheckTTL(ttl time.Duration) error {
 	if ttl < MinTTL || ttl > MaxTTL {
 		return foci.Errorf(foci.Invalid, "TTL %v: want %v to %v", ttl, MinTTL, MaxTTL)
@@ -20,33 +20,33 @@ func CheckTTL(ttl time.Duration) error {
 	return nil
 }
 
-// Lease is a session as its owner knows it. Times are of the owner's monotonic clock.
+// Lease is the owner's view of a session. Times are on the owner's monotonic clock.
 type Lease struct {
 	TTL  time.Duration
-	good time.Duration // when the last renewal that succeeded was sent
+	good time.Duration // good is when the last successful renewal was sent.
 }
 
 // Begin returns the lease of a new session. sent is when the request that stored it was sent.
 func Begin(ttl, sent time.Duration) Lease { return Lease{TTL: ttl, good: sent} }
 
-// Renewed records that a renewal sent at a time has succeeded.
+// Renewed records that a renewal succeeded. sent is when the renewal was sent.
 func (l *Lease) Renewed(sent time.Duration) { l.good = max(l.good, sent) }
 
 // End returns when the owner must stop using its locks: 0.8 TTL after it sent its last
 // successful renewal. Other clients wait a full TTL from when they first saw that renewal.
 func (l *Lease) End() time.Duration { return l.good + l.TTL*4/5 }
 
-// Due is when the next renewal is to be sent.
+// Due returns when to send the next renewal.
 func (l *Lease) Due() time.Duration { return l.good + l.TTL/4 }
 
-// Lookout is what one process has seen of the sessions of others. Times are of its monotonic clock.
+// Lookout tracks the renewals of other clients' sessions. Times are on the local monotonic clock.
 type Lookout struct {
 	sessions map[string]seen
 }
 
 type seen struct {
 	renewal foci.Version
-	since   time.Duration // when this renewal was seen first
+	since   time.Duration // since is when this renewal was first seen.
 }
 
 // Saw records a session's newest renewal, which was read between before and after. It reports

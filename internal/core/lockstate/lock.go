@@ -12,31 +12,31 @@ const (
 	MaxWaiters = 1000
 	// MaxHolders is the maximum number of simultaneous holders.
 	MaxHolders = 1000
-	// MaxValue is the most bytes that a holder publishes.
+	// MaxValue is the maximum size in bytes of the value that a holder publishes.
 	MaxValue = 1 << 10
 
-	maxText = 64 // of an id
+	maxText = 64 // maximum length of an entry ID or session ID
 )
 
-// Lock is the content of a lock's object. The object is released, never removed.
+// Lock is the content of a lock's object. Releasing the lock never removes the object.
 type Lock struct {
-	Size    int     `json:"size"`    // how many may hold it at the same time, if they share it
-	Token   uint64  `json:"token"`   // of the newest holder
-	Holders []Entry `json:"holders"` // the oldest first
-	Waiters []Entry `json:"waiters"` // the first is served next
+	Size    int     `json:"size"`    // Size is the maximum number of simultaneous shared holders.
+	Token   uint64  `json:"token"`   // Token is the newest holder's fencing token.
+	Holders []Entry `json:"holders"` // Holders is ordered oldest first.
+	Waiters []Entry `json:"waiters"` // Waiters is in the order in which the lock will be granted.
 }
 
 // Entry is one acquisition.
 type Entry struct {
-	ID      string `json:"id"` // of this acquisition alone
+	ID      string `json:"id"` // ID is unique to this acquisition.
 	Session string `json:"session"`
-	TTL     int64  `json:"ttl"` // of the session, in ms
+	TTL     int64  `json:"ttl"` // TTL is the session's TTL in milliseconds.
 	Shared  bool   `json:"shared,omitempty"`
-	Value   string `json:"value,omitempty"` // that a holder publishes
-	Token   uint64 `json:"token,omitempty"` // of a holder
+	Value   string `json:"value,omitempty"` // Value is the data that a holder publishes.
+	Token   uint64 `json:"token,omitempty"` // Token is the holder's fencing token, or 0 for a waiter.
 }
 
-// New is a lock that was never held. token is the greatest that its object has seen.
+// New returns a lock with no holders. token is the highest fencing token that its object has seen.
 func New(size int, token uint64) *Lock { return &Lock{Size: size, Token: token} }
 
 // Decode reads the content of a lock's object.
@@ -55,7 +55,7 @@ func Decode(b []byte) (*Lock, error) {
 	return l, nil
 }
 
-// Encode is the content of the lock's object.
+// Encode returns the content of the lock's object.
 func (l *Lock) Encode() []byte {
 	b, _ := json.Marshal(l) // strings and numbers can always be encoded
 	return b
@@ -80,12 +80,12 @@ func (l *Lock) Request(e Entry, size int) error {
 	return nil
 }
 
-// Release takes an entry out, whether it holds the lock or waits. It reports whether it did.
+// Release removes a holder or waiter. It reports whether the entry existed.
 func (l *Lock) Release(id string) bool {
 	return l.drop(func(e *Entry) bool { return e.ID == id })
 }
 
-// Expire takes out all entries of sessions that have ended. It reports whether there were any.
+// Expire removes all entries of sessions that have ended. It reports whether there were any.
 func (l *Lock) Expire(ended func(session string) bool) bool {
 	return l.drop(func(e *Entry) bool { return ended(e.Session) })
 }
@@ -115,7 +115,7 @@ func (l *Lock) admits(e *Entry) bool {
 	return e.Shared && l.Holders[0].Shared && len(l.Holders) < l.Size
 }
 
-// Holder is the entry if it holds the lock; else nil.
+// Holder returns the holder with the given ID, or nil if there is none.
 func (l *Lock) Holder(id string) *Entry {
 	if i := slices.IndexFunc(l.Holders, func(e Entry) bool { return e.ID == id }); i >= 0 {
 		return &l.Holders[i]
@@ -123,7 +123,7 @@ func (l *Lock) Holder(id string) *Entry {
 	return nil
 }
 
-// Waits reports whether an entry waits.
+// Waits reports whether the entry with the given ID is in the queue.
 func (l *Lock) Waits(id string) bool {
 	return slices.ContainsFunc(l.Waiters, func(e Entry) bool { return e.ID == id })
 }

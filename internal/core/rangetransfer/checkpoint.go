@@ -14,8 +14,8 @@ type Note struct {
 	InPass  int    `json:"in_pass"`
 	Before  int    `json:"before"`
 	Ready   bool   `json:"ready"`
-	Grasp   int    `json:"grasp"`   // how many parts a pull took
-	Through []byte `json:"through"` // a bit for each owner of each part
+	Grasp   int    `json:"grasp"`   // Grasp is the maximum number of parts in one pull.
+	Through []byte `json:"through"` // Through has one bit for each owner of each part, set if the part was pulled from that owner.
 }
 
 // Note returns a checkpoint. If cautious is set, the parts being pulled are marked as not

@@ -12,7 +12,7 @@ import (
 // The limits of a move.
 const (
 	little     = 1000 // a pass that copies at most this many objects is the last
-	share      = 100  // so is a pass that copies at most 1/share of the total so far
+	share      = 100  // a pass that copies at most 1/share of the total so far is also the last
 	mostPasses = 10   // limit on copying passes
 	fresh      = time.Minute
 
@@ -20,15 +20,15 @@ const (
 	maxBackoff = 30 * time.Second
 )
 
-// Config is one move.
+// Config describes one range transfer.
 type Config struct {
-	Group foci.Group // of the backend that takes over
+	Group foci.Group // Group is the group of the backend that takes over.
 	// Fragments are the ranges to take over, split wherever their owners differ. Each lists
 	// its owners before the move, at most one per group. The owner in Group is absent if its
 	// content is lost.
 	Fragments []ring.Fragment
-	Sets      [][]foci.Group // the groups of each kind of bucket that contain Group
-	Switched  bool           // the backend owns the fragments already: it merges; else it copies
+	Sets      [][]foci.Group // Sets lists each set of groups that stores buckets and includes Group.
+	Switched  bool           // Switched means that the backend already owns the fragments, so it merges instead of copying.
 	Accepted  bool           // the loss of data held only by lost owners is accepted
 	// Parts is the approximate number of parts to cut the fragments into. An interrupted pull
 	// loses its progress on the parts that it covers. If Parts is 0, fragments are not cut and
@@ -41,19 +41,19 @@ type Do uint8
 
 // The kinds of steps.
 const (
-	Wait   Do = iota // for Step.After, then ask again
-	Pull             // bring Step.TokenRanges from Step.From, then call Pulled
-	Switch           // propose that the backend owns the fragments
-	Finish           // make what was brought durable, then propose that the move is done
+	Wait   Do = iota // wait for Step.After, then call Next again
+	Pull             // copy Step.TokenRanges from Step.From, then call Pulled
+	Switch           // propose a layout in which the backend owns the fragments
+	Finish           // make the pulled data durable, then propose that the move is done
 )
 
 // Step is the shell's next action.
 type Step struct {
 	Do          Do
-	From        ring.Member       // of Pull
-	TokenRanges []ring.TokenRange // of Pull; ascending
-	Why         string            // of Wait: what is missing, for people
-	After       time.Duration     // of Wait
+	From        ring.Member       // From is the old owner to pull from, for Pull.
+	TokenRanges []ring.TokenRange // TokenRanges are the ranges to pull, in ascending order, for Pull.
+	Why         string            // Why is the human-readable reason for a Wait.
+	After       time.Duration     // After is the duration of a Wait.
 }
 
 // Machine is the state of a move at the backend that takes over.
@@ -61,29 +61,29 @@ type Machine struct {
 	cfg          Config
 	fragments    []fragment
 	sources      []source
-	pulling      Step          // in progress; Do is Wait if there is none
-	covers       []int         // the fragments of pulling
-	since        time.Duration // when it began
+	pulling      Step          // pulling is the pull in progress. Its Do is Wait if there is none.
+	covers       []int         // covers holds the indexes of the fragments being pulled.
+	since        time.Duration // since is when the current pull began.
 	partsPerPull int           // maximum number of parts in one pull
-	moved        int           // objects brought
+	moved        int           // objects copied in total
 	inPass       int           // objects copied in the current pass
 	before       int           // objects copied in the previous pass
-	passes       int           // that have ended
-	passed       time.Duration // when the last one did
-	ready        bool          // the last pass brought little
+	passes       int           // number of completed passes
+	passed       time.Duration // when the last pass ended
+	ready        bool          // ready reports whether copying is complete and the switch can be proposed.
 }
 
 // fragment tracks one part of a [ring.Fragment] and the old owners that have it.
 type fragment struct {
 	ranges  []ring.TokenRange
 	sources []int
-	pulled  []bool // by index of sources: pulled in this pass
+	pulled  []bool // pulled[k] reports whether sources[k] was pulled from in this pass.
 }
 
 // source is an old owner.
 type source struct {
 	ring.Member
-	failures int // since the last success
+	failures int // failures counts the failed pulls since the last success.
 	retry    time.Duration
 	err      error
 }
@@ -112,7 +112,7 @@ func New(cfg Config) *Machine {
 	return m
 }
 
-// Next returns what to do. It returns the same Pull until [Machine.Pulled] ends it.
+// Next returns the next step. It returns the same Pull until [Machine.Pulled] ends it.
 func (m *Machine) Next(now time.Duration) Step {
 	if m.pulling.Do == Pull {
 		return m.pulling
@@ -163,7 +163,7 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	}
 }
 
-// begin begins another pass.
+// begin starts another pass.
 func (m *Machine) begin() {
 	m.ready, m.before, m.inPass = false, m.inPass, 0
 	for i := range m.fragments {
@@ -223,7 +223,7 @@ func (m *Machine) prefer(a, b int, gives []int) bool {
 	return gives[a] > gives[b]
 }
 
-// pull begins to pull the next fragments for which a source helps.
+// pull starts a pull of the next fragments that need the given source.
 func (m *Machine) pull(now time.Duration, from int) Step {
 	m.covers, m.since = m.covers[:0], now
 	var ranges []ring.TokenRange

@@ -60,7 +60,7 @@ func (m *Machine) helps(p *fragment, k int) bool {
 	})
 }
 
-// wait waits for the first source that can be asked again.
+// wait returns a Wait step that lasts until the first source can be retried.
 func (m *Machine) wait(now time.Duration) Step {
 	after := maxBackoff
 	for i := range m.sources {
@@ -101,7 +101,7 @@ func (m *Machine) missing() (why string) {
 	return why
 }
 
-// groups names groups for people.
+// groups formats a set of groups for a message.
 func groups(set []foci.Group) string {
 	if len(set) == 1 {
 		return fmt.Sprintf("group %d", set[0])

@@ -9,8 +9,8 @@ import (
 // Pulls are sized to finish quickly, because an interrupted pull must be compared again. They
 // should not be tiny either, because each costs several round trips.
 const (
-	quickPull = 250 * time.Millisecond // a pull that took less: the next one takes twice as many parts
-	slowPull  = time.Second            // more: half as many
+	quickPull = 250 * time.Millisecond // after a faster pull, the next pull takes twice as many parts
+	slowPull  = time.Second            // after a slower pull, the next pull takes half as many parts
 )
 
 // cut splits fragments into parts of equal size, so that there are roughly parts in total. It

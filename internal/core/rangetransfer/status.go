@@ -9,18 +9,18 @@ import (
 
 // Status is the progress of a move.
 type Status struct {
-	Switched bool // it merges; else it copies
-	Moved    int  // objects brought since the machine was made
-	Passes   int  // of copying that have ended
+	Switched bool // Switched is true while merging and false while copying.
+	Moved    int  // Moved is the number of objects copied.
+	Passes   int  // Passes is the number of completed copying passes.
 	Owners   []Owner
 }
 
 // Owner is the progress with one old owner.
 type Owner struct {
 	ring.Member
-	Fragments int   // that it has, or parts of fragments
-	Through   int   // of them pulled: since the switch, or in this pass of copying
-	Err       error // of the last pull; nil: it succeeded, or there was none
+	Fragments int   // Fragments is the number of fragments, or parts of fragments, that the owner has.
+	Through   int   // Through is how many of them were pulled since the switch, or in this copying pass.
+	Err       error // Err is the error of the last pull, or nil if it succeeded or there was none.
 }
 
 // Status returns the progress.
@@ -40,8 +40,8 @@ func (m *Machine) Status() Status {
 	return s
 }
 
-// String is for logs: in which pass the backend is, and how many parts it has pulled from each old
-// owner.
+// String formats the current pass and the number of parts pulled from each old owner, for
+// logs.
 func (s Status) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "pass %d", s.Passes+1)

@@ -8,12 +8,12 @@ import (
 
 // The limits of a scrub.
 const (
-	DefaultEvery = 14 * 24 * time.Hour // from the beginning of a pass to that of the next one
-	Share        = 0.05                // of the measured rate, and of the time, while the limit is not configured
+	DefaultEvery = 14 * 24 * time.Hour // default interval between the starts of two passes
+	Share        = 0.05                // fraction of the disk's measured rate and time to use when no limit is configured
 	AssumedRate  = 100 << 20           // bytes per second assumed for a disk that could not be measured
 
 	ready     = 0.9       // fraction of the period in which a pass should finish
-	leastPace = 256 << 10 // bytes per second, if the limit allows: a small log is read at once
+	leastPace = 256 << 10 // minimum bytes per second, if the limit allows, so that a small log is read quickly
 
 	look     = 20 * time.Millisecond // how often a waiting step checks for regular work
 	patience = time.Second           // longest time that a step yields to regular work
@@ -22,8 +22,8 @@ const (
 
 // Config sets the period and rate limit of a scrub.
 type Config struct {
-	Every time.Duration // from pass to pass; 0: DefaultEvery; negative: only when asked for
-	Rate  int64         // limit in bytes per second; 0: Share of what was measured
+	Every time.Duration // Every is the interval between passes. 0 means DefaultEvery; negative means only on request.
+	Rate  int64         // Rate is the limit in bytes per second. 0 means Share of the measured rate.
 }
 
 // Do is the kind of a [Step].
@@ -40,21 +40,21 @@ const (
 // Step is the shell's next action.
 type Step struct {
 	Do    Do
-	Until time.Duration // of Wait; 0: for ever
+	Until time.Duration // Until is when a Wait ends. 0 means no timeout.
 }
 
 // Machine is the scrub of one backend. Times are since 1970.
 type Machine struct {
 	cfg      Config
 	state    State
-	measured int64         // bytes per second; 0: not yet
+	measured int64         // measured is the disk's rate in bytes per second, or 0 if unknown.
 	rest     time.Duration // no step before this time
 	rested   time.Duration // length of the pause after the last step
 	waited   time.Duration // time spent yielding to regular work since that step
 	wanted   bool          // a pass was asked for
 	saved    time.Duration // when the state was last saved
-	changed  bool          // since then
-	urgent   bool          // it must be saved now
+	changed  bool          // changed reports whether the state has changed since it was saved.
+	urgent   bool          // urgent reports whether the state must be saved immediately.
 }
 
 // New resumes a scrub from its saved state. The first step runs no earlier than first.
@@ -71,7 +71,7 @@ func (m *Machine) State() State { return m.state }
 // Measured records the disk's measured read rate in bytes per second.
 func (m *Machine) Measured(rate int64) { m.measured = rate }
 
-// SetRate changes Rate of the configuration.
+// SetRate changes Config.Rate.
 func (m *Machine) SetRate(rate int64) { m.cfg.Rate = rate }
 
 // Ask requests an immediate pass. It does nothing if a requested pass is already running.
@@ -84,7 +84,7 @@ func (m *Machine) Ask() {
 // Asked reports whether a pass was asked for and has not ended.
 func (m *Machine) Asked() bool { return m.wanted || m.state.Phase != Idle && m.state.Asked }
 
-// Limit is the most bytes per second that may be read.
+// Limit returns the maximum read rate in bytes per second.
 func (m *Machine) Limit() int64 {
 	switch {
 	case m.cfg.Rate > 0:
@@ -95,7 +95,7 @@ func (m *Machine) Limit() int64 {
 	return Share * AssumedRate
 }
 
-// NextPass is when the next pass begins by itself; 0: it does not, or one is in progress.
+// NextPass returns when the next scheduled pass begins, or 0 if none is scheduled or one is running.
 func (m *Machine) NextPass() time.Duration {
 	switch {
 	case m.state.Phase != Idle || m.cfg.Every < 0:
@@ -106,14 +106,14 @@ func (m *Machine) NextPass() time.Duration {
 	return m.state.Began + m.cfg.Every
 }
 
-// Late reports that the pass in progress will not be done in its period, because of the
-// limit.
+// Late reports whether the rate limit will prevent the current pass from finishing within its
+// period.
 func (m *Machine) Late(now time.Duration) bool {
 	return m.state.Phase != Idle && !m.state.Asked && m.cfg.Every > 0 &&
 		(m.needed(now) > float64(m.Limit()) || now > m.state.Began+m.cfg.Every)
 }
 
-// needed is how many bytes per second have to be read for the pass to be done in time.
+// needed returns the rate, in bytes per second, that finishes the pass on time.
 func (m *Machine) needed(now time.Duration) float64 {
 	left := m.state.Began + time.Duration(ready*float64(m.cfg.Every)) - now
 	if m.cfg.Every < 0 || m.state.Asked {
@@ -122,7 +122,7 @@ func (m *Machine) needed(now time.Duration) float64 {
 	return float64(m.state.Total-m.state.Done) / max(left, time.Second).Seconds()
 }
 
-// Next returns what to do at a time; busy says that there is regular work.
+// Next returns the next step. busy reports whether the backend has regular work.
 func (m *Machine) Next(now time.Duration, busy bool) Step {
 	if m.state.Began > now { // the clock was set back
 		m.state.Began = now
@@ -170,17 +170,17 @@ func (m *Machine) Begun(now time.Duration, end Place, total int64) {
 	m.wanted, m.changed, m.urgent = false, true, true
 }
 
-// Outcome is what a step has done.
+// Outcome is the result of a step.
 type Outcome struct {
 	Took    time.Duration
 	Bytes   int64  // log bytes by which the position advanced
 	Cost    int64  // approximate bytes read elsewhere
-	Records uint64 // verified
-	Bad     uint64 // of them
+	Records uint64 // number of records verified
+	Bad     uint64 // number of those records that are corrupt
 	Last    bool   // the phase is done
 }
 
-// Read says that the log was read up to a place.
+// Read records that the log was read up to the given position.
 func (m *Machine) Read(now time.Duration, to Place, o Outcome) {
 	m.state.At = to
 	m.state.Done = min(m.state.Done+o.Bytes, m.state.Total)
@@ -190,7 +190,7 @@ func (m *Machine) Read(now time.Duration, to Place, o Outcome) {
 	m.stepped(now, &o)
 }
 
-// Checked says that the rows before a cursor were compared.
+// Checked records that the rows before the given cursor were compared.
 func (m *Machine) Checked(now time.Duration, to Cursor, o Outcome) {
 	m.state.Rows = to
 	if o.Last {
@@ -199,7 +199,7 @@ func (m *Machine) Checked(now time.Duration, to Cursor, o Outcome) {
 	m.stepped(now, &o)
 }
 
-// stepped counts a step, and determines when the next one may be.
+// stepped accounts for a step and schedules the next step.
 func (m *Machine) stepped(now time.Duration, o *Outcome) {
 	m.state.Records += o.Records
 	m.state.Bad += o.Bad

@@ -20,7 +20,7 @@ type Phase uint8
 const (
 	Idle Phase = iota // between two passes
 	Log               // the log is read
-	Rows              // the rows of the index are compared with it
+	Rows              // the index rows are compared with the log
 	numPhases
 )
 
@@ -37,21 +37,21 @@ type Cursor struct {
 
 // State is the part of a scrub that survives a restart.
 type State struct {
-	Pass    uint64 // number of the pass in progress or, between two, of the last one; 0: there was none
+	Pass    uint64 // Pass is the number of the current or most recent pass, or 0 if there has been none.
 	Phase   Phase
 	Asked   bool          // the pass was requested, and runs at the rate limit
 	Began   time.Duration // since 1970; when the pass began
 	Ended   time.Duration // when the last complete pass ended; 0 if none has
-	At      Place         // next to be read
-	End     Place         // of the log when the pass began
-	Total   int64         // bytes of the log up to there
-	Done    int64         // of these: read
-	Rows    Cursor        // next to be compared
-	Records uint64        // verified by this pass
-	Bad     uint64        // found by this pass
+	At      Place         // At is the next log position to read.
+	End     Place         // End is the end of the log when the pass began.
+	Total   int64         // Total is the size of the log up to End, in bytes.
+	Done    int64         // Done is the number of those bytes that have been read.
+	Rows    Cursor        // Rows is the next index row to compare.
+	Records uint64        // Records counts the records verified in this pass.
+	Bad     uint64        // Bad counts the corrupt records found in this pass.
 }
 
-// Append encodes.
+// Append appends the encoded state to b.
 func (s *State) Append(b []byte) []byte {
 	b = codec.AppendBool(append(codec.AppendU64(b, s.Pass), byte(s.Phase)), s.Asked)
 	b = codec.AppendU64(codec.AppendU64(b, uint64(s.Began)), uint64(s.Ended))

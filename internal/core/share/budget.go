@@ -16,12 +16,12 @@ const maxDebtors = 4096
 // charged afterwards. The owner must serialize calls.
 type Budget struct {
 	Rate  int // units of work that a principal earns in a second; at least 1
-	Burst int // units that it may owe
+	Burst int // Burst is the number of units that a principal may owe.
 
-	paid map[rights.Principal]time.Duration // the time at which it will owe nothing
+	paid map[rights.Principal]time.Duration // paid holds the time at which each principal's debt is paid off.
 }
 
-// earning is the time in which n units are earned.
+// earning returns the time that it takes to earn n units.
 func (b *Budget) earning(n int) time.Duration {
 	return time.Duration(float64(n) * float64(time.Second) / float64(b.Rate))
 }

@@ -34,19 +34,19 @@ type Who struct {
 	Member    bool // a data node or a node client; it may use everything
 }
 
-// Pool is one limit and what is in use of it.
+// Pool tracks the usage of one limited resource.
 type Pool struct {
 	limit, used int64
 	parts       map[Who]*Part
 }
 
-// Part is what one peer holds of a pool.
+// Part is one peer's usage of a pool.
 type Part struct {
 	who  Who
 	used int64
-	pins int   // Join without Leave
+	pins int   // pins counts the Join calls without a matching Leave.
 	most int64 // limit for this peer
-	open int64 // limit on the pool's total use, up to which this peer may take more
+	open int64 // open is the total pool usage up to which this peer may take more.
 }
 
 // New returns a pool.
@@ -87,7 +87,7 @@ func (p *Pool) drop(h *Part) {
 // the pool is empty, any amount fits.
 func (p *Pool) Take(h *Part, n int64) bool { return p.Grow(h, 0, n) }
 
-// Grow raises what one taker holds from held to n units, or not at all.
+// Grow raises one reservation from held to n units. If they do not fit, nothing changes.
 func (p *Pool) Grow(h *Part, held, n int64) bool {
 	others, siblings := p.used-held, h.used-held
 	if others > 0 && others+n > h.open || siblings > 0 && siblings+n > h.most {
@@ -110,7 +110,7 @@ func (p *Pool) Give(h *Part, n int64) {
 	p.drop(h)
 }
 
-// Over reports whether a part, or all, is at its limit or over it.
+// Over reports whether the peer or the pool has reached its limit.
 func (p *Pool) Over(h *Part) bool { return p.used >= h.open || h.used >= h.most }
 
 // Why describes the limit that made Take refuse n units.
@@ -121,23 +121,23 @@ func (p *Pool) Why(h *Part, n int64) string {
 	return fmt.Sprintf("%d of %d are in use", p.used, p.limit)
 }
 
-// Used is what all hold.
+// Used returns the total units held by all peers.
 func (p *Pool) Used() int64 { return p.used }
 
-// Limit is the most that may be held.
+// Limit returns the pool's capacity.
 func (p *Pool) Limit() int64 { return p.limit }
 
-// Parts is how many parts there are.
+// Parts returns the number of parts in the pool.
 func (p *Pool) Parts() int { return len(p.parts) }
 
-// Held is what one peer holds.
+// Held reports one peer's usage.
 type Held struct {
 	Principal rights.Principal `json:"principal,omitempty"` // empty for unauthenticated peers
 	Member    bool             `json:"member,omitempty"`
 	Used      int64            `json:"used"`
 }
 
-// Name is the principal, or who is meant when it is empty.
+// Name returns the principal, or a description of the peer if the principal is empty.
 func (h *Held) Name() string {
 	switch {
 	case h.Principal != "":
