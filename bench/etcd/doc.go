@@ -1,8 +1,9 @@
-// Command etcd measures compare-and-set and locks of Foci beside those of etcd: three nodes of
-// each on this machine, in this process, both with fsync, in turn under the same load. Those that are killed have
-// processes of their own. It prints the table of docs/reference/performance.md.
+// Command etcd compares the compare-and-set and lock performance of Foci and etcd. It runs three
+// nodes of each in this process, both with fsync, and applies the same load to each in turn. For the
+// failure measurement, every node runs in a separate process so that it can be killed. The command
+// prints the table in docs/reference/performance.md.
 //
 //	go run . -rounds 5
 //
-// It is a module of its own, so that Foci does not depend on etcd.
+// The command is a separate module, so that Foci does not depend on etcd.
 package main

@@ -17,15 +17,15 @@ import (
 
 type etcds struct {
 	members  []*embed.Etcd
-	apart    []*member // if they have processes of their own
+	apart    []*member // set if the members run in separate processes
 	client   *clientv3.Client
 	sessions []*concurrency.Session
 }
 
-// urls are those of a member.
+// urls holds the addresses of one etcd member.
 type urls struct {
 	Peer, Client string
-	Cluster      string // all members with their peers' URLs, as etcd writes it
+	Cluster      string // all members and their peer URLs, in etcd's initial-cluster format
 }
 
 // members picks addresses for three members and returns them with their client endpoints.
@@ -49,7 +49,7 @@ func members() (all []urls, endpoints []string, err error) {
 
 func memberName(i int) string { return fmt.Sprint("m", i) }
 
-// start starts a member in this process, which fsyncs as always. It waits until it is ready.
+// start starts a member in this process, with etcd's default fsync, and waits until it is ready.
 func (u *urls) start(name, dir string) (*embed.Etcd, error) {
 	m, err := u.begin(name, dir)
 	if err == nil {
@@ -85,7 +85,7 @@ func awaitReady(m *embed.Etcd) error {
 	}
 }
 
-// newEtcd starts three members in this process, or, if they are to be killed, in others.
+// newEtcd starts three members. If apart is set, each runs in a separate process that can be killed.
 func newEtcd(ctx context.Context, dir string, apart bool) (_ *etcds, err error) {
 	all, endpoints, err := members()
 	if err != nil {
@@ -121,7 +121,7 @@ func newEtcd(ctx context.Context, dir string, apart bool) (_ *etcds, err error) 
 	return e, err
 }
 
-// freeURL is an address that nothing listens at.
+// freeURL returns a loopback URL with an unused port.
 func freeURL() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -149,7 +149,7 @@ func (e *etcds) change(ctx context.Context, key string, _ bool) (func() error, e
 }
 
 func (e *etcds) compete(ctx context.Context, key string, _ bool) (func() error, error) {
-	revision := int64(0) // as it was seen last; 0: there is none
+	revision := int64(0) // last revision seen; 0 if the key does not exist
 	return func() error {
 		for {
 			r, err := e.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).

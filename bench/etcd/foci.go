@@ -15,14 +15,14 @@ import (
 
 type focis struct {
 	nodes  *testcluster.Cluster
-	apart  []*member // if the nodes have processes of their own
+	apart  []*member // set if the nodes run in separate processes
 	client *client.Client
 	store  *client.Session
-	others []*client.Client // of callers that are apart
+	others []*client.Client // one client for each caller that shares no state
 	locks  []*lock.Session
 }
 
-// newFoci starts three nodes in this process, or, if they are to be killed, in others.
+// newFoci starts three nodes. If apart is set, each runs in a separate process that can be killed.
 func newFoci(ctx context.Context, dir string, apart bool) (_ *focis, err error) {
 	nodes, err := testcluster.New(testcluster.Config{Dir: filepath.Join(dir, "foci"), Tables: testcluster.Nodes(3), Groups: 3})
 	if err != nil {
@@ -35,7 +35,7 @@ func newFoci(ctx context.Context, dir string, apart bool) (_ *focis, err error) 
 		}
 	}()
 	if apart {
-		for i := range nodes.Nodes { // their directories are complete
+		for i := range nodes.Nodes { // the new processes reuse the initialized directories
 			if err = nodes.Stop(i); err != nil {
 				return nil, err
 			}
@@ -87,7 +87,7 @@ func (f *focis) compete(ctx context.Context, key string, apart bool) (func() err
 	}
 	f.others = append(f.others, c)
 	s := c.Session(client.SessionOptions{})
-	var v foci.Version // as it was seen last; zero: there is none
+	var v foci.Version // last version seen; zero if the key does not exist
 	return func() error {
 		for {
 			next, err := put(ctx, s, n, client.PutOptions{IfAbsent: v.IsZero(), IfVersion: v, Fence: client.Strict(n)})

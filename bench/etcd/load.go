@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// store is what is measured.
+// store is a system under test: Foci or etcd.
 type store interface {
 	// change returns a function that updates a key by compare-and-set, without contention. A strict
 	// key accepts only compare-and-set writes, which etcd allows for any key.
@@ -21,7 +21,7 @@ type store interface {
 	compete(ctx context.Context, key string, apart bool) (func() error, error)
 	// lock returns a function that locks and unlocks a lock once.
 	lock(ctx context.Context, name string) (func() error, error)
-	// processes are the members, if they have processes of their own.
+	// processes returns the members that run in separate processes.
 	processes() []*member
 	io.Closer
 }
@@ -31,7 +31,7 @@ type load struct {
 	what    string
 	callers int
 	wanted  string
-	toOne   bool // the ratio is to the row before, of one caller
+	toOne   bool // compare with the previous row, which has one caller
 	begin   func(s store, ctx context.Context, caller int) (func() error, error)
 }
 
@@ -62,15 +62,15 @@ func loads() (all []load) {
 		load{"one key, callers apart", 64, "", false, one(true)})
 }
 
-// result is what a load has done.
+// result holds the throughput and latencies of a load.
 type result struct {
-	rate float64 // operations each second
+	rate float64 // operations per second
 	p50  time.Duration
 	p99  time.Duration
 	most time.Duration
 }
 
-// median is the median of each figure by itself.
+// median returns the median of each field, computed independently.
 func median(all []result) result {
 	return result{
 		middle(all, func(r result) float64 { return r.rate }), middle(all, func(r result) time.Duration { return r.p50 }),
@@ -96,7 +96,7 @@ func run(ctx context.Context, s store, l load, d time.Duration, during func() er
 	for i := range l.callers {
 		call, err := l.begin(s, ctx, i)
 		if err == nil {
-			err = call() // what is made at first does not count
+			err = call() // warm up, so that initial setup is not measured
 		}
 		if err != nil {
 			return r, err

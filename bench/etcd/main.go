@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// heading is that of the table in docs/reference/performance.md.
+// heading is the header of the table in docs/reference/performance.md.
 const heading = `| work × callers | Foci: /s; p50, p99 | etcd: /s; p50, p99 | ratio | wanted |
 |---|---|---|---|---|
 `
@@ -21,12 +21,12 @@ const heading = `| work × callers | Foci: /s; p50, p99 | etcd: /s; p50, p99 | r
 type bench struct {
 	out    io.Writer
 	dir    string
-	time   time.Duration // of each load, store and round
+	time   time.Duration // duration per load, store and round
 	rounds int
 	only   string
 }
 
-// measure prints the table, a row after the other.
+// measure runs the benchmarks and prints each row of the table as it completes.
 func (b *bench) measure(ctx context.Context) error {
 	fmt.Fprint(b.out, heading)
 	if err := b.with(ctx, "rates", false, b.rates); err != nil {
@@ -44,7 +44,7 @@ func (b *bench) measure(ctx context.Context) error {
 	})
 }
 
-// with starts both stores.
+// with starts both stores, calls do, and stops the stores.
 func (b *bench) with(ctx context.Context, dir string, apart bool, do func(ctx context.Context, f, e store) error) error {
 	dir = filepath.Join(b.dir, dir)
 	f, err := newFoci(ctx, dir, apart)
@@ -58,7 +58,8 @@ func (b *bench) with(ctx context.Context, dir string, apart bool, do func(ctx co
 	return errors.Join(do(ctx, f, e), f.Close(), e.Close())
 }
 
-// both measures the stores in turn, so that what else happens on the machine meets both.
+// both alternates between the stores, so that other activity on the machine affects them equally. It
+// returns the medians for Foci and etcd.
 func (b *bench) both(f, e store, measure func(store) (result, error)) (result, result, error) {
 	var focis, etcds []result
 	for range b.rounds {
@@ -95,7 +96,7 @@ func (b *bench) rates(ctx context.Context, f, e store) error {
 	return nil
 }
 
-// String is the result as a cell of the table.
+// String formats the result as a table cell.
 func (r result) String() string {
 	return fmt.Sprintf("%.0f; %v, %v", r.rate, round(r.p50), round(r.p99))
 }

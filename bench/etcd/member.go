@@ -13,19 +13,19 @@ import (
 	"github.com/foci-store/foci/internal/node"
 )
 
-// member is a node of Foci or a member of etcd that has a process of its own, so that it can be killed.
+// member is a Foci node or an etcd member that runs in a separate process, so that it can be killed.
 type member struct {
 	Name, Dir string
-	Etcd      *urls // nil: it is a node of Foci, whose directory has all the rest
+	Etcd      *urls // nil for a Foci node, which reads its configuration from Dir
 
 	cmd   *exec.Cmd
-	stdin io.Closer // its end has the process stop
+	stdin io.Closer // closing stdin stops the process
 }
 
-// memberEnv has the member that a process is, as JSON.
+// memberEnv is the environment variable that passes a member to its process, as JSON.
 const memberEnv = "FOCI_BENCH_MEMBER"
 
-// beMember serves a member, if that is what this process was started for. It never returns then.
+// beMember runs the member in memberEnv and then exits. It returns only if memberEnv is empty.
 func beMember() {
 	text := os.Getenv(memberEnv)
 	if text == "" {
@@ -64,7 +64,7 @@ func (m *member) serve() (end func() error, err error) {
 	return n.Close, nil
 }
 
-// start starts the process.
+// start starts the member's process and waits until it is ready.
 func (m *member) start() error {
 	text, err := json.Marshal(m)
 	if err != nil {
@@ -92,18 +92,18 @@ func (m *member) start() error {
 	return nil
 }
 
-// kill is kill -9.
+// kill sends SIGKILL to the member's process and waits for it to exit.
 func (m *member) kill() error {
 	if m.cmd == nil || m.cmd.Process == nil {
 		return nil
 	}
 	err := m.cmd.Process.Kill()
-	_ = m.cmd.Wait() // it says that the process was killed
+	_ = m.cmd.Wait() // the error only reports the kill
 	m.cmd = nil
 	return err
 }
 
-// startAll starts members at once: those of etcd wait for one another.
+// startAll starts the members concurrently, because etcd members wait for one another.
 func startAll(all []*member) error {
 	ended := make(chan error, len(all))
 	for _, m := range all {

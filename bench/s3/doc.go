@@ -1,11 +1,13 @@
-// Command s3 measures Foci beside MinIO, Garage and SeaweedFS by the same S3 client, under the same
-// load. Each has three nodes on this machine, three copies or the nearest that it offers, and its
-// settings for fsync switched on. One system runs at a time, on new directories for each run.
+// Command s3 compares Foci with MinIO, Garage and SeaweedFS, using the same S3 client and the same
+// load. Each system runs three nodes on this machine, with three replicas or the closest redundancy
+// it offers, and with fsync enabled. MinIO is also measured as a single process. One system runs at
+// a time, and every run uses new directories.
 //
-// It measures the systems whose binaries are in PATH: minio, garage, weed. conda-forge has them:
+// The command measures the systems whose binaries (minio, garage, weed) are in PATH. To install them
+// from conda-forge and run the comparison:
 //
 //	micromamba create -p ~/peers -c conda-forge minio-server garage seaweedfs
 //	PATH=$PATH:~/peers/bin go run . -time 3s -runs 5
 //
-// It is a module of its own, so that Foci does not depend on an S3 client.
+// The command is a separate module, so that Foci does not depend on an S3 client.
 package main

@@ -20,14 +20,14 @@ const (
 	bucket  = "bench"
 )
 
-// sizes are those of the objects, with how many are put at most.
+// sizes lists the object sizes, each with the maximum number of objects to put.
 var sizes = []struct {
 	bytes int
 	most  int64
 }{{1 << 10, 100_000}, {64 << 10, 10_000}, {4 << 20, 500}}
 
-// load runs an operation by all callers for some time, up to a number of times, and returns how many
-// were done, and how many each second.
+// load calls do from concurrent callers until d has passed or do has been called most times. It
+// returns the number of successful operations and their rate per second.
 func load(d time.Duration, most int64, do func(i int64) error) (int64, float64, error) {
 	var next, done atomic.Int64
 	errs := make([]error, callers)
@@ -50,14 +50,14 @@ func load(d time.Duration, most int64, do func(i int64) error) (int64, float64, 
 	return done.Load(), float64(done.Load()) / time.Since(began).Seconds(), cmp.Or(errs...)
 }
 
-// distinct is the content of one object. Each 64 KiB of it begin with the object's number,
-// because Garage stores equal blocks once.
+// distinct is the content of one object. Every 64 KiB block starts with the object's number, because
+// Garage deduplicates identical blocks.
 type distinct struct {
 	content []byte
 	number  int64
 }
 
-// ReadAt implements [io.ReaderAt], with which the client can repeat a put that has failed.
+// ReadAt implements [io.ReaderAt], which lets the client retry a failed put.
 func (d distinct) ReadAt(p []byte, off int64) (int, error) {
 	const block = 64 << 10
 	n, err := bytes.NewReader(d.content).ReadAt(p, off)
@@ -72,7 +72,7 @@ func (d distinct) ReadAt(p []byte, off int64) (int, error) {
 // measure puts objects of one size and gets them. It returns both rates.
 func (s *server) measure(ctx context.Context, content []byte, most int64, d time.Duration) (put, get float64, err error) {
 	key := func(i int64) string { return fmt.Sprintf("%d/%d", len(content), i) }
-	syscall.Sync() // what earlier loads have left in the page cache must not slow this one
+	syscall.Sync() // flush the dirty pages of earlier loads so that they do not slow this load
 	stored, put, err := load(d, most, func(i int64) error {
 		body := io.NewSectionReader(distinct{content, i}, 0, int64(len(content)))
 		_, err := s.PutObject(ctx, bucket, key(i), body, body.Size(), minio.PutObjectOptions{DisableMultipart: true})
@@ -99,7 +99,7 @@ func (s *server) measure(ctx context.Context, content []byte, most int64, d time
 	return put, get, nil
 }
 
-// run starts a system and returns its rates: of puts and of gets for each size.
+// run starts a system and returns its put rate and get rate for each size.
 func (y system) run(ctx context.Context, dir string, d time.Duration) (rates []float64, err error) {
 	s, err := y.open(ctx, dir)
 	if err != nil {

@@ -33,8 +33,8 @@ func main() {
 	}
 }
 
-// compare measures the systems in turn, so that what else happens on the machine meets all of
-// them, and prints the table.
+// compare measures the systems and prints the table. It alternates between the systems, so that
+// other activity on the machine affects them equally.
 func compare(ctx context.Context, out io.Writer, o options) error {
 	if o.runs < 1 || o.time < time.Millisecond {
 		return fmt.Errorf("-runs %d -time %v: want at least 1 and 1ms", o.runs, o.time)
@@ -63,7 +63,7 @@ func compare(ctx context.Context, out io.Writer, o options) error {
 	return table(out, systems, runs)
 }
 
-// installed are the other systems whose binaries are there.
+// installed returns the other systems whose binaries are in PATH.
 func installed() []system {
 	return slices.DeleteFunc(slices.Clone(others), func(y system) bool {
 		_, err := exec.LookPath(y.binary)
@@ -74,7 +74,8 @@ func installed() []system {
 	})
 }
 
-// table prints the rates of each system, and in parentheses that of the first one by them.
+// table prints each system's rates. The value in parentheses is the first system's rate divided by
+// that system's rate.
 func table(out io.Writer, systems []system, runs [][][]float64) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprint(w, "each second")
@@ -93,7 +94,7 @@ func table(out io.Writer, systems []system, runs [][][]float64) error {
 	return w.Flush()
 }
 
-// median is that of one row of all runs.
+// median returns the median of one row over all runs.
 func median(runs [][]float64, row int) float64 {
 	var of []float64
 	for _, rates := range runs {

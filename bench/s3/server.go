@@ -20,35 +20,35 @@ import (
 
 const (
 	nodes    = 3
-	ports    = 12          // that a system may take
-	patience = time.Minute // of each step of a start
+	ports    = 12          // number of ports reserved for a system
+	patience = time.Minute // timeout of each startup step
 	region   = "us-east-1"
 
-	// The key pair of systems that are told one, in the form that Garage wants.
+	// Credentials for systems that accept a preset key pair, in the format that Garage requires.
 	accessKey = "GK000000000000000000000001"
 	secretKey = "0000000000000000000000000000000000000000000000000000000000000001"
 )
 
-// system is a store that speaks S3.
+// system is an S3-compatible store.
 type system struct {
 	name   string
 	binary string
-	// start starts the processes. They serve S3 at the server's address 0, perhaps not at once.
+	// start starts the processes. They serve S3 at addr(0), but may not be ready when start returns.
 	start func(*server) error
 }
 
-// server is a system that runs.
+// server is a running system.
 type server struct {
 	system
 	*minio.Client
 	dir            string
-	port           int // the first of its ports
+	port           int // first reserved port
 	access, secret string
 	undo           []func()
 }
 
-// open starts the system in a new directory below dir, and waits until it bears a load:
-// SeaweedFS makes its volumes then, and fails some puts meanwhile.
+// open starts the system in a new directory below dir and waits until a warm-up load succeeds.
+// SeaweedFS creates its volumes under the first load and fails some puts while it does.
 func (y system) open(ctx context.Context, dir string) (_ *server, err error) {
 	s := &server{system: y, access: accessKey, secret: secretKey}
 	if s.dir, err = os.MkdirTemp(dir, "data-"); err != nil {
@@ -79,7 +79,7 @@ func (s *server) begin(ctx context.Context) error {
 		return err
 	}
 	return eventually(func() error {
-		made := s.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}) // fails if an earlier try has made it
+		made := s.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}) // fails if an earlier attempt created the bucket
 		if _, _, err := s.measure(ctx, make([]byte, 2<<10), 200, time.Second); err != nil {
 			return errors.Join(made, err)
 		}
@@ -89,7 +89,7 @@ func (s *server) begin(ctx context.Context) error {
 
 // explain adds the name of the system and the end of its log to an error.
 func (s *server) explain(err error) error {
-	log, _ := os.ReadFile(s.path("log")) // there may be none
+	log, _ := os.ReadFile(s.path("log")) // the log may not exist
 	return fmt.Errorf("%s: %w\n%s", s.name, err, log[max(0, len(log)-2000):])
 }
 
@@ -100,7 +100,7 @@ func (s *server) stop() {
 	}
 }
 
-// addr is the i-th of the addresses that the server may take.
+// addr returns the loopback address of the server's i-th reserved port.
 func (s *server) addr(i int) string { return fmt.Sprintf("127.0.0.1:%d", s.port+i) }
 
 // path names a file in the server's directory.
@@ -121,13 +121,13 @@ func (s *server) spawn(env []string, args ...string) error {
 		return err
 	}
 	s.undo = append(s.undo, func() {
-		_ = c.Process.Kill() // it may have ended by itself
+		_ = c.Process.Kill() // the process may have exited already
 		_ = c.Wait()
 	})
 	return nil
 }
 
-// command runs the system's binary until it succeeds, and returns what it printed.
+// command runs the system's binary, retrying on failure, and returns its standard output.
 func (s *server) command(input string, args ...string) (out string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
@@ -144,7 +144,8 @@ func (s *server) command(input string, args ...string) (out string, err error) {
 	return out, err
 }
 
-// eventually repeats a step of a start until it succeeds: processes do not say when they are ready.
+// eventually retries a startup step until it succeeds or patience has passed. Polling is necessary
+// because the processes do not signal readiness.
 func eventually(try func() error) error {
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		if err := try(); err == nil || time.Since(began) > patience {

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// others are the systems beside Foci, each with the name of its binary.
+// others lists the systems that Foci is compared with, each with the name of its binary.
 var others = []system{
 	{"MinIO", "minio", startMinIO},
 	{"MinIO-single", "minio", startSingleMinIO},
@@ -21,11 +21,11 @@ var others = []system{
 	{"SeaweedFS", "weed", startSeaweedFS},
 }
 
-// startFoci returns the start of three nodes, of which the first serves S3.
+// startFoci returns a function that starts three nodes. The first node serves S3.
 func startFoci(tls bool) func(*server) error {
 	return func(s *server) error {
-		// The commands here must not touch the contexts of the user. Each node may use all processors,
-		// as those of the other systems may: foci up would give it half of them.
+		// XDG_CONFIG_HOME keeps these commands away from the user's CLI contexts. GOMAXPROCS lets each
+		// node use all CPUs, like the nodes of the other systems; foci up would give it half of them.
 		if err := errors.Join(os.Setenv("XDG_CONFIG_HOME", s.path("config")), os.Setenv("GOMAXPROCS", strconv.Itoa(runtime.NumCPU()))); err != nil {
 			return err
 		}
@@ -33,7 +33,7 @@ func startFoci(tls bool) func(*server) error {
 		if err != nil {
 			return err
 		}
-		s.undo = append(s.undo, func() { _ = up.Stop(patience) }) // it is killed if it does not end
+		s.undo = append(s.undo, func() { _ = up.Stop(patience) }) // Stop kills the process after the timeout
 		add := []string{"user", "add", "bench", "--json"}
 		if tls {
 			add = append(add, "--credential", s.path("foci/admin.credential"))
@@ -51,25 +51,25 @@ func startFoci(tls bool) func(*server) error {
 
 var minioEnv = []string{
 	"MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_FS_OSYNC=on",
-	"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // else it refuses directories on the system's disk
+	"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // otherwise MinIO rejects directories on the root disk
 }
 
-// startMinIO starts three nodes with two directories each: three shards of data and three of
-// parity. MinIO has no greater redundancy than these two bytes for each.
+// startMinIO starts three nodes with two directories each, which gives three data shards and three
+// parity shards. This 2x storage overhead is the highest redundancy that MinIO offers.
 func startMinIO(s *server) (err error) {
 	var drives []string
 	for i := range 2 * nodes {
 		drives = append(drives, "http://"+s.addr(i%nodes)+s.path("drive%d", i))
 	}
 	for i := range nodes {
-		env := append([]string{"_MINIO_SERVER_LOCAL=" + s.addr(i)}, minioEnv...) // in a container it refuses loopback else
+		env := append([]string{"_MINIO_SERVER_LOCAL=" + s.addr(i)}, minioEnv...) // otherwise MinIO rejects loopback addresses in a container
 		err = errors.Join(err, s.spawn(env, append([]string{"server", "--quiet", "--address", s.addr(i)}, drives...)...))
 	}
 	return err
 }
 
-// startSingleMinIO starts one process with four directories. It sends nothing to other nodes,
-// and does not survive the loss of one.
+// startSingleMinIO starts one process with four directories. This setup has no traffic between nodes
+// and does not survive the loss of a node.
 func startSingleMinIO(s *server) error {
 	return s.spawn(minioEnv, "server", "--quiet", "--address", s.addr(0), s.path("drive{1...4}"))
 }
@@ -116,9 +116,9 @@ func startGarage(s *server) error {
 	return nil
 }
 
-// startSeaweedFS starts a master, three volume servers with three copies, a gateway, and one
-// filer, which has the only copy of the names. Version 4.18 does not sync the volumes for puts by S3,
-// although it is told to.
+// startSeaweedFS starts a master, three volume servers with three replicas, a gateway, and one
+// filer, which holds the only copy of the object names. Version 4.18 does not fsync the volumes for
+// S3 puts, even when it is configured to.
 func startSeaweedFS(s *server) error {
 	port := func(flag string, i int) string { return fmt.Sprintf("-%s=%d", flag, s.port+i) }
 	role := func(name string, i int, args ...string) error {
@@ -139,7 +139,7 @@ func startSeaweedFS(s *server) error {
 	}
 	return eventually(func() error {
 		out, err := s.command("fs.configure -locationPrefix=/buckets/ -fsync -apply\n", "shell", master, filer)
-		if err == nil && !strings.Contains(out, `"fsync"`) { // the shell succeeds although its command fails
+		if err == nil && !strings.Contains(out, `"fsync"`) { // the shell exits with 0 even if its command fails
 			err = fmt.Errorf("fs.configure has not switched fsync on: %s", out)
 		}
 		return err

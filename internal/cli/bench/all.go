@@ -26,21 +26,21 @@ var works = []work{
 	{4 << 20, 64, 256, 512},
 }
 
-// AllOptions say how [All] measures.
+// AllOptions configures [All].
 type AllOptions struct {
-	Runs      int           // of all works; the figures are medians
-	Count     int64         // operations of a row at most; 0: as many as it has
-	Time      time.Duration // of each row: no operation begins later
+	Runs      int           // number of times every workload runs; the report holds the medians
+	Count     int64         // maximum operations per row; 0 uses the workload's own count
+	Time      time.Duration // time limit per row, after which no operation starts
 	LimitTime time.Duration // as in [Options]
 	Dir       string        // as in [Options]
 	Files     int           // as in [Options]
 	Progress  func(string)  // called with the name of the next measurement; may be nil
 }
 
-// AllReport is what [All] measured.
+// AllReport holds the results of [All].
 type AllReport struct {
 	Runs  int    `json:"runs"`
-	Files int    `json:"files"` // that were written at once for the limit of the disk
+	Files int    `json:"files"` // files written concurrently to measure the disk limit
 	Ack   string `json:"ack"`
 	Rows  []Work `json:"rows"`
 }
@@ -51,7 +51,7 @@ type Work struct {
 	Size        int64   `json:"size"`
 	Concurrency int     `json:"concurrency"`
 	Count       float64 `json:"count"`
-	Errors      int64   `json:"errors"` // of all runs
+	Errors      int64   `json:"errors"` // total over all runs
 	FirstErr    string  `json:"first_error,omitempty"`
 	PerSecond   float64 `json:"ops_per_second"`
 	Bytes       float64 `json:"bytes_per_second"`
@@ -61,12 +61,12 @@ type Work struct {
 	Client      float64 `json:"cpu_client_us"`       // as in [Cost]
 	Nodes       float64 `json:"cpu_nodes_us"`        // as in [Cost]
 	Resident    float64 `json:"node_resident_bytes"` // as in [Cost]
-	LimitOf     string  `json:"limit_of"`            // disk, net or tcp, see Report: the one that Limit is of
+	LimitOf     string  `json:"limit_of"`            // limit that the row is compared with: disk, net or tcp; see Limits
 	Limit       float64 `json:"limit_per_second"`    // 0: not measured
-	Ratio       float64 `json:"ratio"`               // PerSecond by Limit
+	Ratio       float64 `json:"ratio"`               // PerSecond divided by Limit
 }
 
-// figures are the numbers of which medians are taken.
+// figures returns pointers to the fields that are reported as medians.
 func (w *Work) figures() []*float64 {
 	return []*float64{
 		&w.Count, &w.PerSecond, &w.Bytes, &w.P50, &w.P99, &w.Spread,
@@ -131,7 +131,7 @@ func (w *work) measure(ctx context.Context, s *client.Session, all *AllOptions, 
 	return rows, t.remove(ctx, stored)
 }
 
-// remove removes the first objects of a target.
+// remove deletes the target's objects numbered 0 to stored-1.
 func (t *target) remove(ctx context.Context, stored int64) error {
 	remove := func(ctx context.Context, i int64) error {
 		_, err := t.s.Remove(ctx, t.name(i))
@@ -144,8 +144,8 @@ func (t *target) remove(ctx context.Context, stored int64) error {
 	return nil
 }
 
-// workOf is the row of a report with one kind of operation. Puts are compared with the
-// disk; gets with the network: up to 64 KiB with an echo, longer ones with one-way TCP.
+// workOf converts a report with one kind of operation into a row. Puts are compared with the disk
+// limit. Gets are compared with the echo limit up to 64 KiB, and with one-way TCP above that.
 func workOf(r *Report) Work {
 	res, of, limit := &r.Results[0], "disk", &r.Disk
 	if r.Mode == "get" {
@@ -162,7 +162,7 @@ func workOf(r *Report) Work {
 	}
 }
 
-// medianRows joins the runs, which have the same rows: of each figure it takes the median.
+// medianRows merges runs that have the same rows by taking the median of each figure.
 func medianRows[T any](runs [][]T, figures func(*T) []*float64) []T {
 	out := slices.Clone(runs[0])
 	for row := range out {
@@ -177,7 +177,7 @@ func medianRows[T any](runs [][]T, figures func(*T) []*float64) []T {
 	return out
 }
 
-// medians is medianRows of works, with the errors of all runs.
+// medians merges runs like medianRows, and also sums their error counts.
 func medians(runs [][]Work) []Work {
 	out := medianRows(runs, (*Work).figures)
 	for row := range out {

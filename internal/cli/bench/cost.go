@@ -13,12 +13,12 @@ import (
 // Cost is the resource use of a load. CPU time is user plus system time over all threads, in
 // microseconds per successful operation; 0 means unknown.
 type Cost struct {
-	Client   float64 `json:"cpu_client_us"`       // of this process, during the load
-	Nodes    float64 `json:"cpu_nodes_us"`        // of all nodes together, until they are quiet again
-	Resident uint64  `json:"node_resident_bytes"` // memory after the load, of the node that holds the most
+	Client   float64 `json:"cpu_client_us"`       // CPU time of this process during the load
+	Nodes    float64 `json:"cpu_nodes_us"`        // CPU time of all nodes, until they are idle again
+	Resident uint64  `json:"node_resident_bytes"` // largest resident memory of any node after the load
 }
 
-// nodeReports are what the nodes that answer report.
+// nodeReports holds the report of each node that responded.
 type nodeReports map[foci.NodeID]*client.NodeReport
 
 // resident returns the largest resident memory of any node.
@@ -32,7 +32,7 @@ func (all nodeReports) resident() (most uint64) {
 // meter measures the cost of a load. It belongs to one goroutine.
 type meter struct {
 	client *client.Client
-	nodes  int // that have answered at once
+	nodes  int // number of nodes that responded to the last poll
 	before nodeReports
 	own    time.Duration
 }
@@ -41,7 +41,7 @@ func (m *meter) start(ctx context.Context) (err error) {
 	if m.before, err = m.reports(ctx); err != nil {
 		return err
 	}
-	runtime.GC() // the load does not pay for what was measured before it
+	runtime.GC() // keep garbage from earlier measurements out of this one
 	m.own = usage.Processor()
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Bounds on the measurement of a disk, in bytes: what is written in all, and what
-// one fdatasync commits, as in a store.
+// diskBytes limits the total bytes that a disk measurement writes. commitBytes limits the bytes that
+// one fdatasync commits, as a store does.
 const (
 	diskBytes   = 1 << 30
 	commitBytes = 16 << 20
@@ -21,10 +21,10 @@ const (
 // errOver tells writers that the measurement has ended.
 var errOver = errors.New("the measurement is over")
 
-// Disk measures the disk's bound on puts: records appended to p.Files files at once,
-// each by p.Callers writers that share fdatasyncs (group commit). The rate is that of
-// one file: replicas on one machine write as many logs, and a put is in all of them.
-// The files are made in p.Dir and removed afterwards.
+// Disk measures the put rate that the disk allows. It appends records to p.Files files concurrently,
+// each with p.Callers writers that share fdatasync calls (group commit). The result is the rate per
+// file, because replicas on one machine each have a log and a put is written to all of them. Disk
+// creates the files in p.Dir and removes them afterwards.
 func (p *Probe) Disk(ctx context.Context) (Rate, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.Time)
 	defer cancel()
@@ -37,10 +37,10 @@ func (p *Probe) Disk(ctx context.Context) (Rate, error) {
 		if err != nil {
 			return Rate{}, err
 		}
-		defer func() { _ = errors.Join(f.Close(), vfs.OS().Remove(name)) }() // its content is of no use
+		defer func() { _ = errors.Join(f.Close(), vfs.OS().Remove(name)) }() // best-effort cleanup of a scratch file
 		logs[i] = &commitLog{f: f, queue: make(chan chan error, p.Callers), most: max(1, commitBytes/max(1, p.Size))}
 	}
-	each := diskBytes / int64(p.Files*p.Callers*max(p.Size, 1)) // records of one writer
+	each := diskBytes / int64(p.Files*p.Callers*max(p.Size, 1)) // records per writer
 	counts := make([]int64, p.Files)
 	errs := make([]error, p.Files)
 	var all sync.WaitGroup
@@ -58,7 +58,7 @@ func (p *Probe) Disk(ctx context.Context) (Rate, error) {
 type commitLog struct {
 	f     vfs.File
 	queue chan chan error
-	most  int // records that one fdatasync commits
+	most  int // maximum records per fdatasync
 }
 
 // load appends buf from several writers until ctx ends or every writer has appended each

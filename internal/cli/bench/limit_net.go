@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Net measures the network's bound on requests: frames of p.Size bytes echoed over one
-// TCP connection inside this machine, by p.Callers callers.
+// Net measures the request rate that the network stack allows: p.Callers goroutines send frames of
+// p.Size bytes to an echo server over one loopback TCP connection.
 func (p *Probe) Net(ctx context.Context) (Rate, error) {
 	client, server, err := loopback()
 	if err != nil {
@@ -23,7 +23,7 @@ func (p *Probe) Net(ctx context.Context) (Rate, error) {
 	defer server.Close()
 	ctx, cancel := context.WithTimeout(ctx, p.Time)
 	defer cancel()
-	// A deadline beyond the measurement: a broken connection must end it too.
+	// The deadline ends the measurement if the connection hangs.
 	deadline := time.Now().Add(p.Time + 10*time.Second)
 	_, _ = client.SetDeadline(deadline), server.SetDeadline(deadline)
 
@@ -43,10 +43,10 @@ func (p *Probe) Net(ctx context.Context) (Rate, error) {
 	return rateOf(n, p.Size, took), errors.Join(readErr, e.err)
 }
 
-// frameHead is the length before each frame, in bytes.
+// frameHead is the size of a frame's length prefix, in bytes.
 const frameHead = 4
 
-// echo sends every frame back, several in one write when several are there.
+// echo sends every frame back. Frames that arrive together are batched into one write.
 func echo(c net.Conn, size int) {
 	in, out := bufio.NewReaderSize(c, 64<<10), bufio.NewWriterSize(c, 64<<10)
 	frame := make([]byte, frameHead+size)
@@ -66,8 +66,8 @@ func echo(c net.Conn, size int) {
 	}
 }
 
-// echoClient writes frames of many callers and wakes each when its own is
-// back; an echo keeps their order.
+// echoClient sends the frames of many callers and wakes each caller when its frame returns. It
+// relies on the echo server preserving the order of frames.
 type echoClient struct {
 	mu      sync.Mutex // guards the fields below
 	flush   *sync.Cond
@@ -106,14 +106,14 @@ func (e *echoClient) send(frame []byte, back chan struct{}) bool {
 	if e.err != nil || e.closed {
 		return false
 	}
-	e.waiting <- back // as many places as callers: never blocks
+	e.waiting <- back // never blocks: the channel has one slot per caller
 	_, e.err = e.out.Write(frame)
 	e.flush.Signal()
 	return e.err == nil
 }
 
-// flushLoop flushes what callers have written, after one turn of the scheduler
-// so that the frames of several go out together.
+// flushLoop flushes the frames that callers have written. It yields to the scheduler first, so that
+// the frames of several callers share one write.
 func (e *echoClient) flushLoop() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -132,8 +132,8 @@ func (e *echoClient) flushLoop() {
 	}
 }
 
-// read wakes the caller of each frame that comes back. When the connection ends it
-// wakes all that wait, and returns.
+// read wakes the caller of each echoed frame. If the connection fails, read wakes all waiting
+// callers and returns the error.
 func (e *echoClient) read(c net.Conn, size int) error {
 	in := bufio.NewReaderSize(c, 64<<10)
 	frame := make([]byte, frameHead+size)

@@ -10,13 +10,13 @@ import (
 // Probe measures the machine without Foci, using the size and concurrency of a load.
 type Probe struct {
 	Dir     string        // a directory on the disk that is measured
-	Files   int           // logs that are written at once
-	Size    int           // bytes of one operation
-	Callers int           // operations at a time
-	Time    time.Duration // of each measurement; 0: nothing is measured
+	Files   int           // number of files written concurrently
+	Size    int           // bytes per operation
+	Callers int           // number of concurrent operations
+	Time    time.Duration // duration of each measurement; 0 skips the measurements
 }
 
-// Rate is how much is done in a second.
+// Rate is a throughput in operations and bytes per second.
 type Rate struct {
 	PerSecond float64 `json:"per_second"`
 	Bytes     float64 `json:"bytes_per_second"`
@@ -27,15 +27,16 @@ func rateOf(n int64, size int, took time.Duration) Rate {
 	return Rate{PerSecond: perSecond, Bytes: perSecond * float64(size)}
 }
 
-// Limit is a limit of the machine: the mean of the rates before and after a load.
-// Where these are far apart, the machine had other work, and the ratio says little.
+// Limit is a throughput limit of the machine: the mean of the rates measured before and after a
+// load. If the two rates differ widely, the machine was busy with other work and ratios to the limit
+// are unreliable.
 type Limit struct {
 	Rate
 	Before float64 `json:"before_per_second"`
 	After  float64 `json:"after_per_second"`
 }
 
-// of returns the ratio of a rate to the limit; 0: the limit was not measured.
+// of returns perSecond divided by the limit, or 0 if the limit was not measured.
 func (l *Limit) of(perSecond float64) float64 {
 	if l.PerSecond == 0 {
 		return 0
@@ -45,16 +46,16 @@ func (l *Limit) of(perSecond float64) float64 {
 
 // Limits are the limits of the machine for one load.
 type Limits struct {
-	Files int   `json:"files"`      // that were written at once for the limit of the disk
-	Disk  Limit `json:"limit_disk"` // of one of these files
+	Files int   `json:"files"`      // files written concurrently to measure the disk limit
+	Disk  Limit `json:"limit_disk"` // per file
 	Net   Limit `json:"limit_net"`
-	TCP   Limit `json:"limit_tcp"` // zero: not measured, the bodies are short
+	TCP   Limit `json:"limit_tcp"` // zero for bodies under 64 KiB
 }
 
 // longFrom is the body size in bytes at which the one-way TCP limit starts to apply.
 const longFrom = 64 << 10
 
-// rates are the limits at one time: disk, echo, one-way TCP.
+// rates holds one measurement of each limit, in the order disk, echo, one-way TCP.
 type rates [3]Rate
 
 func (p *Probe) measure(ctx context.Context) (r rates, err error) {
@@ -76,8 +77,8 @@ func (p *Probe) measure(ctx context.Context) (r rates, err error) {
 	return r, nil
 }
 
-// TCP measures the network's bound on long bodies: bytes sent one way over one TCP
-// connection inside this machine, with writes of 256 KiB.
+// TCP measures the throughput that the network stack allows for large bodies. It sends bytes one way
+// over one loopback TCP connection, in writes of 256 KiB.
 func (p *Probe) TCP() (Rate, error) {
 	mb, err := rawRate(p.Time)
 	return Rate{PerSecond: mb * 1e6 / float64(p.Size), Bytes: mb * 1e6}, err

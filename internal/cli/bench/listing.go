@@ -12,16 +12,16 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Folders is how many common prefixes the keys of [Listing] have.
+// Folders is the number of common prefixes among the keys of [Listing].
 const Folders = 1000
 
-// ListReport is what [Listing] measured. Times are in milliseconds.
+// ListReport holds the results of [Listing]. Times are in milliseconds.
 type ListReport struct {
 	Keys    int64   `json:"keys"`
-	Walk    float64 `json:"walk_keys_per_second"` // with sizes and hashes
-	PageP50 float64 `json:"page_p50_ms"`          // of 1,000 keys
+	Walk    float64 `json:"walk_keys_per_second"` // rate of a full listing with sizes and hashes
+	PageP50 float64 `json:"page_p50_ms"`          // a page has 1,000 keys
 	PageP99 float64 `json:"page_p99_ms"`
-	Folders float64 `json:"folders_ms"` // all common prefixes, median of five
+	Folders float64 `json:"folders_ms"` // time to list all common prefixes, median of five
 }
 
 // Listing puts empty objects in Folders folders and lists them.
@@ -78,10 +78,10 @@ func Listing(ctx context.Context, s *client.Session, keys int64, concurrency int
 	return r, nil
 }
 
-// timePages lists page by page, several times, and returns how long each page took, in
-// order of that.
+// timePages lists the prefix page by page, repeating the listing until it has enough samples. It
+// returns the page latencies in milliseconds, sorted.
 func timePages(ctx context.Context, s *client.Session, prefix string) (took []float64, err error) {
-	const least = 300 // pages, for a p99
+	const least = 300 // minimum number of pages for a meaningful p99
 	o := client.ListOptions{Prefix: prefix, Limit: 1000}
 	for o.After != "" || len(took) < least {
 		began := time.Now()

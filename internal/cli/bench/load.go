@@ -13,27 +13,27 @@ import (
 // Op is one kind of operation of a load.
 type Op struct {
 	Name string
-	Size int64                                    // bytes that one operation moves
+	Size int64                                    // bytes transferred per operation
 	Do   func(ctx context.Context, i int64) error // runs the i-th operation of the load
 }
 
-// Load runs operations from several goroutines and measures each.
+// Load runs operations from several goroutines and records their latencies.
 type Load struct {
 	Ops         []Op // each operation is one of these, chosen at random
 	Count       int64
 	Concurrency int
-	Time        time.Duration // no operation begins later; 0: no bound
+	Time        time.Duration // time limit, after which no operation starts; 0 means no limit
 }
 
-// Latencies are measured from a microsecond to an hour at three digits.
+// The latency histogram covers one microsecond to one hour, with three significant digits.
 const (
 	lowestLatency  = int64(time.Microsecond)
 	highestLatency = int64(time.Hour)
 	latencyDigits  = 3
 )
 
-// Result summarizes one kind of operation. Latencies are of the operations that
-// succeeded, in microseconds.
+// Result summarizes one kind of operation. Latencies are in microseconds and cover only successful
+// operations.
 type Result struct {
 	Op        string  `json:"op"`
 	Count     int64   `json:"count"`
@@ -65,7 +65,7 @@ func newTallies(n int) []tally {
 // Run starts operations until Count is reached, Time has passed or operations keep failing, and
 // then waits for those in flight. It also returns when ctx is canceled.
 func (l *Load) Run(ctx context.Context) []Result {
-	var next, failed atomic.Int64 // failed: since the last that succeeded
+	var next, failed atomic.Int64 // failed counts failures since the last success
 	perWorker := make([][]tally, l.Concurrency)
 	began := time.Now()
 	over := func() bool {
@@ -104,7 +104,7 @@ func (l *Load) Run(ctx context.Context) []Result {
 // because each failure may take a full timeout.
 const hopeless = 4
 
-// measure does an operation, and reports whether it succeeded.
+// measure runs one operation, records its latency or error, and reports whether it succeeded.
 func (t *tally) measure(ctx context.Context, op Op, i int64) bool {
 	began := time.Now()
 	if err := op.Do(ctx, i); err != nil {
@@ -115,7 +115,7 @@ func (t *tally) measure(ctx context.Context, op Op, i int64) bool {
 		return false
 	}
 	took := time.Since(began).Nanoseconds()
-	// Within the bounds, recording cannot fail.
+	// RecordValue cannot fail, because the value is clamped to the histogram's range.
 	_ = t.hist.RecordValue(min(max(took, lowestLatency), highestLatency))
 	return true
 }

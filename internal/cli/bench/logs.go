@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Logs returns how many logs on one disk a put of [Objects] is written to, as the
-// addresses in the layout tell: one for each replica when all nodes are on this machine,
-// else one. Nodes of one machine that have a disk each are not told apart.
+// Logs estimates how many logs on one disk receive each put of [Objects]. It returns the number of
+// replicas if the layout's addresses place all nodes on this machine, and 1 otherwise. It assumes
+// that nodes on the same machine share a disk.
 func Logs(ctx context.Context, cl *client.Client) (int, error) {
 	nodes, err := cl.Nodes(ctx)
 	if err != nil {
@@ -26,8 +26,8 @@ func Logs(ctx context.Context, cl *client.Client) (int, error) {
 	return max(1, len(cl.Bucket(Bucket).Groups)), nil
 }
 
-// here reports whether one of a node's addresses is of this machine. Names are not
-// resolved: a wrong answer of a name server must not change a figure.
+// here reports whether any of a node's addresses belongs to this machine. It does not resolve host
+// names, so that a wrong DNS response cannot change a result.
 func here(addrs []string, own map[netip.Addr]bool) bool {
 	for _, text := range addrs {
 		a, err := route.ParseAddress(text)
@@ -42,12 +42,12 @@ func here(addrs []string, own map[netip.Addr]bool) bool {
 	return false
 }
 
-// ownAddresses are those of this machine's interfaces.
+// ownAddresses returns the addresses of this machine's network interfaces.
 func ownAddresses() map[netip.Addr]bool {
 	own := map[netip.Addr]bool{}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
-		return own // loopback is known without them
+		return own // loopback addresses are still recognized
 	}
 	for _, a := range addrs {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {

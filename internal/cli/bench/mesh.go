@@ -8,21 +8,21 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Row is one figure of [Mesh].
+// Row is one result of [Mesh].
 type Row struct {
 	What  string  `json:"what"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`
-	// Limit is the figure that Value is compared with: measured in the same run, or wanted.
+	// Limit is the baseline for Value: either a measurement from the same run or a fixed target.
 	Limit   float64 `json:"limit"`
 	Of      string  `json:"limit_of"`
 	Wanted  string  `json:"wanted"`
 	Reached bool    `json:"reached"`
 }
 
-// Mesh measures links between two ends in this process over loopback, each row
-// for d: small requests, long bodies, pings beside long bodies, and the loss of a
-// connection under load.
+// Mesh measures links between two meshes in this process over loopback. It covers small requests,
+// large bodies, pings during bulk traffic, and the loss of a connection under load. Each measurement
+// runs for about d.
 func Mesh(ctx context.Context, d time.Duration) ([]Row, error) {
 	var rows []Row
 	for _, part := range []func(context.Context, time.Duration) ([]Row, error){
@@ -37,7 +37,7 @@ func Mesh(ctx context.Context, d time.Duration) ([]Row, error) {
 	return rows, nil
 }
 
-// ratioRow wants value to be at least a multiple of a limit of the same run.
+// ratioRow returns a row whose target is value >= least*limit.
 func ratioRow(what string, value, limit float64, unit, of string, least float64) Row {
 	return Row{
 		What: what, Value: value, Unit: unit, Limit: limit, Of: of,
@@ -45,7 +45,7 @@ func ratioRow(what string, value, limit float64, unit, of string, least float64)
 	}
 }
 
-// atMost wants value to be at most a multiple of the limit.
+// atMost returns a row whose target is value <= most*limit.
 func atMost(what string, value, limit float64, unit, of string, most float64) Row {
 	return Row{
 		What: what, Value: value, Unit: unit, Limit: limit, Of: of,
@@ -53,7 +53,7 @@ func atMost(what string, value, limit float64, unit, of string, most float64) Ro
 	}
 }
 
-// unmeasured is the error of a load that cannot be measured.
+// unmeasured wraps the error of a failed measurement.
 func unmeasured(what string, err error) error {
 	return foci.Errorf(foci.Internal, "measuring %s: %w", what, err)
 }

@@ -5,7 +5,7 @@ import (
 	"net"
 )
 
-// dial remembers the connection, so that it can be reset.
+// dial opens a connection and records it, so that reset can break it later.
 func (p *meshPair) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, network, addr)
@@ -17,7 +17,7 @@ func (p *meshPair) dial(ctx context.Context, network, addr string) (net.Conn, er
 	return conn, err
 }
 
-// loopback is both ends of a TCP connection.
+// loopback opens a loopback TCP connection and returns both ends.
 func loopback() (near, far net.Conn, err error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -15,16 +15,16 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// meshPair is both ends of a link.
+// meshPair holds both ends of a link.
 type meshPair struct {
 	server, client *mesh.Mesh
 	link           *mesh.Link
 
 	mu    sync.Mutex // guards the fields below
-	conns []net.Conn // that the client has dialled
+	conns []net.Conn // connections that the client has dialed
 }
 
-// answer echoes short requests and answers long ones with an empty reply.
+// answer echoes small requests and sends an empty response to streamed requests.
 func answer(in *mesh.Incoming) {
 	if in.Stream() == nil {
 		in.Reply(in.Head, in.Body)
@@ -63,7 +63,7 @@ func (p *meshPair) close() {
 	_ = p.server.Close() // never fails
 }
 
-// call sends one request of a class and waits for its answer.
+// call sends one request in the given class and waits for the response.
 func (p *meshPair) call(ctx context.Context, class foci.Class, head, body []byte) error {
 	_, err := p.link.Call(ctx, class, wire.MethodPing, head, body)
 	return err

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// meshIsolation measures pings alone, beside bodies that fill the machine,
-// beside some that leave it time, and behind such bodies on one connection.
+// meshIsolation measures ping latency in four cases: on an idle link, during light bulk traffic,
+// during bulk traffic that saturates the CPUs, and on a plain connection shared with bulk traffic.
 func meshIsolation(ctx context.Context, d time.Duration) ([]Row, error) {
 	p, err := newMeshPair(ctx, 1)
 	if err != nil {
@@ -28,7 +28,7 @@ func meshIsolation(ctx context.Context, d time.Duration) ([]Row, error) {
 		for range load {
 			bulk.Go(func() {
 				for inner.Err() == nil {
-					_ = p.call(inner, foci.Bulk, nil, body) // it ends with stop
+					_ = p.call(inner, foci.Bulk, nil, body) // fails when stop is called
 					time.Sleep(pause)
 				}
 			})
@@ -61,7 +61,7 @@ func meshIsolation(ctx context.Context, d time.Duration) ([]Row, error) {
 	}, nil
 }
 
-// pinged measures pings one after the other, a millisecond apart.
+// pinged sends sequential pings, one millisecond apart, for d. It returns the sorted latencies.
 func pinged(d time.Duration, ping func() error) (took []time.Duration, err error) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
@@ -75,8 +75,8 @@ func pinged(d time.Duration, ping func() error) (took []time.Duration, err error
 	return took, nil
 }
 
-// sharedPings sends pings and bodies in turn over one connection, so that each
-// message waits for those before it.
+// sharedPings measures pings that share one connection with large bodies, so that each message waits
+// for the messages ahead of it (head-of-line blocking).
 func sharedPings(d time.Duration, body []byte) ([]time.Duration, error) {
 	near, far, err := loopback()
 	if err != nil {
@@ -111,7 +111,7 @@ func sharedPings(d time.Duration, body []byte) ([]time.Duration, error) {
 		return err
 	})
 	stop.Store(true)
-	_ = near.Close() // ends the goroutines that wait
+	_ = near.Close() // unblocks the remaining goroutines
 	serving.Wait()
 	return took, err
 }

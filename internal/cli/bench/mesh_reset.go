@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// meshReset resets one connection under load, five times, and compares with as
-// many times without.
+// meshReset compares five rounds of load in which one connection is reset with five rounds without a
+// reset.
 func meshReset(ctx context.Context, d time.Duration) ([]Row, error) {
 	p, err := newMeshPair(ctx, 6)
 	if err != nil {
@@ -49,7 +49,7 @@ func meshReset(ctx context.Context, d time.Duration) ([]Row, error) {
 	}, nil
 }
 
-// open are the local addresses of the connections that are open.
+// open returns the local addresses of the link's open connections.
 func (p *meshPair) open() map[string]bool {
 	all := map[string]bool{}
 	for _, ch := range p.link.Stats().Channels {
@@ -71,12 +71,12 @@ func gone(before, after map[string]bool) int {
 	return n
 }
 
-// reset breaks the connection that was dialled last.
+// reset breaks the most recently dialed connection.
 func (p *meshPair) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if tcp, ok := p.conns[len(p.conns)-1].(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // so that closing resets
+		_ = tcp.SetLinger(0) // makes Close send a TCP reset
 		_ = tcp.Close()
 	}
 }

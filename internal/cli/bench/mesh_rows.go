@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// longBody is a long body, as of a chunk.
+// longBody is the size in bytes of a large body, such as a chunk.
 const longBody = 4 << 20
 
-// meshRequests measures small requests of 256 callers over one connection.
+// meshRequests measures small requests from 256 callers over one connection.
 func meshRequests(ctx context.Context, d time.Duration) ([]Row, error) {
 	p, err := newMeshPair(ctx, 1)
 	if err != nil {
@@ -41,7 +41,7 @@ func meshRequests(ctx context.Context, d time.Duration) ([]Row, error) {
 	}, nil
 }
 
-// meshBulk measures long bodies over one connection, and bare TCP.
+// meshBulk compares the throughput of large bodies over one connection with plain TCP.
 func meshBulk(ctx context.Context, d time.Duration) ([]Row, error) {
 	p, err := newMeshPair(ctx, 1)
 	if err != nil {
@@ -50,8 +50,8 @@ func meshBulk(ctx context.Context, d time.Duration) ([]Row, error) {
 	defer p.close()
 	body := make([]byte, longBody)
 	began := time.Now()
-	// Two at a time: one is sent while the other is answered. More would measure
-	// how the caches hold the bodies that are put together at the other end.
+	// With two callers, one sends while the other waits for its response. More callers would measure
+	// how well the CPU caches hold the bodies that the receiver is reassembling.
 	took, err := callers(2, d, func() error { return p.call(ctx, foci.Bulk, nil, body) })
 	if err != nil {
 		return nil, unmeasured("bulk", err)
@@ -78,8 +78,8 @@ func rawRate(d time.Duration) (float64, error) {
 	began := time.Now()
 	took, err := callers(1, d, func() error { _, err := near.Write(buf); return err })
 	seconds := time.Since(began).Seconds()
-	_ = near.Close() // the reader ends
+	_ = near.Close() // stops the reader
 	reader.Wait()
-	_ = far.Close() // it was only read
+	_ = far.Close() // nothing was written to far
 	return float64(len(took)) * float64(len(buf)) / seconds / 1e6, err
 }

@@ -18,20 +18,20 @@ const Bucket = "foci-bench"
 // Modes are the loads that [Objects] can generate.
 var Modes = []string{"put", "get", "mixed", "append"}
 
-// Options say what [Objects] measures.
+// Options configures [Objects].
 type Options struct {
 	Mode        string        // one of Modes
 	Size        int64         // bytes of each object, or of each append
-	Count       int64         // operations
-	Concurrency int           // operations at a time
+	Count       int64         // number of operations
+	Concurrency int           // number of concurrent operations
 	Dir         string        // a directory on the disk whose limit is measured
-	Files       int           // that are written at once for that limit; 0: [Logs]
-	Time        time.Duration // no operation begins later; 0: Count alone bounds the load
-	LimitTime   time.Duration // how long each limit is measured, before the load and after it; 0: not at all
+	Files       int           // files written concurrently to measure the disk limit; 0 uses [Logs]
+	Time        time.Duration // time limit, after which no operation starts; 0 means no limit
+	LimitTime   time.Duration // duration of each limit measurement, before and after the load; 0 skips them
 }
 
-// Report is what [Objects] measured. The ratios are the cluster's operations per
-// second by the machine's.
+// Report holds the results of [Objects]. Each ratio is the cluster's operations per second divided
+// by the machine's limit.
 type Report struct {
 	Mode        string        `json:"mode"`
 	Size        int64         `json:"size"`
@@ -43,8 +43,8 @@ type Report struct {
 	Cost
 }
 
-// RatedResult is a result beside the limits of the machine. A ratio is 0 when its limit
-// was not measured.
+// RatedResult is a result with its ratios to the machine's limits. A ratio is 0 if its limit was not
+// measured.
 type RatedResult struct {
 	Result
 	OfDisk float64 `json:"ratio_disk"`
@@ -83,7 +83,7 @@ func (t *target) measure(ctx context.Context, o *Options, ops []Op) (*Report, er
 		}
 	}
 	m := meter{client: t.s.Client()}
-	if _, err := m.quiet(ctx); err != nil { // what is read was put just now
+	if _, err := m.quiet(ctx); err != nil { // the objects to read may have just been uploaded
 		return nil, err
 	}
 	before, err := p.measure(ctx)
@@ -113,7 +113,7 @@ func (t *target) measure(ctx context.Context, o *Options, ops []Op) (*Report, er
 	return r, nil
 }
 
-// target makes the operations of a load.
+// target generates the operations of a load, on objects under one key prefix.
 type target struct {
 	s      *client.Session
 	prefix string // new for each run
@@ -127,7 +127,7 @@ func newTarget(s *client.Session, size int64) *target {
 	return t
 }
 
-// Bounds on what is put before gets are measured.
+// Limits on the objects that are uploaded before gets are measured.
 const (
 	preparedObjects = 1024
 	preparedBytes   = 1 << 30
@@ -141,8 +141,7 @@ func (t *target) ops(ctx context.Context, o *Options) ([]Op, error) {
 		put.Do = t.put
 		return []Op{put}, nil
 	case "append":
-		// As many objects as callers: a session runs an object's appends one at a
-		// time.
+		// Use one object per caller, because a session serializes the appends to an object.
 		do := func(ctx context.Context, i int64) error { return t.append(ctx, i%int64(o.Concurrency)) }
 		return []Op{{Name: "append", Size: t.size, Do: do}}, nil
 	}

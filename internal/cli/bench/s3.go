@@ -14,30 +14,30 @@ import (
 	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
-// S3Options say how [S3] measures.
+// S3Options configures [S3] and the other S3 benchmarks.
 type S3Options struct {
 	Endpoint             string // URL of a node that serves S3
 	AccessKey, SecretKey string
-	Callers              int           // at a time
-	Runs                 int           // of all rows; the figures are medians
-	Count                int64         // operations of a row at most; 0: as many as it has
-	Time                 time.Duration // of each load: no operation begins later
+	Callers              int           // number of concurrent operations
+	Runs                 int           // number of times every row runs; the report holds the medians
+	Count                int64         // maximum operations per row; 0 uses the workload's own count
+	Time                 time.Duration // time limit per load, after which no operation starts
 	Progress             func(string)  // called with the name of the next measurement; may be nil
 }
 
-// S3Report is what [S3] measured.
+// S3Report holds the results of [S3].
 type S3Report struct {
 	Runs int     `json:"runs"`
 	Rows []Doors `json:"rows"`
 }
 
-// Doors is one row of [S3]: the same operations by the Go client and by S3.
+// Doors is one row of [S3]: the same operations through the Go client and through S3.
 type Doors struct {
 	Op     string `json:"op"`
 	Size   int64  `json:"size"`
 	Client Door   `json:"client"`
 	S3     Door   `json:"s3"`
-	// Ratio is that of the operations per second, S3 by client.
+	// Ratio is S3's operations per second divided by the Go client's.
 	Ratio float64 `json:"ratio"`
 	// More is the extra CPU time per operation through S3, in this process and the nodes.
 	More float64 `json:"s3_more_cpu_us"`
@@ -48,7 +48,7 @@ type Door struct {
 	PerSecond float64 `json:"ops_per_second"`
 	P50       float64 `json:"p50_us"`
 	P99       float64 `json:"p99_us"`
-	CPU       float64 `json:"cpu_us"` // for each operation, of this process and all nodes; 0: unknown
+	CPU       float64 `json:"cpu_us"` // CPU time per operation in this process and all nodes; 0 means unknown
 }
 
 func (d *Doors) figures() []*float64 {
@@ -58,7 +58,7 @@ func (d *Doors) figures() []*float64 {
 	}
 }
 
-// s3Works are the sizes, each with how many objects are put and got.
+// s3Works lists the object sizes, each with its number of puts and gets.
 var s3Works = []work{{size: 1 << 10, puts: 10_000, gets: 20_000}, {size: 64 << 10, puts: 3000, gets: 6000}, {size: 4 << 20, puts: 200, gets: 400}}
 
 // S3 measures puts and gets, alternating between the Go client and S3 so that both see the same
@@ -95,7 +95,7 @@ func (o *S3Options) dial() *door {
 	return &door{S3Options: o, web: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers, DisableCompression: true, ExpectContinueTimeout: time.Minute}}}
 }
 
-// doors measures one size.
+// doors measures puts and gets of one size through both access paths.
 func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Options) ([]Doors, error) {
 	puts, gets := w.puts, w.gets
 	if o.Count > 0 {
@@ -188,7 +188,7 @@ func (d *door) ask(ctx context.Context, method, path string, body io.Reader) (*h
 	}
 	if res.StatusCode != http.StatusOK {
 		defer res.Body.Close()
-		text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<10)) // what was read of it
+		text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<10)) // a partial body is enough for the error
 		return nil, &statusError{method + " " + path, res.Status, text}
 	}
 	return res, nil
@@ -203,8 +203,8 @@ type statusError struct {
 // Error implements error.
 func (e *statusError) Error() string { return fmt.Sprintf("%s: %s: %s", e.request, e.status, e.body) }
 
-// drain reads an answer of so many bytes in long pieces, as the Go client does: [io.Discard] alone
-// would read 8 KiB at a time.
+// drain reads and discards a response body of the given size. It uses a large buffer, as the Go
+// client does, because [io.Discard] alone would read 8 KiB at a time.
 func drain(r io.Reader, size int64) (int64, error) {
 	const longest = 256 << 10
 	return io.CopyBuffer(struct{ io.Writer }{io.Discard}, r, make([]byte, min(size+1, longest)))

@@ -16,28 +16,29 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// The parts of an upload by [S3Large], and how many are sent at a time.
+// Part size and concurrency of the multipart upload in [S3Large].
 const (
 	partSize    = 64 << 20
 	partsAtOnce = 4
 )
 
-// LargeReport is what [S3Large] measured: of one object put and got as a whole.
+// LargeReport holds the results of [S3Large].
 type LargeReport struct {
 	Size int64       `json:"size"`
 	Rows []LargeDoor `json:"rows"`
 }
 
-// LargeDoor is one operation by both ways. Rates are in bytes per second.
+// LargeDoor compares one operation through the Go client and S3. Rates are in bytes per second.
 type LargeDoor struct {
 	Op       string  `json:"op"`
 	Client   float64 `json:"client_bytes_per_second"`
 	S3       float64 `json:"s3_bytes_per_second"`
 	Ratio    float64 `json:"ratio"`
-	Resident uint64  `json:"node_resident_bytes"` // after S3's, of the node that holds the most
+	Resident uint64  `json:"node_resident_bytes"` // largest resident memory of any node after the S3 operation
 }
 
-// S3Large puts and gets one large object by the Go client and by S3, there in parts, and removes both.
+// S3Large puts and gets one large object through the Go client and another through S3, which uses a
+// multipart upload. It then removes both objects.
 func S3Large(ctx context.Context, s *client.Session, size int64, o *S3Options) (*LargeReport, error) {
 	t := newTarget(s, partSize)
 	d := o.dial()
@@ -81,7 +82,8 @@ func S3Large(ctx context.Context, s *client.Session, size int64, o *S3Options) (
 	return r, t.remove(ctx, 2)
 }
 
-// endless repeats a block. Foci does not deduplicate.
+// endless is a reader that repeats a block forever. Repetition does not affect the results, because
+// Foci does not deduplicate.
 type endless struct {
 	block []byte
 	at    int
@@ -93,7 +95,7 @@ func (e *endless) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// upload puts an object in parts that have the same content.
+// upload writes an object with a multipart upload in which all parts have the same content.
 func (d *door) upload(ctx context.Context, n foci.Name, part []byte, size int64) error {
 	path := n.String()
 	var begun struct {
@@ -104,7 +106,7 @@ func (d *door) upload(ctx context.Context, n foci.Name, part []byte, size int64)
 		return err
 	}
 	err = xml.NewDecoder(res.Body).Decode(&begun)
-	_ = res.Body.Close() // it was read
+	_ = res.Body.Close() // the body has been decoded
 	if err != nil {
 		return err
 	}

@@ -15,17 +15,16 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// S3ListReport is what [S3Listing] measured. Times are in milliseconds.
+// S3ListReport holds the results of [S3Listing]. Times are in milliseconds.
 type S3ListReport struct {
 	ListReport
-	// Before and After are the resident memory of the node that holds the most, before and after all keys
-	// were listed.
+	// Before and After are the largest resident memory of any node before and after the full listing.
 	Before uint64 `json:"node_resident_before_bytes"`
 	After  uint64 `json:"node_resident_bytes"`
 }
 
-// S3Listing lists empty objects in [Folders] folders by S3, with their ETags. It puts them first, also by S3,
-// unless an earlier run has left them.
+// S3Listing measures S3 listings, with ETags, of empty objects in [Folders] folders. It first
+// uploads the objects through S3, unless they remain from an earlier run.
 func S3Listing(ctx context.Context, s *client.Session, keys int64, o *S3Options) (*S3ListReport, error) {
 	d := o.dial()
 	defer d.web.CloseIdleConnections()
@@ -76,7 +75,7 @@ func S3Listing(ctx context.Context, s *client.Session, keys int64, o *S3Options)
 	return r, nil
 }
 
-// fill puts what is to be listed, unless it is there.
+// fill uploads the objects to be listed, unless they already exist.
 func (d *door) fill(ctx context.Context, s *client.Session, prefix string, keys int64) error {
 	there := int64(0)
 	for _, err := range s.List(ctx, Bucket, client.ListOptions{Prefix: prefix}) {
@@ -94,7 +93,7 @@ func (d *door) fill(ctx context.Context, s *client.Session, prefix string, keys 
 	name := func(i int64) foci.Name {
 		return foci.Name{Bucket: Bucket, Key: fmt.Sprintf("%s%04d/%08d", prefix, i%Folders, i)}
 	}
-	if _, err := s.Put(ctx, name(0), http.NoBody, 0, client.PutOptions{}); err != nil { // it makes the bucket
+	if _, err := s.Put(ctx, name(0), http.NoBody, 0, client.PutOptions{}); err != nil { // creates the bucket
 		return err
 	}
 	put := func(ctx context.Context, i int64) error {
@@ -111,10 +110,10 @@ func (d *door) fill(ctx context.Context, s *client.Session, prefix string, keys 
 	return nil
 }
 
-// s3Page is what a page of ListObjectsV2 has.
+// s3Page summarizes one page of a ListObjectsV2 response.
 type s3Page struct {
 	keys, prefixes int
-	next           string // token of the next page; empty: this is the last one
+	next           string // continuation token; empty on the last page
 }
 
 // page fetches a page of 1,000 keys. It only counts the entries, because decoding the XML would

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// S3PutsReport is what [S3Puts] measured.
+// S3PutsReport holds the results of [S3Puts].
 type S3PutsReport struct {
 	Size        int64 `json:"size"`
 	Concurrency int   `json:"concurrency"`
@@ -22,7 +22,7 @@ type S3PutsReport struct {
 	SlowDowns int64 `json:"slow_downs"`
 }
 
-// maxPutAttempts is how often a put is sent before SlowDown counts as its failure.
+// maxPutAttempts is the number of attempts after which SlowDown counts as a failed put.
 const maxPutAttempts = 10
 
 // S3Puts measures S3 puts of one size. Like the AWS SDKs, it waits for 100 Continue before it sends
