@@ -1,18 +1,18 @@
-# Shared by run and nightly: one step per line, each with its time.
+# Functions shared by .ci/run and .ci/nightly.
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=${CGO_ENABLED:-0}
-# Much of a run is compiling. With -trimpath the builds of other commits and folders share what is
-# compiled; no step needs tables for a debugger. Results of tests are never taken from the cache.
+# Compiling takes much of a run. -trimpath lets other commits and directories share the build cache.
+# No step needs debug information, so DWARF is off. -count=1 disables cached test results.
 export GOFLAGS="${GOFLAGS:-} -trimpath -gcflags=all=-dwarf=false -ldflags=-w -count=1"
 # The long system suites are skipped without this.
 export FOCI_SYSTEM=1
 
 started=$SECONDS
 
-# step NAME COMMAND… runs the command and says how long it took. A function is one that
-# returns its failures: "set -e" does not hold within it.
+# step NAME COMMAND… runs the command and prints how long it took. If COMMAND is a function, it must
+# return its failures explicitly, because "set -e" does not apply inside it.
 step() {
   local name=$1 from=$SECONDS
   shift
@@ -56,32 +56,34 @@ build_for() {
   GOOS=$1 GOARCH=$2 go build "${@:3}" && GOOS=$1 GOARCH=$2 go -C blobfoci build ./...
 }
 
-# raced runs packages with goroutines of their own under the race detector,
-# which needs cgo and so a C compiler: without one it says so and goes on. The
-# invariants of the machines are checked there too, and free buffers overwritten.
+# raced runs the tests of concurrent packages under the race detector. The detector needs cgo, so
+# raced prints a notice and succeeds if there is no C compiler. The build tags also enable the
+# invariant checks of the state machines and overwrite freed buffers.
 raced() {
   if ! command -v "${CC:-gcc}" >/dev/null; then
     echo "no C compiler: the race detector is skipped" >&2
     return 0
   fi
   local found
-  # The longest goes first, so that the others run beside it. Packages that are not there
-  # yet give a warning, not an error.
+  # List the slowest package first, so that the others run in parallel with it. A missing package
+  # causes a warning, not an error.
   found=$(go list ./client/... ./internal/storage/... ./internal/transport/... ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/core/txn/... 2>/dev/null)
-  # What tries one crash after the other, or waits for seconds, has run without the detector.
+  # Skip tests that iterate over crash points or wait for seconds. They also run without the
+  # detector.
   local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison'
-  # Nor is there time for much content, which the detector makes ten times slower, but by night.
+  # The detector makes tests with a lot of data ten times slower, so only the nightly run includes
+  # them.
   [ "${1:-}" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
-  # The same goes for these, which take the detector 10 to 30 s each.
+  # The same applies to these tests, which take 10 to 30 s each under the detector.
   [ "${1:-}" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
   # shellcheck disable=SC2086
   CGO_ENABLED=1 go test -race -short -timeout 15m -tags invariants,poison -skip "$skip" $found
 }
 
-# fuzzed SECONDS [N] runs all fuzz targets, one after the other, each for its share
-# of that time: a further target must not make every check longer. With N it runs each
-# N-th, others for the next commit: to build one takes longer than its share. Making
-# interesting inputs small is cut short: else it takes most of the time.
+# fuzzed SECONDS [N] runs the fuzz targets in sequence and divides SECONDS among them, so that adding
+# a target does not lengthen the run. With N, it runs only every N-th target and rotates the
+# selection with each commit, because building a target takes longer than fuzzing it. Input
+# minimization is limited, because it would otherwise use most of the time.
 fuzzed() {
   local list pkg target share out failed=0 n=${2:-1}
   list=$(fuzz_targets | awk -v n="$n" -v at="$(($(git rev-list --count HEAD) % n))" 'NR % n == at')
@@ -95,8 +97,8 @@ fuzzed() {
   return $failed
 }
 
-# fuzz_timeout reports whether a target has failed only because its time was over, as now
-# and then before Go 1.27 (golang/go#75804): then no input is to blame.
+# fuzz_timeout reports whether a target failed only because its fuzz time expired, with no failing
+# input. This happens occasionally before Go 1.27 (golang/go#75804).
 fuzz_timeout() { grep -qx ' *context deadline exceeded' "$1" && ! grep -q 'Failing input' "$1"; }
 
 # fuzz_targets prints "package FuzzName" for each target.
@@ -104,7 +106,7 @@ fuzz_targets() {
   git grep -oE '^func Fuzz[A-Za-z0-9_]+' -- '*_test.go' | sed -E 's|^|./|; s|/[^/]+:func | |' | sort
 }
 
-# need PROGRAM=PACKAGE… installs the packages of programs that are missing, where this is a Debian.
+# need PROGRAM=PACKAGE… installs the package of each missing program, if apt-get is available.
 need() {
   local pair missing=()
   for pair; do
@@ -114,7 +116,8 @@ need() {
   (apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "${missing[@]}") >/dev/null
 }
 
-# tools installs what tests skip without. With "helm" it also builds Helm, which takes minutes.
+# tools installs the programs without which some tests are skipped. With the argument "helm", it also
+# builds Helm, which takes minutes.
 tools() {
   need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux || return 1
@@ -129,17 +132,16 @@ in_lab() {
   FOCI_LAB=$1 go test -count=1 -parallel 4 -timeout "$2" ./test/lab
 }
 
-# s3_clients has SDKs and programs that speak S3 work with a cluster, and runs the suite of
-# versitygw, of which test/s3clients/testdata/passing.txt must pass.
+# s3_clients tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which
+# the tests listed in test/s3clients/testdata/passing.txt must pass.
 s3_clients() { go -C test/s3clients test -count=1 -timeout 15m ./...; }
 
-# mutated runs each rule's test with the rule on, and with it switched off, where
-# the test must fail.
+# mutated runs the mutation tests. The test of each rule must pass with the rule enabled and fail
+# with the rule disabled.
 mutated() { FOCI_MUTANTS=run go test -count=1 -parallel 4 -timeout 15m ./test/mutants; }
 
-# reproducible builds the binary from two copies of the tracked files, in folders
-# of other names, and wants the same bytes. With "cold" the second build shares
-# no cache with the first.
+# reproducible builds the binary from two copies of the tracked files in different directories, and
+# fails if the binaries differ. With the argument "cold", the second build uses an empty cache.
 reproducible() {
   local at same
   at=$(mktemp -d)
@@ -159,9 +161,9 @@ reproducible() {
   return $same
 }
 
-# bill writes the bill of materials of the binary that reproducible left,
-# dist/foci.cdx.json (CycloneDX), wants each module of the binary in it, and
-# lists the direct dependencies for which there is something newer.
+# bill writes dist/foci.cdx.json, a CycloneDX bill of materials for the binary that reproducible
+# built. It fails if a module of the binary is missing from that file. It also lists the direct
+# dependencies that have newer versions.
 bill() {
   local mod version rest
   go run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0 bin -json -std -output dist/foci.cdx.json dist/foci || return 1

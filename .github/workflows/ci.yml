@@ -1,12 +1,12 @@
-# What a change must pass in public: .ci/run, and the scan for known
-# vulnerabilities, which needs a database that is only to be had online.
+# Runs the checks that every change must pass: .ci/run, and a scan for known vulnerabilities. The
+# scan is a separate job because it needs an online database.
 name: ci
 on:
   push:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 3 * * *" # advisories appear without a change of ours
+    - cron: "17 3 * * *" # new advisories can appear without a commit
 
 permissions:
   contents: read
@@ -22,7 +22,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: sudo -E env "PATH=$PATH" .ci/run # the lab makes network namespaces
+      - run: sudo -E env "PATH=$PATH" .ci/run # the lab needs root to create network namespaces
       - uses: actions/upload-artifact@v4
         with:
           name: sbom

@@ -1,7 +1,7 @@
 #!/bin/sh
-# build.sh VERSION OUT.deb [BINARY] makes a Debian package of this tree, or of a binary that
-# was built from it. Build that binary with the linker flag below, so that it reports VERSION.
-# GOARCH chooses the architecture. Data in /var/lib/foci is never removed.
+# build.sh VERSION OUT.deb [BINARY] builds a Debian package from this tree, or from a binary that was
+# built from it. Build that binary with the linker flag below, so that it reports VERSION. GOARCH
+# selects the architecture. The package never removes the data in /var/lib/foci.
 set -eu
 version=$1 out=$2 binary=${3:-}
 stamp="-X github.com/foci-store/foci/internal/cluster/status.packageVersion=$version"

@@ -5,7 +5,8 @@ if [ "$1" = configure ]; then
   install -d -o foci -g foci -m 0700 /var/lib/foci
   if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
-    # An upgrade goes node by node: the operator restarts each when the others are up.
+    # Do not restart automatically. The operator restarts one node at a time, while the others are
+    # up.
     if systemctl is-active --quiet foci; then
       echo "foci: restart this node when foci nodes shows all others up: systemctl restart foci"
     fi

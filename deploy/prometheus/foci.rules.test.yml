@@ -1,4 +1,4 @@
-# An operator's drill: promtool test rules foci.rules.test.yml
+# Tests for the alert rules. Run them with: promtool test rules foci.rules.test.yml
 rule_files: [foci.rules.yml]
 evaluation_interval: 1m
 tests:

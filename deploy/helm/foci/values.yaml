@@ -1,26 +1,26 @@
 # The image that deploy/Containerfile builds, in your registry.
 image: foci:latest
 
-# As many nodes as the layout names, which are called like their pods: foci-0, foci-1, …
+# Number of nodes in the layout. The node names must match the pod names: foci-0, foci-1, …
 replicas: 3
 
 # Name of the cluster in the layout.
 cluster: foci
 
-# A secret with layout.json and cluster.key, as foci init makes them; see NOTES.txt.
+# Name of the secret with layout.json, cluster.key and metrics.token. NOTES.txt shows how to create it.
 secret: foci
 
-# Each node's disk.
+# Size and storage class of each node's volume.
 storage: 100Gi
 storageClass: ""
 
 port: 1025
 metricsPort: 9100
 
-# The cluster's domain, for the names of pods.
+# DNS domain of the Kubernetes cluster, used in the pods' host names.
 domain: cluster.local
 
 resources: {}
 
-# More lines for foci.toml; foci help serve lists them.
+# Extra lines for foci.toml. Run "foci help serve" for all settings.
 settings: ""

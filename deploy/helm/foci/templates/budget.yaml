@@ -1,4 +1,4 @@
-# Drains of machines take one node at a time: two of three would stop the cluster.
+# Evict at most one pod at a time. Losing two of three nodes would make the cluster unavailable.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,5 +1,5 @@
-# Headless: it has no address of its own. Pods have names by it, and nodes find each other by
-# its SRV record, before they are ready, too.
+# This headless service gives each pod a DNS name. Nodes discover each other through its SRV record,
+# which includes pods that are not ready yet.
 apiVersion: v1
 kind: Service
 metadata:

@@ -5,8 +5,8 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}
   replicas: {{ .Values.replicas }}
-  # All at the first start: a new cluster votes when its nodes have met. Updates go node by
-  # node all the same.
+  # Start all pods together, because a new cluster has no quorum until its nodes have contacted each
+  # other. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: {{ .Release.Name }}}
@@ -27,7 +27,8 @@ spec:
                 labelSelector:
                   matchLabels: {app: {{ .Release.Name }}}
       initContainers:
-        # The layout is copied once: from then on the node keeps the newest one itself.
+        # The layout is copied only on the first start. After that, the node keeps its copy up to
+        # date.
         - name: prepare
           image: {{ .Values.image }}
           command:
@@ -58,7 +59,7 @@ spec:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
             failureThreshold: 6
-          startupProbe: # a start may read the whole log
+          startupProbe: # startup may have to read the entire log
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
             failureThreshold: 360
