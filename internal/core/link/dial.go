@@ -70,7 +70,7 @@ func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	m.failures = min(m.failures, 1)
 	for i := range m.slots[foci.Ping] {
 		if s := &m.slots[foci.Ping][i]; s.dialing != 0 && now-s.dialledAt > superseded {
-			s.dialing = 0 // it may hang; if it succeeds, its channel is used
+			s.dialing = 0 // the dial may hang; if it succeeds, its channel is still used
 		}
 	}
 	return m.dial(out, now)

@@ -12,10 +12,10 @@ import (
 // Pulse holds one channel's counters at a heartbeat.
 type Pulse struct {
 	Conn  Conn
-	Heard int64 // bytes received since it was opened
-	Sent  int64 // bytes sent since then
-	Asked bool  // a ping on it is unanswered
-	Load  int   // requests on it
+	Heard int64 // Heard is the number of bytes received since the channel was opened.
+	Sent  int64 // Sent is the number of bytes sent since the channel was opened.
+	Asked bool  // Asked reports whether a ping on the channel awaits a response.
+	Load  int   // Load is the number of requests on the channel.
 	Pings path.Pings
 }
 

@@ -83,9 +83,9 @@ type Conn uint64
 type Request struct {
 	Ref   any // for the shell's use
 	Class foci.Class
-	Fixed bool          // it must not be sent twice
-	Moves int           // how often it was moved from a lost channel
-	Since time.Duration // when it began to wait for a channel; 0: it does not wait
+	Fixed bool          // Fixed means that the request must not be sent twice.
+	Moves int           // Moves counts how often the request was moved from a lost channel.
+	Since time.Duration // Since is when the request began to wait for a channel, or 0 if it is not waiting.
 }
 
 // Do is the kind of an effect.
@@ -129,7 +129,7 @@ type Machine struct {
 	incarnation foci.Incarnation
 	attempts    uint64
 	failures    int           // failed dials in a row
-	lastErr     error         // of the last lost channel or failed dial
+	lastErr     error         // lastErr is the error of the last lost channel or failed dial.
 	still       int           // beats without a byte from the peer
 	quiet       int           // how many of those beats had a ping outstanding
 	beatAt      time.Duration // the last beat

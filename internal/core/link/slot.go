@@ -13,12 +13,12 @@ type slot struct {
 	conn        Conn   // the open channel; 0: none
 	dialing     uint64 // the attempt in progress; 0: none
 	dialledAt   time.Duration
-	dialled     route.Address // by the last attempt
-	addr        route.Address // of the channel
+	dialled     route.Address // dialled is the address of the last dial.
+	addr        route.Address // addr is the address of the open channel.
 	wanted      bool
 	tried       bool // a dial failed since the peer became suspect
-	draining    bool // the peer will close it
-	doomed      bool // it is closed; Lost follows
+	draining    bool // draining means that the peer will close the channel.
+	doomed      bool // doomed means that the channel was closed, and a call to Lost will follow.
 	incarnation foci.Incarnation
 	born        time.Duration
 	pings       path.Pings // at the last beat

@@ -16,7 +16,7 @@ type Inquiry struct {
 	owners int   // number of owners asked
 	open   int   // owners without a response
 	silent int   // owners that could not be asked
-	held   int64 // the evidence
+	held   int64 // held is the highest reported timestamp that justifies the record.
 	found  bool
 }
 

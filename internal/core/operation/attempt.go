@@ -40,7 +40,7 @@ type Attempt struct {
 // send makes an attempt from an effect of the transaction machine.
 func (m *Machine) send(l *request, e *txn.Effect) {
 	a := &l.first
-	if a.request != nil { // it was sent before, and may not be delivered yet
+	if a.request != nil { // the first attempt was already used, and may still be in flight
 		a = new(Attempt)
 	}
 	a.Op, a.request, a.Number, a.Peer, a.Relay, a.Avoid = l.op, l, e.Attempt, e.Peer, e.Relay, e.Avoid

@@ -55,9 +55,9 @@ const (
 // Effect is an action for the shell to carry out.
 type Effect struct {
 	Do      Action
-	Op      *Operation    // of Answer, Idle and NeedLayout
-	Attempt *Attempt      // of Send and Cancel
-	Epoch   foci.Epoch    // of NeedLayout
+	Op      *Operation    // Op is set for Answer, Idle and NeedLayout.
+	Attempt *Attempt      // Attempt is set for Send and Cancel.
+	Epoch   foci.Epoch    // Epoch is set for NeedLayout.
 	Until   time.Duration // Until is when a NeedLayout effect stops waiting for the layout.
 	Ref     any           // for the shell's use
 }
@@ -75,7 +75,7 @@ type Machine struct {
 	long      watch
 	work      []txn.Effect // effects of the transaction machine; work[next:] is unhandled
 	next      int
-	out       []Effect // of the current event
+	out       []Effect // out collects the effects of the current event.
 }
 
 // New returns a machine. Every peer is down until PeerUp.

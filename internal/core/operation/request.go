@@ -20,7 +20,7 @@ type request struct {
 	size     int64      // body size in bytes
 	long     bool       // transferring the request or response may take longer than the stall time
 	hint     bool       // hint marks a request that stores a hint. It continues after the caller has its result.
-	mutation bool       // it stores a record
+	mutation bool       // mutation reports whether the request stores a record.
 	open     []*Attempt // attempts that are not delivered
 
 	// Most requests need only one attempt, so its storage is inline.

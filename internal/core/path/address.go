@@ -17,7 +17,7 @@ type Addresses struct {
 	back    time.Duration // how long a failure counts
 	list    []address
 	tables  []table       // a table's index never changes
-	proven  route.Address // of the last successful dial; zero: none
+	proven  route.Address // proven is the address of the last successful dial, or zero.
 }
 
 type address struct {

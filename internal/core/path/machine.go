@@ -37,7 +37,7 @@ type Machine struct {
 // peer is a node that this process has, or had, a link to, or that has responded.
 type peer struct {
 	linked bool // a link is kept
-	up     bool // it has an open channel, by any table
+	up     bool // up reports whether a channel is open in any route table.
 	timing
 }
 

@@ -31,12 +31,12 @@ const (
 // Distance penalties, in the same steps as the doublings of [nearness].
 const (
 	behindRelay = 32 // added for a node behind a relay
-	noPath      = 64 // of a node without a path
+	noPath      = 64 // distance of a node that has no path
 )
 
 // timing measures a node's response time.
 type timing struct {
-	mean     time.Duration // smoothed; 0: no response yet
+	mean     time.Duration // mean is the smoothed response time, or 0 before the first response.
 	p95      time.Duration // the 95th percentile
 	answered time.Duration // time of the last response
 }
@@ -85,7 +85,7 @@ type ranked struct {
 	Replica
 	step     int           // distance, in steps
 	late     time.Duration // the 95th percentile
-	affinity uint64        // of the object: see [Machine.affinity]
+	affinity uint64        // affinity is the node's affinity for the object. See [Machine.affinity].
 }
 
 // Order sorts the replicas of the object at a ring point, nearest first. Replicas without a

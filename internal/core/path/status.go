@@ -12,11 +12,11 @@ import (
 // TableStatus is the health of the path to a peer by one route table.
 type TableStatus struct {
 	Table foci.Table    `json:"table"`
-	State string        `json:"state"`         // healthy, returning, failed, or unknown: no ping was answered yet
+	State string        `json:"state"`         // State is healthy, returning, failed, or unknown (no ping response yet).
 	Why   string        `json:"why,omitempty"` // the reason, if the table is not healthy
-	RTT   time.Duration `json:"rtt_ns"`        // smoothed
-	Loss  float64       `json:"loss"`          // share of the last pings that were answered late or not at all, as when packets are lost
-	Heard time.Duration `json:"heard_ns"`      // since the last response; 0: none
+	RTT   time.Duration `json:"rtt_ns"`        // RTT is the smoothed round-trip time.
+	Loss  float64       `json:"loss"`          // Loss is the fraction of recent pings with a late or missing response.
+	Heard time.Duration `json:"heard_ns"`      // Heard is the time since the last response, or 0 if there was none.
 }
 
 // Status is the health of the peer's tables.

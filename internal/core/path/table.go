@@ -202,7 +202,7 @@ func (a *Addresses) returned(t *table, now time.Duration) bool {
 type health uint8
 
 const (
-	healthy   health = iota // or dialled a moment ago
+	healthy   health = iota // the table works, or was dialled a moment ago
 	returning               // the table failed earlier and is responding again
 	silent                  // no ping channel is open
 	refusing                // the last dial of this address failed

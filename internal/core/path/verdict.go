@@ -39,9 +39,9 @@ func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.D
 type works uint8
 
 const (
-	nothing works = iota // it is busy, or its response was lost
-	relays               // it has a channel to the node
-	refuses              // it has none, or does not relay for this process
+	nothing works = iota // the relay is busy, or its response was lost
+	relays               // the relay has a channel to the node
+	refuses              // the relay has no such channel, or does not relay for this process
 )
 
 // classify interprets the error of a relayed request. An error from the destination is the

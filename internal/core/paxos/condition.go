@@ -10,8 +10,8 @@ import (
 // Condition is the state that an object must be in for a change to apply. The zero value always
 // holds.
 type Condition struct {
-	Absent bool          // it has no content
-	Is     *record.State // it has this content
+	Absent bool          // Absent requires that the object has no content.
+	Is     *record.State // Is requires that the object has this content.
 	// Version is the version, as a read returned it, of the put that makes up the entire
 	// content. Content with appends cannot be identified by a version, because the older of
 	// two concurrent appends may arrive later.

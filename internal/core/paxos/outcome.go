@@ -10,8 +10,8 @@ import (
 type outcome uint8
 
 const (
-	lost    outcome = iota // it did not take effect, and never will if the next ballot is stored
-	took                   // it took effect
+	lost    outcome = iota // the change did not take effect, and never will if the next ballot is stored
+	took                   // the change took effect
 	unknown                // the lineage does not reach back far enough
 )
 

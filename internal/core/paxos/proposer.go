@@ -38,9 +38,9 @@ type Proposer struct {
 	ballot    foci.Version
 	seen      foci.Version     // seen is the version that the next ballot must exceed.
 	clock     int64            // the replicas' time, if they refused the caller's; else 0
-	limit     uint32           // of entries in a promise
+	limit     uint32           // limit is the maximum number of entries in a promise.
 	outbid    int              // number of times the proposer was outbid
-	rests     int              // how often it let others go first
+	rests     int              // rests counts the pauses that let other proposers go first.
 	promises  []quorum.Promise // the promises for the current ballot
 	sent      []foci.Version
 	last      Last
@@ -222,7 +222,7 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 			return p.End()
 		case p.isUnderWay(states):
 			if p.rests++; len(p.sent) > 0 {
-				p.rests = 1 // it has to look again before others have made many changes
+				p.rests = 1 // check again soon, before other clients have made many changes
 			}
 			return p.rest(now, courtesy/16<<min(p.rests, 6))
 		}
@@ -243,7 +243,7 @@ func (p *Proposer) isUnderWay(states []quorum.Promise) bool {
 		}
 	}
 	switch newest {
-	case p.union.replicaState.Newest, p.ballot, p.change.Last.Ballot: // stored, or its own
+	case p.union.replicaState.Newest, p.ballot, p.change.Last.Ballot: // the newest ballot is already stored, or belongs to this proposer
 		return false
 	}
 	return time.Duration(p.cfg.Clock()-newest.Time).Abs() < courtesy

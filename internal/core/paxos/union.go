@@ -13,16 +13,16 @@ import (
 // other record older than the ballot can take effect any more.
 type union struct {
 	replicaState record.ReplicaState
-	entries      []record.Entry // the oldest first; all, unless cut
+	entries      []record.Entry // entries is ordered oldest first. It is complete unless cut is set.
 	cut          bool           // a response was truncated
 	holders      map[foci.Version][]foci.Group
-	meta         []byte // of the base: its lineage
+	meta         []byte // meta is the base's metadata, which holds its lineage.
 	lineage      record.Lineage
 	agreed       bool         // all replicas have the same state, and enough did not just inherit it
 	gone         foci.Version // the highest watermark: records up to it may have been destroyed
 	fenced       foci.Version // the newest base that has fencing tokens
 	fences       record.Fences
-	nearest      record.Fences // of one replica, for a mutant
+	nearest      record.Fences // nearest holds a single replica's fencing tokens. Only a mutant uses it.
 }
 
 // join builds the union of promises. It does not check whether a replica lacks a record because

@@ -17,7 +17,7 @@ type Gather struct {
 	parts   []record.Entry
 	holders map[foci.Version][]foci.Group
 	recs    []record.Record
-	single  bool // each is fetched by itself
+	single  bool // single means that each record is fetched separately.
 	err     error
 }
 

@@ -12,7 +12,7 @@ import (
 // check, a reader could see a voided version but miss its void record.
 type Pager struct {
 	from    foci.Version
-	firsts  []first // of the first page; nil: not yet read
+	firsts  []first // firsts describes how each group's log starts. It is nil until the first page is read.
 	reading bool    // the first page is being read again
 }
 

@@ -69,7 +69,7 @@ type Machine interface {
 // Plan is the part of the layout that an operation needs.
 type Plan struct {
 	Epoch  foci.Epoch
-	Groups []foci.Group // of the bucket, nearest first
+	Groups []foci.Group // Groups are the bucket's groups, nearest first.
 }
 
 // Ask moves the given groups to the front of the plan.
@@ -100,7 +100,7 @@ type Config struct {
 	// has its quorum but the group sending the content is slow. 0 = 16 KiB.
 	LeastAwaited uint64
 
-	Name func(foci.NodeID) string // of a node in the layout, for errors; may be nil
+	Name func(foci.NodeID) string // Name returns a node's name in the layout, for errors. It may be nil.
 }
 
 // Out holds the actions that the caller must take after an event.

@@ -29,13 +29,13 @@ type Read struct {
 	found        Found
 	effort       Effort
 	room         room
-	holders      [usualGroups]foci.Group // memory of found.Holders
+	holders      [usualGroups]foci.Group // holders is the backing array of found.Holders.
 }
 
 // A write-back has a longer timeout than a version query, because it transfers and syncs
 // bodies. Each restart of a read doubles the timeout, so that slow replicas eventually succeed.
 const (
-	patienceHedges = 16 // times the hedge
+	patienceHedges = 16 // patience, as a multiple of Config.Hedge
 	leastPatience  = 500 * time.Millisecond
 	maxRestarts    = 64 // far above what faults cause; each costs a round trip
 )
@@ -54,8 +54,8 @@ type Found struct {
 
 // Effort counts the work of comparing logs, including failed comparisons.
 type Effort struct {
-	Compared int // transactions
-	Copied   int // of them, to a replica that lacked them
+	Compared int // Compared is the number of transactions compared.
+	Copied   int // Copied is how many of them were copied to a replica that lacked them.
 }
 
 // Add adds other work.

@@ -43,7 +43,7 @@ type responder struct {
 	page      []wire.FetchedEntry
 	more      bool         // the log continues after page
 	next      foci.Version // where the next page begins
-	waiting   bool         // for a page
+	waiting   bool         // waiting reports whether a page request is outstanding.
 }
 
 // transfer copies one record from a replica that has it to the replicas that lack it.
@@ -212,7 +212,7 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 		t.to = append(t.to, i)
 	}
 	if len(t.to) == 0 {
-		return nil // all have it
+		return nil // every replica has the record
 	}
 	r.copies++
 	g := r.responders[holders[0]].group

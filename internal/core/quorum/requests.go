@@ -23,7 +23,7 @@ type asked struct {
 type op struct {
 	cfg      Config
 	requests []asked
-	fewLegs  [usualLegs]asked // fewLegs is the initial backing array of the request list.
+	fewLegs  [usualLegs]asked // initial backing array of requests
 	fewAsks  [usualGroups]Ask // initial backing array of out.Asks
 	phase    int              // responses from earlier phases are ignored
 	awaiting foci.Epoch

@@ -12,7 +12,7 @@ import (
 type Stages struct {
 	stage Machine
 	next  func(now time.Duration) Out // next runs when the stage is done. If it is nil, the caller gets the result.
-	first RequestID                   // of the stage
+	first RequestID                   // first is the ID of the current stage's first request.
 	ended []bool                      // ended marks the finished requests of all stages.
 	wake  time.Duration
 	over  bool // over reports whether the caller has its result.

@@ -14,7 +14,7 @@ import (
 // state is one group's response to a version query.
 type state struct {
 	group foci.Group
-	reply wire.QueryReply // a copy, so that the memory of the request is free
+	reply wire.QueryReply // reply is a copy, so that the request's memory can be reused.
 	body  []byte
 }
 
@@ -78,7 +78,7 @@ func (q *versionQuery) askNext(o *op) {
 	q.unused = q.unused[1:]
 	m.ID, m.Epoch, m.Group, m.For = q.id, o.cfg.Plan.Epoch, q.order[q.asked], q.intent
 	if m.For == wire.ForStat && q.asked > 0 {
-		m.For = wire.ForRead // one response with the metadata will do
+		m.For = wire.ForRead // one response with the metadata is enough
 	}
 	switch {
 	case q.asked == 0:

@@ -31,7 +31,7 @@ type Void struct {
 	read    *Read
 	history *object.History
 	holders map[foci.Version][]foci.Group
-	since   foci.Version // the history may lack what is below
+	since   foci.Version // since is the version below which the history may be incomplete.
 	how     object.Voiding
 	write   *Write
 	err     error

@@ -99,7 +99,7 @@ func (w *Write) Answer(now time.Duration, request RequestID, a Answer) Out {
 			w.store.acks++
 			w.checkAcks()
 		}
-	case w.done && !w.chosen: // it certainly failed, and must not begin to store now
+	case w.done && !w.chosen: // the write has definitely failed, so it must not start storing
 	case w.stale(&a):
 	case w.chosen:
 		w.answerStore(now, g, &a)
@@ -173,7 +173,7 @@ func (w *Write) choose() {
 		return
 	}
 	if w.query.refuses(w.rec.Op) && !mutant.On(mutant.StrictUnseen) {
-		w.outbid = 1 // as a replica would say: see promise.Fenced
+		w.outbid = 1 // refuse as a replica would; see promise.Fenced
 		w.finish(foci.Errorf(foci.Outbid, "the object has fencing tokens, so it does not accept an unconditional %v", w.rec.Op))
 		return
 	}

@@ -126,7 +126,7 @@ func parseError(what, text, want string) func(format string, args ...any) error 
 // differ behind NAT, with virtual IPs and in containers.
 type Bind struct {
 	Addr   Address
-	Listen netip.AddrPort // zero: Addr itself
+	Listen netip.AddrPort // Listen is the local address. If it is zero, the node listens on Addr.
 }
 
 // ParseBind parses an address and, unless it is empty, the IP:port to listen on in

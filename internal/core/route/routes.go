@@ -16,7 +16,7 @@ type Routes struct {
 	self  wire.Route                        // zero Node: a transport client, which no node dials
 	sign  func(*wire.Route) wire.RouteProof // nil: entries have no proofs
 	nodes map[foci.NodeID]*node
-	sums  [wire.MaxSums]uint64 // of the entries' versions, by the first byte of the node's id
+	sums  [wire.MaxSums]uint64 // sums are checksums of the entries' versions, indexed by the first byte of the node ID.
 }
 
 type node struct {

@@ -30,7 +30,7 @@ type seed struct {
 	spare   bool
 	reached bool // reached reports whether the seed has responded, through table.
 	table   foci.Table
-	err     error         // of the last dial
+	err     error         // err is the error of the last dial.
 	pause   time.Duration // average delay after the next failure
 }
 

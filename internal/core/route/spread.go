@@ -23,7 +23,7 @@ const MaxTells = 4
 // updates.
 type Spread struct {
 	up    []foci.NodeID
-	at    map[foci.NodeID]int         // where each of them is in up
+	at    map[foci.NodeID]int         // at maps each peer to its index in up.
 	self  bool                        // this node's entry must be sent to every peer
 	fresh []foci.NodeID               // new peers that have not been sent this node's entry
 	news  map[foci.NodeID]foci.NodeID // nodes whose entries must be forwarded, mapped to the sender

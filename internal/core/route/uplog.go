@@ -9,7 +9,7 @@ const upLogSize = 64
 // its last request. The zero value is ready to use. It is not safe for concurrent use.
 type UpLog struct {
 	count uint64
-	last  [upLogSize]foci.NodeID // by number
+	last  [upLogSize]foci.NodeID // last is a ring buffer indexed by event number.
 }
 
 // Add records that a link to a node came up.

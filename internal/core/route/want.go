@@ -28,7 +28,7 @@ func (r *Routes) Want(id foci.NodeID, layout Placed, tables []foci.Table) (Want,
 	case !layout.Is && n != nil && len(n.entry.Addrs) == 0:
 		return HangUp, nil
 	case !layout.Is && r.self.Node.IsZero() && (n == nil || n.entry.Role != foci.RoleData):
-		return Ignore, nil // it owns nothing that a transport client could want
+		return Ignore, nil // the node stores no data that a transport client could need
 	}
 	if addrs := r.Usable(id, layout, tables); len(addrs) > 0 {
 		return Dial, addrs

@@ -31,9 +31,9 @@ func (f AttemptOutcome) String() string { return outcomeNames[min(int(f), len(ou
 // Delivery is a link's report of one attempt. There is exactly one for each attempt.
 type Delivery struct {
 	AttemptOutcome AttemptOutcome
-	Msg            codec.Message // with Answered
+	Msg            codec.Message // Msg is the response, set if the outcome is Answered.
 	Body           []byte        // the response body
-	Err            error         // unless Answered
+	Err            error         // Err is set unless the outcome is Answered.
 	Epoch          foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
 	// Overload is the kind of overload that the replica reported with Busy, or zero.
 	Overload wire.Overload

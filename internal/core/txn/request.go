@@ -10,7 +10,7 @@ import (
 // Target is the destination of a request: a backend, or the owner of an id in a group.
 type Target struct {
 	Group   foci.Group
-	Backend foci.BackendID // zero: the owner of the id
+	Backend foci.BackendID // Backend is zero to address the current owner of the ID.
 	ID      foci.ID
 }
 
@@ -84,7 +84,7 @@ type Effect struct {
 	Peer    foci.NodeID
 	Relay   foci.NodeID
 	Avoid   Channel // the previous attempt's channel, to avoid if possible; 0 = none
-	Outcome Outcome // with Finish
+	Outcome Outcome // Outcome is set for Finish.
 }
 
 // Outcome is the result of a replica request.

@@ -33,7 +33,7 @@ type Status struct {
 	Peer     foci.NodeID      `json:"peer"`
 	Relay    foci.NodeID      `json:"via"` // zero: the path is direct
 	Class    foci.Class       `json:"class"`
-	Table    foci.Table       `json:"table"` // of the last attempt that was sent
+	Table    foci.Table       `json:"table"` // Table is the route table of the last attempt that was sent.
 	State    string           `json:"state"`
 	Mutation bool             `json:"mutation"`
 	Size     int64            `json:"size"`

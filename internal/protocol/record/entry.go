@@ -15,7 +15,7 @@ type Entry struct {
 	Manifest bool   // the payload is a manifest of chunks, not content
 	Size     uint64 // content size in bytes, including content stored in chunks
 	Length   uint32 // bytes of payload
-	Hash     Hash   // of operation, manifest flag, metadata and payload
+	Hash     Hash   // Hash covers the operation, manifest flag, metadata and payload.
 }
 
 // EntrySize is the length of an encoded Entry.

@@ -43,12 +43,12 @@ const MaxCount = 2*foci.MaxAppends + 1
 // content if Base, Count and Sum are equal.
 type ReplicaState struct {
 	Base      foci.Version // latest base; zero when there is none
-	BaseOp    Op           // of the base; 0 when there is none
+	BaseOp    Op           // BaseOp is the base's operation, or 0 if there is no base.
 	Count     uint32       // transactions from the base onward, excluding voids
 	Sum       Hash         // sum of Entry.Sum from the base onward, including voids
 	Size      uint64       // bytes of content from the base up
 	Newest    foci.Version // newest version held
-	Watermark Watermark    // of the object's range
+	Watermark Watermark    // Watermark is the watermark of the object's token range.
 }
 
 // Include adds a transaction at or above the base. A void is not content, so it

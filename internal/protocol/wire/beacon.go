@@ -11,7 +11,7 @@ const MaxBeacon = 1400
 // Beacon is a node's announcement by multicast, in one packet, so that nodes find
 // each other without configured addresses.
 type Beacon struct {
-	Time    int64  // of the sender's clock, nanoseconds since 1970
+	Time    int64  // Time is the sender's clock, in nanoseconds since 1970.
 	Nonce   uint64 // unique among the sender's packets within the replay window
 	Cluster string
 	// Route is the sender's entry. If some addresses do not fit in the packet,

@@ -32,7 +32,7 @@ func (q *Buckets) About() foci.ID { return foci.ID{} }
 type BucketsReply struct {
 	Epoch foci.Epoch
 	Names []string
-	Next  string // After of the next page; "": this is the last one
+	Next  string // Next is the After value for the next page, or empty on the last page.
 }
 
 // Append encodes.

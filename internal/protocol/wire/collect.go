@@ -12,7 +12,7 @@ const MaxUploads = 256
 type Upload struct {
 	Object  foci.ID
 	Upload  foci.UploadID
-	Version foci.Version // of its chunks
+	Version foci.Version // Version is the version of the upload's chunks.
 }
 
 // Uploads asks a replica which uploads are not referenced by their objects, so

@@ -120,7 +120,7 @@ func decodeCells(r *codec.Reader) []uint32 {
 // SumsReply has the sums, in the order of the cells.
 type SumsReply struct {
 	Epoch foci.Epoch
-	Depth uint8 // of the replica's tree
+	Depth uint8 // Depth is the depth of the replica's tree.
 	Sums  []record.Sum
 	// Watermark is the newest watermark in the token ranges, if Compared.Removed
 	// was set. The new owner of the ranges must keep rejecting older records.

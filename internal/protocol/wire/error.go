@@ -13,11 +13,11 @@ const MaxErrorText = 1024
 // Error is a [foci.Error] on the wire: the head of a reply with the error flag.
 type Error struct {
 	Kind       foci.Kind
-	Epoch      foci.Epoch // of the replica, with StaleLayout
+	Epoch      foci.Epoch // Epoch is the replica's layout epoch, set with StaleLayout.
 	RetryAfter time.Duration
 	Text       string
 	From       foci.NodeID // the node that failed, when a relay passes the error on; zero: the sender
-	Overload   Overload    // with Busy; left out of the encoding when zero
+	Overload   Overload    // Overload is set with Busy. It is omitted from the encoding when zero.
 }
 
 // Overload says which kind of overload made a node refuse a request. Zero means that the

@@ -18,9 +18,9 @@ type Fetch struct {
 	ID       foci.ID
 	From     foci.Version // inclusive
 	To       foci.Version // inclusive; zero: no end
-	Limit    uint32       // entries; 0 or more than MaxFetchEntries: MaxFetchEntries
-	Offset   uint32       // into the payload of the first entry
-	MaxBytes uint32       // of payload; at most foci.MaxPayload
+	Limit    uint32       // Limit is the maximum number of entries. 0 or more than MaxFetchEntries means MaxFetchEntries.
+	Offset   uint32       // Offset is where to start in the first entry's payload.
+	MaxBytes uint32       // MaxBytes limits the payload returned. It is at most foci.MaxPayload.
 	Scope
 }
 

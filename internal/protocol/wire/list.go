@@ -28,7 +28,7 @@ type List struct {
 	Bucket string
 	Prefix string
 	After  string // exclusive; "" = from the beginning
-	Limit  uint32 // 0 or more than MaxListed: 1000
+	Limit  uint32 // Limit is the maximum number of keys. 0 or more than MaxListed means 1000.
 
 	// Delimiter groups the keys that are equal up to its first occurrence after
 	// Prefix. For each group, the backend returns only the first key that is not
@@ -100,7 +100,7 @@ type Listed struct {
 // content's size and time are in the [record.ReplicaState].
 type Tag struct {
 	Content Content
-	Hash    record.Hash // of the record (ADR 0003); zero without Content
+	Hash    record.Hash // Hash is the record's hash (ADR 0003), or zero if Content is Untagged.
 }
 
 // Content says where the content of an object is.
@@ -109,8 +109,8 @@ type Content uint8
 // The kinds of content.
 const (
 	Untagged Content = 0 // removed, several records, or a replica without tag support
-	Whole    Content = 1 // the record's payload
-	Chunked  Content = 2 // in chunks, which the payload names
+	Whole    Content = 1 // the content is the record's payload
+	Chunked  Content = 2 // the content is in chunks, which the payload names
 )
 
 // Describes reports whether the tag matches the replica state v. For a single

@@ -50,7 +50,7 @@ type PrepareReply struct {
 	Outbid       bool
 	ReplicaState record.ReplicaState
 	Name         foci.Name
-	Entries      []FetchedEntry // without payload; the base, which is the first, has its metadata; see AddFenced
+	Entries      []FetchedEntry // Entries have no payloads. The first is the base, with its metadata. See AddFenced.
 	More         bool           // there are more entries than the Limit
 }
 

@@ -14,7 +14,7 @@ type Forward struct {
 	Node   foci.NodeID // the request's destination
 	Method Method
 	Class  foci.Class // the class of the relay's outgoing channel
-	Head   []byte     // of the request
+	Head   []byte     // Head is the head of the forwarded request.
 }
 
 // maxForwarded is the longest head of a request that is relayed: the rest of a
@@ -51,9 +51,9 @@ const maxEnvelope = 8 << 10
 type Relayed struct {
 	Requester rights.Principal
 	Rights    rights.Rights
-	Protocol  uint16 // of the channel from the requester to the relay
+	Protocol  uint16 // Protocol is the protocol version of the channel from the requester to the relay.
 	Method    Method
-	Head      []byte // of the request
+	Head      []byte // Head is the head of the relayed request.
 }
 
 // Append encodes.

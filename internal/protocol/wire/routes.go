@@ -35,7 +35,7 @@ func decodeSums(rd *codec.Reader) []uint64 {
 // Routes, with the requested entries and any newer versions of the entries
 // sent.
 type Routes struct {
-	Epoch  foci.Epoch // of the sender's layout; 0 = none
+	Epoch  foci.Epoch // Epoch is the epoch of the sender's layout, or 0 if it has none.
 	Routes []Route
 	All    bool          // every entry is wanted
 	Want   []foci.NodeID // the entries of these nodes are wanted

@@ -60,7 +60,7 @@ func (s *Store) Decode(r *codec.Reader) {
 type StoreReply struct {
 	Epoch foci.Epoch
 	Clock int64
-	Dup   bool // it was there already
+	Dup   bool // Dup reports whether the replica already had the record.
 }
 
 // Append encodes.

@@ -12,8 +12,8 @@ import (
 type Target struct {
 	Epoch   foci.Epoch
 	Group   foci.Group
-	Backend foci.BackendID // zero: the owner of the id in the group
-	Trace   foci.TraceID   // of the requesting operation
+	Backend foci.BackendID // Backend is zero to address the owner of the ID in the group.
+	Trace   foci.TraceID   // Trace is the trace ID of the requesting operation.
 }
 
 // Aimed is a request to a replica: it begins with a target.

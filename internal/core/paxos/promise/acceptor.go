@@ -41,7 +41,7 @@ func (t *Table) Prepare(m *wire.Prepare, by share.Who, newest foci.Version, now 
 // prepare phase refuses older records too.
 func (t *Table) Store(m *wire.Store, now int64) (note Note, err error) {
 	r := &m.Record
-	if r.Op == record.OpChunk { // it has no order, and nothing is ever promised for it
+	if r.Op == record.OpChunk { // chunks are unordered, and have no promises
 		return note, nil
 	}
 	if p := t.Of(r.ID); r.Version.Less(p) {

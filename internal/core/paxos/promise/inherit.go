@@ -43,7 +43,7 @@ func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Note, err error) {
 	for _, a := range q.Ahead {
 		have := t.ahead[a.ID]
 		next := Ahead{later(have.Ballot, a.Ballot), later(have.Taken, a.Ballot)}
-		if !t.low.Less(a.Ballot) { // it is not ahead here
+		if !t.low.Less(a.Ballot) { // the ballot exceeds the promise that covers every object
 			doubts = append(doubts, doubtAbout(a.ID, a.Ballot))
 			continue
 		}

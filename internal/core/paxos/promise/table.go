@@ -36,7 +36,7 @@ type Durable struct {
 // Ahead is a promise far ahead of the clock.
 type Ahead struct {
 	Ballot foci.Version
-	Taken  foci.Version // as in [Estate], of this object
+	Taken  foci.Version // Taken is like Estate.Taken, but applies to this object only.
 }
 
 // Estate describes the records that the backend inherited in range transfers.
@@ -50,9 +50,9 @@ type Estate struct {
 // Note is a change to the durable state. It must be durable before the promise is sent, and no
 // later than the record that it belongs to. The zero Note changes nothing.
 type Note struct {
-	Mark   int64             // the new mark; 0: as before
-	Ahead  map[foci.ID]Ahead // those that are new
-	Estate *Estate           // the new one; nil: as before
+	Mark   int64             // Mark is the new mark, or 0 if it is unchanged.
+	Ahead  map[foci.ID]Ahead // Ahead holds the new promises that are far ahead of the clock.
+	Estate *Estate           // Estate is the new estate, or nil if it is unchanged.
 }
 
 // IsZero reports whether there is nothing to be made durable.
@@ -76,11 +76,11 @@ func (d *Durable) Apply(n *Note) {
 // Table has the promises of one backend.
 type Table struct {
 	cfg   Config
-	mark  int64        // as the last note says
-	low   foci.Version // promised for every object
-	young *list.List   // of promised, the youngest first
+	mark  int64        // mark is the value in the last Note.
+	low   foci.Version // low is the ballot that counts as promised for every object.
+	young *list.List   // young lists the promises, newest first.
 	byID  map[foci.ID]*list.Element
-	pool  *share.Pool // of promised
+	pool  *share.Pool // pool divides the promise limit among principals.
 	ahead map[foci.ID]Ahead
 	Estate
 }
@@ -89,7 +89,7 @@ type Table struct {
 type promised struct {
 	id     foci.ID
 	ballot foci.Version
-	at     int64 // when it was made, by the replica's clock
+	at     int64 // at is when the promise was made, by the replica's clock.
 	by     *share.Part
 }
 
