@@ -24,7 +24,7 @@ type Question struct {
 	Cells    []uint32 // Cells are indexes of cells at level From.
 }
 
-// Part is a token range that covers only some of a leaf, so the tree has no sum for it. The caller must add its objects
+// Part is a token range that covers only some of a leaf and so has no sum. The caller must add its objects
 // to the sum at index Sum.
 type Part struct {
 	Sum int
