@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -30,13 +31,30 @@ type progress struct {
 	Promised []wire.Doubt       `json:"promised,omitempty"` // see [promise.Heir]
 }
 
-// stageOf identifies a stage of a move and its old owners.
+// stageOf identifies a stage of a move and its old owners. The result is stored in
+// checkpoints, so the names and the order of the fields below must never change.
 func stageOf(m *layout.Move, cfg *rangetransfer.Config) []byte {
+	type fragment struct {
+		Arcs   []ring.TokenRange
+		Owners []ring.Member
+	}
+	type config struct {
+		Group              foci.Group
+		Pieces             []fragment
+		Sets               [][]foci.Group
+		Switched, Accepted bool
+		Parts              int
+		ShortSeal          bool // always false
+	}
+	stored := config{Group: cfg.Group, Sets: cfg.Sets, Switched: cfg.Switched, Accepted: cfg.Accepted, Parts: cfg.Parts}
+	for _, f := range cfg.Fragments {
+		stored.Pieces = append(stored.Pieces, fragment{f.TokenRanges, f.Owners})
+	}
 	text, _ := json.Marshal(struct { // numbers and ids can always be encoded
 		Began, Switched foci.Epoch
 		Birth           foci.Birth
-		Config          *rangetransfer.Config
-	}{m.Began, m.Switched, m.Birth, cfg})
+		Config          config
+	}{m.Began, m.Switched, m.Birth, stored})
 	sum := sha256.Sum256(text)
 	return sum[:]
 }
