@@ -81,7 +81,7 @@ func awaitReady(m *embed.Etcd) error {
 	case err := <-m.Err():
 		return err
 	case <-time.After(time.Minute):
-		return errors.New("etcd does not start")
+		return errors.New("etcd did not start")
 	}
 }
 

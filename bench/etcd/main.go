@@ -106,9 +106,9 @@ func round(d time.Duration) time.Duration { return d.Round(10 * time.Microsecond
 func main() {
 	beMember()
 	b := bench{out: os.Stdout}
-	flag.DurationVar(&b.time, "time", 5*time.Second, "for each load, store and round")
+	flag.DurationVar(&b.time, "time", 5*time.Second, "measuring time for each load, store and round")
 	flag.IntVar(&b.rounds, "rounds", 1, "how often each load runs on each store; the medians are printed")
-	flag.StringVar(&b.only, "only", "", "only the rows with this text; no member is killed then")
+	flag.StringVar(&b.only, "only", "", "run only the rows that contain this text, and skip the rows that kill a member")
 	dir := flag.String("dir", "", "where both keep their data; it must be on a disk, not in memory (default: a temporary directory)")
 	flag.Parse()
 	err := func() (err error) {

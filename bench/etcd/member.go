@@ -87,7 +87,7 @@ func (m *member) start() error {
 		return err
 	}
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "ready\n" {
-		return errors.Join(fmt.Errorf("%s does not start: %q, %w", m.Name, line, err), m.kill())
+		return errors.Join(fmt.Errorf("%s did not start: %q, %w", m.Name, line, err), m.kill())
 	}
 	return nil
 }

@@ -23,8 +23,8 @@ type options struct {
 
 func main() {
 	var o options
-	flag.DurationVar(&o.time, "time", 5*time.Second, "for each load and system")
-	flag.IntVar(&o.runs, "runs", 3, "how often each is measured; the figures are medians")
+	flag.DurationVar(&o.time, "time", 5*time.Second, "measuring time for each load and system")
+	flag.IntVar(&o.runs, "runs", 3, "number of runs; the reported figures are medians")
 	flag.StringVar(&o.dir, "dir", "", "where the systems keep their data; it must be on a disk, not in memory (default: a temporary directory)")
 	flag.Parse()
 	if err := compare(context.Background(), os.Stdout, o); err != nil {

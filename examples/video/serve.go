@@ -62,7 +62,7 @@ func (c *clip) Seek(offset int64, whence int) (int64, error) {
 		offset += c.object.Info().Size
 	}
 	if offset < 0 {
-		return 0, errors.New("a negative place")
+		return 0, errors.New("the offset is negative")
 	}
 	_ = c.Close() // Close the reader of the old position.
 	c.at = offset

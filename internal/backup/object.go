@@ -146,7 +146,7 @@ func (s *saver) settled(ctx context.Context, id foci.ID, from foci.Version) (out
 		for i := range o.all {
 			m, _, err := ask[wire.Pulled](ctx, s.reader, &wire.Pull{Target: o.target(i), From: from, IDs: []foci.ID{id}, Part: wire.PullOutline})
 			if err == nil && len(m.Logs) != 1 {
-				err = foci.Errorf(foci.Protocol, "%d logs of one object", len(m.Logs))
+				err = foci.Errorf(foci.Protocol, "received %d logs for one object", len(m.Logs))
 			}
 			s.observe(o.all[i].Group, err)
 			if err != nil {

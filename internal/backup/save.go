@@ -39,7 +39,7 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	}
 	lock, err := o.fs.Lock(o.fs.PathJoin(dir, lockName))
 	if err != nil {
-		return Report{}, foci.Errorf(foci.Busy, "%s is in use by another foci, or cannot be written: %w", dir, err)
+		return Report{}, foci.Errorf(foci.Busy, "%s is in use by another foci process, or cannot be written: %w", dir, err)
 	}
 	defer func() { _ = lock.Close() }()
 	b := &saving{cluster: of(c, &o), Options: o, dir: dir}

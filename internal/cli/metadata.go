@@ -39,7 +39,7 @@ func (d *description) encode() ([]byte, error) {
 		name, value, ok := strings.Cut(p, "=")
 		name = strings.ToLower(name) // Names become HTTP header names, which ignore case.
 		if !ok || name == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_.-") != "" || strings.ContainsFunc(value, unprintable) {
-			return nil, usagef("--meta %.80q: want NAME=VALUE, the name of letters, digits, '.', '_' and '-'", p)
+			return nil, usagef("--meta %.80q: want NAME=VALUE, where NAME consists of letters, digits, '.', '_' and '-'", p)
 		}
 		a.Metadata[name] = value
 		size += len(name) + len(value)

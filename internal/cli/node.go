@@ -89,7 +89,7 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 					others = append(others, r)
 				}
 			case known != nil:
-				return nil, &foci.Error{Kind: foci.Conflict, Where: "node " + known.Name, Msg: "is in the layout already", Fix: "foci backend add gives it a backend"}
+				return nil, &foci.Error{Kind: foci.Conflict, Where: "node " + known.Name, Msg: "is in the layout already", Fix: "run foci backend add to give the node a backend"}
 			case r.Role != foci.RoleData:
 				return nil, &foci.Error{Kind: foci.Invalid, Where: "node " + r.ID.Short(), Msg: "runs with the role client, which stores nothing", Fix: "start it with --role data"}
 			default:
@@ -100,7 +100,7 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 		case len(found) == 1:
 			return &found[0], nil
 		case len(found) > 1:
-			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("matches %d new nodes", len(found)), Fix: "write the address with its port, or the id"}
+			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("matches %d new nodes", len(found)), Fix: "specify the address with its port, or the node ID"}
 		case time.Now().After(late) || ctx.Err() != nil:
 			return nil, notMemberError(text, others)
 		}
@@ -164,7 +164,7 @@ necessary.
 			}
 		}
 		if len(q.Remove) == 0 {
-			return &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "has no backends, so there is nothing to drain", Fix: "foci node remove removes it"}
+			return &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "has no backends, so there is nothing to drain", Fix: "run foci node remove to remove the node"}
 		}
 		q.ends = fmt.Sprintf("this removes all %d backends of node %s", len(q.Remove), n.Name)
 		return nil

@@ -100,7 +100,7 @@ const (
 
 // errReported makes a command fail without a further message, because the command has already
 // printed its errors.
-var errReported = errors.New("some of it failed")
+var errReported = errors.New("some operations failed")
 
 // usageError is the error of an invalid command line.
 type usageError struct{ err error }

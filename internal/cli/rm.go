@@ -68,7 +68,7 @@ func rmCommand(a *app) *cobra.Command {
 			for i, arg := range args {
 				var err error
 				if names[i], err = parseName(arg); err != nil {
-					return usagef("%w; -r removes all below a bucket or prefix", err) // All keys are validated before any is removed.
+					return usagef("%w; use -r to remove all objects below a bucket or prefix", err) // All keys are validated before any is removed.
 				}
 			}
 			if c.Flags().Changed("version") {

@@ -240,7 +240,7 @@ func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.L
 	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (n.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
 		return l.AcceptLoss(q.Refill)
 	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Directory().Birth():
-		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "is being filled already", Fix: "run foci layout show to see the progress"}
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "is already being filled", Fix: "run foci layout show to see the progress"}
 	case n.lost(q.Refill) == nil:
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "its directory is not lost", Fix: "use foci repair run to copy the records that a replica lacks"}
 	}
@@ -385,4 +385,4 @@ func (n *Node) reclaim(id foci.BackendID) {
 
 var errStarting error = &foci.Error{Kind: foci.Busy, Msg: "this node is starting", RetryAfter: 20 * time.Millisecond}
 
-var errClaimed = errors.New("the layout names the directory, or not the backend")
+var errClaimed = errors.New("the layout already names the directory, or does not contain the backend")

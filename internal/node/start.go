@@ -212,7 +212,7 @@ func (n *Node) claim(l *layout.Layout) (foci.NodeID, error) {
 		id, err := foci.NewUUID(rand.Reader)
 		return foci.NodeID(id), err
 	case l == nil:
-		return foci.NodeID{}, &foci.Error{Kind: foci.Invalid, Where: fmt.Sprintf("node %q", n.cfg.Name), Msg: "without a layout its id is unknown", Fix: n.layoutRemedy()}
+		return foci.NodeID{}, &foci.Error{Kind: foci.Invalid, Where: fmt.Sprintf("node %q", n.cfg.Name), Msg: "the node's ID cannot be determined without a layout", Fix: n.layoutRemedy()}
 	}
 	if named := n.layout.Load().NodeNamed(n.cfg.Name); named != nil {
 		return named.ID, nil

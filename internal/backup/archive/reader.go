@@ -36,7 +36,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	case err != nil:
 		return nil, cut(err)
 	case string(start[frameStart:][:len(magic)]) != magic:
-		return nil, foci.Errorf(foci.Corrupt, "it is not a file of a backup")
+		return nil, foci.Errorf(foci.Corrupt, "it is not a backup file")
 	case binary.LittleEndian.Uint32(start[frameStart+len(magic):]) > format:
 		return nil, &foci.Error{Kind: foci.Invalid, Msg: "it was written by a later version of foci", Fix: "use that version of foci"}
 	}

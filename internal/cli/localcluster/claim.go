@@ -22,7 +22,7 @@ const clusterFile = "cluster.json"
 // busy port can be retried with another port.
 func (l *Spec) claim(ready func() error) error {
 	refuse := func(format string, args ...any) error {
-		return &foci.Error{Kind: foci.Invalid, Op: "up", Where: l.Dir, Msg: fmt.Sprintf(format, args...), Fix: "give another --dir"}
+		return &foci.Error{Kind: foci.Invalid, Op: "up", Where: l.Dir, Msg: fmt.Sprintf(format, args...), Fix: "choose another directory with --dir"}
 	}
 	text, err := files.ReadTextFile(files.OS(), filepath.Join(l.Dir, clusterFile), maxClusterFile)
 	if errors.Is(err, fs.ErrNotExist) {

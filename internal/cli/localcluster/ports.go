@@ -15,7 +15,7 @@ func portsFree(nodes []Node) error {
 		if pid := serves(n.Dir); err != nil && pid > 0 {
 			return &foci.Error{
 				Kind: foci.Busy, Op: "up", Where: n.Dir, Err: foci.Cause(err),
-				Msg: "node " + n.Name + " runs already, by process " + strconv.Itoa(pid), Fix: "it was started by hand: end it, then run foci up again",
+				Msg: "node " + n.Name + " runs already, by process " + strconv.Itoa(pid), Fix: "it was started manually: stop it, then run foci up again",
 			}
 		}
 		if err != nil {

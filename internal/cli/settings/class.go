@@ -67,7 +67,7 @@ func ranked(list []any) (foci.Tables, error) {
 			rank = append(rank, foci.Table(n))
 		}
 		if len(rank) == 0 {
-			return nil, foci.Errorf(foci.Invalid, "tables: an empty list")
+			return nil, foci.Errorf(foci.Invalid, "tables: a list is empty")
 		}
 		all = append(all, rank)
 	}

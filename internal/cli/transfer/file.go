@@ -68,7 +68,7 @@ func Create(path string) (f *os.File, commit func(error) error, err error) {
 	}
 	part := filepath.Join(filepath.Dir(path), partName())
 	if f, err = os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode); err != nil {
-		return nil, nil, foci.Errorf(foci.Invalid, "%s: no file can be made in its folder: %w", path, vfs.Cause(err))
+		return nil, nil, foci.Errorf(foci.Invalid, "%s: cannot create a file in its folder: %w", path, vfs.Cause(err))
 	}
 	commit = func(err error) error {
 		if there {

@@ -61,7 +61,7 @@ func (c *change) layout() (*layout.Layout, error) {
 		return nil, err
 	}
 	if l.Epoch != c.epoch || l.Cluster != c.cluster {
-		return nil, foci.Errorf(foci.Protocol, "a layout of cluster %s, epoch %d, sent as %s, %d", l.Cluster, l.Epoch, foci.Clip(c.cluster), c.epoch)
+		return nil, foci.Errorf(foci.Protocol, "the layout has cluster %s and epoch %d, but the request names %s and %d", l.Cluster, l.Epoch, foci.Clip(c.cluster), c.epoch)
 	}
 	return l, nil
 }

@@ -142,7 +142,7 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 	case kindAppend, kindVote, kindPreVote, kindSnapshot, kindElection:
 		return k.serveRaft(ctx, kind, from, body)
 	}
-	return nil, foci.Errorf(foci.Protocol, "a message of unknown kind %d to a keeper", kind)
+	return nil, foci.Errorf(foci.Protocol, "the keeper message has unknown kind %d", kind)
 }
 
 // serveRaft passes a message from another Raft server to the local server.

@@ -33,7 +33,7 @@ func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m 
 		return t.pass(ctx, &raft.TimeoutNowRequest{RPCHeader: header}, nil)
 	}
 	if m.snapshot == nil {
-		return nil, foci.Errorf(foci.Protocol, "a message of kind %d without a snapshot", kind)
+		return nil, foci.Errorf(foci.Protocol, "the message of kind %d has no snapshot", kind)
 	}
 	return t.install(ctx, header, m, applied)
 }

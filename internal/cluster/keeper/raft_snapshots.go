@@ -121,7 +121,7 @@ type sink struct {
 // Write implements [io.Writer].
 func (s *sink) Write(p []byte) (int, error) {
 	if len(s.v.data)+len(p) > maxChange {
-		return 0, foci.Errorf(foci.TooLarge, "a snapshot of over %d bytes", maxChange)
+		return 0, foci.Errorf(foci.TooLarge, "the snapshot exceeds %d bytes", maxChange)
 	}
 	s.v.data = append(s.v.data, p...)
 	return len(p), nil

@@ -53,7 +53,7 @@ func (s *state) Apply(entry *raft.Log) any {
 		case next.proposal == now.proposal:
 			return nil // sent again, because the first response was lost
 		case next.cluster != now.cluster:
-			return foci.Errorf(foci.Invalid, "the layout is of cluster %s, want %s", next.cluster, now.cluster)
+			return foci.Errorf(foci.Invalid, "the layout belongs to cluster %s, want %s", next.cluster, now.cluster)
 		case next.base != now.epoch:
 			return stale(next.base, now.epoch)
 		case next.epoch != next.base+1:

@@ -213,7 +213,7 @@ func decodeStrict(b []byte, v any) error {
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return foci.Errorf(foci.Invalid, "text after the end")
+		return foci.Errorf(foci.Invalid, "unexpected text after the end of the layout")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (l *Layout) Record(now time.Time, why string) {
 
 func (l *Layout) checkHistory() error {
 	if len(l.History) > MaxHistory {
-		return foci.Errorf(foci.TooLarge, "a history of %d events, want at most %d", len(l.History), MaxHistory)
+		return foci.Errorf(foci.TooLarge, "the history has %d events, want at most %d", len(l.History), MaxHistory)
 	}
 	for _, e := range l.History {
 		if e.Epoch > l.Epoch || len(e.Why) > maxEventText {

@@ -20,7 +20,7 @@ func (l *Layout) checkKeepers(nodes map[foci.NodeID]bool) error {
 	}
 	for i, k := range l.Keepers {
 		if !nodes[k] || slices.Contains(l.Keepers[:i], k) {
-			return foci.Errorf(foci.Invalid, "keeper %v is not a node of the layout, or is there twice", k)
+			return foci.Errorf(foci.Invalid, "keeper %v is not a node of the layout, or is listed twice", k)
 		}
 	}
 	return nil
@@ -38,7 +38,7 @@ func (l *Layout) checkRecent() error {
 	for i := range l.Recent {
 		s := &l.Recent[i]
 		if s.Epoch <= last || s.Epoch > l.Epoch {
-			return foci.Errorf(foci.Invalid, "a switch of epoch %d, want %d to %d", s.Epoch, last+1, l.Epoch)
+			return foci.Errorf(foci.Invalid, "a switch has epoch %d, want %d to %d", s.Epoch, last+1, l.Epoch)
 		}
 		if err := checkTokenRanges(s.TokenRanges); err != nil {
 			return foci.Errorf(foci.KindOf(err), "switch of epoch %d: %w", s.Epoch, err)
@@ -112,7 +112,7 @@ func (l *Layout) checkOwners(r *ring.Ring) error {
 				owner = m.To
 			}
 			if !r.Owns(ring.Member{Group: m.Group, Backend: owner}, a.onRing()) {
-				return foci.Errorf(foci.Invalid, "move to backend %v: backend %v does not own all from %016x", m.To, owner, uint64(a.From))
+				return foci.Errorf(foci.Invalid, "move to backend %v: backend %v does not own all of the token range from %016x", m.To, owner, uint64(a.From))
 			}
 		}
 	}

@@ -156,7 +156,7 @@ func (l *layouts) AwaitLayout(ctx context.Context, epoch foci.Epoch, deadline ti
 	case <-late.C:
 	case <-l.ctx.Done():
 	}
-	return foci.Errorf(foci.StaleLayout, "no node gave the layout of epoch %d", epoch)
+	return foci.Errorf(foci.StaleLayout, "no node sent the layout of epoch %d", epoch)
 }
 
 // ClaimLayout records that a request named a newer layout. The sender may be

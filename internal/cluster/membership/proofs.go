@@ -131,7 +131,7 @@ func (p *proofs) verify(from *mesh.Identity, e *wire.Route, now time.Time) error
 		if from.Node == e.Node && from.Protocol < protocolProofs && from.Principal.IsNode() {
 			return nil
 		}
-		return foci.Errorf(foci.Denied, "it is not signed by its node")
+		return foci.Errorf(foci.Denied, "the route is not signed by its node")
 	}
 	signer, err := p.prover.VerifyMember(e.Proof.Cert, e.Signed(), e.Proof.Sig, now)
 	switch {

@@ -99,7 +99,7 @@ func New(apart func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Han
 		row := h.method.Row()
 		switch {
 		case row == nil:
-			return nil, foci.Errorf(foci.Internal, "a handler is of %v, which is not in the table of methods", h.method)
+			return nil, foci.Errorf(foci.Internal, "a handler is registered for %v, which is not in the table of methods", h.method)
 		case s.get(h.method) != nil:
 			return nil, foci.Errorf(foci.Internal, "method %v has two handlers", h.method)
 		}

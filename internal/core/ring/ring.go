@@ -63,7 +63,7 @@ type circle struct {
 // [foci.MaxPoints] points, two equal points in one group, and a group without points.
 func New(backends []Backend) (*Ring, error) {
 	if len(backends) > foci.MaxBackends {
-		return nil, foci.Errorf(foci.TooLarge, "ring of %d backends, want at most %d", len(backends), foci.MaxBackends)
+		return nil, foci.Errorf(foci.TooLarge, "the ring has %d backends, want at most %d", len(backends), foci.MaxBackends)
 	}
 	byGroup := make(map[foci.Group][]*Backend)
 	for i := range backends {

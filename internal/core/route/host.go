@@ -83,7 +83,7 @@ func parseHost(s string, f Family) (string, error) {
 	case ip.Is4() && f == IPv6, ip.Is6() && f == IPv4:
 		return "", foci.Errorf(foci.Invalid, "host %s is not of family %d", ip, f)
 	case ip.Zone() != "" && !plainZone(ip.Zone()):
-		return "", foci.Errorf(foci.Invalid, "host %q: the zone is not the name of an interface", foci.Clip(s))
+		return "", foci.Errorf(foci.Invalid, "host %q: the zone is not an interface name", foci.Clip(s))
 	}
 	return ip.String(), nil
 }

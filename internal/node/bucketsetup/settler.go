@@ -142,7 +142,7 @@ func (s *Settler) settle(ctx context.Context, name string) {
 	}
 }
 
-var errSettled = foci.Errorf(foci.Conflict, "another keeper has decided")
+var errSettled = foci.Errorf(foci.Conflict, "another keeper has already decided on the bucket")
 
 // look lists a bucket in its groups. found reports whether any group has a key. known reports
 // whether enough groups responded to rule out objects elsewhere. Until it finds a key, look waits

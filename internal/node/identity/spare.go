@@ -71,7 +71,7 @@ func (id *Identity) SaveSpare(fsys vfs.FS, dir string) (err error) {
 		return err
 	}
 	if len(text) > spareSlot-spareHead {
-		return foci.Errorf(foci.TooLarge, "the node's identity has %d bytes, %d fit into %s", len(text), spareSlot-spareHead, spareFile)
+		return foci.Errorf(foci.TooLarge, "the node's identity has %d bytes, but only %d fit into %s", len(text), spareSlot-spareHead, spareFile)
 	}
 	b := binary.LittleEndian.AppendUint32(nil, uint32(len(text)))
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(text, castagnoli))

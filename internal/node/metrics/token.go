@@ -34,7 +34,7 @@ func LoadToken(fsys files.FS, path string) (*Token, error) {
 	text = bytes.TrimSpace(text) // a valid token contains no white space
 	if len(text) < minToken || len(text) > maxToken || bytes.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, &foci.Error{
-			Kind: foci.Invalid, Op: "metrics", Where: path, Msg: "is no token: want one line of 16 to 1024 characters of ASCII without spaces",
+			Kind: foci.Invalid, Op: "metrics", Where: path, Msg: "is not a valid token: want one line of 16 to 1024 ASCII characters without spaces",
 			Fix: "openssl rand -hex 32 makes one",
 		}
 	}

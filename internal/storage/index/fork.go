@@ -57,7 +57,7 @@ func fork(o *Options, files *vfs.Waiting, dir string) (*Index, error) {
 // Bounded returns an error if a fork uses too much memory.
 func (x *Index) Bounded() error {
 	if n := x.fork.Bytes(); n > maxForkBytes {
-		return foci.Errorf(foci.TooLarge, "an index of %d MiB in memory, at most %d are allowed", n>>20, maxForkBytes>>20)
+		return foci.Errorf(foci.TooLarge, "the index needs %d MiB in memory, but at most %d are allowed", n>>20, maxForkBytes>>20)
 	}
 	return nil
 }

@@ -41,17 +41,17 @@ func (d *saved) parse(b []byte) error {
 		return foci.Errorf(foci.Corrupt, "not a scrub position file")
 	}
 	if codec.NewReader(b[n:]).U32() != crc32.Checksum(b[:n], castagnoli) {
-		return foci.Errorf(foci.Corrupt, "the position of the scrub does not match its checksum")
+		return foci.Errorf(foci.Corrupt, "the saved scrub position does not match its checksum")
 	}
 	r := codec.NewReader(b[len(magic):n])
 	if f := r.U32(); f != fileFormat {
-		return foci.Errorf(foci.Corrupt, "the position of the scrub has format %d, this program knows %d", f, fileFormat)
+		return foci.Errorf(foci.Corrupt, "the saved scrub position has format %d, but this program supports %d", f, fileFormat)
 	}
 	r.Fixed(d.backend[:])
 	d.state.Decode(r)
 	d.bad.Decode(r)
 	if r.Bad() || r.More() {
-		return foci.Errorf(foci.Corrupt, "the position of the scrub is malformed")
+		return foci.Errorf(foci.Corrupt, "the saved scrub position is malformed")
 	}
 	return nil
 }

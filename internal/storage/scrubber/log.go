@@ -182,7 +182,7 @@ func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
 	case found:
 		s.dangling(&row{h.ID, placed})
 	case !s.dropped(&h.ID, &h.Entry, loc):
-		s.damaged(foci.Errorf(foci.Corrupt, "no row for version %v of %s at %d of segment %d", h.Version, h.ID.Short(), loc.Offset, loc.Segment))
+		s.damaged(foci.Errorf(foci.Corrupt, "the index has no row for version %v of %s at offset %d of segment %d", h.Version, h.ID.Short(), loc.Offset, loc.Segment))
 	}
 	return nil
 }

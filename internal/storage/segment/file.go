@@ -112,7 +112,7 @@ func (s *File) AppendRange(dst []byte, h *Head, off, n uint32) ([]byte, error) {
 		return dst, nil
 	}
 	if off > h.Length || n > h.Length-off {
-		return dst, foci.Errorf(foci.Invalid, "bytes %d+%d of a payload of %d", off, n, h.Length)
+		return dst, foci.Errorf(foci.Invalid, "byte range %d+%d is outside the payload of %d bytes", off, n, h.Length)
 	}
 	first := off / Block
 	from, to := first*Block, min(blocks(off+n)*Block, h.Length)

@@ -90,7 +90,7 @@ func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, erro
 	have, err := readEnd(fsys, dir, backend)
 	if err != nil {
 		if err := vfs.WriteFile(fsys, path, appendEnd(nil, backend, p)); err != nil {
-			return nil, foci.Errorf(foci.ReadOnly, "make the length note: %w", err)
+			return nil, foci.Errorf(foci.ReadOnly, "create the length note: %w", err)
 		}
 		have = p
 	}

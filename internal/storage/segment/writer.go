@@ -44,7 +44,7 @@ func Create(fs vfs.FS, dir string, h Header, first *Batch) (*Writer, error) {
 	}
 	if err := name(fs, tmp, fs.PathJoin(dir, fileName(h.Number))); err != nil {
 		_ = f.Close()
-		return nil, foci.Errorf(foci.ReadOnly, "name segment: %w", err)
+		return nil, foci.Errorf(foci.ReadOnly, "rename segment: %w", err)
 	}
 	if err := vfs.SyncDir(fs, dir); err != nil {
 		_ = f.Close()
@@ -80,7 +80,7 @@ func (w *Writer) begin(first *Batch) error {
 // Write appends the batch, which is not durable before Sync.
 func (w *Writer) Write(b *Batch) error {
 	if b.start != w.pos || b.header.Number != w.header.Number {
-		return foci.Errorf(foci.Internal, "batch for %d of segment %d, the end is %d of %d", b.start, b.header.Number, w.pos, w.header.Number)
+		return foci.Errorf(foci.Internal, "the batch is for offset %d of segment %d, but the log ends at offset %d of segment %d", b.start, b.header.Number, w.pos, w.header.Number)
 	}
 	defer b.release()
 	if !b.bulk() {

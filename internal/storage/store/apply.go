@@ -37,7 +37,7 @@ func (b *Backend) settle(batch *commitBatch, err error) {
 	if err != nil {
 		err = b.stop(&foci.Error{
 			Kind: foci.ReadOnly, Op: "index", Where: b.opts.Dir, Msg: "writes are rejected", Err: err,
-			Fix: "restart the node: what is in the log will be indexed again",
+			Fix: "restart the node: the records in the log will be indexed again",
 		})
 	}
 	b.answer(batch, err)

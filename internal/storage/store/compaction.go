@@ -323,4 +323,4 @@ func (cp *Compaction) addStats(s *Stats) {
 	s.Copied, s.Freed, s.Dropped, s.Left = c.Copied, c.Freed, c.Dropped, c.Left
 }
 
-var errNotWorth = errors.New("little of the segment can be dropped yet")
+var errNotWorth = errors.New("too little of the segment can be reclaimed yet")

@@ -66,7 +66,7 @@ func (c *Content) add(p *index.Placed, h *segment.Head, off, n uint32) {
 // meanwhile, see [Options.HistoryAge]).
 func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 	if off != c.at {
-		return 0, foci.Errorf(foci.Invalid, "content is read in order: byte %d is next, not %d", c.at, off)
+		return 0, foci.Errorf(foci.Invalid, "content must be read in order: byte %d is next, not %d", c.at, off)
 	}
 	n := 0
 	c.known = false

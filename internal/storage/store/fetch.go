@@ -15,7 +15,7 @@ import (
 // metadata.
 const maxFetchedMeta = 1 * mib
 
-var errMisplaced = errors.New("it points at a record of another object")
+var errMisplaced = errors.New("the index row points to a record of another object")
 
 // Fetch reads an object's log and content as [wire.Fetch] says. It appends the content
 // to dst[:0]. An object without transactions in the range has no entries; that is no

@@ -63,7 +63,7 @@ const (
 
 func (o *Options) fill() error {
 	if o.Dir == "" || o.Cluster == "" {
-		return foci.Errorf(foci.Invalid, "backend: a directory and the name of its cluster are needed")
+		return foci.Errorf(foci.Invalid, "backend: a directory and a cluster name are required")
 	}
 	if o.FS == nil {
 		o.FS = vfs.OS()

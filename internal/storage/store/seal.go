@@ -34,7 +34,7 @@ func (s *seal) refuses(m *wire.Store) error {
 	if m.Epoch >= s.since(m.Record.ID.Prefix()) {
 		return nil
 	}
-	return &foci.Error{Kind: foci.StaleLayout, Msg: fmt.Sprintf("a store by the layout of epoch %d", m.Epoch), Err: Sealed(s.epoch)}
+	return &foci.Error{Kind: foci.StaleLayout, Msg: fmt.Sprintf("the write request uses the layout of epoch %d", m.Epoch), Err: Sealed(s.epoch)}
 }
 
 // Adopt switches the backend to the layout of epoch e. From then on, a write whose epoch is

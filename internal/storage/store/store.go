@@ -232,7 +232,7 @@ func (b *Backend) RaiseWatermarks(tokenRanges []ring.TokenRange, v foci.Version)
 // Watermarks rise with every call, see [record.Watermark.Raise].
 func (b *Backend) RaiseWatermark(from, to uint64, v foci.Version) error {
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
-		return foci.Errorf(foci.Invalid, "watermark %v of prefixes %x to %x", v, from, to)
+		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
 	}
 	return b.control(item{rec: watermarkRecord(from, to, v)})
 }

@@ -112,7 +112,7 @@ func decode(from io.Reader) (s saved, t *digest.Tree, err error) {
 	r.Fixed(s.backend[:])
 	s.at = segment.Pos{Segment: r.U64(), Offset: r.U32()}
 	if !bytes.Equal(head[:len(magic)], []byte(magic)) || format != fileFormat || depth < digest.MinDepth || depth > digest.MaxDepth {
-		return s, nil, foci.Errorf(foci.Corrupt, "no digest sums of format %d", fileFormat)
+		return s, nil, foci.Errorf(foci.Corrupt, "the data is not digest sums of format %d", fileFormat)
 	}
 	t = digest.New(depth)
 	var leaf [leafSize]byte
