@@ -109,7 +109,7 @@ func main() {
 	flag.DurationVar(&b.time, "time", 5*time.Second, "measuring time for each load, store and round")
 	flag.IntVar(&b.rounds, "rounds", 1, "how often each load runs on each store; the medians are printed")
 	flag.StringVar(&b.only, "only", "", "run only the rows that contain this text, and skip the rows that kill a member")
-	dir := flag.String("dir", "", "where both keep their data; it must be on a disk, not in memory (default: a temporary directory)")
+	dir := flag.String("dir", "", "directory in which both stores keep their data; it must be on a disk, not in memory (default: a temporary directory)")
 	flag.Parse()
 	err := func() (err error) {
 		if b.rounds < 1 {

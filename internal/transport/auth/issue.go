@@ -62,7 +62,7 @@ func newAuthority(cluster string, key crypto.Signer, c *x509.Certificate) (*Auth
 		a.cert, err = x509.ParseCertificate(der)
 	}
 	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "making the authority's certificate: %w", err)
+		return nil, foci.Errorf(foci.Internal, "creating the authority's certificate: %w", err)
 	}
 	return a, nil
 }
@@ -193,7 +193,7 @@ func (a *Authority) sign(who Name, called string, public crypto.PublicKey, now t
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, a.cert, public, a.key)
 	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "making the certificate of %v: %w", who, err)
+		return nil, foci.Errorf(foci.Internal, "creating the certificate of %v: %w", who, err)
 	}
 	return der, nil
 }

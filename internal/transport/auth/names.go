@@ -68,7 +68,7 @@ func (n Name) uris() ([]*url.URL, error) {
 	for _, t := range texts {
 		u, err := url.Parse(t)
 		if err != nil {
-			return nil, foci.Errorf(foci.Internal, "the name of a certificate: %w", err)
+			return nil, foci.Errorf(foci.Internal, "invalid name in a certificate: %w", err)
 		}
 		out = append(out, u)
 	}

@@ -38,7 +38,7 @@ func (k *Keys) SealingKeys(now time.Time) ([]hpke.PrivateKey, error) {
 func Seal(public []byte, purpose string, text []byte) ([]byte, error) {
 	key, err := SealingKEM().NewPublicKey(public)
 	if err != nil {
-		return nil, foci.Errorf(foci.Invalid, "a sealing key: %w", err)
+		return nil, foci.Errorf(foci.Invalid, "invalid sealing key: %w", err)
 	}
 	return hpke.Seal(key, hpke.HKDFSHA256(), hpke.AES256GCM(), []byte(purpose), text)
 }

@@ -42,7 +42,7 @@ func (c *Certificates) Sign(msg []byte) (certDER, sig []byte, err error) {
 // expired nor denied.
 func (c *Certificates) VerifyMember(certDER, msg, sig []byte, now time.Time) (foci.NodeID, error) {
 	if len(certDER) > wire.MaxCertificate {
-		return foci.NodeID{}, foci.Errorf(foci.Denied, "a certificate of %d bytes: want at most %d", len(certDER), wire.MaxCertificate)
+		return foci.NodeID{}, foci.Errorf(foci.Denied, "the certificate has %d bytes, want at most %d", len(certDER), wire.MaxCertificate)
 	}
 	cert, err := x509.ParseCertificate(certDER)
 	if err != nil {

@@ -125,7 +125,7 @@ func Append(b []byte, h *Header, head, body []byte) []byte {
 // with Protocol when it is not one or breaks a limit.
 func ParseHeader(b []byte, h *Header) error {
 	if len(b) < HeaderSize {
-		return foci.Errorf(foci.Protocol, "frame header of %d bytes, want %d", len(b), HeaderSize)
+		return foci.Errorf(foci.Protocol, "the frame header has %d bytes, want %d", len(b), HeaderSize)
 	}
 	b = b[:HeaderSize]
 	if binary.LittleEndian.Uint32(b) != magic {

@@ -87,7 +87,7 @@ func (s *bounded) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	if s.left == 0 {
-		return 0, foci.Errorf(foci.TooLarge, "over %d bytes from an unauthenticated peer", maxUnauthenticated)
+		return 0, foci.Errorf(foci.TooLarge, "an unauthenticated peer sent more than %d bytes", maxUnauthenticated)
 	}
 	if s.turn {
 		<-s.turns

@@ -191,7 +191,7 @@ func (c *Config) check() error {
 	case l.ChannelRequests < 0 || l.ChannelRequests > frame.MaxStreams:
 		return foci.Errorf(foci.Invalid, "%d requests on a channel: want 1 to %d", l.ChannelRequests, frame.MaxStreams)
 	case len(c.Cluster) > wire.MaxCluster:
-		return foci.Errorf(foci.Invalid, "cluster name of %d bytes: want at most %d", len(c.Cluster), wire.MaxCluster)
+		return foci.Errorf(foci.Invalid, "the cluster name has %d bytes, want at most %d", len(c.Cluster), wire.MaxCluster)
 	case c.Role >= foci.NumRoles:
 		return foci.Errorf(foci.Invalid, "role %d is unknown", c.Role)
 	case !route.Plausible(c.Incarnation, c.Now()):

@@ -62,7 +62,7 @@ func (m *Mesh) bind(l Listener) (net.Listener, error) {
 	if err != nil {
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Op: "listen", Where: l.Addr, Msg: "cannot bind the address", Err: err,
-			Fix: "give an address of this host and a free port",
+			Fix: "specify an address of this host and a free port",
 		}
 	}
 	if err := m.checkExposed(ln.Addr()); err != nil {

@@ -89,7 +89,7 @@ func (s *Shares) open(who share.Who, class foci.Class) (*account, error) {
 		defer s.leave(&a)
 		return nil, &foci.Error{
 			Kind: foci.Busy, Msg: "too many connections: " + s.conns.Why(a.conns, 1), RetryAfter: time.Second,
-			Fix: "close some, or spread them over the nodes",
+			Fix: "close some connections, or spread them over the nodes",
 		}
 	}
 	return &a, nil
