@@ -20,7 +20,7 @@ const (
 	mostLoading = 24 << 20 // most bytes in flight per file
 	loadingCost = 32 << 10 // minimum charge per record, which bounds the records in flight
 
-	// noDeadline is a time that never comes, and to which durations can still be added.
+	// noDeadline is a time far in the future, yet small enough that adding a duration does not overflow.
 	noDeadline = math.MaxInt64 / 4
 )
 
@@ -28,7 +28,7 @@ const (
 type loader struct {
 	*cluster
 	ctx     context.Context
-	end     context.CancelCauseFunc // with the first error
+	end     context.CancelCauseFunc // cancels the load with the first error
 	room    *semaphore.Weighted
 	storing sync.WaitGroup
 }
@@ -63,7 +63,7 @@ func (l *loader) store(r *record.Record) error {
 	return nil
 }
 
-// wait returns when all records are stored, or why one is not.
+// wait blocks until all records are stored. It returns an error if a record could not be stored.
 func (l *loader) wait() error {
 	l.storing.Wait()
 	err := context.Cause(l.ctx)

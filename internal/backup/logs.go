@@ -87,7 +87,7 @@ func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 	return nil
 }
 
-// outlineOf is the log of an object; that of a chunk is empty.
+// outlineOf returns the entries of an object's log. The result is empty for a chunk.
 func outlineOf(l *wire.FetchReply) []wire.FetchedEntry {
 	if len(l.Entries) > 0 && l.Entries[0].Op == record.OpChunk {
 		return nil

@@ -28,7 +28,7 @@ const maxProgress = 1 << 20 // bytes of JSON
 type progress struct {
 	Backup archive.ID `json:"backup"`
 	Done   []byte     `json:"done"` // a bit for each file of the manifest, in order
-	// Began is when the first run began. It is zero if release 4d0204f6 made that run.
+	// Began is the start time of the first run of the restore. It is zero if that run used release 4d0204f6.
 	Began time.Time `json:"began,omitzero"`
 	// Counted reports that all files are loaded and the number of objects has been checked.
 	Counted bool `json:"counted,omitempty"`
@@ -37,7 +37,7 @@ type progress struct {
 	mu sync.Mutex // guards Done, and orders the writes
 }
 
-// readProgress returns nil if the cluster has none.
+// readProgress reads the marker object. It returns nil if the cluster has no marker.
 func readProgress(ctx context.Context, s *client.Session) (*progress, error) {
 	obj, err := s.Get(ctx, marker, client.GetOptions{})
 	if err != nil {
@@ -68,7 +68,7 @@ func (p *progress) finish(ctx context.Context, file int) error {
 	return p.write(ctx)
 }
 
-// write stores the progress. The caller holds mu, or is alone.
+// write stores the progress. The caller must hold mu unless no other goroutine uses the progress.
 func (p *progress) write(ctx context.Context) error {
 	b, err := json.Marshal(p)
 	if err == nil {

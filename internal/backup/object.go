@@ -104,7 +104,7 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 			if lost++; lost > mostLost {
 				return &foci.Error{Kind: foci.Corrupt, Where: o.name.String(), Msg: "a version cannot be read", Err: err, Fix: "check foci scrub, or delete the version with foci rm --version"}
 			}
-			select { // it may be being removed
+			select { // the object may be in the middle of being removed
 			case <-ctx.Done():
 			case <-time.After(time.Duration(lost) * firstPause):
 			}
@@ -196,7 +196,7 @@ func (o *outline) within(before *outline) bool {
 	return true
 }
 
-// unite joins the logs of several owners up to where the shortest page ends.
+// unite merges the logs of several owners, up to the end of the shortest page.
 func unite(o *owners, logs []*wire.FetchReply) (u outline) {
 	var upTo foci.Version
 	for i, l := range logs {
@@ -272,7 +272,7 @@ func (s *saver) inRow(ctx context.Context, id foci.ID, o *outline, at, attempt i
 			if i == 0 {
 				return nil, foci.Errorf(foci.Corrupt, "%w", err)
 			}
-			break // its metadata did not fit
+			break // the record's metadata did not fit in the response
 		}
 		got = append(got, rec)
 	}

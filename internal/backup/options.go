@@ -23,13 +23,13 @@ type Options struct {
 	// Progress is kept up to date if it is not nil.
 	Progress *Progress
 
-	fs vfs.FS // for tests; nil: the machine's
+	fs vfs.FS // replaced in tests; nil means the operating system's file system
 
 	// defaultPatience reports whether the caller has left Patience unset.
 	defaultPatience bool
 }
 
-// Progress is how far a backup or restore is. It may be read at any time.
+// Progress reports how far a backup or restore has advanced. It may be read at any time.
 type Progress struct {
 	Objects atomic.Int64
 	Bytes   atomic.Int64 // payload bytes; file bytes for [Verify]
@@ -38,16 +38,16 @@ type Progress struct {
 
 // Report summarizes a backup.
 type Report struct {
-	Backup  string    `json:"backup"` // its id
+	Backup  string    `json:"backup"` // the backup's ID
 	Cluster string    `json:"cluster"`
-	Began   time.Time `json:"began"` // writes acknowledged before are in the backup
-	Ended   time.Time `json:"ended"` // writes begun later are not
+	Began   time.Time `json:"began"` // writes acknowledged before this time are in the backup
+	Ended   time.Time `json:"ended"` // writes started after this time are not in the backup
 	Files   int       `json:"files"`
-	Size    int64     `json:"size"`    // of all files, in bytes
+	Size    int64     `json:"size"`    // total size of all files, in bytes
 	Objects uint64    `json:"objects"` // removed ones included
 	Live    uint64    `json:"live"`    // objects with content
 	Records uint64    `json:"records"` // all versions of objects
-	Chunks  uint64    `json:"chunks"`  // of large objects
+	Chunks  uint64    `json:"chunks"`  // chunks of large objects
 	Kept    int       `json:"kept"`    // files of an earlier run that were not written or loaded again
 }
 

@@ -21,7 +21,7 @@ var everything = ring.TokenRange{First: 0, Last: math.MaxUint64}
 type reader struct {
 	*cluster
 	turn   int                // rotates the preferred groups, to spread the load of the readers
-	failed map[foci.Group]int // how often a group has failed: others are preferred
+	failed map[foci.Group]int // failures per group; groups that fail less are preferred
 	within time.Duration      // timeout of the current attempt
 }
 
@@ -100,12 +100,12 @@ func (o *owners) target(i int) wire.Target {
 	return wire.Target{Epoch: o.epoch, Group: o.all[i].Group, Backend: o.all[i].Backend}
 }
 
-// page is a part of the ids of a range.
+// page holds consecutive IDs of a token range.
 type page struct {
 	ids  []foci.ID // ascending
 	more bool      // the same owners have more ids after upTo
-	last uint64    // else: the last prefix that the page covers
-	upTo foci.ID   // if more: the last id that it covers
+	last uint64    // last prefix that the page covers, if more is false
+	upTo foci.ID   // last ID that the page covers, if more is true
 }
 
 // each calls f with ascending pages of all ids in a token range that have an acknowledged

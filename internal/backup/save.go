@@ -95,7 +95,7 @@ func (b *saving) resume(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return orCanceled(ctx, ctx.Err())
-		case foci.KindOf(err) == foci.Corrupt && err != nil: // its range is read again
+		case foci.KindOf(err) == foci.Corrupt && err != nil: // the damaged file's range is read again
 			if err := b.fs.Remove(b.fs.PathJoin(b.dir, name)); err != nil {
 				return err
 			}
@@ -231,7 +231,7 @@ func (s *saver) divide(next uint64) error {
 	return s.begin(next)
 }
 
-// log writes an object.
+// log writes one object's log to the current file.
 func (s *saver) log(ctx context.Context, l *log) error {
 	if !l.whole {
 		return s.object(ctx, l.id, foci.Version{})

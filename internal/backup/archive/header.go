@@ -15,7 +15,7 @@ import (
 // ID identifies a backup. Every file of the backup contains it.
 type ID [16]byte
 
-// String is 32 hexadecimal digits.
+// String returns the ID as 32 hexadecimal digits.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
 // MarshalText encodes the id as hexadecimal digits.
@@ -31,12 +31,12 @@ func (id *ID) UnmarshalText(t []byte) error {
 	return nil
 }
 
-// Header is what a file begins with.
+// Header is the first part of a backup file.
 type Header struct {
 	Backup  ID
 	Cluster string
 	Node    foci.NodeID // any node of the cluster, to tell apart clusters with the same name
-	Epoch   foci.Epoch  // of the layout when the file was begun
+	Epoch   foci.Epoch  // layout epoch when the file was started
 	Time    int64       // when the backup began, nanoseconds since 1970
 	First   uint64      // the first prefix of the range
 }
@@ -54,11 +54,11 @@ const (
 	frameEnd    = 3
 )
 
-// A frame is a kind (u8), the lengths of head and payload (u32 each), both, and a checksum
-// of all of that.
+// A frame consists of a kind (u8), the head and payload lengths (u32 each), the head, the payload,
+// and a checksum of all these fields.
 const (
 	frameStart = 1 + 4 + 4
-	maxHead    = 16 << 10 // of a record without its payload
+	maxHead    = 16 << 10 // maximum size of a record without its payload
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -100,7 +100,7 @@ const (
 	tmpSuffix = ".tmp"
 )
 
-// fileName is the name of the file of a range of prefixes.
+// fileName returns the name of the file that holds the ID prefixes from first to last.
 func fileName(first, last uint64) string { return fmt.Sprintf("%016x-%016x%s", first, last, suffix) }
 
 // parseName returns the range in a file name. ok is false if name is not that of a backup file.

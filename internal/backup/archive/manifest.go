@@ -19,12 +19,12 @@ import (
 // ManifestName is the name of the manifest. A backup is complete once this file exists.
 const ManifestName = "manifest.json"
 
-const maxManifest = 256 << 20 // 800,000 files
+const maxManifest = 256 << 20 // enough for 800,000 files
 
-// Point is a prefix of ids; in JSON 16 hexadecimal digits.
+// Point is an ID prefix. JSON encodes it as 16 hexadecimal digits.
 type Point uint64
 
-// String prints the digits.
+// String returns the point in hexadecimal.
 func (p Point) String() string {
 	s := strconv.FormatUint(uint64(p), 16)
 	return strings.Repeat("0", 16-len(s)) + s
@@ -47,13 +47,13 @@ type Manifest struct {
 	Format  int                     `json:"format"`
 	Backup  ID                      `json:"backup"`
 	Cluster string                  `json:"cluster"`
-	Epoch   foci.Epoch              `json:"epoch"`            // of the layout at the end
+	Epoch   foci.Epoch              `json:"epoch"`            // layout epoch when the backup ended
 	Began   time.Time               `json:"began"`            // every write acknowledged before this time is included
 	Ended   time.Time               `json:"ended"`            // no write started after this time is included
-	Groups  map[string][]foci.Group `json:"groups,omitempty"` // of buckets that have their own
+	Groups  map[string][]foci.Group `json:"groups,omitempty"` // groups of the buckets that do not use the default groups
 	Total   Counts                  `json:"total"`
-	Files   []File                  `json:"files"`            // by range; they cover the ring
-	Sum     string                  `json:"sha256,omitempty"` // of this file without this line
+	Files   []File                  `json:"files"`            // sorted by range; together they cover the ring
+	Sum     string                  `json:"sha256,omitempty"` // checksum of the manifest without this field
 }
 
 // Bytes is the size of all files.
@@ -123,8 +123,8 @@ func (m *Manifest) check() error {
 	return nil
 }
 
-// ReadManifest reads the manifest of a backup. Without one the backup is incomplete: the
-// error is NotFound.
+// ReadManifest reads the manifest of a backup. It fails with NotFound if there is no manifest,
+// which means that the backup is incomplete.
 func ReadManifest(fsys vfs.FS, dir string) (*Manifest, error) {
 	b, err := vfs.ReadTextFile(fsys, fsys.PathJoin(dir, ManifestName), maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -24,7 +24,7 @@ type Reader struct {
 	size   int64
 	tally  *tally
 	last   uint64
-	body   []byte // of the last frame, if its memory is used again
+	body   []byte // buffer of the last frame, kept for reuse
 }
 
 // NewReader reads the header of a backup file and returns a Reader for its records.
@@ -81,7 +81,7 @@ func (r *Reader) Next(reuse bool) (*record.Record, error) {
 	return nil, damaged("a frame of kind %d", kind)
 }
 
-// finish reads the end mark, which nothing may follow.
+// finish reads the end marker and checks that no data follows it.
 func (r *Reader) finish(head []byte) error {
 	r.tally.finish()
 	if len(head) != 8*6 {
@@ -160,7 +160,7 @@ func cut(err error) error {
 
 func damaged(format string, args ...any) error { return foci.Errorf(foci.Corrupt, format, args...) }
 
-// Open opens a file of a directory. Its caller closes it.
+// Open opens the named backup file in dir. The caller must close the file.
 func Open(fs vfs.FS, dir, name string) (*Reader, io.Closer, error) {
 	f, err := fs.Open(fs.PathJoin(dir, name))
 	if err != nil {

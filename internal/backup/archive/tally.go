@@ -8,16 +8,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Counts are what a file or a backup holds.
+// Counts summarizes the contents of a file or a backup.
 type Counts struct {
 	Objects uint64 `json:"objects"` // removed ones included
-	Live    uint64 `json:"live"`    // of these: objects with content
+	Live    uint64 `json:"live"`    // objects that have content
 	Records uint64 `json:"records"` // transactions of objects
-	Chunks  uint64 `json:"chunks"`  // of large objects
-	Bytes   uint64 `json:"bytes"`   // of payload
+	Chunks  uint64 `json:"chunks"`  // chunks of large objects
+	Bytes   uint64 `json:"bytes"`   // total payload size
 }
 
-// Add adds o.
+// Add adds the counts in o to the receiver.
 func (c *Counts) Add(o *Counts) {
 	c.Objects += o.Objects
 	c.Live += o.Live
@@ -32,7 +32,7 @@ type tally struct {
 	first  uint64
 
 	object  foci.ID
-	version foci.Version        // the last one of the object
+	version foci.Version        // latest version read of the current object
 	state   record.ReplicaState // replica state of the current object so far
 
 	own   map[foci.UploadID]upload // uploads that the current object references or may reference
@@ -42,7 +42,7 @@ type tally struct {
 // maxUploads bounds the memory that reading a file can take. No valid object has more uploads.
 const maxUploads = foci.MaxAppends
 
-// upload is the chunks of one upload so far.
+// upload tracks the chunks of one upload that have been counted so far.
 type upload struct {
 	chunks  uint32
 	size    uint64
@@ -118,7 +118,7 @@ func (t *tally) chunk(r *record.Record) error {
 	return nil
 }
 
-// held is how many chunks of an upload there are.
+// held returns the number of chunks counted for an upload.
 func (t *tally) held(id foci.UploadID) int { return int(max(t.own[id].chunks, t.fresh[id].chunks)) }
 
 func (t *tally) has(m *record.Manifest) bool {
@@ -126,7 +126,7 @@ func (t *tally) has(m *record.Manifest) bool {
 	return int(u.chunks) == m.Chunks() && u.size == m.Size && u.version == m.Version
 }
 
-// finish ends the object.
+// finish ends the tally of the current object.
 func (t *tally) finish() {
 	if !t.version.IsZero() && t.state.Exists() {
 		t.counts.Live++

@@ -15,11 +15,11 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// File is a whole file of a backup.
+// File describes a finished backup file.
 type File struct {
 	Name   string `json:"name"`
 	First  Point  `json:"first"`
-	Last   Point  `json:"last"` // prefix of the range
+	Last   Point  `json:"last"` // last ID prefix of the file's range
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 	Counts
@@ -39,7 +39,7 @@ type Writer struct {
 	err   error
 }
 
-// Create begins a file in a directory.
+// Create starts a new backup file in dir.
 func Create(fs vfs.FS, dir string, h Header) (*Writer, error) {
 	w := &Writer{fs: fs, dir: dir, sum: sha256.New(), tally: newTally(h.First)}
 	w.tmp = fs.PathJoin(dir, Point(h.First).String()+tmpSuffix)
@@ -80,7 +80,8 @@ func (w *Writer) Add(r *record.Record) error {
 	return failed(w.err)
 }
 
-// Chunks is how many chunks of an upload were added for the present or the next object.
+// Chunks returns the number of chunks of an upload that were added for the current or the next
+// object.
 func (w *Writer) Chunks(id foci.UploadID) int { return w.tally.held(id) }
 
 // Size is the number of bytes so far.
@@ -117,7 +118,7 @@ func (w *Writer) Finish(last uint64) (File, error) {
 
 // Abandon removes the file.
 func (w *Writer) Abandon() {
-	_ = w.file.Close() // it is removed
+	_ = w.file.Close() // the file is about to be removed
 	_ = w.fs.Remove(w.tmp)
 }
 
@@ -126,7 +127,7 @@ func appendEnd(b []byte, last uint64, c *Counts) []byte {
 	return codec.AppendU64(codec.AppendU64(codec.AppendU64(b, c.Records), c.Chunks), c.Bytes)
 }
 
-// failed adds the remedy to an error of the disk.
+// failed adds a suggested remedy to a disk error.
 func failed(err error) error {
 	var known *foci.Error
 	switch {

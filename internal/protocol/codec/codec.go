@@ -37,7 +37,7 @@ type Reader struct {
 	bad bool
 }
 
-// NewReader reads from b, which the values it returns may alias.
+// NewReader returns a Reader for b. The values that the Reader returns may alias b.
 func NewReader(b []byte) *Reader { return &Reader{b: b} }
 
 // Bad reports whether the message is malformed.
@@ -116,10 +116,10 @@ func (r *Reader) Uvarint() uint64 {
 	return v
 }
 
-// Fixed fills dst.
+// Fixed reads exactly len(dst) bytes into dst.
 func (r *Reader) Fixed(dst []byte) { copy(dst, r.take(len(dst))) }
 
-// Bytes reads a length and that many bytes, at most limit; it aliases the message.
+// Bytes reads a length-prefixed byte string of at most limit bytes. The result aliases the message.
 func (r *Reader) Bytes(limit int) []byte {
 	n := int(r.U32())
 	if n > limit {
@@ -144,7 +144,7 @@ func (r *Reader) Count(limit, size int) int {
 	return n
 }
 
-// Version reads a version whose time is in range.
+// Version reads a version and checks that its time is in the valid range.
 func (r *Reader) Version() foci.Version {
 	v := foci.Version{Time: r.I64(), Nonce: r.U64()}
 	if v.Time < 0 || v.Time >= foci.MaxTime {
@@ -171,12 +171,12 @@ func AppendU32(b []byte, v uint32) []byte { return binary.LittleEndian.AppendUin
 // AppendU64 adds eight bytes.
 func AppendU64(b []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(b, v) }
 
-// AppendBytes adds the length of v and v.
+// AppendBytes appends v to b, prefixed with its length.
 func AppendBytes(b, v []byte) []byte {
 	return append(AppendU32(b, uint32(len(v))), v...)
 }
 
-// AppendString adds the length of v and v.
+// AppendString appends v to b, prefixed with its length.
 func AppendString(b []byte, v string) []byte {
 	return append(AppendU32(b, uint32(len(v))), v...)
 }

@@ -32,7 +32,7 @@ func (e *Entry) Sum() Hash {
 	return hash128(xxh3.Hash128(b[:]))
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (e *Entry) Append(b []byte) []byte {
 	b = codec.AppendVersion(b, e.Version)
 	b = codec.AppendBool(append(b, byte(e.Op)), e.Manifest)
@@ -40,7 +40,8 @@ func (e *Entry) Append(b []byte) []byte {
 	return append(b, e.Hash[:]...)
 }
 
-// Decode decodes; unknown operations, and sizes over the limits, are malformed.
+// Decode reads an entry. It marks the message as malformed if the operation is unknown or a size
+// exceeds its limit.
 func (e *Entry) Decode(r *codec.Reader) {
 	e.decode(r)
 	if !e.Op.Valid() {

@@ -16,7 +16,7 @@ type Fence struct {
 // LockID is the beginning of the SHA-256 of a lock's name.
 type LockID [16]byte
 
-// LockIDOf is the id of a lock.
+// LockIDOf returns the ID of the lock with the given name.
 func LockIDOf(name string) LockID {
 	sum := sha256.Sum256([]byte(name))
 	return LockID(sum[:])
@@ -30,7 +30,7 @@ const MaxFences = 3
 
 const fenceSize = 16 + 8
 
-// Fences are the greatest tokens that an object has seen, at most one of each lock.
+// Fences holds, for each lock, the greatest token that an object has seen.
 type Fences []Fence
 
 // Of returns the token of a lock, or zero if none was seen.
@@ -58,7 +58,7 @@ func (s Fences) With(f Fence) Fences {
 	return append(all, f)
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (s Fences) Append(b []byte) []byte {
 	for i := range s {
 		b = codec.AppendU64(append(b, s[i].Lock[:]...), s[i].Token)

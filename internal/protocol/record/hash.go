@@ -45,8 +45,8 @@ func hash128(v xxh3.Uint128) Hash {
 	return h
 }
 
-// ContentHash hashes operation, manifest flag, metadata and payload. Transactions
-// of one version are the same when their hashes are.
+// ContentHash hashes the operation, manifest flag, metadata and payload. Two transactions with the
+// same version are identical if their hashes are equal.
 func ContentHash(op Op, manifest bool, meta, payload []byte) Hash {
 	if len(meta) == 0 && !manifest {
 		return hash128(xxh3.Hash128Seed(payload, uint64(op)))
@@ -58,7 +58,7 @@ func ContentHash(op Op, manifest bool, meta, payload []byte) Hash {
 	return hash128(h.Sum128())
 }
 
-// contentHead is hashed before metadata and payload.
+// contentHead returns the bytes that are hashed before the metadata and payload.
 func contentHead(manifest bool, meta []byte) []byte {
 	var head [5]byte
 	binary.LittleEndian.PutUint32(head[:4], uint32(len(meta)))

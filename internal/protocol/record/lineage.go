@@ -19,7 +19,7 @@ type Lineage struct {
 	Since foci.Version
 	// Blind is the newest put or remove without a condition that took effect.
 	Blind foci.Version
-	Done  []foci.Version // the newest last
+	Done  []foci.Version // transactions that took effect, oldest first
 	// Fences holds the tokens that the object has seen, at most [MaxFences]. It is
 	// non-empty exactly if the operation satisfies [Op.IsFenced].
 	Fences Fences
@@ -53,7 +53,7 @@ const (
 	lineageFences = 5              // shift in the first byte: len(Fences), two bits
 )
 
-// lineageSize is the length of the lineage that metadata begins with.
+// lineageSize returns the length of the lineage at the start of meta.
 func lineageSize(meta []byte) int {
 	if len(meta) == 0 {
 		return 0
@@ -61,7 +61,7 @@ func lineageSize(meta []byte) int {
 	return lineageFixed + 16*int(meta[0]&lineageCount) + fenceSize*int(meta[0]>>lineageFences&MaxFences)
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (l *Lineage) Append(b []byte) []byte {
 	first := uint8(len(l.Done) | len(l.Fences)<<lineageFences)
 	if l.Of.Several {
@@ -76,7 +76,7 @@ func (l *Lineage) Append(b []byte) []byte {
 	return l.Fences.Append(b)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (l *Lineage) Decode(r *codec.Reader) {
 	first := r.U8()
 	l.Of.Several = first&lineageOfMany != 0
@@ -107,7 +107,7 @@ func (l *Lineage) Add(v foci.Version) {
 	}
 }
 
-// LineageOf reads the lineage that metadata begins with.
+// LineageOf decodes the lineage at the start of meta.
 func LineageOf(meta []byte) (l Lineage, err error) {
 	err = codec.Unmarshal(meta[:min(len(meta), lineageSize(meta))], &l)
 	return l, err

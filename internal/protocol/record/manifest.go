@@ -27,13 +27,14 @@ func (m *Manifest) ChunkLen(index int) int {
 	return int(min(uint64(m.Chunk), m.Size-uint64(index)*uint64(m.Chunk)))
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (m *Manifest) Append(b []byte) []byte {
 	b = append(append(b, manifestFormat), m.Upload[:]...)
 	return codec.AppendVersion(codec.AppendU64(codec.AppendU32(b, m.Chunk), m.Size), m.Version)
 }
 
-// Decode decodes; a manifest of no or too many chunks is malformed.
+// Decode reads a manifest. It marks the message as malformed if the manifest has no chunks or too
+// many.
 func (m *Manifest) Decode(r *codec.Reader) {
 	if r.U8() != manifestFormat {
 		r.Fail()
@@ -67,7 +68,7 @@ func (h Head) Chunks() (n int) {
 	return n
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (h Head) Append(b []byte) []byte {
 	for i := range h {
 		b = h[i].Append(b)
@@ -75,8 +76,8 @@ func (h Head) Append(b []byte) []byte {
 	return b
 }
 
-// DecodeHead decodes the whole payload of a record with the manifest flag. A
-// head of no or too many manifests or chunks is malformed.
+// DecodeHead decodes the whole payload of a record with the manifest flag. A head is malformed if
+// it is empty or has too many manifests or chunks.
 func DecodeHead(b []byte) (Head, error) {
 	if len(b) == 0 || len(b)%ManifestSize != 0 || len(b) > MaxHead {
 		return nil, foci.Errorf(foci.Protocol, "chunk manifest list of %d bytes: want 1 to %d manifests of %d bytes each", len(b), foci.MaxParts, ManifestSize)

@@ -61,7 +61,7 @@ func (o Op) IsTombstone() bool {
 	return o == OpRemove || o == OpRetract || o == OpClear || o == OpFencedClear || o == OpStrictClear
 }
 
-// IsBallot reports whether the version of the transaction is a ballot of compare-and-set.
+// IsBallot reports whether the transaction's version is a compare-and-set ballot.
 func (o Op) IsBallot() bool { return o >= OpSwap && o <= OpStrictClear }
 
 // IsFenced reports whether the record carries the object's fencing tokens. Only

@@ -103,12 +103,12 @@ type ChunkMeta struct {
 	Index  uint32
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (m *ChunkMeta) Append(b []byte) []byte {
 	return codec.AppendU32(append(b, m.Upload[:]...), m.Index)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (m *ChunkMeta) Decode(r *codec.Reader) {
 	r.Fixed(m.Upload[:])
 	m.Index = r.U32()

@@ -9,21 +9,21 @@ import (
 // that a backend remembers of removed objects after it has dropped their
 // records and tombstones.
 type Watermark struct {
-	Version foci.Version // every dropped record is at or below it
+	Version foci.Version // every dropped record has this version or an older one
 	Drops   uint64       // counts drops, because not every drop raises Version
 }
 
 const watermarkSize = 16 + 8
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (f *Watermark) Append(b []byte) []byte {
 	return codec.AppendU64(codec.AppendVersion(b, f.Version), f.Drops)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (f *Watermark) Decode(r *codec.Reader) { f.Version, f.Drops = r.Version(), r.U64() }
 
-// Raise is the watermark after a record of version v was dropped.
+// Raise returns the watermark that results from dropping a record with version v.
 func (f Watermark) Raise(v foci.Version) Watermark {
 	if f.Version.Less(v) {
 		f.Version = v
@@ -46,7 +46,7 @@ type ReplicaState struct {
 	BaseOp    Op           // BaseOp is the base's operation, or 0 if there is no base.
 	Count     uint32       // transactions from the base onward, excluding voids
 	Sum       Hash         // sum of Entry.Sum from the base onward, including voids
-	Size      uint64       // bytes of content from the base up
+	Size      uint64       // content size in bytes, from the base onward
 	Newest    foci.Version // newest version held
 	Watermark Watermark    // Watermark is the watermark of the object's token range.
 }
@@ -74,7 +74,7 @@ func (v *ReplicaState) Seen() foci.Version {
 	return v.Newest
 }
 
-// Exists reports whether the object has content: a put, or appends without one.
+// Exists reports whether the object has content, either from a put or from appends alone.
 func (v *ReplicaState) Exists() bool {
 	if v.BaseOp.IsTombstone() {
 		return v.Count > 1
@@ -85,7 +85,7 @@ func (v *ReplicaState) Exists() bool {
 // ReplicaStateSize is the length of an encoded ReplicaState.
 const ReplicaStateSize = 16 + 1 + 4 + 16 + 8 + 16 + watermarkSize
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (v *ReplicaState) Append(b []byte) []byte {
 	b = append(codec.AppendVersion(b, v.Base), byte(v.BaseOp))
 	b = append(codec.AppendU32(b, v.Count), v.Sum[:]...)
@@ -93,7 +93,7 @@ func (v *ReplicaState) Append(b []byte) []byte {
 	return v.Watermark.Append(codec.AppendVersion(b, v.Newest))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (v *ReplicaState) Decode(r *codec.Reader) {
 	v.Base = r.Version()
 	v.BaseOp = Op(r.U8())

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Sum is a sum of keyed hashes modulo 2^128, by which replicas compare what they hold:
-// see package digest.
+// Sum is a sum of keyed hashes modulo 2^128. Replicas use sums to compare their contents; see
+// package digest.
 type Sum struct{ Lo, Hi uint64 }
 
 // Add returns s + o.
@@ -35,8 +35,8 @@ func (s Sum) String() string {
 // SumSize is the length of an encoded sum, in bytes.
 const SumSize = 16
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (s Sum) Append(b []byte) []byte { return codec.AppendU64(codec.AppendU64(b, s.Lo), s.Hi) }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (s *Sum) Decode(r *codec.Reader) { s.Lo, s.Hi = r.U64(), r.U64() }

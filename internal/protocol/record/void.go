@@ -15,12 +15,12 @@ type Void struct {
 // VoidSize is the length of an encoded Void.
 const VoidSize = 16 + 1
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (w *Void) Append(b []byte) []byte {
 	return codec.AppendBool(codec.AppendVersion(b, w.Version), w.Above)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (w *Void) Decode(r *codec.Reader) { w.Version, w.Above = r.Version(), r.Bool() }
 
 // Covers reports whether w deletes transaction v. base is the newest base at or
@@ -39,7 +39,7 @@ func VoidOf(meta []byte) (w Void, err error) {
 // record of op.
 func Standing(op Op, meta []byte) []byte { return meta[:len(meta)-len(ContentMeta(op, meta))] }
 
-// ContentMeta is the metadata of the content that a record of op stores.
+// ContentMeta returns the part of meta that describes the content, for a record with operation op.
 func ContentMeta(op Op, meta []byte) []byte {
 	switch {
 	case op.Voids():

@@ -17,11 +17,11 @@ const (
 	clientPrefix = "client/"
 )
 
-// Node is the principal of a member.
+// Node returns the principal of the cluster member with the given ID.
 func Node(id foci.NodeID) Principal { return Principal(nodePrefix + id.String()) }
 
-// Client is the principal of a client.
+// Client returns the principal of the client with the given name.
 func Client(name string) Principal { return Principal(clientPrefix + name) }
 
-// IsNode reports whether it is a member's.
+// IsNode reports whether the principal belongs to a cluster member.
 func (p Principal) IsNode() bool { return strings.HasPrefix(string(p), nodePrefix) }

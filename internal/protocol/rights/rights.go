@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Op is one kind of thing that a principal may do to a bucket.
+// Op is a kind of access that a principal may have to a bucket.
 type Op uint8
 
 // The operations, as bit flags. Admin cannot be limited to a bucket.
@@ -17,7 +17,7 @@ const (
 	Admin
 )
 
-// MaxBuckets is the most buckets that one principal's rights name.
+// MaxBuckets is the maximum number of buckets that one principal's rights can name.
 const MaxBuckets = 64
 
 // MaxText is the longest text form, in bytes.
@@ -59,7 +59,7 @@ func (r Rights) Allows(op Op, name string) bool {
 	return found && (r.all|r.buckets[i].ops)&op == op
 }
 
-// Everything reports whether no request can be refused for lack of a right.
+// Everything reports whether r permits every request.
 func (r Rights) Everything() bool { return r.all == Read|Write|Admin }
 
 // Named returns the sorted names of the buckets that have their own
@@ -76,7 +76,7 @@ func (r Rights) Named() []string {
 // restored.
 var Restoring = foci.Name{Bucket: Reserved + "restore", Key: "progress"}
 
-// IsReserved reports whether a bucket is one that the cluster keeps for itself.
+// IsReserved reports whether a bucket is reserved for the cluster's internal use.
 func IsReserved(bucket string) bool { return strings.HasPrefix(bucket, Reserved) }
 
 // Scoped reports whether r lacks read or write access to some unreserved
@@ -98,7 +98,7 @@ func (r Rights) String() string {
 	return strings.Join(parts, ",")
 }
 
-// String is the text form of reading and writing: r, w or rw.
+// String returns the read and write flags as text: r, w or rw.
 func (o Op) String() string {
 	s := ""
 	if o&Read != 0 {
@@ -110,7 +110,7 @@ func (o Op) String() string {
 	return s
 }
 
-// Parse reads the text form. It fails with Invalid.
+// Parse parses the text form of rights. It fails with Invalid if the text is malformed.
 func Parse(text string) (Rights, error) {
 	var r Rights
 	if len(text) > MaxText {
@@ -133,7 +133,7 @@ func Parse(text string) (Rights, error) {
 	return r, nil
 }
 
-// add takes one part of the text form.
+// add parses one comma-separated part of the text form and adds its rights.
 func (r *Rights) add(part string) error {
 	if part == "admin" {
 		r.all |= Admin

@@ -38,8 +38,8 @@ func Above(seen foci.Version, nonce uint64) (foci.Version, error) {
 // Evidence is the information, besides its own clock, that a replica uses to
 // validate a version's time.
 type Evidence struct {
-	// Held is the newest time that an owner of the object is known to hold
-	// durably: of a version of the object, or of the watermark of its range.
+	// Held is the newest time that an owner of the object is known to have stored durably, either in a
+	// version of the object or in the watermark of the object's range.
 	Held int64
 	// Unproved reports that the sender is neither authenticated nor a member.
 	Unproved bool
@@ -67,8 +67,8 @@ func Accept(t int64, e Evidence, now int64) error {
 	}
 }
 
-// Explains reports whether an owner that holds the time held is evidence for a
-// version of time t.
+// Explains reports whether an owner's stored time, held, is sufficient evidence for a version with
+// time t.
 func Explains(held, t int64) bool { return held >= t-1 }
 
 // Unprovable reports whether no evidence can make a replica accept t.
@@ -76,7 +76,7 @@ func Unprovable(t int64, e Evidence, now int64) bool {
 	return e.Unproved && t > now+int64(foci.MaxUnprovedAhead)
 }
 
-// median is the upper median, or own when there are none. The list is short.
+// median returns the upper median of clocks, or own if clocks is empty. It expects a short list.
 func median(clocks []int64, own int64) int64 {
 	if len(clocks) == 0 {
 		return own

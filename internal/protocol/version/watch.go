@@ -13,8 +13,8 @@ import (
 // the local clock (behind if By is negative), with an error of at most Bound.
 type Offset struct{ By, Bound time.Duration }
 
-// ahead is 1 when the other clock is certainly over [foci.MaxClockAhead] ahead,
-// -1 when it is as much behind, else 0.
+// ahead returns 1 if the other clock is certainly more than [foci.MaxClockAhead] ahead, -1 if it is
+// certainly that far behind, and 0 otherwise.
 func (o Offset) ahead() int {
 	switch {
 	case o.By > 0 && o.By-o.Bound > foci.MaxClockAhead:

@@ -9,7 +9,7 @@ import (
 // Need is the right that a request needs.
 type Need struct {
 	Anyone bool      // no right is required
-	Op     rights.Op // the right
+	Op     rights.Op // the required right
 	Or     rights.Op // an alternative right; 0 = none
 	Verb   string    // Verb describes the request in error messages.
 

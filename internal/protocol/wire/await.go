@@ -20,13 +20,13 @@ type Await struct {
 	Scope
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (a *Await) Append(b []byte) []byte {
 	b = codec.AppendVersion(append(a.append(b), a.ID[:]...), a.After)
 	return a.appendScope(codec.AppendU32(b, uint32(a.Wait/time.Millisecond)))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (a *Await) Decode(r *codec.Reader) {
 	a.decode(r)
 	r.Fixed(a.ID[:])
@@ -35,7 +35,7 @@ func (a *Await) Decode(r *codec.Reader) {
 	a.decodeScope(r)
 }
 
-// About is the object.
+// About returns the ID of the object.
 func (a *Await) About() foci.ID { return a.ID }
 
 func (a *Await) needs() Need { return a.reads(a.ID) }
@@ -46,12 +46,12 @@ type Awaited struct {
 	Newest foci.Version // the replica's newest version; not newer than After on timeout
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (a *Awaited) Append(b []byte) []byte {
 	return codec.AppendVersion(codec.AppendU64(b, uint64(a.Epoch)), a.Newest)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (a *Awaited) Decode(r *codec.Reader) {
 	a.Epoch = foci.Epoch(r.U64())
 	a.Newest = r.Version()

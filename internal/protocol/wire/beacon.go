@@ -5,7 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxBeacon is the longest beacon, in bytes: one packet on any network.
+// MaxBeacon is the maximum size of a beacon in bytes. It fits in one packet on any network.
 const MaxBeacon = 1400
 
 // Beacon is a node's announcement by multicast, in one packet, so that nodes find
@@ -19,13 +19,13 @@ type Beacon struct {
 	Route Route
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (b *Beacon) Append(to []byte) []byte {
 	to = codec.AppendU64(codec.AppendU64(to, uint64(b.Time)), b.Nonce)
 	return b.Route.append(codec.AppendString(to, b.Cluster))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (b *Beacon) Decode(r *codec.Reader) {
 	b.Time, b.Nonce = r.I64(), r.U64()
 	b.Cluster = r.String(MaxCluster)

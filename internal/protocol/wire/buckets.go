@@ -16,10 +16,10 @@ type Buckets struct {
 	After string // exclusive; "" = from the beginning
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (q *Buckets) Append(b []byte) []byte { return codec.AppendString(q.append(b), q.After) }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (q *Buckets) Decode(r *codec.Reader) {
 	q.decode(r)
 	q.After = r.String(foci.MaxBucketLen)
@@ -35,7 +35,7 @@ type BucketsReply struct {
 	Next  string // Next is the After value for the next page, or empty on the last page.
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (a *BucketsReply) Append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendU64(b, uint64(a.Epoch)), uint32(len(a.Names)))
 	for _, n := range a.Names {
@@ -44,7 +44,7 @@ func (a *BucketsReply) Append(b []byte) []byte {
 	return codec.AppendString(b, a.Next)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (a *BucketsReply) Decode(r *codec.Reader) {
 	a.Epoch = foci.Epoch(r.U64())
 	a.Names = make([]string, r.Count(MaxBuckets, 4))

@@ -25,7 +25,7 @@ type Uploads struct {
 	Uploads []Upload
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (u *Uploads) Append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendBool(u.append(b), u.Refuse), uint32(len(u.Uploads)))
 	for i := range u.Uploads {
@@ -35,7 +35,7 @@ func (u *Uploads) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (u *Uploads) Decode(r *codec.Reader) {
 	u.decode(r)
 	u.Refuse = r.Bool()
@@ -48,7 +48,7 @@ func (u *Uploads) Decode(r *codec.Reader) {
 	}
 }
 
-// About is zero: the request is for the backend that the target names.
+// About returns zero, because the request addresses a whole backend.
 func (u *Uploads) About() foci.ID { return foci.ID{} }
 
 // Removed asks a replica whether, for each object, it holds nothing or only the
@@ -62,13 +62,13 @@ type Removed struct {
 // MaxRemoved is the maximum number of objects in one request.
 const MaxRemoved = 1024
 
-// Tombstone is the remove of an object.
+// Tombstone identifies the transaction that removed an object.
 type Tombstone struct {
 	Object  foci.ID
 	Version foci.Version
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (m *Removed) Append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendBool(m.append(b), m.Destroy), uint32(len(m.Objects)))
 	for i := range m.Objects {
@@ -77,7 +77,7 @@ func (m *Removed) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (m *Removed) Decode(r *codec.Reader) {
 	m.decode(r)
 	m.Destroy = r.Bool()
@@ -88,7 +88,7 @@ func (m *Removed) Decode(r *codec.Reader) {
 	}
 }
 
-// About is zero: the request is for the backend that the target names.
+// About returns zero, because the request addresses a whole backend.
 func (m *Removed) About() foci.ID { return foci.ID{} }
 
 // Verdicts is the response to Uploads or Removed, in request order.
@@ -97,7 +97,7 @@ type Verdicts struct {
 	Yes   []bool // Uploads: the upload is unreferenced; Removed: at most the tombstone is left
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (v *Verdicts) Append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendU64(b, uint64(v.Epoch)), uint32(len(v.Yes)))
 	for _, is := range v.Yes {
@@ -106,7 +106,7 @@ func (v *Verdicts) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (v *Verdicts) Decode(r *codec.Reader) {
 	v.Epoch = foci.Epoch(r.U64())
 	v.Yes = make([]bool, r.Count(MaxRemoved, 1))

@@ -66,8 +66,8 @@ func (c *Compared) decode(r *codec.Reader) {
 	}
 }
 
-// Sums asks for the digest sums of all cells of level To in some cells of level From. A
-// cell of level n is the ids with one prefix of n bits: see package digest.
+// Sums asks for the digest sums of all level-To cells inside the given level-From cells. A cell of
+// level n holds the IDs that share an n-bit prefix; see package digest.
 type Sums struct {
 	Target
 	Compared
@@ -76,12 +76,12 @@ type Sums struct {
 	Set      uint32 // count only buckets stored on this set of groups; 0 = the default groups
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (s *Sums) Append(b []byte) []byte {
 	return codec.AppendU32(appendCells(append(s.Compared.append(s.Target.append(b)), s.From, s.To), s.Cells), s.Set)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (s *Sums) Decode(r *codec.Reader) {
 	s.Target.decode(r)
 	s.Compared.decode(r)
@@ -90,7 +90,7 @@ func (s *Sums) Decode(r *codec.Reader) {
 	s.Set = laterU32(r)
 }
 
-// About is zero: the request is for the backend that the target names.
+// About returns zero, because the request addresses a whole backend.
 func (s *Sums) About() foci.ID { return foci.ID{} }
 
 // laterU32 reads a trailing field that older builds omit, or returns 0.
@@ -117,7 +117,7 @@ func decodeCells(r *codec.Reader) []uint32 {
 	return cells
 }
 
-// SumsReply has the sums, in the order of the cells.
+// SumsReply is the response to Sums. It lists the sums in cell order.
 type SumsReply struct {
 	Epoch foci.Epoch
 	Depth uint8 // Depth is the depth of the replica's tree.
@@ -131,7 +131,7 @@ type SumsReply struct {
 	KeepsHistory bool
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (s *SumsReply) Append(b []byte) []byte {
 	b = codec.AppendU32(append(codec.AppendU64(b, uint64(s.Epoch)), s.Depth), uint32(len(s.Sums)))
 	for _, sum := range s.Sums {
@@ -140,7 +140,7 @@ func (s *SumsReply) Append(b []byte) []byte {
 	return codec.AppendBool(s.HandoffState.append(codec.AppendVersion(b, s.Watermark)), s.KeepsHistory)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (s *SumsReply) Decode(r *codec.Reader) {
 	s.Epoch, s.Depth = foci.Epoch(r.U64()), r.U8()
 	s.Sums = make([]record.Sum, r.Count(MaxCellSums, record.SumSize))
@@ -170,13 +170,13 @@ type Objects struct {
 	Set     uint32 // as in Sums
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (o *Objects) Append(b []byte) []byte {
 	b = appendCells(append(o.Compared.append(o.Target.append(b)), o.Level), o.Cells)
 	return codec.AppendU32(codec.AppendBool(append(b, o.After[:]...), o.History), o.Set)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (o *Objects) Decode(r *codec.Reader) {
 	o.Target.decode(r)
 	o.Compared.decode(r)
@@ -187,23 +187,23 @@ func (o *Objects) Decode(r *codec.Reader) {
 	o.Set = laterU32(r)
 }
 
-// About is zero: the request is for the backend that the target names.
+// About returns zero, because the request addresses a whole backend.
 func (o *Objects) About() foci.ID { return foci.ID{} }
 
-// ObjectSum is an object or chunk and what it adds to the sums of its replica.
+// ObjectSum identifies an object or chunk and gives its contribution to the replica's sums.
 type ObjectSum struct {
 	ID  foci.ID
 	Sum record.Sum
 }
 
-// ObjectsReply has the first objects, by id.
+// ObjectsReply is the response to Objects. It lists the first matching objects in ID order.
 type ObjectsReply struct {
 	Epoch   foci.Epoch
 	Objects []ObjectSum
 	More    bool
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (o *ObjectsReply) Append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendBool(codec.AppendU64(b, uint64(o.Epoch)), o.More), uint32(len(o.Objects)))
 	for i := range o.Objects {
@@ -212,7 +212,7 @@ func (o *ObjectsReply) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (o *ObjectsReply) Decode(r *codec.Reader) {
 	o.Epoch, o.More = foci.Epoch(r.U64()), r.Bool()
 	o.Objects = make([]ObjectSum, r.Count(MaxObjectSums, len(foci.ID{})+record.SumSize))

@@ -7,16 +7,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxErrorText is the most text that an error carries over the wire.
+// MaxErrorText is the maximum length of an error's text on the wire.
 const MaxErrorText = 1024
 
-// Error is a [foci.Error] on the wire: the head of a reply with the error flag.
+// Error is the wire form of a [foci.Error]. It is the head of a reply that has the error flag set.
 type Error struct {
 	Kind       foci.Kind
 	Epoch      foci.Epoch // Epoch is the replica's layout epoch, set with StaleLayout.
 	RetryAfter time.Duration
 	Text       string
-	From       foci.NodeID // the node that failed, when a relay passes the error on; zero: the sender
+	From       foci.NodeID // the node that failed, if a relay forwards the error; zero means the sender failed
 	Overload   Overload    // Overload is set with Busy. It is omitted from the encoding when zero.
 }
 
@@ -24,13 +24,14 @@ type Error struct {
 // refusal has another reason, or that the node does not report it.
 type Overload uint8
 
-// The kinds of overload. After either of them a client sends the node fewer long bodies at a time.
+// The kinds of overload. A client that receives either kind sends fewer large bodies to the node
+// concurrently.
 const (
 	MemoryFull Overload = 1 // The memory for requests is used up.
-	QueueFull  Overload = 2 // The node is storing bodies, and its queue has no place for this one.
+	QueueFull  Overload = 2 // The node is still storing bodies, but its queue is too full to accept this request.
 )
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (e *Error) Append(b []byte) []byte {
 	b = codec.AppendU64(append(b, byte(e.Kind)), uint64(e.Epoch))
 	b = codec.AppendU32(b, uint32(min(e.RetryAfter/time.Millisecond, 1<<31)))
@@ -42,7 +43,7 @@ func (e *Error) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes. An unknown kind becomes Internal.
+// Decode reads the encoding that Append writes. An unknown kind becomes Internal.
 func (e *Error) Decode(r *codec.Reader) {
 	e.Kind = foci.Kind(r.U8())
 	if e.Kind >= foci.NumKinds {

@@ -24,14 +24,14 @@ type Fetch struct {
 	Scope
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (f *Fetch) Append(b []byte) []byte {
 	b = append(f.append(b), f.ID[:]...)
 	b = codec.AppendVersion(codec.AppendVersion(b, f.From), f.To)
 	return f.appendScope(codec.AppendU32(codec.AppendU32(codec.AppendU32(b, f.Limit), f.Offset), f.MaxBytes))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (f *Fetch) Decode(r *codec.Reader) {
 	f.decode(r)
 	r.Fixed(f.ID[:])
@@ -63,14 +63,14 @@ type FetchReply struct {
 	Epoch   foci.Epoch
 	Name    foci.Name
 	Entries []FetchedEntry
-	More    bool // the log goes on after the last entry, up to the To of the request
+	More    bool // more entries follow, up to the request's To version
 
 	// Since is set when history was requested. Transactions below it may be missing
 	// because of the replica's retention. Zero means that the log is complete.
 	Since foci.Version
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (f *FetchReply) Append(b []byte) []byte {
 	b = codec.AppendU64(b, uint64(f.Epoch))
 	b = codec.AppendString(codec.AppendString(b, f.Name.Bucket), f.Name.Key)
@@ -102,7 +102,7 @@ func decodeEntries(r *codec.Reader) (more bool, entries []FetchedEntry) {
 	return more, entries
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (f *FetchReply) Decode(r *codec.Reader) {
 	f.Epoch = foci.Epoch(r.U64())
 	f.Name.Bucket = r.String(foci.MaxBucketLen)
@@ -113,7 +113,7 @@ func (f *FetchReply) Decode(r *codec.Reader) {
 	}
 }
 
-// About is the object or chunk.
+// About returns the ID of the object or chunk.
 func (f *Fetch) About() foci.ID { return f.ID }
 
 func (f *Fetch) needs() Need {

@@ -22,7 +22,7 @@ type HandoffState struct {
 	Doubts []Doubt // sorted and disjoint
 }
 
-// Ahead is a promise for one object, far ahead of the clocks.
+// Ahead is a promise for one object whose ballot time is far ahead of the clocks.
 type Ahead struct {
 	ID     foci.ID
 	Ballot foci.Version
@@ -62,7 +62,7 @@ func (q *HandoffState) decode(r *codec.Reader) {
 	q.Doubts = DecodeDoubts(r)
 }
 
-// AppendDoubts encodes.
+// AppendDoubts appends the encoding of a list of doubts to b.
 func AppendDoubts(b []byte, all []Doubt) []byte {
 	b = codec.AppendU32(b, uint32(len(all)))
 	for i := range all {
@@ -71,7 +71,7 @@ func AppendDoubts(b []byte, all []Doubt) []byte {
 	return b
 }
 
-// DecodeDoubts decodes.
+// DecodeDoubts reads a list written by [AppendDoubts].
 func DecodeDoubts(r *codec.Reader) []Doubt {
 	all := make([]Doubt, r.Count(MaxDoubts, 32))
 	for i := range all {

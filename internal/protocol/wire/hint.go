@@ -21,13 +21,13 @@ type Hint struct {
 	Version foci.Version
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (h *Hint) Append(b []byte) []byte {
 	b = codec.AppendU32(append(h.append(b), h.ID[:]...), uint32(h.Missed))
 	return codec.AppendVersion(codec.AppendBool(h.appendScope(b), h.Now), h.Version)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (h *Hint) Decode(r *codec.Reader) {
 	h.decode(r)
 	r.Fixed(h.ID[:])
@@ -45,18 +45,18 @@ func (h *Hint) Decode(r *codec.Reader) {
 // group has all the content that the replica held at the time of the request.
 type HintReply struct{ Epoch foci.Epoch }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (h *HintReply) Append(b []byte) []byte { return codec.AppendU64(b, uint64(h.Epoch)) }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (h *HintReply) Decode(r *codec.Reader) { h.Epoch = foci.Epoch(r.U64()) }
 
-// About is the object or chunk.
+// About returns the ID of the object or chunk.
 func (h *Hint) About() foci.ID { return h.ID }
 
 func (h *Hint) needs() Need {
 	if h.Now {
-		return h.reads(h.ID) // it only copies existing data on behalf of a read
+		return h.reads(h.ID) // the request only copies existing data on behalf of a read
 	}
 	return Need{Op: rights.Write, Verb: "write", Scope: &h.Scope, ID: h.ID}
 }

@@ -18,10 +18,10 @@ type Change struct {
 	Request []byte // a status.ChangeRequest as JSON
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (c *Change) Append(b []byte) []byte {
 	return codec.AppendBytes(codec.AppendBool(b, c.Plan), c.Request)
 }
 
-// Decode decodes. Request aliases the message.
+// Decode reads the encoding that Append writes. Request aliases the message.
 func (c *Change) Decode(r *codec.Reader) { c.Plan, c.Request = r.Bool(), r.Bytes(MaxChange) }

@@ -21,8 +21,8 @@ const (
 	MaxListedMeta = 512 << 10
 )
 
-// List asks one backend for the keys of a bucket, tombstones included, in
-// order, after a key.
+// List asks one backend for a bucket's keys in sorted order, starting after a given key. The
+// response includes tombstones.
 type List struct {
 	Target
 	Bucket string
@@ -35,7 +35,7 @@ type List struct {
 	// removed, called the witness of the common prefix. If Delimiter is empty, or
 	// the replica is too old to know it, all keys are returned.
 	Delimiter string
-	Removed   bool // a removed key is a witness too
+	Removed   bool // a removed key may also be the witness of a common prefix
 
 	// Describe selects the keys whose metadata is also returned. Older replicas
 	// return no metadata.
@@ -46,24 +46,24 @@ type List struct {
 // the metadata each, so that neither has to read all of it.
 type Share uint8
 
-// The shares of keys, by the lowest bit of the object's id.
+// The possible shares. The lowest bit of an object's ID determines the share of its key.
 const (
 	FirstHalf  Share = 1
 	SecondHalf Share = 2
 	AllKeys          = FirstHalf | SecondHalf
 )
 
-// Has reports whether an object is of the share.
+// Has reports whether the object with the given ID belongs to the share.
 func (s Share) Has(id *foci.ID) bool { return s>>(id[len(id)-1]&1)&1 == 1 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (l *List) Append(b []byte) []byte {
 	b = codec.AppendString(codec.AppendString(l.append(b), l.Bucket), l.Prefix)
 	b = codec.AppendU32(codec.AppendString(b, l.After), l.Limit)
 	return append(codec.AppendBool(codec.AppendString(b, l.Delimiter), l.Removed), byte(l.Describe))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (l *List) Decode(r *codec.Reader) {
 	l.decode(r)
 	l.Bucket = r.String(foci.MaxBucketLen)
@@ -83,7 +83,7 @@ func (l *List) Decode(r *codec.Reader) {
 	}
 }
 
-// Listed is one key of a bucket and what the backend holds of it.
+// Listed is one key of a bucket and the backend's state of that object.
 type Listed struct {
 	Key          string
 	ReplicaState record.ReplicaState
@@ -143,7 +143,7 @@ const (
 	allListedBits = contentBits | skipsBit | describedBit
 )
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (l *ListReply) Append(b []byte) []byte {
 	b = codec.AppendBool(codec.AppendU64(b, uint64(l.Epoch)), l.More)
 	b = codec.AppendU32(b, uint32(len(l.Keys)))
@@ -175,7 +175,7 @@ func (l *ListReply) appendMore(b []byte) []byte {
 	return b
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (l *ListReply) Decode(r *codec.Reader) {
 	l.Epoch = foci.Epoch(r.U64())
 	l.More = r.Bool()
@@ -209,7 +209,7 @@ func (l *ListReply) decodeMore(r *codec.Reader) {
 	}
 }
 
-// About is zero: a listing is of one backend.
+// About returns zero, because the request addresses a whole backend.
 func (l *List) About() foci.ID { return foci.ID{} }
 
 func (l *List) needs() Need { return Need{Op: rights.Read, Verb: "list", Bucket: l.Bucket} }

@@ -24,13 +24,13 @@ type Prepare struct {
 	Evidence version.Evidence
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (p *Prepare) Append(b []byte) []byte {
 	b = codec.AppendVersion(append(p.append(b), p.ID[:]...), p.Ballot)
 	return p.appendScope(codec.AppendU32(b, p.Limit))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (p *Prepare) Decode(r *codec.Reader) {
 	p.decode(r)
 	r.Fixed(p.ID[:])
@@ -54,7 +54,7 @@ type PrepareReply struct {
 	More         bool           // there are more entries than the Limit
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (p *PrepareReply) Append(b []byte) []byte {
 	b = codec.AppendU64(codec.AppendU64(b, uint64(p.Epoch)), uint64(p.Clock))
 	b = p.ReplicaState.Append(codec.AppendBool(p.Promises.append(b), p.Outbid))
@@ -62,7 +62,7 @@ func (p *PrepareReply) Append(b []byte) []byte {
 	return appendEntries(b, p.More, p.Entries)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (p *PrepareReply) Decode(r *codec.Reader) {
 	p.Epoch = foci.Epoch(r.U64())
 	p.Clock = r.I64()
@@ -74,11 +74,11 @@ func (p *PrepareReply) Decode(r *codec.Reader) {
 	p.More, p.Entries = decodeEntries(r)
 }
 
-// About is the object.
+// About returns the ID of the object.
 func (p *Prepare) About() foci.ID { return p.ID }
 
-// needs requires write permission. A writer may see the object's state, as with
-// a [Query] for a write.
+// needs reports that a Prepare requires write permission. A writer may see the object's state, as
+// with a [Query] for a write.
 func (p *Prepare) needs() Need {
 	n := p.reads(p.ID)
 	n.Op, n.Verb = rights.Write, "write"

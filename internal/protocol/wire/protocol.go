@@ -16,7 +16,7 @@ type Protocols struct {
 	Max uint16 `json:"max"`
 }
 
-// Spoken are the versions that this code speaks.
+// Spoken returns the protocol versions that this build supports.
 func Spoken() Protocols { return Protocols{MinProtocol, MaxProtocol} }
 
 // String returns "1-2", or "2" for a single version. The zero value prints as
@@ -31,7 +31,7 @@ func (p Protocols) String() string {
 	return strconv.Itoa(int(p.Min)) + "-" + strconv.Itoa(int(p.Max))
 }
 
-// Common is the newest version in both ranges; false when there is none.
+// Common returns the newest version that is in both ranges, or false if the ranges do not overlap.
 func (p Protocols) Common(o Protocols) (uint16, bool) {
 	v := min(p.Max, o.Max)
 	return v, v >= max(p.Min, o.Min)
@@ -40,7 +40,7 @@ func (p Protocols) Common(o Protocols) (uint16, bool) {
 // MaxCluster is the longest name of a cluster, in bytes.
 const MaxCluster = 64
 
-// The longest message, in bytes.
+// The maximum sizes of a message's parts, in bytes.
 const (
 	MaxHead = 2 << 20
 	MaxBody = 16 << 20 // payloads need 4 MiB, layouts more

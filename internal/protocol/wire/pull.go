@@ -5,14 +5,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxPulled is the most objects in one Pull.
+// MaxPulled is the maximum number of objects in one Pull.
 const MaxPulled = 1024
 
 // Pull asks a replica for all its records of some objects and chunks. A backend
 // uses it to copy data from another replica.
 type Pull struct {
 	Target
-	From foci.Version // applies to the first object, whose older records the requester has
+	From foci.Version // first version to return of the first object; the requester already has the older records
 	IDs  []foci.ID
 	Part PullPart
 }
@@ -20,7 +20,7 @@ type Pull struct {
 // PullPart says which part of the logs is wanted.
 type PullPart uint8
 
-// The parts. Older builds do not know the field, and always request and return
+// The values of PullPart. Older builds do not know the field, and always request and return
 // everything.
 const (
 	PullAll     PullPart = iota
@@ -28,7 +28,7 @@ const (
 	PullOutline          // object logs without payloads
 )
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (p *Pull) Append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendVersion(p.append(b), p.From), uint32(len(p.IDs)))
 	for i := range p.IDs {
@@ -37,7 +37,7 @@ func (p *Pull) Append(b []byte) []byte {
 	return append(b, byte(p.Part))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (p *Pull) Decode(r *codec.Reader) {
 	p.decode(r)
 	p.From = r.Version()
@@ -53,7 +53,7 @@ func (p *Pull) Decode(r *codec.Reader) {
 	}
 }
 
-// About is zero: the request is for the backend that the target names.
+// About returns zero, because the request addresses a whole backend.
 func (p *Pull) About() foci.ID { return foci.ID{} }
 
 // Pulled holds one log for each of the leading objects of a Pull, in request
@@ -65,7 +65,7 @@ type Pulled struct {
 	Logs  []FetchReply
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (p *Pulled) Append(b []byte) []byte {
 	b = codec.AppendU32(b, uint32(len(p.Logs)))
 	for i := range p.Logs {
@@ -74,7 +74,7 @@ func (p *Pulled) Append(b []byte) []byte {
 	return codec.AppendU64(b, uint64(p.Epoch)) // goes last, because a log's trailing fields are optional at the end of a message
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (p *Pulled) Decode(r *codec.Reader) {
 	p.Logs = make([]FetchReply, 0, r.Count(MaxPulled, 29))
 	for range cap(p.Logs) {

@@ -37,13 +37,13 @@ func (q *Query) Writes() bool {
 	return q.For == ForWrite || q.For == Unsaid && q.Inline == 0
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (q *Query) Append(b []byte) []byte {
 	b = append(q.append(b), q.ID[:]...)
 	return append(q.appendScope(codec.AppendU32(b, q.Inline)), byte(q.For))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (q *Query) Decode(r *codec.Reader) {
 	q.decode(r)
 	r.Fixed(q.ID[:])
@@ -98,7 +98,7 @@ func (p *Promises) decode(r *codec.Reader) {
 	p.Promised, p.Inherited = r.Version(), r.Version()
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (q *QueryReply) Append(b []byte) []byte {
 	b = codec.AppendU64(codec.AppendU64(b, uint64(q.Epoch)), uint64(q.Clock))
 	b = codec.AppendBool(q.ReplicaState.Append(b), q.Inline)
@@ -115,7 +115,7 @@ func (q *QueryReply) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (q *QueryReply) Decode(r *codec.Reader) {
 	q.Epoch = foci.Epoch(r.U64())
 	q.Clock = r.I64()
@@ -134,7 +134,8 @@ func (q *QueryReply) Decode(r *codec.Reader) {
 	}
 }
 
-// Seen is the newest version that a change must be above.
+// Seen returns the newest version that the replica reported. A new change must use a higher
+// version.
 func (q *QueryReply) Seen() foci.Version {
 	if v := q.ReplicaState.Seen(); !v.Less(q.Promised) {
 		return v
@@ -147,7 +148,7 @@ func (q *QueryReply) decodeEntry(r *codec.Reader) {
 	q.Meta = r.Bytes(foci.MaxMetaLen)
 }
 
-// About is the object or chunk.
+// About returns the ID of the object or chunk.
 func (q *Query) About() foci.ID { return q.ID }
 
 func (q *Query) needs() Need {

@@ -17,17 +17,17 @@ type Forward struct {
 	Head   []byte     // Head is the head of the forwarded request.
 }
 
-// maxForwarded is the longest head of a request that is relayed: the rest of a
-// head of MaxHead is for the other fields of Forward or [Relayed].
+// maxForwarded is the maximum head size of a relayed request. It leaves room within MaxHead for the
+// other fields of Forward or [Relayed].
 const maxForwarded = MaxHead - maxEnvelope
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (f *Forward) Append(b []byte) []byte {
 	b = append(b, f.Node[:]...)
 	return codec.AppendBytes(append(codec.AppendU16(b, uint16(f.Method)), byte(f.Class)), f.Head)
 }
 
-// Decode decodes; Head aliases the message.
+// Decode reads the encoding that Append writes. Head aliases the message.
 func (f *Forward) Decode(r *codec.Reader) {
 	r.Fixed(f.Node[:])
 	f.Method = Method(r.U16())
@@ -56,13 +56,13 @@ type Relayed struct {
 	Head      []byte // Head is the head of the relayed request.
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (m *Relayed) Append(b []byte) []byte {
 	b = codec.AppendString(codec.AppendString(b, string(m.Requester)), m.Rights.String())
 	return codec.AppendBytes(codec.AppendU16(codec.AppendU16(b, m.Protocol), uint16(m.Method)), m.Head)
 }
 
-// Decode decodes; Head aliases the message.
+// Decode reads the encoding that Append writes. Head aliases the message.
 func (m *Relayed) Decode(r *codec.Reader) {
 	m.Requester = rights.Principal(r.String(MaxPrincipal))
 	var err error

@@ -2,8 +2,8 @@ package wire
 
 import "github.com/foci-store/foci/internal/protocol/codec"
 
-// Limits of a renewal: bytes of a public key and of a certificate, and the number
-// of authorities that are trusted at a time.
+// The limits of a renewal: the sizes in bytes of a public key and a certificate, and the number of
+// authorities that can be trusted at once.
 const (
 	MaxPublicKey   = 512
 	MaxCertificate = 8 << 10
@@ -16,10 +16,10 @@ type Renew struct {
 	PublicKey []byte // PKIX, DER
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (q *Renew) Append(b []byte) []byte { return codec.AppendBytes(b, q.PublicKey) }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (q *Renew) Decode(r *codec.Reader) { q.PublicKey = r.Bytes(MaxPublicKey) }
 
 // Renewed is the response to Renew.
@@ -28,7 +28,7 @@ type Renewed struct {
 	Authorities [][]byte // the responder's trusted authorities, in order, as DER
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (a *Renewed) Append(b []byte) []byte {
 	b = codec.AppendU32(codec.AppendBytes(b, a.Certificate), uint32(len(a.Authorities)))
 	for _, c := range a.Authorities {
@@ -37,7 +37,7 @@ func (a *Renewed) Append(b []byte) []byte {
 	return b
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (a *Renewed) Decode(r *codec.Reader) {
 	a.Certificate = r.Bytes(MaxCertificate)
 	for range r.Count(MaxAuthorities, 4) {

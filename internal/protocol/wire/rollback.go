@@ -14,7 +14,7 @@ type LogPos struct {
 	Offset  int64 // bytes
 }
 
-// Before reports whether the position is nearer to the log's beginning.
+// Before reports whether the position comes earlier in the log than o.
 func (p LogPos) Before(o LogPos) bool {
 	return p.Segment < o.Segment || p.Segment == o.Segment && p.Offset < o.Offset
 }
@@ -67,29 +67,29 @@ type Generations struct {
 	Generations []Generation
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (l *Generations) Append(b []byte) []byte {
 	return appendGenerations(codec.AppendBool(b, l.Founding), l.Generations)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (l *Generations) Decode(r *codec.Reader) {
 	l.Founding, l.Generations = r.Bool(), decodeGenerations(r)
 }
 
-// GenerationsReply returns what the responder remembers of those backends for which
-// it knew a different disk generation or a longer log.
+// GenerationsReply is the response to Generations. It lists the backends for which the responder
+// remembers a different disk generation or a longer log, with the remembered values.
 type GenerationsReply struct {
 	Founding bool // the responder had only new backends when it was started
 	Known    []Generation
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (l *GenerationsReply) Append(b []byte) []byte {
 	return appendGenerations(codec.AppendBool(b, l.Founding), l.Known)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (l *GenerationsReply) Decode(r *codec.Reader) {
 	l.Founding, l.Known = r.Bool(), decodeGenerations(r)
 }

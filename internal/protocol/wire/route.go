@@ -9,11 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxRoutes is the most entries in one message about routes.
+// MaxRoutes is the maximum number of route entries in one message.
 const MaxRoutes = foci.MaxNodes
 
-// MaxRouteBytes is the most bytes of entries in one message; the next comparison
-// (anti-entropy) finds what does not fit.
+// MaxRouteBytes is the maximum total size of the route entries in one message. The next
+// anti-entropy comparison finds the entries that did not fit.
 const MaxRouteBytes = 1 << 20
 
 const (
@@ -22,8 +22,8 @@ const (
 	routeVersions = 16 + 8 + 8
 )
 
-// Route is one node's entry in the table of members. An entry of a newer
-// (incarnation, counter) replaces an older one, whatever its fields are.
+// Route is one node's entry in the member table. An entry with a newer (incarnation, counter) pair
+// replaces an older entry, regardless of its other fields.
 type Route struct {
 	Node        foci.NodeID
 	Incarnation foci.Incarnation
@@ -35,14 +35,14 @@ type Route struct {
 	Proof RouteProof
 }
 
-// RouteProof proves that the node itself wrote a route: its certificate, and its
-// signature of [Route.Signed]. It is empty where nodes have no certificates.
+// RouteProof proves that a route was written by the node that it describes. It holds the node's
+// certificate and its signature of [Route.Signed]. It is empty in clusters without certificates.
 type RouteProof struct {
 	Cert []byte // DER
 	Sig  []byte
 }
 
-// The longest parts of a proof, in bytes.
+// The maximum sizes of a proof's parts, in bytes.
 const (
 	MaxProofCert = 2048
 	MaxProofSig  = 96
@@ -64,7 +64,7 @@ func (r *Route) Newer(o *Route) bool {
 	return a.Newer(b)
 }
 
-// Version identifies the entry among those of its node.
+// Version returns the version that distinguishes this entry from the node's other entries.
 func (r *Route) Version() RouteVersion {
 	return RouteVersion{Node: r.Node, Incarnation: r.Incarnation, Counter: r.Counter}
 }
@@ -103,7 +103,7 @@ func (r *Route) size() int {
 	return n
 }
 
-// FitRoutes cuts entries to as many as one message may carry.
+// FitRoutes returns the leading entries of all that fit in one message.
 func FitRoutes(all []Route) []Route {
 	room := MaxRouteBytes
 	for i := range all {
@@ -132,7 +132,8 @@ func decodeRoutes(rd *codec.Reader) []Route {
 
 func (p *RouteProof) size() int { return 4 + len(p.Cert) + 4 + len(p.Sig) }
 
-// appendProofs adds the proofs of routes, by index; none when no route has one.
+// appendProofs appends the proofs of the routes, identified by route index. It appends no proofs if
+// no route has one.
 func appendProofs(b []byte, all []Route) []byte {
 	if !slices.ContainsFunc(all, func(r Route) bool { return !r.Proof.IsZero() }) {
 		return codec.AppendU32(b, 0)
@@ -144,8 +145,8 @@ func appendProofs(b []byte, all []Route) []byte {
 	return b
 }
 
-// decodeProofs reads the proofs of routes that were decoded. A message of
-// protocol 1 ends before them. They alias the message.
+// decodeProofs reads the proofs for routes that are already decoded. The proofs alias the message.
+// Messages of protocol 1 have no proofs.
 func decodeProofs(rd *codec.Reader, all []Route) {
 	if !rd.More() {
 		return
@@ -179,7 +180,7 @@ type RouteVersion struct {
 	Counter     uint64
 }
 
-// Newer reports whether v is of a newer entry than o.
+// Newer reports whether v identifies a newer entry than o.
 func (v RouteVersion) Newer(o RouteVersion) bool {
 	if v.Incarnation != o.Incarnation {
 		return v.Incarnation > o.Incarnation
@@ -192,7 +193,7 @@ func (v RouteVersion) append(b []byte) []byte {
 	return codec.AppendU64(codec.AppendU64(b, uint64(v.Incarnation)), v.Counter)
 }
 
-// Sum is the entry's summand in the digest of a table.
+// Sum returns the entry's contribution to the digest of a route table.
 func (v RouteVersion) Sum() uint64 {
 	var b [routeVersions]byte
 	return xxh3.Hash(v.append(b[:0]))

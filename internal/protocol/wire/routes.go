@@ -5,9 +5,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxSums is the most sums in the digest of a table. Their number n is a power of
-// two; an entry counts in the sum whose index is the first byte of its node's id
-// modulo n.
+// MaxSums is the maximum number of sums in the digest of a route table. The number of sums, n, is a
+// power of two. An entry contributes to the sum whose index is the first byte of its node ID modulo
+// n.
 const MaxSums = 256
 
 func appendSums(b []byte, sums []uint64) []byte {
@@ -37,18 +37,18 @@ func decodeSums(rd *codec.Reader) []uint64 {
 type Routes struct {
 	Epoch  foci.Epoch // Epoch is the epoch of the sender's layout, or 0 if it has none.
 	Routes []Route
-	All    bool          // every entry is wanted
-	Want   []foci.NodeID // the entries of these nodes are wanted
+	All    bool          // requests all entries
+	Want   []foci.NodeID // requests the entries of these nodes
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (r *Routes) Append(b []byte) []byte {
 	b = appendRoutes(codec.AppendU64(b, uint64(r.Epoch)), r.Routes)
 	b = appendNodes(codec.AppendBool(b, r.All), r.Want)
 	return appendProofs(b, r.Routes)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (r *Routes) Decode(rd *codec.Reader) {
 	r.Epoch = foci.Epoch(rd.U64())
 	r.Routes = decodeRoutes(rd)
@@ -63,12 +63,12 @@ type Digest struct {
 	Sums  []uint64
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (d *Digest) Append(b []byte) []byte {
 	return appendSums(codec.AppendU64(b, uint64(d.Epoch)), d.Sums)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (d *Digest) Decode(r *codec.Reader) {
 	d.Epoch = foci.Epoch(r.U64())
 	d.Sums = decodeSums(r)
@@ -83,7 +83,7 @@ type Versions struct {
 	Layout   uint64 // checksum of the layout of Epoch; 0: unknown
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (v *Versions) Append(b []byte) []byte {
 	b = appendSums(codec.AppendU64(b, uint64(v.Epoch)), v.Sums)
 	b = codec.AppendU32(b, uint32(len(v.Versions)))
@@ -93,7 +93,7 @@ func (v *Versions) Append(b []byte) []byte {
 	return codec.AppendU64(b, v.Layout)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (v *Versions) Decode(r *codec.Reader) {
 	v.Epoch = foci.Epoch(r.U64())
 	v.Sums = decodeSums(r)

@@ -35,7 +35,7 @@ func ChunkScope(bucket string, upload foci.UploadID, index uint32) Scope {
 	return Scope{append(b, byte(index>>24), byte(index>>16), byte(index>>8), byte(index))}
 }
 
-// Declare puts the scope into a request.
+// Declare sets the scope of the request that embeds s.
 func (s *Scope) Declare(of Scope) { *s = of }
 
 // Named reports whether the request has a preimage at all.
@@ -53,7 +53,7 @@ func (s *Scope) Within(id foci.ID) (bucket string, ok bool) {
 
 func (s *Scope) appendScope(b []byte) []byte { return codec.AppendBytes(b, s.Preimage) }
 
-// decodeScope reads a scope; a message of protocol 1 ends before it.
+// decodeScope reads a scope. Messages of protocol 1 have no scope.
 func (s *Scope) decodeScope(r *codec.Reader) {
 	s.Preimage = nil
 	if r.More() {

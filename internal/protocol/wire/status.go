@@ -18,10 +18,10 @@ const Do = "do "
 // response is JSON in the body.
 type Ask struct{ What string }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (a *Ask) Append(b []byte) []byte { return codec.AppendString(b, a.What) }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (a *Ask) Decode(r *codec.Reader) { a.What = r.String(64) }
 
 // needs opens AskNode to every client, because clients need it to choose a
@@ -41,10 +41,10 @@ func (a *Ask) needs() Need {
 // Empty is the head of a message without fields.
 type Empty struct{}
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (*Empty) Append(b []byte) []byte { return b }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (*Empty) Decode(*codec.Reader) {}
 
 // Ping asks for a reply; its head and body are ignored.
@@ -53,5 +53,5 @@ type Ping struct{ Empty }
 // AskLayout requests the layout. The response body holds the layout as JSON.
 type AskLayout struct{ Empty }
 
-// passed stands for the head of a reply that a relay passes back.
+// passed is a placeholder for the head of a reply that a relay returns to the requester.
 type passed struct{ Empty }

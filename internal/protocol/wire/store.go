@@ -38,14 +38,14 @@ type Store struct {
 	Inherited bool
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	return codec.AppendBool(s.Record.Append(b), s.Held)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (s *Store) Decode(r *codec.Reader) {
 	s.decode(r)
 	s.Seen = r.I64()
@@ -56,33 +56,33 @@ func (s *Store) Decode(r *codec.Reader) {
 	s.Checked, s.Inherited = false, false
 }
 
-// StoreReply acknowledges: the record is fsynced and visible.
+// StoreReply acknowledges that the record is fsynced and visible.
 type StoreReply struct {
 	Epoch foci.Epoch
 	Clock int64
 	Dup   bool // Dup reports whether the replica already had the record.
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (s *StoreReply) Append(b []byte) []byte {
 	return codec.AppendBool(codec.AppendU64(codec.AppendU64(b, uint64(s.Epoch)), uint64(s.Clock)), s.Dup)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (s *StoreReply) Decode(r *codec.Reader) {
 	s.Epoch = foci.Epoch(r.U64())
 	s.Clock = r.I64()
 	s.Dup = r.Bool()
 }
 
-// About is the object or chunk.
+// About returns the ID of the object or chunk.
 func (s *Store) About() foci.ID { return s.Record.ID }
 
 func (s *Store) needs() Need {
 	return Need{Op: rights.Write, Verb: "write", Bucket: s.Record.Name.Bucket}
 }
 
-// Have asks whether a replica holds a version, before a body is sent again.
+// Have asks whether a replica holds a version. A sender checks this before it sends a body again.
 type Have struct {
 	Target
 	ID      foci.ID
@@ -91,13 +91,13 @@ type Have struct {
 	Scope
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (h *Have) Append(b []byte) []byte {
 	b = append(h.append(b), h.ID[:]...)
 	return h.appendScope(append(codec.AppendVersion(b, h.Version), h.Hash[:]...))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (h *Have) Decode(r *codec.Reader) {
 	h.decode(r)
 	r.Fixed(h.ID[:])
@@ -114,7 +114,7 @@ const (
 	HaveNo         HaveState = 0
 	HaveInProgress HaveState = 1 // received, not yet fsynced
 	HaveStored     HaveState = 2 // fsynced and visible: as good as an acknowledgement
-	HaveConflict   HaveState = 3 // the version is there with other content
+	HaveConflict   HaveState = 3 // the replica has this version with different content
 )
 
 // HaveReply is the response to Have.
@@ -123,12 +123,12 @@ type HaveReply struct {
 	State HaveState
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (h *HaveReply) Append(b []byte) []byte {
 	return append(codec.AppendU64(b, uint64(h.Epoch)), byte(h.State))
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (h *HaveReply) Decode(r *codec.Reader) {
 	h.Epoch = foci.Epoch(r.U64())
 	h.State = HaveState(r.U8())
@@ -137,7 +137,7 @@ func (h *HaveReply) Decode(r *codec.Reader) {
 	}
 }
 
-// About is the object or chunk.
+// About returns the ID of the object or chunk.
 func (h *Have) About() foci.ID { return h.ID }
 
 func (h *Have) needs() Need {

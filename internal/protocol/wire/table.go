@@ -60,7 +60,7 @@ const (
 	Admins   Who = iota
 	Anyone       // no right is required, or the handler checks rights itself
 	Members      // nodes and node clients
-	ByRights     // the request says what right it needs
+	ByRights     // the required right depends on the request's fields
 )
 
 // Row is one method of the table.
@@ -101,7 +101,7 @@ type trait func(*Row)
 func relayed(r *Row) { r.Relayed = true }
 func slow(r *Row)    { r.Slow = true }
 
-// rows are the table, by number.
+// rows is the method table, indexed by method number.
 var rows [64]*Row
 
 var methodsOf = map[reflect.Type]Method{}
@@ -138,7 +138,7 @@ func Methods() []*Row {
 	return slices.DeleteFunc(slices.Clone(rows[:]), func(r *Row) bool { return r == nil })
 }
 
-// Row is the method's row; nil for one that is not in the table.
+// Row returns the method's row, or nil if the method is not in the table.
 func (m Method) Row() *Row {
 	if int(m) >= len(rows) {
 		return nil
@@ -157,7 +157,7 @@ func (m Method) String() string {
 // MethodOf returns the method of a request, or 0 if q is not a request.
 func MethodOf(q codec.Message) Method { return methodsOf[reflect.TypeOf(q)] }
 
-// Relayable reports whether a request may be passed on, by a class.
+// Relayable reports whether a request with method m may be relayed on traffic class c.
 func Relayable(m Method, c foci.Class) bool {
 	r := m.Row()
 	return r != nil && r.Relayed && r.Classes.Has(c)

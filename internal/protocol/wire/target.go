@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Target names the replica that a data request is for. The replica returns StaleLayout when
-// the epoch is not its own.
+// Target names the replica that a data request is for. The replica returns StaleLayout if the
+// target's epoch differs from the replica's.
 type Target struct {
 	Epoch   foci.Epoch
 	Group   foci.Group
@@ -16,7 +16,7 @@ type Target struct {
 	Trace   foci.TraceID   // Trace is the trace ID of the requesting operation.
 }
 
-// Aimed is a request to a replica: it begins with a target.
+// Aimed is a request that addresses a replica. Its encoding begins with a [Target].
 type Aimed interface {
 	codec.Message
 	Aim() *Target
@@ -25,12 +25,11 @@ type Aimed interface {
 	About() foci.ID
 }
 
-// TraceOffset is where the trace stands in the head of every data request, in
-// bytes.
+// TraceOffset is the byte offset of the trace ID in the head of every data request.
 const TraceOffset = 8 + 4 + 16
 
-// TraceOf is the trace of an encoded request; 0 when its method has no target, or
-// it is too short.
+// TraceOf returns the trace ID of an encoded request. It returns 0 if the method has no target or
+// the head is too short.
 func TraceOf(m Method, head []byte) foci.TraceID {
 	if r := m.Row(); r == nil || !r.Aimed || len(head) < TraceOffset+8 {
 		return 0

@@ -21,17 +21,17 @@ type Watch struct {
 	Authorities []byte // Authorities is copied from the last response. It is empty in the first request and in protocol 1.
 }
 
-// MaxDigest is the most bytes of a digest of authorities.
+// MaxDigest is the maximum size in bytes of a digest of the trusted authorities.
 const MaxDigest = 8
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (w *Watch) Append(b []byte) []byte {
 	b = appendSums(codec.AppendU64(b, uint64(w.Epoch)), w.Sums)
 	b = codec.AppendU32(codec.AppendU64(b, w.Ups), uint32(w.Wait/time.Millisecond))
 	return codec.AppendBytes(b, w.Authorities)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (w *Watch) Decode(r *codec.Reader) {
 	w.Epoch = foci.Epoch(r.U64())
 	w.Sums = decodeSums(r)
@@ -61,14 +61,14 @@ type Watched struct {
 	Authorities []byte
 }
 
-// Append encodes.
+// Append appends the binary encoding to b.
 func (w *Watched) Append(b []byte) []byte {
 	b = appendSums(codec.AppendU64(b, uint64(w.Epoch)), w.Sums)
 	b = appendRoutes(appendNodes(codec.AppendU64(b, w.Ups), w.Up), w.Routes)
 	return codec.AppendBytes(b, w.Authorities)
 }
 
-// Decode decodes.
+// Decode reads the encoding that Append writes.
 func (w *Watched) Decode(r *codec.Reader) {
 	w.Epoch = foci.Epoch(r.U64())
 	w.Sums = decodeSums(r)

@@ -10,12 +10,12 @@ type Stats struct {
 	Segments int    `json:"segments"`
 	Queued   int    `json:"queued"`    // records that wait for their fsync
 	Hints    int    `json:"hints"`     // hints, each naming an object and a group that may have missed a write
-	Unhinted uint64 `json:"unhinted"`  // hints refused because there were too many, since the start
+	Unhinted uint64 `json:"unhinted"`  // hints refused since startup because there were too many
 	Damaged  uint64 `json:"damaged"`   // records found to be damaged
-	ReadOnly string `json:"read_only"` // why writes are refused; empty: they are not
-	NotReady string `json:"not_ready"` // why all requests are refused; empty: they are not
+	ReadOnly string `json:"read_only"` // why writes are refused; empty if they are accepted
+	NotReady string `json:"not_ready"` // why all requests are refused; empty if they are accepted
 
-	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0: none has
+	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last full scrub ended, in nanoseconds since 1970; 0 if none has finished
 	ScrubPart  float64 `json:"scrub_part"`       // fraction of the log read by the running scrub, 0 to 1
 	ScrubLate  bool    `json:"scrub_late"`       // the scrub rate limit is too low to finish within the period
 	IndexWrong string  `json:"index_wrong"`      // the mismatch that a scrub found between index and log; empty if none
@@ -23,7 +23,7 @@ type Stats struct {
 	AllSum     string  `json:"all_sum"`          // digest sum of all objects
 
 	Free      uint64 `json:"free_bytes"`   // free disk space; 0 if unknown or full
-	LogBytes  uint64 `json:"log_bytes"`    // of all segments
+	LogBytes  uint64 `json:"log_bytes"`    // total size of all segments
 	LiveBytes uint64 `json:"live_bytes"`   // the part of LogBytes that is object content; the rest is history and garbage
 	Compacts  uint64 `json:"compacts"`     // number of the segment that is being compacted; 0: none
 	Paused    string `json:"paused"`       // why compaction is throttled; empty if it is not
@@ -32,7 +32,7 @@ type Stats struct {
 	Dropped   uint64 `json:"dropped"`      // history records dropped by compaction since start
 	Left      int    `json:"left"`         // segments that cannot be compacted because they are partly unreadable
 
-	// KeepsHistory reports that the backend keeps all history: it holds data of a release that
+	// KeepsHistory reports that the backend keeps all history: it holds data written by a release that
 	// kept every version, and [retention] is not set on its node.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 

@@ -18,8 +18,8 @@ func (l *List) Append(b []byte) []byte {
 	return b
 }
 
-// Decode replaces the list by an encoded one. A list over the limit, or out of order,
-// is malformed and changes nothing.
+// Decode replaces the list with the decoded one. If the encoded list is too long or out of order,
+// Decode marks the message as malformed and leaves the list unchanged.
 func (l *List) Decode(r *codec.Reader) {
 	over := r.U64()
 	records := make([]Record, r.Count(MaxListed, recordSize))

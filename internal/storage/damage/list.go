@@ -8,30 +8,30 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// MaxListed is the most records that a list holds.
+// MaxListed is the maximum number of records in a list.
 const MaxListed = 1024
 
 // Record identifies a damaged record. If its head is damaged, only its location is known.
 type Record struct {
 	Segment uint64
-	Offset  uint32       // of its head; 0: the whole segment cannot be read
-	End     uint32       // of the bytes that are damaged, or its own end; 0: unknown
+	Offset  uint32       // offset of the record's head; 0 if the whole segment is unreadable
+	End     uint32       // end offset of the damaged range or of the record; 0 if unknown
 	ID      foci.ID      // zero: unknown
 	Version foci.Version // zero: unknown
-	Seen    int64        // when it was first found, in nanoseconds since 1970
+	Seen    int64        // when the damage was first found, in nanoseconds since 1970
 }
 
-// at orders records by their place.
+// at compares the record's location with the given location, for sorting.
 func (r *Record) at(segment uint64, offset uint32) int {
 	return cmp.Or(cmp.Compare(r.Segment, segment), cmp.Compare(r.Offset, offset))
 }
 
-// holds reports whether a place is the record's, or within it.
+// holds reports whether the given location is at or inside the record.
 func (r *Record) holds(segment uint64, offset uint32) bool {
 	return r.Segment == segment && (r.Offset == 0 || r.Offset == offset || r.Offset < offset && offset < r.End)
 }
 
-// List is the bad records of a backend, by place. The zero value is empty.
+// List holds a backend's damaged records, sorted by location. The zero value is an empty list.
 type List struct {
 	mu      sync.Mutex // guards the fields below
 	records []Record   // in the order of the log
@@ -83,7 +83,7 @@ func (l *List) Replace(segment uint64, from, to uint32, bad []Record) (added []R
 	return added
 }
 
-// Forget drops the records of a segment, which has been removed.
+// Forget drops the records of a segment that has been removed.
 func (l *List) Forget(segment uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +107,7 @@ func (l *List) ForgetNameless() {
 	l.records = slices.DeleteFunc(l.records, func(r Record) bool { return r.ID == foci.ID{} && r.Offset > 0 })
 }
 
-// Has reports whether the record at a place is listed, or within what is listed.
+// Has reports whether the given location is at or inside a listed record or range.
 func (l *List) Has(segment uint64, offset uint32) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,14 +128,14 @@ func (l *List) All() (listed []Record, over uint64) {
 	return slices.Clone(l.records), l.over
 }
 
-// Count is the number of bad records, those over the limit included.
+// Count returns the number of damaged records, including those that did not fit in the list.
 func (l *List) Count() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return uint64(len(l.records)) + l.over
 }
 
-// Restore fills the list with what was saved; what is listed already stays.
+// Restore adds previously saved records to the list. Records that are already listed are kept.
 func (l *List) Restore(listed []Record, over uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -5,7 +5,7 @@ import "errors"
 // ErrGone is the outcome of a commit to an index that has failed.
 var ErrGone = errors.New("the index has failed")
 
-// Gone returns a channel that is closed when the index has failed or was given up.
+// Gone returns a channel that is closed when the index has failed or been abandoned.
 func (x *Index) Gone() <-chan struct{} { return x.gone }
 
 // Full returns a channel that is closed while the index waits for space.
@@ -27,7 +27,7 @@ func (x *Index) Abandon() {
 // IsFull reports whether the index waits for space.
 func (x *Index) IsFull() bool { return x.files != nil && x.files.IsFull() }
 
-// Trouble returns why the index cannot write now; "" if it can.
+// Trouble returns the reason why the index cannot write, or "" if it can.
 func (x *Index) Trouble() string {
 	if why := x.trouble.Load(); why != nil {
 		return *why
@@ -72,9 +72,9 @@ func (x *Index) Close() {
 	}
 }
 
-// end writes out what is in memory, and closes Pebble.
+// end flushes the in-memory rows and closes Pebble.
 func (x *Index) end() {
-	close(x.closing) // a spill that fails is not tried again
+	close(x.closing) // stop retrying failed spills
 	if x.trouble.Load() == nil && x.files != nil && !x.readOnly {
 		if err := x.Flush(); err != nil {
 			x.log.Warn("index not written out, it will be replayed from the log", "err", err)

@@ -13,11 +13,11 @@ import (
 // index. The scheduler also serves as the grant handle of the running compaction.
 type scheduler struct {
 	db       pebble.DBForCompaction
-	granting sync.WaitGroup // calls of db
+	granting sync.WaitGroup // tracks running calls to db
 
 	mu     sync.Mutex // guards the fields below; it is not held while db is called
 	free   bool       // no compaction is running; false until Pebble is open
-	denied bool       // Pebble has asked for the turn since it was last offered
+	denied bool       // Pebble was denied a compaction since the last offer
 	closed bool
 }
 
@@ -44,8 +44,8 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return true, s
 }
 
-// Done ends a turn and offers the next one. Once Pebble was denied it does not ask again, so
-// the turn is free only when no request has overlapped with the offer.
+// Done ends a compaction and offers Pebble the next one. Pebble does not ask again after a denial,
+// so the scheduler becomes free only if no request arrived during the offer.
 func (s *scheduler) Done() {
 	for {
 		s.mu.Lock()
@@ -64,7 +64,8 @@ func (s *scheduler) Done() {
 	}
 }
 
-// release frees the turn and reports whether it did: not when Pebble has asked for it meanwhile.
+// release marks the scheduler as free and returns true, unless Pebble has requested a compaction in
+// the meantime.
 func (s *scheduler) release() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,7 +98,7 @@ func (c throttledFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 type throttledFile struct {
 	vfs.File
 	rest    func()
-	written int // since the last rest
+	written int // bytes written since the last sleep
 }
 
 // Write implements [vfs.File].
@@ -116,7 +117,7 @@ const (
 	compactorRest = 8 * time.Millisecond
 )
 
-// rest lets a compaction rest, unless it is behind, or the index is being closed.
+// rest sleeps to throttle a compaction, unless compactions are behind or the index is closing.
 func (x *Index) rest() {
 	if x.behind.Load() {
 		return

@@ -40,7 +40,7 @@ func (x *Index) Distrust(o *Options) {
 func discardDamaged(o *Options, files *vfs.Waiting) error {
 	note := o.note()
 	if _, err := o.FS.Stat(note); err != nil {
-		return nil // no note
+		return nil // there is no damage marker file
 	}
 	if err := files.RemoveAll(o.path()); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (x *Index) troubled(err error) {
 	}
 }
 
-// recovered says that the index can write again, unless it has failed.
+// recovered records that the index can write again, unless the index has failed permanently.
 func (x *Index) recovered() {
 	select {
 	case <-x.gone:
@@ -67,7 +67,7 @@ func (x *Index) recovered() {
 	}
 }
 
-// Infof implements Pebble's logger; its chatter is dropped.
+// Infof implements Pebble's logger and discards the message.
 func (x *Index) Infof(string, ...any) {}
 
 // Errorf implements Pebble's logger.
@@ -87,7 +87,7 @@ func (x *Index) Fatalf(format string, args ...any) {
 	select {}
 }
 
-// failed ends all writing to the index.
+// failed marks the index as failed, which stops all writes to it.
 func (x *Index) failed(what string) {
 	why := "the index has failed, restart the node: " + what
 	x.trouble.Store(&why)

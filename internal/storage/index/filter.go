@@ -27,7 +27,7 @@ type idKey [keyLen]byte
 
 // filterState is immutable, except that bits are set.
 type filterState struct {
-	ready bool // all ids are in
+	ready bool // the filter contains all existing ids
 	parts []*bloomPart
 }
 
@@ -45,7 +45,7 @@ const (
 	firstIDs   = 64 << 10
 	mostIDs    = 4 << 20
 	maxFilter  = 64 << 20 // bytes: 50 million ids
-	probeBits  = 9        // the place of a bit in a block
+	probeBits  = 9        // bits needed to address one bit of a block
 
 	// A false positive costs a search, and every filter in the list is checked. Small filters
 	// are cheap, so they get more bits per id.
@@ -119,7 +119,7 @@ func (f *idFilter) reserve(ids int64) bool {
 	return true
 }
 
-// complete says that all ids are in.
+// complete records that the filter contains all existing ids.
 func (f *idFilter) complete() {
 	if f.most > 0 {
 		f.state.Store(&filterState{ready: true, parts: f.state.Load().parts})
@@ -173,8 +173,8 @@ func (x *Index) beginIDs() error {
 	return err
 }
 
-// collectIDs adds the ids of the objects that the index has at the start. It ends
-// early when the index is closed.
+// collectIDs adds the ids of the objects that were in the index at startup to the filter. It stops
+// early if the index is closed.
 func (x *Index) collectIDs(collected chan struct{}) {
 	defer close(collected)
 	m, err := x.Meta()

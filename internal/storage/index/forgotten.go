@@ -21,7 +21,8 @@ type Forgotten struct {
 	TokenRanges []ring.TokenRange // ascending, not adjacent; never changed
 }
 
-// Has reports whether a record of that prefix and place needs no row.
+// Has reports whether the record with the given id prefix and location belongs to a forgotten
+// object, and so needs no row.
 func (f *Forgotten) Has(prefix uint64, at segment.Loc) bool {
 	if f.Until.Less(at.End()) {
 		return false
@@ -30,7 +31,7 @@ func (f *Forgotten) Has(prefix uint64, at segment.Loc) bool {
 	return i < len(f.TokenRanges) && f.TokenRanges[i].First <= prefix
 }
 
-// With returns f with more ranges.
+// With returns f with the given ranges added.
 func (f *Forgotten) With(ranges []ring.TokenRange) Forgotten {
 	all := slices.Concat(f.TokenRanges, ranges)
 	slices.SortFunc(all, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
@@ -48,7 +49,7 @@ func (f *Forgotten) With(ranges []ring.TokenRange) Forgotten {
 	return Forgotten{f.Until, joined}
 }
 
-// Forgotten returns what the index says of forgotten objects.
+// Forgotten returns the stored description of the forgotten objects.
 func (x *Index) Forgotten() (f Forgotten, err error) {
 	row, err := x.get(nil, metaForgotten)
 	if err != nil || row == nil {
@@ -66,7 +67,7 @@ func (x *Index) Forgotten() (f Forgotten, err error) {
 	return f, nil
 }
 
-// SetForgotten replaces what the index says of forgotten objects.
+// SetForgotten replaces the stored description of the forgotten objects.
 func (r *Rows) SetForgotten(f *Forgotten) error {
 	le := binary.LittleEndian
 	b := le.AppendUint32(le.AppendUint64(nil, f.Until.Segment), f.Until.Offset)

@@ -25,8 +25,8 @@ func OpenFork(o *Options, files *vfs.Waiting) (*Index, error) {
 	return RebuildFork(o, files, err)
 }
 
-// RebuildFork opens an empty index that changes in memory only, to be filled from the
-// log in the place of one that cannot be used.
+// RebuildFork opens an empty index whose changes stay in memory. It replaces an unusable index and
+// must be filled from the log.
 func RebuildFork(o *Options, files *vfs.Waiting, reason error) (*Index, error) {
 	o.Logger.Warn("index cannot be used, rebuilding it from the log in memory", "dir", o.path(), "reason", reason)
 	return fork(o, files, o.path()+"-empty")

@@ -18,14 +18,14 @@ type Listing struct {
 	Prefix       string      // the common prefix that Key belongs to; "" if there is none
 }
 
-// Tag is what a listing shows of an object whose content is one put or append. An
-// object with appends above a base has none: its content has no hash of its own. A
-// tombstone has none either.
+// Tag describes, for listings, an object whose content is a single put or append. An object with
+// appends after its base has no tag, because its content has no single hash. A tombstone has no tag
+// either.
 type Tag struct {
 	Has  bool        // the other fields are valid
-	Kind Kind        // of the record
+	Kind Kind        // where the record's content is stored
 	Size uint64      // bytes of content
-	Time int64       // of the record's version
+	Time int64       // time of the record's version
 	Hash record.Hash // the record's content hash (ADR 0003): of operation, manifest flag, metadata and payload
 }
 
@@ -34,8 +34,8 @@ type Kind uint8
 
 // The kinds of content.
 const (
-	Whole   Kind = 1 // the record's payload
-	Chunked Kind = 2 // in chunks; the payload is the head that names them
+	Whole   Kind = 1 // the content is the record's payload
+	Chunked Kind = 2 // the content is in chunks, which the payload lists
 )
 
 // Step is what a listing does after a key.
@@ -44,15 +44,15 @@ type Step uint8
 // The steps of a listing.
 const (
 	Next Step = iota // go on to the next key
-	Skip             // go on after the keys of the common prefix; without one, as Next
+	Skip             // skip the remaining keys of the common prefix; same as Next if there is no common prefix
 	Stop
 )
 
 // Range is a part of a bucket's keys.
 type Range struct {
 	Bucket    string
-	Prefix    string // the keys begin with it
-	After     string // the keys are greater; "" = from the beginning
+	Prefix    string // only keys that begin with Prefix
+	After     string // only keys greater than After; "" = from the beginning
 	Delimiter string // a key with Delimiter after Prefix belongs to the common prefix ending at its first occurrence; "" = none
 }
 
@@ -140,7 +140,7 @@ func (s *Summary) tag() Tag {
 	return Tag{Has: true, Kind: kind, Size: s.Entry.Size, Time: s.Entry.Version.Time, Hash: s.Entry.Hash}
 }
 
-// keyBounds are the first row of a page of keys, and the first after it.
+// keyBounds returns the inclusive lower and exclusive upper index keys for a page of a listing.
 func keyBounds(bucket, prefix, last string) (lower, upper []byte) {
 	lower = nameKey(nil, bucket, prefix)
 	upper = after(lower)
@@ -150,8 +150,8 @@ func keyBounds(bucket, prefix, last string) (lower, upper []byte) {
 	return lower, upper
 }
 
-// after returns the first key after all those that begin with prefix, which is not
-// changed. A prefix that is only 0xff bytes has none; no row's key begins so.
+// after returns the first key that sorts after all keys with the given prefix. It does not modify
+// prefix. No such key exists for a prefix of only 0xff bytes, but no row key begins that way.
 func after(prefix []byte) []byte {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] != 0xff {

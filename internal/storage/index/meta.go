@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// The keys of the rows about the backend.
+// The keys of the rows that hold backend-wide state.
 var (
 	metaBackend    = []byte{rowMeta, 'b'}
 	metaCursor     = []byte{rowMeta, 'c'}
@@ -20,7 +20,7 @@ var (
 
 // Meta is the backend-wide state that the index stores.
 type Meta struct {
-	Cursor     segment.Pos // up to here the log is in the index
+	Cursor     segment.Pos // the log has been applied to the index up to this position
 	Totals     Totals
 	Epoch      foci.Epoch
 	Watermarks Watermarks
@@ -36,8 +36,7 @@ func (t *Totals) Add(u Totals) {
 	t.Bytes += u.Bytes
 }
 
-// Meta returns what the index says about the backend; zero if nothing has been
-// indexed.
+// Meta returns the backend-wide state. It is zero if nothing has been indexed.
 func (x *Index) Meta() (m Meta, err error) {
 	rows := [4][]byte{}
 	for i, key := range [4][]byte{metaCursor, metaTotals, metaEpoch, metaWatermarks} {

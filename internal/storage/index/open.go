@@ -19,8 +19,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Index is an open index. No field and no method of it names a type that contains a
-// [pebble.DB]: each package that uses an index would compile Pebble's generic code again.
+// Index is an open index. Its fields and methods must not name a type that contains a [pebble.DB],
+// or every package that uses an Index would compile Pebble's generic code again.
 type Index struct {
 	db       any    // a *database, see [pebbleOf]
 	fs       vfs.FS // Pebble's file system
@@ -32,35 +32,35 @@ type Index struct {
 	ids      *idFilter
 
 	mu      sync.RWMutex  // guards the fields below, and the tables
-	active  *table        // takes rows
-	frozen  *table        // is being spilled; nil: none is
-	spare   *table        // memory for the next one; nil: there is none
-	idle    *time.Timer   // forgets spare; nil: nothing was spilled yet
+	active  *table        // receives new rows
+	frozen  *table        // the table being spilled, or nil
+	spare   *table        // memory to reuse for the next active table, or nil
+	idle    *time.Timer   // releases spare; nil until the first spill
 	spilled chan struct{} // closed when the latest spill has ended
 
 	collected chan struct{} // closed when collectIDs has ended; nil: it has not begun
 
 	files   *vfs.Waiting           // nil: the index changes in memory only
-	fork    *vfs.Fork              // its files in that case
+	fork    *vfs.Fork              // the in-memory files, if files is nil
 	trouble atomic.Pointer[string] // why the index cannot write now; nil: it can
-	gone    chan struct{}          // closed: the index is not written to any more, and must not be closed
+	gone    chan struct{}          // closed when writing has stopped for good; Pebble must then not be closed
 	once    sync.Once              // closes gone
 	log     *slog.Logger
 }
 
-// database is the index's Pebble.
+// database holds the index's Pebble database.
 type database struct {
 	*pebble.DB
-	spilled sstable.WriterOptions // of the tables that are spilled
+	spilled sstable.WriterOptions // options for writing spilled tables
 }
 
 func pebbleOf(x *Index) *database { return x.db.(*database) }
 
-// Options say where an index is and what it may take.
+// Options set the location and memory limits of an index.
 type Options struct {
 	FS            vfs.FS
-	Dir           string         // of the backend; the index is a directory in it
-	Backend       foci.BackendID // the index of another backend is not used
+	Dir           string         // the backend's directory; the index is a subdirectory of it
+	Backend       foci.BackendID // an index stamped with another backend's ID is not used
 	CacheBytes    int64          // block cache
 	MemTableBytes int64          // table size that triggers a spill; memory use is up to twice this plus one commit
 	ReadOnly      bool           // commits fail
@@ -76,18 +76,18 @@ const (
 func (o *Options) path() string { return o.FS.PathJoin(o.Dir, dirName) }
 func (o *Options) note() string { return o.FS.PathJoin(o.Dir, damageNote) }
 
-// Remove removes the index of a backend, so that the next one starts empty.
+// Remove deletes a backend's index, so that the next Open creates an empty index.
 func Remove(fs vfs.FS, dir string) error { return fs.RemoveAll(fs.PathJoin(dir, dirName)) }
 
 // format pins Pebble's format, so that an older release can either read the index or detect
 // that it cannot.
 const format = pebble.FormatColumnarBlocks
 
-// rowFormat is the format of the rows. An index with rows of another one is rebuilt.
+// rowFormat is the version of the row format. An index with a different version is rebuilt.
 const rowFormat = 4
 
-// Open opens the index of a backend, or creates an empty one where there is none
-// that can be used. It waits while the disk is full.
+// Open opens a backend's index, or creates an empty index if no usable one exists. It waits while
+// the disk is full.
 func Open(o *Options, files *vfs.Waiting) (*Index, error) {
 	err := discardDamaged(o, files)
 	if err == nil {
@@ -183,7 +183,7 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 	opts := &pebble.Options{
 		FS: &throttledFS{unlocked{fs}, x.rest}, FormatMajorVersion: format, DisableWAL: true, ReadOnly: o.ReadOnly,
 		MaxOpenFiles: 256,
-		MemTableSize: 256 << 10, // nothing is written to it: rows come as whole tables
+		MemTableSize: 256 << 10, // unused, because rows are ingested as whole tables
 		// Ids are random, so each compaction rewrites the whole level below. Merge many tables
 		// at once and keep that level small.
 		L0CompactionThreshold: 12, LBaseMaxBytes: 64 << 20,
@@ -201,7 +201,7 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 	}
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = pointKeyFilter{bloom.FilterPolicy(10)}
-		opts.Levels[i].IndexBlockSize = 256 << 10 // one level: one search less
+		opts.Levels[i].IndexBlockSize = 256 << 10 // a single-level block index saves one search
 	}
 	return opts
 }
@@ -232,8 +232,8 @@ func (w pointKeyFilterWriter) AddKey(key []byte) {
 	}
 }
 
-// unlocked is a file system without locks: the backend's own lock is enough,
-// and an index that has failed could not give its lock back.
+// unlocked is a file system whose Lock does nothing. The backend's own lock is sufficient, and a
+// failed index could not release a lock.
 type unlocked struct{ vfs.FS }
 
 // Lock implements [vfs.FS].

@@ -13,7 +13,7 @@ import (
 // the previous walk. Sorted runs are merged as in an LSM tree, so there are O(log n) runs and
 // each key is merged O(log n) times, regardless of the number of walks.
 type order struct {
-	arrived []uint32 // indexes of keys; as the rest of the table guarded by Index.mu
+	arrived []uint32 // indexes into the table's keys; guarded by Index.mu, like the rest of the table
 
 	mu   sync.Mutex // guards the fields below
 	done int        // number of entries of arrived that are in runs
@@ -67,7 +67,7 @@ func sortKeys(keys []tableKey, run []uint32) {
 	}
 }
 
-// sharedBytes is how many bytes a and b have in common at their beginning.
+// sharedBytes returns the length of the common prefix of a and b.
 func sharedBytes(a, b []byte) int {
 	n := min(len(a), len(b))
 	for i := range n {
@@ -93,9 +93,9 @@ func mergeRuns(keys []tableKey, a, b []uint32) []uint32 {
 // walk iterates in order over a snapshot of a table's rows of one kind.
 type walk struct {
 	t       *table
-	mu      *sync.RWMutex // of the index
-	keys    []tableKey    // of that moment
-	arrived []uint32      // of that moment
+	mu      *sync.RWMutex // the index's mutex
+	keys    []tableKey    // the table's keys at the time of the snapshot
+	arrived []uint32      // order.arrived at the time of the snapshot
 	rows    uint32        // how many rows the table had; later ones are not seen
 	kind    int
 	upper   []byte
@@ -117,8 +117,8 @@ const (
 	longPage  = 64
 )
 
-// newWalk begins a walk of the rows below upper, at this moment; Index.mu is held. It
-// returns nil if there are no rows of the kind. close must be called.
+// newWalk starts a walk over a snapshot of the rows below upper. It returns nil if the table has no
+// rows of that kind. The caller must hold Index.mu and must close the walk.
 func (t *table) newWalk(mu *sync.RWMutex, kind int, upper []byte) *walk {
 	if t == nil || len(t.kinds[kind].arrived) == 0 {
 		return nil
@@ -140,7 +140,7 @@ func (w *walk) seek(key []byte) {
 	}
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	keys := w.t.keys // a run may have later ones
+	keys := w.t.keys // a run may refer to keys added after the snapshot
 	for i, run := range w.runs {
 		w.rest[i] = run[sort.Search(len(run), func(j int) bool { return bytes.Compare(keys[run[j]].key, key) >= 0 }):]
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// rowBytes is room for most rows.
+// rowBytes is a buffer size that fits most rows.
 const rowBytes = 192
 
-// get is the row of a key, appended to dst; nil when there is none.
+// get appends the row for key to dst and returns the result, or nil if there is no such row.
 func (x *Index) get(dst, key []byte) ([]byte, error) {
 	if row, found := x.peek(dst, key); found {
 		return row, nil
@@ -85,8 +85,8 @@ func (x *Index) Version(id *foci.ID, v foci.Version) (p Placed, ok bool, err err
 	return p, err == nil, err
 }
 
-// Versions calls yield for the version rows of an object from a version on, in
-// order, until it returns false.
+// Versions calls yield, in order, for an object's version rows starting at from, until yield
+// returns false.
 func (x *Index) Versions(id *foci.ID, from foci.Version, yield func(Placed) bool) error {
 	lower := versionKey(nil, id, from)
 	upper := append(append([]byte{}, lower[:1+keyLen]...), 0xff) // no version begins with 0xff

@@ -14,7 +14,7 @@ import (
 // The first byte of an index key says what kind of row it is.
 const (
 	rowHint    = 'h' // group, id: the group may be missing transactions of the object
-	rowMeta    = 'm' // about the backend
+	rowMeta    = 'm' // backend-wide state
 	rowName    = 'n' // bucket, NUL, key: the object's listing entry
 	rowObject  = 'o' // id prefix: the rest of the id, and the summary
 	rowVersion = 'v' // id prefix, version: one transaction of an object that has several
@@ -23,7 +23,7 @@ const (
 // rowKinds are the kinds of rows, in the order of their keys.
 const rowKinds = "hmnov"
 
-// kindOf is the place in rowKinds of the kind of a key.
+// kindOf returns the index in rowKinds of the key's row kind.
 func kindOf(key []byte) int {
 	k := strings.IndexByte(rowKinds, key[0])
 	invariant.Check(k >= 0, "each row is of a known kind")
@@ -71,8 +71,8 @@ func appendRest(b []byte, id *foci.ID, n foci.Name) []byte {
 	return append(append(append(append(b, byte(length)), n.Bucket...), 0), n.Key...)
 }
 
-// takeRest splits what appendRest wrote off a row: the rest of the id, or the name that it
-// follows from. ok is false for a malformed row.
+// takeRest splits the output of appendRest off the front of a row. That output is either the rest
+// of the id or the name from which the id is derived. ok is false for a malformed row.
 func takeRest(row []byte) (rest []byte, named bool, after []byte, ok bool) {
 	if len(row) == 0 {
 		return nil, false, nil, false
@@ -87,7 +87,7 @@ func takeRest(row []byte) (rest []byte, named bool, after []byte, ok bool) {
 	return row[1 : 1+n], named, row[1+n:], true
 }
 
-// rowID is the id of an object by its key and what takeRest returned.
+// rowID reconstructs an object's id from its index key and the results of takeRest.
 func rowID(key, rest []byte, named bool) (id foci.ID, ok bool) {
 	if len(key) != 1+keyLen {
 		return id, false

@@ -11,7 +11,7 @@ import (
 // Rows are changes of the index that are committed together.
 type Rows struct {
 	x       *Index
-	memory  []byte // of keys and rows
+	memory  []byte // backing storage for keys and rows
 	changes []change
 }
 
@@ -21,13 +21,13 @@ type change struct {
 	deleted       bool
 }
 
-// keepRows is the most memory that is kept for the next rows.
+// keepRows is the maximum buffer size that a closed Rows keeps for reuse.
 const keepRows = 1 << 20
 
 // spareRows keeps the memory of closed rows.
 var spareRows = sync.Pool{New: func() any { return new(Rows) }}
 
-// NewRows begins changes.
+// NewRows returns an empty set of changes.
 func (x *Index) NewRows() *Rows {
 	r := spareRows.Get().(*Rows)
 	r.x = x
@@ -43,8 +43,8 @@ func (r *Rows) Close() error {
 	return nil
 }
 
-// Commit makes the rows visible. It waits while the tables in memory are full, as they
-// are while the disk is full, and fails with [ErrGone] when the index has failed.
+// Commit makes the rows visible. It waits while the in-memory tables are full, which also happens
+// when the disk is full. It fails with [ErrGone] if the index has failed.
 func (r *Rows) Commit() error { return r.x.commit(r) }
 
 // set adds a row. b is r.memory extended by the key, which ends at offset row, and the value.
@@ -61,8 +61,8 @@ func (r *Rows) remove(b []byte) error {
 	return nil
 }
 
-// SetObject replaces the row of an object. n is the name that the id follows from; empty
-// for a chunk.
+// SetObject replaces an object's row. n is the name from which the id is derived, and is empty for
+// a chunk.
 func (r *Rows) SetObject(id *foci.ID, n foci.Name, s *Summary) error {
 	if invariant.On && n != (foci.Name{}) {
 		invariant.Check(foci.ObjectID(n) == *id, "the id of %v follows from its name", n)
@@ -121,7 +121,7 @@ func (r *Rows) DeleteHint(g foci.Group, id *foci.ID) error {
 	return r.remove(hintKey(r.memory, g, id))
 }
 
-// setMeta replaces a row about the backend.
+// setMeta replaces a row of backend-wide state.
 func (r *Rows) setMeta(key, row []byte) error {
 	b := append(r.memory, key...)
 	return r.set(len(b), append(b, row...))

@@ -12,7 +12,7 @@ import (
 // scan iterates over a snapshot of the rows of one kind. Rows in the in-memory tables override
 // Pebble's.
 type scan struct {
-	walks []*walk // of the newest table first
+	walks []*walk // one per in-memory table, newest first
 	db    cursor
 	more  bool // the iterator of Pebble has a row
 
@@ -32,8 +32,7 @@ type cursor interface {
 	Close() error
 }
 
-// scan begins a scan of the rows from lower up to, not including, upper, which are
-// of one kind.
+// scan starts a scan of the rows in [lower, upper). The range must cover only one row kind.
 func (x *Index) scan(lower, upper []byte) (*scan, error) {
 	s := new(scan)
 	x.mu.RLock()
@@ -140,7 +139,7 @@ func (s *scan) close() error {
 // memory until Close. It is not safe for concurrent use.
 type Ascending struct{ objects, versions *scan }
 
-// Ascending begins look-ups in the order of ids.
+// Ascending starts a series of lookups in ascending id order.
 func (x *Index) Ascending() (*Ascending, error) {
 	objects, err := x.scan([]byte{rowObject}, []byte{rowObject + 1})
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// spillName is the file in the index's directory that a table is written to, before
-// Pebble takes it over.
+// spillName is the temporary file in the index's directory to which a table is written before
+// Pebble ingests it.
 const spillName = "spill"
 
 const (
@@ -71,8 +71,8 @@ func (x *Index) freeze() {
 	go x.spill(x.frozen, x.spilled)
 }
 
-// awaitSpill waits for the spill that is under way. x.mu is held for writing, but
-// not while it waits.
+// awaitSpill waits for the running spill. The caller holds x.mu for writing; awaitSpill releases
+// the lock while it waits.
 func (x *Index) awaitSpill() error {
 	t, spilled := x.frozen, x.spilled
 	x.mu.Unlock()
@@ -133,8 +133,8 @@ func (x *Index) spill(t *table, spilled chan struct{}) {
 	x.keep(t.empty())
 }
 
-// unmerged reports whether Pebble has too many tables that are not merged. A fork merges
-// none.
+// unmerged reports whether Pebble has too many uncompacted tables. A fork never compacts its
+// tables.
 func (x *Index) unmerged() bool {
 	if x.files == nil {
 		return false
@@ -189,7 +189,7 @@ func (t *table) sortedKind(kind int) []uint32 {
 	return all
 }
 
-// removeSpill removes what a spill that failed, or a crash, has left.
+// removeSpill removes the file left by a failed spill or a crash.
 func (x *Index) removeSpill() error {
 	err := x.fs.Remove(x.fs.PathJoin(x.dir, spillName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -198,7 +198,7 @@ func (x *Index) removeSpill() error {
 	return err
 }
 
-// Flush makes durable all that has been committed before.
+// Flush makes all earlier commits durable.
 func (x *Index) Flush() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -15,13 +15,13 @@ import (
 // is one record, that record's location.
 type Summary struct {
 	ReplicaState record.ReplicaState
-	Total        uint64 // transactions held, history included; above 1 each has a version row
+	Total        uint64 // transactions held, including history; if there are several, each has a version row
 	Sole         bool   // the content is one record, or the object's only record is a void
 	Set          uint32 // the bucket's set of groups at the last change; 0: the default set
-	Placed              // that record
+	Placed              // the single record, if Sole is set
 }
 
-// Placed is a transaction and the place of its record.
+// Placed is a transaction and the location of its record in the log.
 type Placed struct {
 	Entry record.Entry
 	Loc   segment.Loc
@@ -112,12 +112,12 @@ func (s *Summary) readState(r *codec.Reader) {
 	}
 }
 
-// append encodes an object row, behind the rest of its id.
+// append encodes the part of an object row that follows the rest of the id.
 func (s *Summary) append(b []byte) []byte {
 	return s.appendSet(s.appendState(binary.AppendUvarint(b, s.Total)))
 }
 
-// appendSet encodes what follows in an object row.
+// appendSet encodes the trailing fields of an object row.
 func (s *Summary) appendSet(b []byte) []byte {
 	if s.Set != 0 {
 		b = binary.LittleEndian.AppendUint32(b, s.Set)
@@ -170,10 +170,10 @@ func readVersion(r *codec.Reader) foci.Version {
 	return v
 }
 
-// The byte of an entry with its operation has these flags, too.
+// These flags share a byte with the entry's operation.
 const (
 	entryManifest = 1 << 7
-	entryLength   = 1 << 6 // the payload's length is not the size, and follows
+	entryLength   = 1 << 6 // the payload length differs from the content size and is stored separately
 )
 
 // appendPlaced encodes an entry without its version, and its place. It is a version row.

@@ -24,7 +24,7 @@ type table struct {
 	free  [][]byte // chunks for later
 	bytes int64    // about the memory that the table takes
 	kinds [len(rowKinds)]order
-	walks atomic.Int32 // under way
+	walks atomic.Int32 // number of running walks
 }
 
 // tableKey is a key in a table. Only newest ever changes.
@@ -34,7 +34,7 @@ type tableKey struct {
 	newest uint32 // index of its newest row
 }
 
-// tableRow is a row of a key.
+// tableRow is one value of a key. Each update can add another.
 type tableRow struct {
 	row     []byte
 	before  uint32 // index of the row that this one replaces, plus one; 0: none
@@ -42,7 +42,7 @@ type tableRow struct {
 }
 
 const (
-	tableKeyBytes = 32 + 2*8 + 2*4 // with its slots and its place in the order
+	tableKeyBytes = 32 + 2*8 + 2*4 // includes the key's hash slots and its entry in the sort order
 	tableRowBytes = 32
 	tableChunk    = 64 << 10
 	minSlots      = 256
@@ -89,7 +89,7 @@ func (t *table) get(key []byte, hash uint32) (row *tableRow, found bool) {
 	return &t.rows[t.keys[k].newest], true
 }
 
-// put adds a row, or the mark that the row of the key is deleted.
+// put adds a row for key, or a deletion marker if deleted is true.
 func (t *table) put(key, row []byte, deleted bool) {
 	hash := hashOf(key)
 	k, found := t.find(key, hash)
@@ -138,7 +138,7 @@ func (t *table) grow() {
 	}
 }
 
-// keep copies b to memory of the table.
+// keep copies b into the table's memory and returns the copy.
 func (t *table) keep(b []byte) []byte {
 	n := len(b)
 	t.bytes += int64(n)

@@ -20,11 +20,11 @@ type WatermarkRange struct {
 	Watermark record.Watermark
 }
 
-// Watermarks are ranges in order that do not overlap. They are never changed, only
-// replaced, so that readers need no lock.
+// Watermarks is a sorted list of disjoint ranges. A list is replaced, never modified, so readers
+// need no lock.
 type Watermarks []WatermarkRange
 
-// Of is the watermark of a prefix; zero where none was raised.
+// Of returns the watermark of an id prefix, or zero if it was never raised.
 func (f Watermarks) Of(prefix uint64) record.Watermark {
 	i, found := slices.BinarySearchFunc(f, prefix, func(r WatermarkRange, p uint64) int {
 		switch {
@@ -96,7 +96,7 @@ func (f Watermarks) Raise(from, to uint64, v foci.Version) Watermarks {
 	})
 }
 
-// Set is f with another watermark in from..to.
+// Set returns f with the watermark of from..to replaced by w.
 func (f Watermarks) Set(from, to uint64, w record.Watermark) Watermarks {
 	return f.change(from, to, func(record.Watermark) record.Watermark { return w })
 }

@@ -20,7 +20,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// saved is the content of the file.
+// saved is the content of the position file.
 type saved struct {
 	backend foci.BackendID
 	state   scrub.State
@@ -58,8 +58,8 @@ func (d *saved) parse(b []byte) error {
 
 func (s *Scrubber) path() string { return s.cfg.FS.PathJoin(s.cfg.Dir, FileName) }
 
-// load returns the saved state, and fills the list of bad records. Without a file that
-// can be used the scrub begins again.
+// load returns the saved state and fills the list of damaged records. If the position file is
+// missing or unusable, the scrub starts over.
 func (s *Scrubber) load() scrub.State {
 	b, err := vfs.ReadFile(s.cfg.FS, s.path(), maxFile)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -33,7 +33,7 @@ type part struct {
 	out      scrub.Outcome
 }
 
-// readLog verifies the records from the scrub's place on.
+// readLog verifies the records starting at the scrub's current position.
 func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) {
 	e, length, ok := s.segmentFrom(st)
 	if !ok {
@@ -52,7 +52,7 @@ func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) 
 	return scrub.Place{Segment: e + 1}, p.out
 }
 
-// segmentFrom is the next segment to be read, and where its records end.
+// segmentFrom returns the next segment to read and the offset at which its records end.
 func (s *Scrubber) segmentFrom(st *scrub.State) (number uint64, length uint32, ok bool) {
 	visible := s.cfg.Visible()
 	for _, e := range s.cfg.Segments() {
@@ -167,9 +167,8 @@ func (p *part) passed(at uint32) error {
 	return nil
 }
 
-// lookUp compares the index with a record of the log. The row of its transaction may
-// point to another copy of it: an earlier one, if it was sent twice, or a later one,
-// if it was moved.
+// lookUp checks a log record against the index. The transaction's row may point to another copy of
+// the record: an earlier copy if the record was sent twice, or a later copy if it was moved.
 func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
 	placed, found, err := s.row(&h.ID, h.Version)
 	switch {

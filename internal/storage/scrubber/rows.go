@@ -15,7 +15,7 @@ import (
 // stepRows is how many rows a step looks at.
 const stepRows = 1024
 
-// row is a transaction as the index has it.
+// row is a transaction as recorded in the index.
 type row struct {
 	id foci.ID
 	index.Placed
@@ -45,7 +45,7 @@ func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outc
 	return to, scrub.Outcome{Cost: int64(len(rows)) * lookCost, Last: !more}
 }
 
-// rows are the rows from a cursor on, and where the next ones begin.
+// rows returns the rows starting at the cursor from, and the cursor for the next step.
 func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more bool, err error) {
 	x := s.cfg.Index()
 	add := func(id *foci.ID, p *index.Placed) bool {
@@ -75,8 +75,8 @@ func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more 
 	return rows, next, more, errors.Join(err, failed)
 }
 
-// pointsRight reports whether a row points to a record of its transaction, or to one
-// that is known to be bad.
+// pointsRight reports whether a row points to a record of its transaction, or to a record that is
+// known to be damaged.
 func (s *Scrubber) pointsRight(id *foci.ID, p *index.Placed) bool {
 	f, err := s.acquire(p.Loc.Segment)
 	if err != nil { // the whole segment may be listed as damaged
@@ -106,7 +106,7 @@ func (s *Scrubber) dangling(r *row) {
 	case err != nil || !found || now.Loc != r.Loc:
 	default:
 		if _, over := s.cfg.Damage.All(); over > 0 {
-			return // the record may be damaged but missing from the full list
+			return // the record may be damaged but unlisted, because the damage list is full
 		}
 		s.damaged(foci.Errorf(foci.Corrupt, "the row for version %v of %s points to offset %d of segment %d, which holds no record of that version",
 			r.Entry.Version, r.id.Short(), r.Loc.Offset, r.Loc.Segment))

@@ -15,18 +15,18 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// FileName is the file of a scrub's position in a backend's directory.
+// FileName is the name of the file in a backend's directory that stores the scrub position.
 const FileName = "scrub"
 
 // DefaultDelay is the time between a backend's start and its first scrub step.
 const DefaultDelay = time.Minute
 
-// Config is what a scrub needs of its backend.
+// Config gives a Scrubber access to its backend.
 type Config struct {
 	scrub.Config
 	Delay   time.Duration // from Start to the first step, unless a pass is asked for
 	FS      vfs.FS
-	Dir     string // of the backend
+	Dir     string // the backend's directory
 	Backend foci.BackendID
 	Log     *slog.Logger
 	Now     func() int64 // the clock, in nanoseconds since 1970
@@ -39,13 +39,13 @@ type Config struct {
 	Index func() *index.Index
 	Files *segment.Files
 
-	Segments func() []segment.Entry // of the log, by number; the last one grows
-	Visible  func() segment.Pos     // up to here the log is in the index
+	Segments func() []segment.Entry // returns the log's segments in order; the last one is still growing
+	Visible  func() segment.Pos     // returns the position up to which the log has been applied to the index
 	Work     func() uint64          // a counter that grows with foreground work and with uses of Files
 	Damaged  func(error)            // notes that the index is damaged
 
-	// Dropped reports whether a transaction of an object, of which the log has a record at
-	// that place, may have been dropped by compaction, forgotten or destroyed.
+	// Dropped reports whether the transaction whose log record is at the given location may have been
+	// dropped by compaction, forgotten or destroyed.
 	Dropped func(*foci.ID, *record.Entry, segment.Loc) (bool, error)
 }
 
@@ -53,15 +53,15 @@ type Config struct {
 type Scrubber struct {
 	cfg   Config
 	wall  time.Duration // the clock at the start
-	begun time.Time     // by the monotonic clock
-	asked chan struct{} // capacity 1
+	begun time.Time     // start time, with a monotonic clock reading
+	asked chan struct{} // signals a requested pass; capacity 1
 	stop  chan struct{}
 	once  sync.Once
 	ended sync.WaitGroup
 
 	// Used only by the scrub goroutine:
 	buf  []byte
-	uses uint64 // of Files, by this scrub
+	uses uint64 // number of times this scrubber has used Files
 	work uint64 // foreground work counter at the last check
 
 	mu    sync.Mutex // guards the fields below
@@ -69,7 +69,7 @@ type Scrubber struct {
 	wrong string // describes the index damage; empty if none was found
 }
 
-// New makes the scrub of a backend and loads its position. Nothing runs before Start.
+// New returns a Scrubber for a backend and loads its saved position. Nothing runs before Start.
 func New(cfg Config) *Scrubber {
 	s := &Scrubber{cfg: cfg, asked: make(chan struct{}, 1), stop: make(chan struct{})}
 	s.wall, s.begun = time.Duration(cfg.Now()), time.Now()
@@ -97,7 +97,7 @@ func (s *Scrubber) changed() bool {
 	return s.m.Changed()
 }
 
-// Ask asks for a pass now.
+// Ask requests an immediate pass.
 func (s *Scrubber) Ask() {
 	s.mu.Lock()
 	s.m.Ask()
@@ -108,7 +108,7 @@ func (s *Scrubber) Ask() {
 	}
 }
 
-// SetRate changes Rate of the configuration, also of a pass that is under way.
+// SetRate changes the configured Rate. The change also applies to a running pass.
 func (s *Scrubber) SetRate(rate int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,8 +118,8 @@ func (s *Scrubber) SetRate(rate int64) {
 // Status describes a scrub.
 type Status struct {
 	scrub.State
-	Limit int64         // bytes a second
-	Late  bool          // the limit is too low for the period
+	Limit int64         // rate limit in bytes per second
+	Late  bool          // the rate limit is too low to finish a pass within the period
 	Next  time.Duration // start of the next scheduled pass, since 1970; 0 if a pass is running or none is scheduled
 	Wrong string        // describes the index damage; empty if none was found since the start
 
@@ -152,7 +152,7 @@ func (s *Scrubber) run() {
 	}
 }
 
-// busy reports whether there was regular work since it was last called.
+// busy reports whether the backend has done foreground work since the previous call.
 func (s *Scrubber) busy() bool {
 	work := s.cfg.Work() - s.uses
 	busy := work != s.work
@@ -160,7 +160,7 @@ func (s *Scrubber) busy() bool {
 	return busy
 }
 
-// do does a step, and reports false when the scrub is to end.
+// do runs one step. It returns false if the scrubber must stop.
 func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
 	if step.Do == scrub.Wait {
 		return s.pause(step.Until)
@@ -196,7 +196,7 @@ func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
 	return true
 }
 
-// begin measures the disk and the log.
+// begin measures the disk's read rate and the size of the log.
 func (s *Scrubber) begin() func(time.Duration) {
 	rate := int64(0)
 	if s.cfg.Rate == 0 {

@@ -1,7 +1,7 @@
 package segment
 
-// copyLimit is the longest payload that is copied behind its head and written with
-// it; longer payloads are written from the caller's memory.
+// copyLimit is the largest payload that is copied into the batch's buffer after its head. Larger
+// payloads are written from the caller's memory.
 const copyLimit = 16 << 10
 
 // Batch encodes records for one write and one fsync. After Reset it reuses its memory.
@@ -12,7 +12,7 @@ type Batch struct {
 	pos     uint32 // where the next record goes
 	buf     []byte
 	foreign []foreign
-	parts   [][]byte // of buf and foreign, while they are written
+	parts   [][]byte // slices of buf and of the foreign payloads, set during a write
 }
 
 // foreign is a payload that is written after the first `after` bytes of buf.
@@ -21,13 +21,13 @@ type foreign struct {
 	payload []byte
 }
 
-// keepBuffer is the most encoding space that a batch keeps for its next use.
+// keepBuffer is the maximum buffer size that a batch keeps for reuse.
 const keepBuffer = 4 << 20
 
 // Reset begins a batch at the end of what w has written.
 func (b *Batch) Reset(w *Writer) { b.reset(w.header, w.pos, w.synced) }
 
-// ResetFirst begins the batch that a new segment is created with.
+// ResetFirst starts the first batch of a new segment.
 func (b *Batch) ResetFirst(h Header) { b.reset(h, HeaderSize, HeaderSize) }
 
 func (b *Batch) reset(h Header, pos, synced uint32) {

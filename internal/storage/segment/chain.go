@@ -25,8 +25,8 @@ type Chain struct {
 
 type link struct {
 	header   Header
-	size     uint32 // of the file
-	sealed   uint32 // where its records end; for the newest: its size
+	size     uint32 // file size
+	sealed   uint32 // offset at which the records end; the file size for the newest segment
 	removing bool
 }
 
@@ -119,8 +119,8 @@ func (c *Chain) load(number uint64) (link, error) {
 	return link{header: f.header, size: size, sealed: size}, nil
 }
 
-// checkListed compares the files with the manifest, and drops those that it says were
-// removed.
+// checkListed compares the segment files with the manifest, and drops the files that the manifest
+// shows as removed.
 func (c *Chain) checkListed() error {
 	newest := c.list.newest().Number
 	if l := c.at(newest + 1); l != nil {
@@ -350,8 +350,8 @@ func isOfFounding(name string) bool {
 	return name == endFile || slices.Contains(manifestFiles[:], name)
 }
 
-// RemoveUnused removes the files of an interrupted creation of a backend. It fails
-// with Corrupt when there are records, and then has removed nothing.
+// RemoveUnused removes the files left by an interrupted creation of a backend. If the log has
+// records, it fails with Corrupt and removes nothing.
 func RemoveUnused(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	if err != nil {

@@ -39,7 +39,7 @@ const Format = 3
 // Block is how much payload one checksum covers.
 const Block = 64 << 10
 
-// MaxSize bounds a segment, so that positions fit in 32 bits.
+// MaxSize is the maximum size of a segment. It ensures that offsets fit in 32 bits.
 const MaxSize = 1 << 30
 
 // Kind is the kind of a record.
@@ -76,7 +76,7 @@ type Record struct {
 // Loc is the location of a record in the log.
 type Loc struct {
 	Segment uint64
-	Offset  uint32 // of the head in its segment
+	Offset  uint32 // offset of the head in its segment
 	Head    uint32 // bytes of head; the payload follows
 	Length  uint32 // bytes of payload
 }
@@ -95,7 +95,7 @@ type Pos struct {
 	Offset  uint32
 }
 
-// Less orders places along the chain.
+// Less reports whether p comes before q in the log.
 func (p Pos) Less(q Pos) bool {
 	return p.Segment < q.Segment || p.Segment == q.Segment && p.Offset < q.Offset
 }

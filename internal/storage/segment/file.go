@@ -15,7 +15,7 @@ type File struct {
 	header Header
 }
 
-// OpenFile opens a segment and checks its header. Damage is Corrupt.
+// OpenFile opens a segment and checks its header. It fails with Corrupt if the header is damaged.
 func OpenFile(fs vfs.FS, dir string, number uint64) (*File, error) {
 	f, err := fs.Open(fs.PathJoin(dir, fileName(number)))
 	if err != nil {
@@ -105,8 +105,8 @@ func (s *File) head(loc Loc, extra uint32, from Lender) (*Head, []byte, error) {
 	return &h, b[loc.Head:], nil
 }
 
-// AppendRange verifies the blocks that hold n bytes of the record's payload from off
-// on, and appends those bytes to dst.
+// AppendRange appends n bytes of the record's payload, starting at off, to dst. It verifies the
+// blocks that hold those bytes.
 func (s *File) AppendRange(dst []byte, h *Head, off, n uint32) ([]byte, error) {
 	if n == 0 {
 		return dst, nil
@@ -148,8 +148,8 @@ func (s *File) verify(h *Head, b []byte, first uint32) error {
 var errDamaged = errors.New("damaged")
 
 // atStart classifies a read error during recovery. Normal reads treat an I/O error as damage,
-// because other replicas exist. Recovery reports it as ReadOnly instead, so that a temporary
-// disk error does not condemn the log.
+// because other replicas exist. Recovery reports it as ReadOnly instead, so that a temporary disk
+// error does not mark the log as corrupt.
 func atStart(err error) error {
 	if err == nil || errors.Is(err, errDamaged) {
 		return err

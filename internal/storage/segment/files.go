@@ -18,7 +18,7 @@ type Files struct {
 	closed bool
 	tick   uint64
 	open   map[uint64]*Reading
-	gone   map[uint64]bool // removed
+	gone   map[uint64]bool // numbers of the removed segments
 }
 
 // Reading is a segment in use by one or more readers. Each calls Done at its end.
@@ -34,13 +34,14 @@ type Reading struct {
 	idle  chan struct{} // closed when the last reader leaves; nil unless Remove is waiting
 }
 
-// NewFiles keeps at most max files open beyond those that are being read.
+// NewFiles returns a Files that keeps at most max files open, in addition to the files that are
+// being read.
 func NewFiles(fs vfs.FS, dir string, max int) *Files {
 	return &Files{fs: fs, dir: dir, max: max, open: make(map[uint64]*Reading), gone: make(map[uint64]bool)}
 }
 
-// Acquire opens a segment for reading, if it is not open. A missing file is Corrupt;
-// for a segment that has been removed the error is [ErrRemoved], too.
+// Acquire opens a segment for reading, unless it is already open. It fails with Corrupt if the file
+// is missing. If the segment has been removed, the error also matches [ErrRemoved].
 func (c *Files) Acquire(number uint64) (*Reading, error) {
 	r, err := c.enter(number)
 	if err != nil {

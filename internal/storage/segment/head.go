@@ -10,13 +10,13 @@ import (
 // Head is a record's decoded head.
 type Head struct {
 	Record        // without its payload
-	Synced uint32 // the segment was synced up to here when it was written
+	Synced uint32 // offset up to which the segment was synced when this record was written
 	Offset uint32
 	Len    uint32 // bytes of head
 	crcs   []byte // block checksums, aliasing the parsed bytes; empty if the content hash is used
 }
 
-// Loc is where the record is, in the segment of that number.
+// Loc returns the record's location, given the number of its segment.
 func (h *Head) Loc(segment uint64) Loc {
 	return Loc{Segment: segment, Offset: h.Offset, Head: h.Len, Length: h.Length}
 }
@@ -48,7 +48,7 @@ func (h *Head) Sum(off, n uint32) (sum uint32, known bool) {
 	return binary.LittleEndian.Uint32(h.crcs[4*(off/Block):]), true
 }
 
-// magic is what every record of the segment begins with.
+// magic returns the bytes with which every record of the segment begins.
 func (g *Header) magic() []byte {
 	if g.Format < 3 {
 		return binary.LittleEndian.AppendUint32(nil, oldMagic)

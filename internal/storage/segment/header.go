@@ -21,7 +21,7 @@ type Header struct {
 	Salt    uint32 // random, so that a payload cannot be mistaken for a record
 	Backend foci.BackendID
 	Number  uint64 // from 1
-	Prev    uint64 // always Number-1: the newest segment is never removed. 0 for the first
+	Prev    uint64 // always Number-1, because the newest segment is never removed; 0 for the first segment
 	PrevLen uint32 // sealed length of Prev; later bytes were never acknowledged
 	Synced  uint32 // this segment was synced up to here before it got its name
 }

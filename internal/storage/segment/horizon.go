@@ -43,7 +43,8 @@ func joined(all []Horizon, h Horizon) []Horizon {
 	return out
 }
 
-// Horizons say what history may have been dropped. The caller must not change them.
+// Horizons returns the horizons of the history that may have been dropped. The caller must not
+// modify the result.
 func (m *Manifest) Horizons() []Horizon {
 	if all := m.horizons.Load(); all != nil {
 		return *all
@@ -51,6 +52,6 @@ func (m *Manifest) Horizons() []Horizon {
 	return nil
 }
 
-// Horizons say what history may have been dropped from the log. The caller must not
-// change them.
+// Horizons returns the horizons of the history that may have been dropped from the log. The caller
+// must not modify the result.
 func (c *Chain) Horizons() []Horizon { return c.list.horizons }

@@ -12,13 +12,13 @@ type State uint8
 // The states of segments.
 const (
 	Live     State = 1 // it is a part of the log
-	Removing State = 2 // its needed records are copied; it is not replayed, and is deleted once it has no readers
+	Removing State = 2 // the segment's needed records have been copied; it is not replayed, and is deleted once it has no readers
 )
 
 // Entry is a segment in the manifest.
 type Entry struct {
 	Number uint64
-	Sealed uint32 // where its records end; 0: it is the newest, which grows
+	Sealed uint32 // offset at which the records end; 0 for the newest segment, which is still growing
 	State  State
 }
 
@@ -29,7 +29,7 @@ const (
 	manifestMagic  = "FOCI MAN"
 	manifestFormat = 1
 	manifestHead   = 48
-	entrySize      = 16 // of a horizon, too
+	entrySize      = 16 // size of a segment entry or a horizon
 	maxManifest    = manifestHead + (MaxSegments+MaxHorizons)*entrySize + 4
 )
 

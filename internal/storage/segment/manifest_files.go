@@ -70,8 +70,8 @@ func isOfDisk(err error) bool {
 	return errors.As(err, &disk) && disk != syscall.ENOENT
 }
 
-// Add lists a segment that has just been created, which seals the one before. No record
-// of the segment may be acknowledged before Add has returned nil.
+// Add lists a newly created segment and seals the previous segment. No record in the new segment
+// may be acknowledged until Add has returned nil.
 func (m *Manifest) Add(number uint64, sealed uint32) error {
 	return m.change(func(l []Entry) ([]Entry, error) {
 		newest := &l[len(l)-1]
@@ -100,7 +100,7 @@ func (m *Manifest) MarkRemoving(number uint64, dropped ...Horizon) error {
 	})
 }
 
-// MarkRemoved takes a segment off the list. Its file must be gone, durably.
+// MarkRemoved removes a segment from the list. The deletion of its file must already be durable.
 func (m *Manifest) MarkRemoved(number uint64) error {
 	return m.change(func(l []Entry) ([]Entry, error) {
 		i, ok := find(l, number)

@@ -11,12 +11,12 @@ import (
 // checksum even for a single-block payload. These formats are only read.
 const (
 	oldMagic      = 0x63457246 // "FrEc"
-	oldFixedSize  = 82         // of a head, before what has no fixed length
+	oldFixedSize  = 82         // size of a head's fixed-length fields
 	oldFixedSize1 = 72         // the same in format 1
 	oldCRCAt      = 28         // where the head keeps its own checksum
 )
 
-// parseOldShape reads the lengths of a head; ok is false for lengths that no head has.
+// parseOldShape reads the lengths in a head. ok is false if they are invalid.
 func parseOldShape(b []byte, format uint32) (s shape, ok bool) {
 	le := binary.LittleEndian
 	s = shape{fixed: oldFixedSize, id: b[18]&flagID != 0}

@@ -11,10 +11,10 @@ import (
 
 const (
 	idSize = 64 // of a foci.ID
-	crcAt  = 4  // where a head keeps its own checksum, behind the salt
+	crcAt  = 4  // offset of a head's own checksum, after the salt
 
-	// fixedSize is what every head has: salt, checksum, synced, kind and operation, flags,
-	// length of the bucket, version and hash.
+	// fixedSize is the size of the fields that every head has: salt, checksum, synced offset, kind and
+	// operation, flags, bucket length, version and hash.
 	fixedSize = 4 + 4 + 4 + 1 + 1 + 1 + 16 + 16
 
 	// MaxExtension is the longest extension of a record.
@@ -31,9 +31,9 @@ const (
 	flagManifest = 1 << iota
 	flagCopy
 	flagBallot
-	flagID // the id is stored; otherwise it follows from the name
+	flagID // the id is stored; otherwise it is derived from the name
 	flagAbsolute
-	flagSize // the size is not the length of the payload, and follows
+	flagSize // the content size differs from the payload length and is stored separately
 	flagMore // lengths of metadata and extension follow; otherwise there is neither
 )
 
@@ -65,8 +65,8 @@ func (s *shape) valid() bool {
 		s.ext <= MaxExtension && s.payload <= foci.MaxPayload
 }
 
-// crcs is how many checksums a payload has in its head. One block has none: the content
-// hash covers it.
+// crcs returns the number of payload checksums in a head. A single-block payload has none, because
+// the content hash covers it.
 func crcs(length uint32) uint32 {
 	if length <= Block {
 		return 0
@@ -89,7 +89,7 @@ func (r *Record) shape() shape {
 	return s
 }
 
-// varintLen is the length of a number of variable size.
+// varintLen returns the length of v when encoded as a varint.
 func varintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 
 // storesID reports whether the head includes the id. An object's id is derived from its name,
@@ -111,13 +111,13 @@ func (r *Record) Space() int64 {
 	return int64(s.head() + pad8(s.payload))
 }
 
-// appendHead encodes the head of r, which will stand at offset in a segment
-// that is synced up to synced.
+// appendHead encodes the head of r. offset is where the record will be written, and synced is the
+// segment's synced length.
 func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	start := len(b)
 	le := binary.LittleEndian
 	b = le.AppendUint32(b, salt)
-	b = le.AppendUint32(b, 0) // the checksum, below
+	b = le.AppendUint32(b, 0) // placeholder for the checksum, which is set below
 	b = le.AppendUint32(b, synced)
 	flags := r.flags()
 	b = append(b, uint8(r.Kind)|uint8(r.Op)<<4, flags, uint8(len(r.Name.Bucket)))

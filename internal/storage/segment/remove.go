@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// ErrRemoved is the error of a position in a segment that compaction has removed.
+// ErrRemoved is returned for a position in a segment that compaction has removed.
 var ErrRemoved = errors.New("the segment was removed by compaction")
 
 // Remove deletes a segment, durably, when it has no readers any more. It waits for
@@ -71,8 +71,8 @@ func (c *Files) unlink(number uint64) error {
 	return nil
 }
 
-// Pin counts the caller as a reader of a segment without opening it; the caller calls
-// Done on the returned Reading, and reads with a Reading from Acquire.
+// Pin counts the caller as a reader of a segment without opening the file. The caller must call
+// Done on the result. To read the segment, use a separate Reading from Acquire.
 func (c *Files) Pin(number uint64) (*Reading, error) { return c.enter(number) }
 
 // Walk calls fn for the head of each record between from and end. end must be the sealed length

@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// VerifyPayload reads the payload of a record, a block at a time, and compares it with
-// its checksums. It returns buf, which may have grown. Damage is Corrupt.
+// VerifyPayload reads the payload of a record, a block at a time, and compares it with its
+// checksums. It returns buf, which may have grown. It fails with Corrupt if the payload is damaged.
 func (s *File) VerifyPayload(h *Head, buf []byte) ([]byte, error) {
 	for off := uint32(0); off < h.Length; off += Block {
 		var err error

@@ -13,7 +13,7 @@ type walker struct {
 	file *File
 	size uint32 // of the file
 	end  uint32 // records are valid up to here
-	at   uint32 // of the next record
+	at   uint32 // offset of the next record
 	head Head
 	err  error
 
@@ -53,7 +53,7 @@ func (w *walker) next() bool {
 	return true
 }
 
-// read is up to n bytes of the file at a position; less only at its end.
+// read returns n bytes of the file at the given offset, or fewer at the end of the file.
 func (w *walker) read(at, n uint32) ([]byte, error) {
 	b, err := w.peek(at, n)
 	return b[:min(int(n), len(b))], err
@@ -77,7 +77,8 @@ func (w *walker) peek(at, n uint32) ([]byte, error) {
 	return w.buf[at-w.base:], nil
 }
 
-// all calls fn for every record up to the end, and bad for what lies between them.
+// all calls fn for every record up to the end, and calls bad for each damaged range between
+// records.
 func (w *walker) all(fn func(h *Head, loc Loc) error, bad func(from, to uint32) error) error {
 	number := w.file.header.Number
 	for {
@@ -149,8 +150,8 @@ func (w *walker) laterClaim() (uint32, error) {
 	return claim, w.err
 }
 
-// wholeFrom returns the records from proven on, up to the first whose payload does
-// not match its checksums. The file may end, or be torn, anywhere.
+// wholeFrom returns the records starting at offset proven, up to the first record whose payload
+// fails its checksums. The file may be truncated or torn at any point.
 func (w *walker) wholeFrom(proven uint32) ([]Loc, error) {
 	var whole []Loc
 	var payload []byte

@@ -8,13 +8,13 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Writer appends to the newest segment. After an error of Write or Sync it
-// must not be written to again: what is on disk beyond Synced is unknown.
+// Writer appends to the newest segment. Do not write again after Write or Sync fails, because the
+// data on disk beyond Synced is then unknown.
 type Writer struct {
 	header Header
 	file   vfs.File
-	pos    uint32 // written
-	synced uint32 // fsynced
+	pos    uint32 // offset up to which data is written
+	synced uint32 // offset up to which data is fsynced
 	zeros  uint32 // the file has zeros between pos and here
 	direct vfs.Direct
 }
@@ -53,8 +53,8 @@ func Create(fs vfs.FS, dir string, h Header, first *Batch) (*Writer, error) {
 	return w, nil
 }
 
-// name gives a new segment its name. It never replaces a segment, which holds
-// acknowledged records.
+// name renames a new segment to its final name. It never replaces an existing segment, because that
+// segment holds acknowledged records.
 func name(fs vfs.FS, tmp, name string) error {
 	if _, err := fs.Stat(name); err == nil {
 		_ = fs.Remove(tmp)
@@ -91,7 +91,7 @@ func (w *Writer) Write(b *Batch) error {
 	return w.advance(b.pos, err)
 }
 
-// advance moves the end to pos, unless the write up to there has failed with err.
+// advance moves the write position to pos, unless err reports that the write failed.
 func (w *Writer) advance(pos uint32, err error) error {
 	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "write segment %d: %w", w.header.Number, err)
