@@ -4,7 +4,8 @@ package foci
 // channels (connections) for each class.
 type Class uint8
 
-// The classes, named after Elasticsearch's. A class describes a purpose, not a priority.
+// The traffic classes are named after Elasticsearch's connection types. A class describes a purpose,
+// not a priority.
 const (
 	Ping     Class = iota // liveness
 	State                 // routes, layout, status queries
@@ -16,7 +17,7 @@ const (
 
 var classNames = [NumClasses]string{"ping", "state", "reg", "bulk", "recovery"}
 
-// String is the name used in configuration and output.
+// String returns the name used in configuration and output.
 func (c Class) String() string {
 	if c < NumClasses {
 		return classNames[c]
@@ -24,10 +25,10 @@ func (c Class) String() string {
 	return "unknown"
 }
 
-// MarshalText makes classes readable in JSON.
+// MarshalText encodes the class as its name.
 func (c Class) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
-// UnmarshalText reads a class's name.
+// UnmarshalText parses the name of a class.
 func (c *Class) UnmarshalText(t []byte) error {
 	for i, n := range classNames {
 		if n == string(t) {
@@ -51,7 +52,7 @@ const (
 
 var roleNames = [NumRoles]string{"transport", "client", "data"}
 
-// String is the name used in configuration and output.
+// String returns the name used in configuration and output.
 func (r Role) String() string {
 	if r < NumRoles {
 		return roleNames[r]
@@ -59,10 +60,10 @@ func (r Role) String() string {
 	return "unknown"
 }
 
-// MarshalText makes roles readable in JSON.
+// MarshalText encodes the role as its name.
 func (r Role) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads a role's name.
+// UnmarshalText parses the name of a role.
 func (r *Role) UnmarshalText(t []byte) error {
 	for i, n := range roleNames {
 		if n == string(t) {
@@ -88,7 +89,7 @@ const (
 
 var levelNames = []string{"quorum", "quorum", "one", "all"}
 
-// String is the name used in configuration and output.
+// String returns the name used in configuration and output.
 func (l Level) String() string {
 	if int(l) < len(levelNames) {
 		return levelNames[l]
@@ -96,7 +97,7 @@ func (l Level) String() string {
 	return "unknown"
 }
 
-// UnmarshalText reads a level's name.
+// UnmarshalText parses the name of a level.
 func (l *Level) UnmarshalText(t []byte) error {
 	for _, level := range []Level{Quorum, One, All} {
 		if level.String() == string(t) {

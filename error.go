@@ -24,18 +24,18 @@ const (
 	NoRoute                        // the replica has no address in a usable route table, and no relay exists
 	Unreachable                    // no channel to the peer is open
 	Stalled                        // the request got no response and has no resends left
-	StaleLayout                    // the request names an older layout than the node's
+	StaleLayout                    // the request was made under a layout that is older than the node's layout
 	NotReady                       // the backend is out of quorum: it has no layout, or has not been compared with its peers
 	Corrupt                        // stored bytes do not match their checksum
-	ClockAhead                     // the version's time is too far above the replica's clock
-	BelowWatermark                 // the version is not above the GC watermark of its range
+	ClockAhead                     // the version's timestamp is too far ahead of the replica's clock
+	BelowWatermark                 // the version is not newer than the garbage collection watermark of its token range
 	Conflict                       // the replica has the same version with different content
 	Gone                           // the version was superseded and its content destroyed
 	ReadOnly                       // the backend refuses writes after a failed fsync or on a full disk
 	Denied                         // permission denied, or the cluster, node or credential is wrong
 	Protocol                       // the peer violated the protocol, or supports no common protocol version
 	Closed                         // the client, node or channel is closed
-	Outbid                         // a replica refused the version because it has promised a newer one to a compare-and-set
+	Outbid                         // a replica refused the version because it has promised a compare-and-set to accept only newer versions
 	PreconditionFailed             // the condition of a write was not met; nothing was changed
 	NumKinds
 )
@@ -69,7 +69,7 @@ func (k Kind) NotApplied() bool {
 // Error makes a Kind usable as a target of [errors.Is].
 func (k Kind) Error() string { return k.String() }
 
-// MarshalText makes kinds readable in JSON.
+// MarshalText encodes the kind as its name.
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // Error is the error type of Foci. It carries a [Kind], the failed operation and a remedy.

@@ -9,8 +9,8 @@ import (
 // ID is a position on the ring: 512 bits, compared as a big-endian number.
 type ID [sha512.Size]byte
 
-// ObjectID is the id of an object: SHA-512 over bucket, a zero byte and key.
-// A valid name contains no NUL, so no two names have the same input.
+// ObjectID returns the ID of an object: the SHA-512 hash of the bucket, a zero byte and the key. A
+// valid name contains no NUL, so two different names never produce the same hash input.
 func ObjectID(n Name) ID {
 	b := make([]byte, 0, MaxBucketLen+1+128)
 	b = append(b, n.Bucket...)
@@ -22,8 +22,8 @@ func ObjectID(n Name) ID {
 // UploadID identifies one upload of a large object. Uploads never share chunks.
 type UploadID [16]byte
 
-// ChunkID is the id of one chunk: SHA-512 over bucket, 0x01, upload and index.
-// Chunks are spread over the ring independently of the object they belong to.
+// ChunkID returns the ID of one chunk: the SHA-512 hash of the bucket, the byte 0x01, the upload ID
+// and the index. Chunks are spread over the ring independently of the object they belong to.
 func ChunkID(bucket string, upload UploadID, index uint32) ID {
 	b := make([]byte, 0, MaxBucketLen+1+len(upload)+4)
 	b = append(b, bucket...)
@@ -33,11 +33,12 @@ func ChunkID(bucket string, upload UploadID, index uint32) ID {
 	return sha512.Sum512(b)
 }
 
-// Prefix is the first 64 bits of the id; ring points are such prefixes.
+// Prefix returns the first 64 bits of the ID. The positions of backends on the ring are 64-bit values
+// that are compared with this prefix.
 func (id ID) Prefix() uint64 { return binary.BigEndian.Uint64(id[:8]) }
 
 // String is the whole id in hexadecimal.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// Short is the first eight bytes in hexadecimal, for people and logs.
+// Short returns the first eight bytes in hexadecimal, for display and logs.
 func (id ID) Short() string { return hex.EncodeToString(id[:8]) }

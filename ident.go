@@ -30,46 +30,46 @@ type BackendID [16]byte
 // recreated, the backend keeps its ID but gets a new Birth.
 type Birth [16]byte
 
-// IsZero reports whether the id names no node.
+// IsZero reports whether n is the zero ID, which identifies no node.
 func (n NodeID) IsZero() bool { return n == NodeID{} }
 
-// IsZero reports whether the id names no backend.
+// IsZero reports whether b is the zero ID, which identifies no backend.
 func (b BackendID) IsZero() bool { return b == BackendID{} }
 
 // IsZero reports whether the disk generation is unknown.
 func (b Birth) IsZero() bool { return b == Birth{} }
 
-// String is the usual form of a UUID.
+// String returns the standard text form of the UUID.
 func (n NodeID) String() string { return uuidString(n) }
 
-// String is the usual form of a UUID.
+// String returns the standard text form of the UUID.
 func (b BackendID) String() string { return uuidString(b) }
 
-// String is the usual form of a UUID.
+// String returns the standard text form of the UUID.
 func (b Birth) String() string { return uuidString(b) }
 
-// Short is the first group of the UUID, for tables that people read.
+// Short returns the first eight hexadecimal digits of the UUID, for display.
 func (n NodeID) Short() string { return hex.EncodeToString(n[:4]) }
 
-// Short is the first group of the UUID, for tables that people read.
+// Short returns the first eight hexadecimal digits of the UUID, for display.
 func (b BackendID) Short() string { return hex.EncodeToString(b[:4]) }
 
-// MarshalText makes ids readable in JSON.
+// MarshalText encodes the ID in the standard text form of a UUID.
 func (n NodeID) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 
-// MarshalText makes ids readable in JSON.
+// MarshalText encodes the ID in the standard text form of a UUID.
 func (b BackendID) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// MarshalText makes disk generations readable in JSON.
+// MarshalText encodes the disk generation in the standard text form of a UUID.
 func (b Birth) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// UnmarshalText reads the usual form of a UUID.
+// UnmarshalText parses the standard text form of a UUID.
 func (n *NodeID) UnmarshalText(t []byte) error { return parseUUID((*[16]byte)(n), t) }
 
-// UnmarshalText reads the usual form of a UUID.
+// UnmarshalText parses the standard text form of a UUID.
 func (b *BackendID) UnmarshalText(t []byte) error { return parseUUID((*[16]byte)(b), t) }
 
-// UnmarshalText reads the usual form of a UUID.
+// UnmarshalText parses the standard text form of a UUID.
 func (b *Birth) UnmarshalText(t []byte) error { return parseUUID((*[16]byte)(b), t) }
 
 // NewUUID returns a random version 4 UUID for a [NodeID], [BackendID] or [Birth]. Production code

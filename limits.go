@@ -13,15 +13,15 @@ const (
 	MaxAppends   = 1 << 22  // appends since the last put or remove
 	MaxGroups    = 15       // replicas of a bucket
 	MaxPoints    = 256      // ring points of one backend
-	MaxTable     = 1 << 16  // highest route table number, exclusive
+	MaxTable     = 1 << 16  // route table numbers must be less than this
 	MaxAddrs     = 16       // addresses of one node
 	MaxNodes     = 4096     // nodes of one cluster
 	MaxBackends  = 16384    // backends of one cluster
 	MaxChunks    = 10 << 20 // chunks of one object: 40 TiB
 	MaxParts     = 10_000   // parts of one object that was uploaded in parts
 
-	// MaxTime is the exclusive bound of the time of a version, in nanoseconds since
-	// 1970 (year 2116). A clock beyond it is broken.
+	// MaxTime is the exclusive upper bound of a version's timestamp, in nanoseconds since 1970 (the
+	// year 2116). A clock that reports a later time is considered broken.
 	MaxTime = 1 << 62
 
 	// MaxClockAhead is how far a version's timestamp may be ahead of a replica's clock. The limit

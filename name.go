@@ -5,17 +5,17 @@ import (
 	"unicode/utf8"
 )
 
-// Name is the name of an object.
+// Name identifies an object by its bucket and key.
 type Name struct {
 	Bucket string
 	Key    string
 }
 
-// String is bucket/key, which [ParseName] reads.
+// String returns the name as bucket/key, the format that [ParseName] accepts.
 func (n Name) String() string { return n.Bucket + "/" + n.Key }
 
-// ParseName splits s at its first slash into bucket and key, and validates them.
-// The key may contain slashes; "." and ".." have no meaning.
+// ParseName splits s at its first slash into bucket and key, and validates them. The key may contain
+// slashes; "." and ".." have no special meaning.
 func ParseName(s string) (Name, error) {
 	bucket, key, ok := strings.Cut(s, "/")
 	if !ok {
@@ -34,8 +34,9 @@ func (n Name) Validate() error {
 	return ValidateKey(n.Key)
 }
 
-// ValidateBucket checks a bucket's name by S3's rules: 3 to 63 of a-z, 0-9, '-'
-// and '.', a letter or digit at both ends, no two dots in a row, no IPv4 address.
+// ValidateBucket checks a bucket's name against S3's rules. The name must consist of 3 to 63
+// characters from a-z, 0-9, '-' and '.', and must begin and end with a letter or digit. It must not
+// contain two dots in a row or look like an IPv4 address.
 func ValidateBucket(b string) error {
 	if b == "" {
 		return Errorf(Invalid, "the bucket is missing: want bucket/key")
@@ -69,7 +70,7 @@ func ValidateBucket(b string) error {
 	return nil
 }
 
-// ValidateKey checks a key: 1 to [MaxKeyLen] bytes of UTF-8 without NUL.
+// ValidateKey checks that a key consists of 1 to [MaxKeyLen] bytes of UTF-8 without NUL.
 func ValidateKey(k string) error {
 	switch {
 	case k == "":

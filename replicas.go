@@ -23,7 +23,7 @@ type Replicas []Replica
 // PreconditionFailed errors. Use [errors.As] to get it.
 type Found struct {
 	Version Version // Version is the newest transaction, or zero if the object does not exist.
-	Appends bool    // Appends reports whether the object has appends, so that no version identifies its content.
+	Appends bool    // Appends reports whether the object has appends. If so, no single version identifies its content.
 }
 
 // Error describes the state of the object.
@@ -41,7 +41,7 @@ func (f Found) Error() string {
 // attempts that a transaction records.
 const maxReplicaText = 1500
 
-// Error has one line for each replica that failed.
+// Error returns one line for each replica that failed.
 func (r Replicas) Error() string {
 	var lines []string
 	for i := range r {
@@ -63,7 +63,7 @@ func (r Replicas) Unwrap() []error {
 	return errs
 }
 
-// String is one line: the group, the node, and "done" or the error.
+// String returns one line with the group, the node, and "done" or the error.
 func (r Replica) String() string {
 	return fmt.Sprintf("group %d%s: %s", r.Group, r.node(), r.text())
 }
@@ -113,7 +113,8 @@ func (r Replica) Attempts() string {
 	return clipped(d.Detail())
 }
 
-// MarshalJSON encodes group, node, name, and the kind, the text and the attempts of the error.
+// MarshalJSON encodes the replica's group, node and name. If the replica failed, it adds the error's
+// kind and text and the list of attempts.
 func (r Replica) MarshalJSON() ([]byte, error) {
 	v := struct {
 		Group Group  `json:"group"`

@@ -41,7 +41,7 @@ func (t Tables) Widest() int {
 // List returns the tables in their order.
 func (t Tables) List() []Table { return slices.Concat(t...) }
 
-// String is the form that [ParseTables] reads, like 0+1,2.
+// String returns the ranking in the format that [ParseTables] accepts, such as "0+1,2".
 func (t Tables) String() string {
 	var b strings.Builder
 	for i, alike := range t {

@@ -38,7 +38,7 @@ func ParseTraceParent(s string) (p TraceParent, err error) {
 func (p *TraceParent) ID() TraceID {
 	id := TraceID(binary.BigEndian.Uint64(p.Trace[8:])) &^ 1
 	if id == 0 {
-		id = 2 // 0 is no trace
+		id = 2 // The ID 0 is reserved to mean "no trace".
 	}
 	if p.Sampled {
 		id = id.Note()

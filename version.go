@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// Version orders the transactions of an object totally: by time, then by a random
-// nonce, which makes versions unique. The zero Version is older than all others.
+// Version defines a total order on the transactions of an object. Versions are compared by time and
+// then by a random nonce, which makes each version unique. The zero Version is older than all others.
 type Version struct {
 	Time  int64  // nanoseconds since 1970, 0 ≤ Time < MaxTime
 	Nonce uint64 // random, not 0 in a real version
@@ -15,11 +15,12 @@ type Version struct {
 // VersionLen is the length of a printed version.
 const VersionLen = 26
 
-// versionDigits is Crockford's base 32 in lower case: printed versions sort as
-// versions do.
+// versionDigits is Crockford's base 32 in lower case. With this alphabet, printed versions sort in
+// version order.
 const versionDigits = "0123456789abcdefghjkmnpqrstvwxyz"
 
-// Compare is negative when v is older than w.
+// Compare returns a negative number if v is older than w, zero if they are equal, and a positive
+// number if v is newer.
 func (v Version) Compare(w Version) int {
 	if c := cmp.Compare(v.Time, w.Time); c != 0 {
 		return c
@@ -41,7 +42,7 @@ func (v Version) Next() Version {
 // IsZero reports whether v is the zero Version.
 func (v Version) IsZero() bool { return v == Version{} }
 
-// Bytes is the 16-byte big-endian form; it sorts as versions do.
+// Bytes returns the 16-byte big-endian encoding of v. The encodings sort in version order.
 func (v Version) Bytes() [16]byte {
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:8], uint64(v.Time))
@@ -57,7 +58,7 @@ func VersionFromBytes(b [16]byte) Version {
 	}
 }
 
-// String prints 26 characters that sort as versions do.
+// String returns v as 26 characters. The strings sort in version order.
 func (v Version) String() string {
 	b := v.Bytes()
 	hi, lo := binary.BigEndian.Uint64(b[:8]), binary.BigEndian.Uint64(b[8:])
@@ -70,7 +71,7 @@ func (v Version) String() string {
 	return string(out[:])
 }
 
-// ParseVersion reads what [Version.String] prints.
+// ParseVersion parses the output of [Version.String].
 func ParseVersion(s string) (Version, error) {
 	if len(s) != VersionLen {
 		return Version{}, Errorf(Invalid, "version %q: want %d characters", Clip(s), VersionLen)

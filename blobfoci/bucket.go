@@ -15,13 +15,13 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// OpenBucket opens a bucket through a session. It sends nothing. The client of the
-// session must not be closed before the bucket.
+// OpenBucket returns a blob.Bucket that accesses the named Foci bucket through session s. It sends no
+// request. The session's client must stay open until the bucket is closed.
 func OpenBucket(s *client.Session, bucket string) *blob.Bucket {
 	return blob.NewBucket(&store{s: s, bucket: bucket})
 }
 
-// store is one bucket of a session.
+// store implements driver.Bucket for one Foci bucket.
 type store struct {
 	s      *client.Session
 	bucket string
@@ -39,10 +39,10 @@ func (b *store) name(key string) foci.Name {
 	return foci.Name{Bucket: b.bucket, Key: escaper.Replace(key)}
 }
 
-// errUnsupported is the error of operations that Foci does not have.
+// errUnsupported is returned for operations that Foci does not support.
 var errUnsupported = errors.New("not supported by Foci")
 
-// codes maps kinds to codes; all other kinds are gcerrors.Unknown.
+// codes maps Foci error kinds to gocloud.dev error codes. All other kinds map to gcerrors.Unknown.
 var codes = map[foci.Kind]gcerrors.ErrorCode{
 	foci.Internal: gcerrors.Internal, foci.Corrupt: gcerrors.Internal, foci.Protocol: gcerrors.Internal,
 	foci.Invalid: gcerrors.InvalidArgument, foci.TooLarge: gcerrors.InvalidArgument,
@@ -84,7 +84,8 @@ func as[T any](v T, i any) bool {
 	return ok
 }
 
-// before runs a Before callback of gocloud.dev. The driver has no specific types to offer it.
+// before runs a Before callback of gocloud.dev. The driver exposes no driver-specific types to the
+// callback.
 func before(f func(func(any) bool) error) error {
 	if f == nil {
 		return nil
@@ -132,7 +133,7 @@ func (b *store) ListPaged(ctx context.Context, opts *driver.ListOptions) (*drive
 	return list, nil
 }
 
-// Copy implements driver.Bucket. This process reads and writes the content.
+// Copy implements driver.Bucket. The content is downloaded to this process and uploaded again.
 func (b *store) Copy(ctx context.Context, dstKey, srcKey string, opts *driver.CopyOptions) error {
 	r, err := b.s.Get(ctx, b.name(srcKey), client.GetOptions{})
 	if err != nil {

@@ -29,7 +29,8 @@ type attributes struct {
 
 const unknownType = "application/octet-stream"
 
-// attributesOf decodes metadata; attributes are empty if another program wrote it.
+// attributesOf decodes an object's metadata. The result is empty if another program wrote the
+// metadata.
 func attributesOf(meta []byte) attributes {
 	var a attributes
 	if json.Unmarshal(meta, &a) != nil {
@@ -55,7 +56,7 @@ func copiedMeta(meta []byte) []byte {
 	return rest
 }
 
-// digest is the MD5 of what is written to it, and its size.
+// digest computes the MD5 and the size of the bytes that are written to it.
 type digest struct {
 	hash.Hash
 	size int64
@@ -106,7 +107,7 @@ func (b *store) NewRangeReader(ctx context.Context, key string, offset, length i
 // reader reads a blob.
 type reader struct {
 	*client.Reader
-	empty      bool // only its attributes are wanted
+	empty      bool // empty reports that the caller requested only the attributes and no content.
 	attributes driver.ReaderAttributes
 }
 
@@ -211,7 +212,7 @@ func (w *writer) Close() error {
 	}
 }
 
-// eof is empty content.
+// eof is a reader that has no content.
 type eof struct{}
 
 func (eof) Read([]byte) (int, error) { return 0, io.EOF }

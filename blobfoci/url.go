@@ -11,14 +11,14 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Scheme is the scheme of URLs that this package opens: foci://BUCKET?remote=R.
-// Parameters: remote, once or more; cluster, credential (a file) and timeout, each at
-// most once.
+// Scheme is the scheme of URLs that this package opens: foci://BUCKET?remote=R. The parameter remote
+// is required and may be repeated. The parameters cluster, credential (a file path) and timeout may
+// each appear once.
 const Scheme = "foci"
 
 func init() { blob.DefaultURLMux().RegisterBucket(Scheme, opener{}) }
 
-// opener opens buckets with clients of their own.
+// opener opens buckets by URL, and dials a separate client for each bucket.
 type opener struct{}
 
 // OpenBucketURL implements blob.BucketURLOpener.

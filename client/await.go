@@ -64,9 +64,9 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 	}
 }
 
-// reached waits until a read returns version v or a later one, and returns that version. A replica
-// may report v before the other replicas have it. If the write never reaches them, repair
-// eventually does. reached returns the zero version when ctx ends.
+// reached waits until a read returns version v or a later one, and returns that version. A replica may
+// report v before the other replicas have it. If the write never reaches those replicas, repair
+// eventually delivers it. reached returns the zero version when ctx ends.
 func (s *Session) reached(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
 	for rest := time.Millisecond; ctx.Err() == nil; rest = min(2*rest, awaitRetryDelay) {
 		found, err := s.find(ctx, n, readNoContent, nil)

@@ -41,7 +41,7 @@ type BucketOptions struct {
 	Retention *Retention   // Retention defaults to each node's configuration.
 	// DryRun only checks whether the bucket can be created.
 	DryRun bool
-	Why    string // Why is recorded in the layout history; up to 200 bytes.
+	Why    string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 	// NoWait returns as soon as the creation has started. Use [Client.AwaitBucket] to wait for it.
 	NoWait bool
 }
@@ -165,11 +165,12 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	return c.removeS3Bucket(ctx, q, &o, records)
 }
 
-// removeS3Bucket removes an empty bucket that has S3 records. The layout may not list it.
+// removeS3Bucket removes an empty bucket that has S3 records. The bucket need not be listed in the
+// layout.
 //
-// The layout changes first, because the keepers may refuse the change, and a bucket that stays
-// must keep its policy and uploads. The marker goes last, so that the bucket exists for S3 while
-// it has any setting.
+// The layout changes first, because the keepers may refuse the change, and a bucket that stays must
+// keep its policy and uploads. The marker (the record that makes the bucket exist for S3) is removed
+// last, so that the bucket exists as long as it has any setting.
 func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions, records *s3Records) error {
 	listed := c.HasBucket(q.Name)
 	if o.DryRun {

@@ -18,7 +18,8 @@ type s3Records struct {
 	bucket string
 	// marker is the version of the record that makes the bucket exist for S3, or zero.
 	marker foci.Version
-	// settings has the version of each of reserved.Settings, or zero.
+	// settings holds the record version of each setting in reserved.Settings, or zero if the bucket
+	// lacks that setting.
 	settings [len(reserved.Settings)]foci.Version
 	// hasVersions reports whether the bucket has noncurrent versions or delete markers.
 	hasVersions bool
@@ -26,8 +27,9 @@ type s3Records struct {
 	uploads []string
 }
 
-// readS3Records takes the snapshot. It reads the marker first, because a removal deletes the
-// marker last: a caller that finds no marker then finds no settings of that bucket either.
+// readS3Records takes a snapshot of a bucket's S3 records. It reads the marker first, because a
+// removal deletes the marker last: a caller that finds no marker then finds no settings of that bucket
+// either.
 func (c *Client) readS3Records(ctx context.Context, bucket string) (*s3Records, error) {
 	r := &s3Records{s: c.Session(SessionOptions{}), bucket: bucket}
 	var err error
@@ -119,8 +121,9 @@ func (r *s3Records) refuseVersions(msg string) error {
 	}
 }
 
-// clear aborts the uploads and removes the settings in the snapshot. Later records may belong to
-// a new bucket of the same name. The parts of an aborted upload are unreachable and expire by age.
+// clear aborts the uploads and removes the settings in the snapshot. It leaves records that were
+// written after the snapshot, because they may belong to a new bucket of the same name. The parts of
+// an aborted upload are unreachable and expire by age.
 func (r *s3Records) clear(ctx context.Context) error {
 	for _, key := range r.uploads {
 		if _, err := r.s.Remove(ctx, foci.Name{Bucket: reserved.Bucket, Key: key}); err != nil {

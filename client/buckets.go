@@ -72,7 +72,7 @@ type groupNames struct {
 	next  string // next is the name up to which names is complete, or "" if it is complete to the end.
 }
 
-// askBuckets asks all default groups, until a quorum has answered.
+// askBuckets requests bucket names from all default groups and waits until a quorum has responded.
 func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, after string, deadline time.Duration) (names []string, next string, stale foci.Epoch, err error) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
@@ -105,7 +105,7 @@ func minName(a, b string) string {
 	return a
 }
 
-// namesOf asks all backends of a group.
+// namesOf requests bucket names from all backends of a group.
 func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group, after string, deadline time.Duration) groupNames {
 	a := groupNames{Replica: foci.Replica{Group: g}}
 	replies := make([]*wire.BucketsReply, len(l.Backends))

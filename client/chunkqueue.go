@@ -11,17 +11,19 @@ import (
 )
 
 const (
-	// lineChunks is how many chunks a client stores at a time for each set of replicas: one
-	// and a half send windows, so that a window is never empty while a chunk is hashed.
+	// lineChunks is how many chunks a client stores at a time for each set of replicas. The chunks
+	// fill one and a half send windows, so the window does not run empty while the next chunk is being
+	// hashed.
 	lineChunks = txn.DefaultWindow / foci.MaxPayload * 3 / 2
 
-	// turnChunks is how many chunks an upload stores before it goes to the end of the line, so
-	// that a huge upload does not starve the others.
+	// turnChunks is how many chunks an upload stores before it moves to the back of the client's
+	// upload queue, so that a huge upload does not starve other uploads.
 	turnChunks = 16
 )
 
-// chunkLine makes a client's [txn.Line] safe for concurrent use. The Ref of each place is a channel
-// that is closed when the chunk may be sent.
+// chunkLine is the queue in which a client's chunks wait to be sent. It makes a [txn.Line] safe for
+// concurrent use. The Ref of each [txn.Place] is a Go channel that is closed when the chunk may be
+// sent.
 type chunkLine struct {
 	mu   sync.Mutex
 	line txn.Line // guarded by mu
@@ -45,7 +47,8 @@ type chunkTurn struct {
 	deadline time.Duration // deadline is the deadline of the chunk's transaction.
 }
 
-// end gives the turn back.
+// end releases the permission, so that a waiting chunk can be sent. stored reports whether this chunk
+// was stored.
 func (t *chunkTurn) end(stored bool) {
 	t.client.line.step(func(l *txn.Line) []*txn.Place { return l.Leave(t.client.peer.Now(), &t.place, stored) })
 }
@@ -59,8 +62,8 @@ var errNoChunkTurn = &foci.Error{
 // the caller has set, but not against the default one.
 func (u *chunkWriter) awaitTurn(index uint32, size int64) (*chunkTurn, error) {
 	c, ready := u.client, make(chan struct{})
-	// Waiting counts against an explicit timeout, so uploads with such a timeout move to the end of
-	// the line more often. This keeps each wait short.
+	// Waiting counts against an explicit timeout, so uploads with such a timeout move to the back of
+	// the queue more often. This keeps each wait short.
 	if index%turnChunks == 0 || u.fixedTimeout && u.opts.Timeout > 0 && index%chunkWindow == 0 {
 		u.since = c.peer.Now()
 	}
@@ -86,7 +89,8 @@ func (u *chunkWriter) awaitTurn(index uint32, size int64) (*chunkTurn, error) {
 	return t, nil
 }
 
-// waitInLine waits until ready is closed, and runs the ticks of the line meanwhile.
+// waitInLine waits until ready is closed, and meanwhile runs the chunk queue's timer ticks when they
+// are due.
 func (u *chunkWriter) waitInLine(t *chunkTurn, ready <-chan struct{}, due time.Duration) error {
 	now := u.client.peer.Now
 	for {

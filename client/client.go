@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Config says how to reach a cluster. Only Remotes is required. The zero value of every other field
-// selects a default.
+// Config configures a client's connection to a cluster. Only Remotes is required. The zero value of
+// every other field selects a default.
 type Config struct {
 	// Remotes are the nodes to contact first, as host:port or srv:name. At least one is required.
 	Remotes []string
@@ -40,9 +40,10 @@ type Config struct {
 	// Resends is how many times a stalled request is resent. The default is 5. Off disables
 	// resends.
 	Resends int
-	// Timeout limits one operation. With Off, only the context limits the operation. Zero selects
-	// the default of 30 s, which restarts whenever a write of more than 64 KiB makes progress, or
-	// is queued behind other writes that make progress.
+	// Timeout limits one operation. With Off, only the context limits the operation. Zero selects the
+	// default of 30 s. For a write of more than 64 KiB, the default timeout restarts whenever the
+	// write makes progress. It also restarts while a write is queued behind other writes that make
+	// progress.
 	Timeout time.Duration
 	// Pending is the maximum number of pending operations. Further operations fail with Busy
 	// (backpressure). The default is 65,536.
@@ -60,7 +61,7 @@ const defaultTimeout = 30 * time.Second
 // client. A Client is safe for concurrent use.
 type Client struct {
 	peer         *peer.Peer
-	borrowed     bool // borrowed reports whether a node in this process owns peer and closes it.
+	borrowed     bool // borrowed reports whether the peer field belongs to a node in this process, which then closes the peer.
 	layout       *layout.Holder
 	defaults     SessionOptions // defaults are the default session options; no field is zero.
 	fixedTimeout bool           // fixedTimeout reports whether Config.Timeout was set.
@@ -89,8 +90,8 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	return connect(ctx, cfg, peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Auth: proof}, Stay: cfg.Stay})
 }
 
-// connect completes the configuration of a process, starts it and waits until it
-// can run operations.
+// connect completes the configuration of a mesh peer, starts the peer and waits until the peer can run
+// operations.
 func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 	return c, nil
 }
 
-// credential reads the file of credentials; nil when cfg names none.
+// credential loads the file cfg.Credential. It returns nil if that path is empty.
 func credential(cfg Config) (*auth.Credentials, error) {
 	if cfg.Credential == "" {
 		return nil, nil
@@ -126,7 +127,7 @@ func credential(cfg Config) (*auth.Credentials, error) {
 	return auth.LoadCredential(files.OS(), cfg.Credential, cfg.Logger)
 }
 
-// defaults are the settings of a session with zero options.
+// defaults returns the settings of a session whose options are all zero.
 func (cfg *Config) defaults() SessionOptions {
 	o := SessionOptions{
 		Ack: foci.Quorum, Read: foci.Quorum, Ask: AskNearest,

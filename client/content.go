@@ -35,7 +35,8 @@ type content struct {
 	// own owns the body that pages or small refers to. It is nil if that body is not pooled.
 	own *peer.Bodies
 
-	// ahead holds the next parts in order. The part that is being read is in the field named now.
+	// ahead holds the next parts in order. The part that is currently being read is kept separately,
+	// in the field "now".
 	ahead []fetching
 	now   part
 	err   error
@@ -61,7 +62,7 @@ func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length
 	}
 	c.ctx, c.end = context.WithCancel(ctx)
 	var prefetch uint32
-	if offset == 0 { // otherwise the first records may not be wanted at all
+	if offset == 0 { // With a nonzero offset, the first records may lie outside the requested range.
 		prefetch = paging.Prefetch(paging.Default(), length)
 	}
 	snapshot, err := c.s.scan(c.ctx, c.name, f, prefetch, &c.own)

@@ -39,7 +39,7 @@ func (c *content) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// wait waits for bytes to read.
+// wait blocks until there are bytes to read.
 func (c *content) wait() error {
 	for len(c.now.b) == 0 && c.err == nil {
 		c.now.own.Release()

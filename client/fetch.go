@@ -16,7 +16,7 @@ import (
 // and cost more to send twice.
 const bulkHedge = 500 * time.Millisecond
 
-// resolved describes a found object to package paging.
+// resolved converts the result of a version query to the form that package paging uses.
 func resolved(n foci.Name, f *quorum.Found) *paging.Object {
 	return &paging.Object{ID: foci.ObjectID(n), ReplicaState: f.ReplicaState, Holders: f.Holders, Past: f.Past}
 }
@@ -58,9 +58,9 @@ func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefet
 	}
 }
 
-// fetch sends a request for a page of an object's log. It fails with Gone if no group
-// has a record in the requested range. If own is not nil, it owns the returned body, and
-// the caller must release it unless fetch fails.
+// fetch sends a request for a page of an object's log. It fails with Gone if no group has a record in
+// the requested range. If own is not nil, own holds the buffer of the returned body, and the caller
+// must release own unless fetch fails.
 func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, own *peer.Bodies) (*wire.FetchReply, []byte, error) {
 	cfg, err := s.config(ctx, n, q.Fetch.ID, foci.Quorum)
 	if err != nil {

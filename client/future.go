@@ -129,12 +129,12 @@ func (f *Future[T]) settle() {
 	}
 }
 
-// maxWorkers bounds the goroutines that run callbacks at a time.
+// maxWorkers limits how many goroutines run callbacks concurrently.
 const maxWorkers = 64
 
-// callbacks runs completion callbacks, under no lock and not on the goroutines that
-// read the network: a callback may be slow and may call the client. Its goroutines
-// end when the queue is empty. The limit of pending operations bounds the queue.
+// callbacks is a worker pool that runs completion callbacks. A callback may be slow and may call the
+// client, so callbacks run with no lock held and never on the goroutines that read from the network.
+// The workers exit when the queue is empty. The limit of pending operations bounds the queue.
 type callbacks struct {
 	mu      sync.Mutex
 	queue   []func()

@@ -18,7 +18,7 @@ import (
 // Info describes an object.
 type Info struct {
 	Name    foci.Name
-	Version foci.Version // Version is the newest transaction of the content, or a void that follows its appends.
+	Version foci.Version // Version is the content's newest transaction. With appends, it may be that of a later [Session.Void].
 	Base    foci.Version // Base is the put that the appends follow, or zero if there is none.
 	Size    int64        // bytes
 	Appends int          // Appends is the number of appends since Base.
@@ -27,9 +27,9 @@ type Info struct {
 
 // GetOptions select a version and a byte range. The zero value selects all of the newest content.
 type GetOptions struct {
-	Version foci.Version // content as of this version; zero: the newest
-	Offset  int64        // first byte
-	Length  int64        // bytes; 0 or less: to the end
+	Version foci.Version // Version selects the content as of this version. Zero selects the newest content.
+	Offset  int64        // Offset is the position of the first byte to read.
+	Length  int64        // Length is the number of bytes to read. Zero or less reads to the end.
 }
 
 // Reader reads an object's content sequentially. It must be closed, and is not safe
@@ -75,7 +75,7 @@ func (o *GetOptions) check(n foci.Name) error {
 	return n.Validate()
 }
 
-// finder chooses how much content the version query of a get asks for.
+// finder chooses how much content a Get requests along with its version query.
 func (o *GetOptions) finder() finder {
 	if !o.Version.IsZero() || o.Offset > 0 || o.Length > 0 && o.Length < wire.MaxInline {
 		return readSmall
@@ -182,8 +182,8 @@ func appends(v *record.ReplicaState) int {
 	return int(v.Count) - 1
 }
 
-// newest returns the newest transaction of an object's content. For content with appends, this may
-// be a later void that left the content unchanged.
+// newest returns the newest transaction of an object's content. For content with appends, this may be
+// a later transaction of [Session.Void] that left the content unchanged.
 func newest(v *record.ReplicaState) foci.Version {
 	if v.Count == 1 && !v.Base.IsZero() {
 		return v.Base
@@ -223,8 +223,9 @@ func (s *Session) find(ctx context.Context, n foci.Name, by finder, inline *peer
 // finder creates the state machine of a version query.
 type finder func(quorum.Config, foci.ID) *quorum.Read
 
-// readMaxInline asks for as much inline content as a version response can carry. readSmall asks for an
-// amount that is cheap even if the caller wants only a part of it. readNoContent asks for the minimum.
+// readMaxInline asks for as much inline content as a version response can carry. readSmall asks for so
+// little content that the cost is low even if the caller needs only a part. readNoContent asks for the
+// minimum.
 func readMaxInline(cfg quorum.Config, id foci.ID) *quorum.Read {
 	return quorum.NewRead(cfg, id, wire.MaxInline)
 }

@@ -53,7 +53,8 @@ func (g *asyncGet) cancel(why error) {
 	}
 }
 
-// start sends the version query, or for an old version reads the log.
+// start sends the version query. If an older version was requested, start reads the object's log
+// instead.
 func (g *asyncGet) start() {
 	if !g.o.Version.IsZero() {
 		g.s.client.readers.add(func() { g.begin(nil) })

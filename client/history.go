@@ -20,8 +20,8 @@ type Op uint8
 // the current version and stores the previous content again. OpRetract deletes the current version
 // and leaves no content.
 //
-// OpSwap is a conditional put, or content that was confirmed on behalf of one. OpClear is an OpSwap
-// without content.
+// OpSwap is a conditional put, or existing content that was written again to confirm it during a
+// conditional put. OpClear is an OpSwap without content.
 const (
 	OpPut     = Op(record.OpPut)
 	OpAppend  = Op(record.OpAppend)
@@ -32,17 +32,17 @@ const (
 	OpSwap    = Op(record.OpSwap)
 	OpClear   = Op(record.OpClear)
 
-	// These are OpSwap and OpClear for an object that has seen a [Fence].
+	// OpFencedSwap and OpFencedClear replace OpSwap and OpClear for an object that has seen a [Fence].
 	OpFencedSwap  = Op(record.OpFencedSwap)
 	OpFencedClear = Op(record.OpFencedClear)
 	OpStrictSwap  = Op(record.OpStrictSwap)
 	OpStrictClear = Op(record.OpStrictClear)
 )
 
-// String is the name used in output.
+// String returns the operation's name as shown in output.
 func (o Op) String() string { return record.Op(o).String() }
 
-// MarshalText makes operations readable in JSON.
+// MarshalText encodes the operation as its name.
 func (o Op) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
 // HistoryEntry is one transaction of an object.
@@ -146,7 +146,7 @@ func (s *Session) log(ctx context.Context, n foci.Name, since *foci.Version) ite
 	}
 }
 
-// logPage is the page of an object's log that begins at a version.
+// logPage returns the page of an object's log that begins at the given version.
 func (s *Session) logPage(ctx context.Context, n foci.Name, from foci.Version) (quorum.Surveyed, error) {
 	return s.survey(ctx, n, nil, func(cfg quorum.Config, id foci.ID) *quorum.Survey { return quorum.NewSurvey(cfg, id, from) })
 }

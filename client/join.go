@@ -13,15 +13,16 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Member says how a process joins a cluster as a node client. Its credentials are
-// Key or Cert; Config.Credential must be empty, and Config.Stay false.
+// Member configures how a process joins a cluster as a node client. The process authenticates with Key
+// or Cert. Config.Credential must be empty, and Config.Stay must be false.
 type Member struct {
 	Config
-	// Addresses are the addresses at which other members dial this one; at least one.
+	// Addresses are the addresses at which other members dial this process. At least one address is
+	// required.
 	Addresses []Address
 	Key       string // Key is the path of the cluster key, or empty.
-	// Cert, CertKey and CA are the files of a member's certificate, its private key
-	// and the trusted authorities; all or none.
+	// Cert, CertKey and CA are the paths of the member's certificate, its private key and the trusted
+	// certificate authorities. Set all three or none.
 	Cert, CertKey, CA string
 	Insecure          bool // allow listening beyond loopback without Key and Cert
 }
@@ -32,11 +33,10 @@ type Address struct {
 	Listen string // IP:port to bind; defaults to the address in Addr
 }
 
-// Join makes this process a node client: a member of the mesh that stores nothing.
-// It is in the route table of every node, nodes dial it, and it receives gossip.
-// Close announces that it leaves. Short-lived processes should use Dial, which adds
-// no state to the nodes. Join fails with Invalid when cfg breaks a rule, and as Dial
-// does.
+// Join makes this process a node client: a member of the mesh that stores nothing. The process appears
+// in the route table of every node, accepts connections from nodes and receives gossip. Close
+// announces that the process is leaving. Short-lived processes should use Dial, which adds no state to
+// the nodes. Join fails with Invalid if cfg is invalid, and otherwise with the same errors as Dial.
 func Join(ctx context.Context, cfg Member) (*Client, error) {
 	pc := peer.Config{Mesh: mesh.Config{Role: foci.RoleClient, Incarnation: foci.Incarnation(time.Now().UnixMilli()), Insecure: cfg.Insecure}}
 	if cfg.Stay || cfg.Credential != "" {
@@ -59,8 +59,8 @@ func Join(ctx context.Context, cfg Member) (*Client, error) {
 	return connect(ctx, cfg.Config, pc)
 }
 
-// identify loads the member's credentials. Its node id is that of the certificate,
-// or else random.
+// identify loads the member's credentials. The member's node ID comes from its certificate, or is
+// random if there is no certificate.
 func (cfg *Member) identify(mc *mesh.Config) error {
 	if cfg.Cert != "" || cfg.CertKey != "" || cfg.CA != "" {
 		certs, err := auth.LoadCertificates(files.OS(), auth.Files{Cert: cfg.Cert, Key: cfg.CertKey, CA: cfg.CA}, cfg.Logger)

@@ -57,6 +57,6 @@ type ServedClass struct {
 type ServedStatus struct {
 	Class  foci.Class `json:"class"`
 	Method string     `json:"method"`
-	Result string     `json:"result"` // done, or the kind of the error
+	Result string     `json:"result"` // "done" on success, or else the error kind
 	Took   Latencies  `json:"took"`
 }

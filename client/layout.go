@@ -70,7 +70,8 @@ type MoveReport struct {
 	Why     string         `json:"why,omitempty"`     // Why says what the transfer is waiting for.
 }
 
-// Layout returns the layout of a node that can be reached, with the progress of its moves.
+// Layout fetches the cluster layout from any reachable node, and adds the progress of the running
+// range transfers.
 func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 	var s status.Layout
 	var parsed *layout.Layout
@@ -153,7 +154,8 @@ func sharesOf(l *layout.Snapshot) map[foci.BackendID]float64 {
 	return shares
 }
 
-// addProgress lists the moves, as the nodes of their backends report them.
+// addProgress adds the progress of each range transfer, as reported by the node of the receiving
+// backend.
 func (c *Client) addProgress(ctx context.Context, s *LayoutStatus, l *layout.Snapshot) {
 	reports := map[foci.NodeID]*ProcessStatus[NodeReport]{}
 	if len(l.Moves) > 0 {
@@ -186,15 +188,15 @@ type LayoutChange struct {
 	Weights     map[foci.BackendID]uint32 // Weights sets new weights. A backend's load is proportional to its weight.
 	Redraw      []foci.BackendID          // Redraw lists backends that get new ring positions, and thus other objects.
 
-	Cancel foci.BackendID // Cancel stops the transfer to this backend and those of the same change in its group, unless it is merging.
-	GiveUp foci.BackendID // GiveUp declares a backend lost. Its successors continue with their own and other groups' data.
+	Cancel foci.BackendID // Cancel stops the transfer to this backend, and the transfers that the same change started in the backend's group. A transfer that is merging cannot be canceled.
+	GiveUp foci.BackendID // GiveUp declares a backend lost. The backends that take over its ranges continue with the data that they already have and with data from the other groups.
 	Refill foci.BackendID // Refill fills this backend's new directory from the other groups.
-	// AcceptLoss allows a Refill that loses data. The refill may then start although some buckets
-	// have no other group. It may also finish, even if it is already running, although most groups
-	// have lost their data.
+	// AcceptLoss allows a Refill that loses data. The refill may then start even if some buckets have
+	// no other group to copy from. It may also finish even if most groups have lost their data; this
+	// applies to a refill that is already running, too.
 	AcceptLoss bool
 
-	Why string // Why is recorded in the layout history; up to 200 bytes.
+	Why string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 }
 
 // NewNode is a node to add to the layout. The node must be running.
@@ -208,7 +210,7 @@ type NewNode struct {
 type NewBackend struct {
 	Node   foci.NodeID
 	Group  foci.Group
-	Dir    string // Dir defaults to an unused configured directory, or one inside the node's directory.
+	Dir    string // Dir defaults to an unused directory from the node's configuration, or to a subdirectory of the node's directory.
 	Weight uint32 // Weight defaults to 100.
 }
 
@@ -224,7 +226,7 @@ type Transfer struct {
 	From    foci.BackendID `json:"from"` // From equals To if lost data is refilled from the other groups.
 	To      foci.BackendID `json:"to"`
 	Share   float64        `json:"share"`   // fraction of the group's objects, 0 to 1
-	Objects uint64         `json:"objects"` // an estimate, as is Bytes
+	Objects uint64         `json:"objects"` // Objects and Bytes are estimates.
 	Bytes   uint64         `json:"bytes"`
 }
 

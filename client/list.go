@@ -18,9 +18,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// ListOptions choose the keys of a bucket; the zero value is all of them.
+// ListOptions select which keys of a bucket are listed. The zero value selects all keys.
 type ListOptions struct {
-	// Prefix selects keys that begin with it. Empty: all.
+	// Prefix restricts the listing to keys that begin with this string. An empty Prefix selects all
+	// keys.
 	Prefix string
 	// Delimiter groups keys like folders. Keys that are equal up to the first Delimiter after
 	// Prefix are returned as one item, their common prefix. If Delimiter is empty, each key is an
@@ -33,8 +34,8 @@ type ListOptions struct {
 	After string
 	// Limit is the maximum number of items. Zero means no limit for List, and 1,000 for ListPage.
 	Limit int
-	// Removed includes removed keys while nodes keep their tombstones: at least 24
-	// hours.
+	// Removed also lists removed keys for as long as the nodes keep their tombstones, which is at
+	// least 24 hours.
 	Removed bool
 	// Meta includes the metadata of each key.
 	Meta bool
@@ -43,13 +44,13 @@ type ListOptions struct {
 // Item is a key, or the common prefix of several keys.
 type Item struct {
 	Key      string
-	Prefix   bool         // Key is a common prefix; all fields below are zero
-	Removed  bool         // Removed means that Version is a remove or, only with ListOptions.Meta, that a remove followed it.
+	Prefix   bool         // Prefix reports that Key is a common prefix. All fields below are then zero.
+	Removed  bool         // Removed reports that Version is a remove. With ListOptions.Meta, it is also set if the key was removed after Version.
 	Size     int64        // bytes of content
 	Version  foci.Version // the key's newest version
 	Modified time.Time    // the time of Version
-	Appends  int          // as in Info
-	Meta     []byte       // as in Info, with ListOptions.Meta
+	Appends  int          // Appends is the number of appends since the last put.
+	Meta     []byte       // Meta is the object's metadata. It is set only with ListOptions.Meta.
 
 	// Hash identifies the content and metadata that one put stored. Items with the same nonzero
 	// Hash have equal content and metadata. The reverse does not hold for large and multipart
@@ -68,8 +69,8 @@ type Page struct {
 // pageLimit is the default limit of items of a page.
 const pageLimit = 1000
 
-// ListPage lists the first keys above o.After, at most o.Limit. A key written between
-// two calls is on the next page if it belongs there. ListPage fails as List does.
+// ListPage returns up to o.Limit keys that sort after o.After. A key that is written between two calls
+// appears in a later page if it sorts after the keys already returned. ListPage fails as List does.
 func (s *Session) ListPage(ctx context.Context, bucket string, o ListOptions) (Page, error) {
 	limit := o.Limit
 	if limit <= 0 {
@@ -121,10 +122,10 @@ type listed struct {
 	late   []foci.Group // late lists the groups that failed or were slow. They are asked last.
 }
 
-// run yields item after item; it returns nil when yield returns false.
+// run yields the items in order. It stops and returns nil when yield returns false.
 func (l *listed) run(o ListOptions, yield func(Item, error) bool) error {
 	if len(o.Delimiter) > foci.MaxKeyLen {
-		o.Delimiter = "" // No key can contain it.
+		o.Delimiter = "" // No key can contain this delimiter.
 	}
 	l.walk = listing.New(listing.Options{
 		Bucket: l.bucket, Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After, Removed: o.Removed, Limit: o.Limit, Describe: o.Meta,
@@ -320,7 +321,8 @@ type groupPages struct {
 	err   error
 }
 
-// shareOf returns the keys for which the n-th group sends metadata, when need groups must respond.
+// shareOf returns the subset of the keys for which the n-th group sends metadata. need is the number
+// of groups that must respond.
 func shareOf(n, need int) wire.Share {
 	switch {
 	case need == 1:
@@ -370,7 +372,7 @@ func (l *listed) lag(groups ...foci.Group) {
 	}
 }
 
-// group asks all backends of a group.
+// group requests a page of keys from all backends of a group.
 func (l *listed) group(ctx context.Context, snap *layout.Snapshot, g foci.Group, q wire.List, deadline time.Duration) ([]listing.Page, error) {
 	var backends []foci.BackendID
 	for i := range snap.Backends {

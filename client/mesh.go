@@ -20,7 +20,7 @@ type MeshStatus struct {
 	BytesOut  int64           `json:"bytes_out"`  // bytes of requests in flight
 	BytesHeld int64           `json:"bytes_held"` // bytes of requests being served
 	Forwarded RelayStatus     `json:"forwarded"`  // requests relayed for others
-	Shares    SharesStatus    `json:"shares"`     // use of limits, by principal
+	Shares    SharesStatus    `json:"shares"`     // each principal's usage of the process's limits
 	Served    []ServedStatus  `json:"served,omitempty"`
 }
 
@@ -41,8 +41,8 @@ type LinkStatus struct {
 	LastAt    time.Time       `json:"last_at,omitzero"`
 	Channels  []ChannelStatus `json:"channels"`
 
-	Tables  []TableStatus `json:"tables"`  // the health of the path by each route table
-	Classes []ClassTable  `json:"classes"` // the table that each class takes
+	Tables  []TableStatus `json:"tables"`  // the health of the path over each route table
+	Classes []ClassTable  `json:"classes"` // the route table that each traffic class uses
 }
 
 // ChannelStatus is the state of one channel slot of a link.
@@ -50,7 +50,7 @@ type ChannelStatus struct {
 	Class    foci.Class    `json:"class"`
 	Index    int           `json:"n"`
 	State    string        `json:"state"`           // open, draining, dialing, wanted or idle
-	Peer     Peer          `json:"peer"`            // with the dialled address and its table
+	Peer     Peer          `json:"peer"`            // the other end, including the dialed address and its route table
 	Local    string        `json:"local,omitempty"` // the local address
 	Age      time.Duration `json:"age_ns"`
 	RTT      time.Duration `json:"rtt_ns"`     // smoothed; only the dialing side measures round-trip times
@@ -63,8 +63,8 @@ type ChannelStatus struct {
 	Sent     int64         `json:"sent"`
 	Answered int64         `json:"answered"`
 	Served   int64         `json:"served"`
-	Unasked  int64         `json:"unasked"` // replies without a request
-	Moved    int64         `json:"moved"`   // requests moved to a sibling when the channel was lost
+	Unasked  int64         `json:"unasked"` // replies that matched no pending request
+	Moved    int64         `json:"moved"`   // requests moved to another channel of the link when this channel was lost
 	BytesIn  int64         `json:"bytes_in"`
 	BytesOut int64         `json:"bytes_out"`
 
@@ -92,7 +92,7 @@ type RelayStatus struct {
 	Bytes  int64 `json:"bytes"` // bytes of requests and replies
 }
 
-// SharesStatus are the limits of a process that it divides among principals.
+// SharesStatus is the usage of the resource limits that a process divides among principals.
 type SharesStatus struct {
 	Conns      ShareStatus `json:"connections"`
 	Requests   ShareStatus `json:"requests"`

@@ -26,13 +26,13 @@ type mutation struct {
 	when     paxos.Condition
 	from     source
 	payload  peer.Payload  // held until the callback has returned
-	verb     string        // for errors
-	deadline time.Duration // deadline follows from the session's timeout and the context.
+	verb     string        // verb names the operation in error messages.
+	deadline time.Duration // deadline is computed from the session's timeout and the context's deadline.
 	limit    time.Duration // limit is the context's deadline. Progress extends deadline up to limit.
 	asked    time.Duration // asked is when the caller started the write.
 	trace    foci.TraceID
 	transfer bool    // transfer reports whether the mutation runs under a progress timeout.
-	by       writing // by is the state machine that is running or ran last.
+	by       writing // by is the state machine that is running the write, or that ran it last.
 	future   *Future[Result]
 	own      Future[Result] // own is the future of a blocking call; see await.
 
@@ -40,8 +40,8 @@ type mutation struct {
 	late     *time.Timer   // set while the mutation waits for its turn
 	starting bool          // Run has not returned yet
 	over     bool          // the mutation has ended
-	canceled error         // why it was canceled; nil: it was not
-	running  *peer.Running // set while it runs
+	canceled error         // why the mutation was canceled, or nil if it was not
+	running  *peer.Running // set while the state machine is running
 }
 
 // source says where a mutation's payload is. The zero value means that the payload is in the
@@ -53,7 +53,8 @@ type source struct {
 }
 
 // begin starts a mutation. If rec already has a version, the mutation repeats a transaction whose
-// outcome is unknown. If when is set, from must be zero. If f is nil, the caller must call await.
+// outcome is unknown. If the write is conditional (the parameter when is set), the parameter from must
+// be zero. If f is nil, the caller must call await.
 func (s *Session) begin(ctx context.Context, verb string, rec record.Record, when paxos.Condition, from source, f *Future[Result]) *mutation {
 	m := &mutation{s: s, rec: rec, when: when, from: from, verb: verb, future: f, trace: traceOf(ctx)}
 	m.begin(ctx, int64(len(rec.Payload)))
@@ -71,7 +72,7 @@ func (m *mutation) await(ctx context.Context) (Result, error) {
 	return m.own.value, m.own.err
 }
 
-// begin admits the bytes that the mutation holds and queues it.
+// begin reserves memory for the mutation's payload and queues the mutation.
 func (m *mutation) begin(ctx context.Context, held int64) {
 	s, rec := m.s, &m.rec
 	if m.future == nil {
@@ -103,12 +104,12 @@ func (m *mutation) begin(ctx context.Context, held int64) {
 	m.queue()
 }
 
-// refuse ends the mutation before it was queued.
+// refuse fails a mutation that has not been queued yet.
 func (m *mutation) refuse(err error) {
 	m.future.complete(Result{}, about(m.verb, m.rec.Name, err))
 }
 
-// queue starts the mutation at once, or after the earlier changes of its key.
+// queue starts the mutation at once, or queues it behind the earlier writes to its key.
 func (m *mutation) queue() {
 	o := m.s.turns
 	o.mu.Lock()
@@ -142,7 +143,8 @@ func (m *mutation) withdraw(why error) bool {
 	return waited
 }
 
-// cancel ends the mutation: in the queue, or as if its deadline had passed.
+// cancel removes a waiting mutation from the queue, or ends a running mutation as if its deadline had
+// passed.
 func (m *mutation) cancel(why error) {
 	if m.withdraw(canceled(why)) {
 		return
@@ -221,7 +223,7 @@ func (m *mutation) settle(tried foci.Version) bool {
 		}
 	}
 	deadline, _ := m.turnDeadline()
-	if m.transfer { // the refusal came after a transfer, which may have taken long
+	if m.transfer { // The refusal came after the content was sent, which may have taken a long time.
 		deadline = min(m.limit, m.s.client.peer.Now()+m.s.opts.Timeout)
 	}
 	cfg, err := m.s.configBy(rec.Name, rec.ID, m.s.opts.Ack, deadline)
@@ -260,7 +262,7 @@ func (m *mutation) machine(cfg quorum.Config) writing {
 	return quorum.NewWrite(cfg, m.rec)
 }
 
-// Ended ends the mutation with the result of its run.
+// Ended is called when the state machine has finished, and completes the mutation with its result.
 func (m *mutation) Ended() {
 	w := m.by
 	if plain, ok := w.(*quorum.Write); ok && plain.Outbid() && m.settle(plain.Version()) {
@@ -277,7 +279,7 @@ func (m *mutation) Ended() {
 	if err != nil && why != nil && foci.KindOf(err) == foci.NoQuorum && !errors.Is(why, context.DeadlineExceeded) {
 		err = canceled(why) // Nothing was written, so report the cancellation.
 	}
-	if foci.KindOf(err) == foci.Outbid { // Only a void ends this way.
+	if foci.KindOf(err) == foci.Outbid { // Only Session.Void can fail with Outbid here.
 		err = &foci.Error{Kind: foci.Busy, Msg: "a concurrent compare-and-set took precedence", Err: err, Fix: "try again; if the object has fencing tokens, its current version cannot be voided, so remove the object instead"}
 	}
 	p, conditional := w.(*paxos.Proposer)
@@ -290,7 +292,7 @@ func (m *mutation) Ended() {
 	}
 }
 
-// end ends the mutation without a run.
+// end completes the mutation with the given result, without running a state machine.
 func (m *mutation) end(r Result, err error) {
 	m.mu.Lock()
 	m.over = true

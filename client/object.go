@@ -12,7 +12,7 @@ import (
 
 // OpenOptions select the version to open. The zero value selects the newest content.
 type OpenOptions struct {
-	Version foci.Version // content as of this version; zero: the newest
+	Version foci.Version // Version selects the content as of this version. Zero selects the newest content.
 }
 
 // Object gives random access to one version of an object, regardless of concurrent writes. If that
@@ -24,7 +24,7 @@ type Object struct {
 	found quorum.Found
 	// snapshot is nil if the bytes came with the version query.
 	snapshot *paging.Snapshot
-	// listed is the span of the snapshot that a reader has listed last.
+	// listed caches the span of the object's log that a reader listed most recently.
 	listed atomic.Pointer[paging.Listed]
 	ctx    context.Context
 	end    context.CancelCauseFunc
@@ -104,14 +104,14 @@ func (o *Object) Range(off, length int64) io.ReadCloser {
 	return o.reader(off, length)
 }
 
-// WriteTo writes the whole content to w.
+// WriteTo writes the object's entire content to w.
 func (o *Object) WriteTo(w io.Writer) (int64, error) {
 	r := o.reader(0, o.info.Size)
 	defer r.Close()
 	return r.WriteTo(w)
 }
 
-// Close ends all reads of the object, which fail with Closed; it never fails.
+// Close makes all running and later reads of the object fail with Closed. It always returns nil.
 func (o *Object) Close() error {
 	o.end(errObjectClosed)
 	return nil
@@ -119,7 +119,7 @@ func (o *Object) Close() error {
 
 var errObjectClosed = foci.Errorf(foci.Closed, "the object is closed")
 
-// closed is the error of reads after Close.
+// closed returns the error for a read after Close.
 func (o *Object) closed() error {
 	if context.Cause(o.ctx) == errObjectClosed {
 		return errObjectClosed

@@ -29,13 +29,13 @@ type Upload struct {
 	turn chan struct{} // held by Complete and Abort
 
 	mu    sync.Mutex
-	parts map[int]Part      // parts has the latest part for each number. mu guards the fields from parts to full.
+	parts map[int]Part      // parts holds the latest part for each number. mu guards this field and the next four.
 	spare []record.Manifest // chunks of parts that failed or were replaced
 	open  int               // parts that are being stored
 	idle  chan struct{}     // idle is closed when open drops to 0. It is nil if nobody waits.
 	full  bool              // the upload is complete and takes no more parts
 
-	// turn guards the fields below.
+	// The turn semaphore guards the fields below.
 	head *record.Record    // head is the record that was or may have been stored, or nil.
 	when paxos.Condition   // when is the condition of the last Complete.
 	done *Result           // done is the result of a successful Complete, or nil.
@@ -51,7 +51,7 @@ type Part struct {
 	manifest record.Manifest // manifest is zero for an empty part.
 }
 
-// Upload begins an upload in parts. It sends nothing, and fails if n is invalid.
+// Upload begins a multipart upload. It sends nothing, and fails if n is invalid.
 func (s *Session) Upload(n foci.Name) (*Upload, error) {
 	if err := n.Validate(); err != nil {
 		return nil, err
@@ -131,8 +131,8 @@ func (u *Upload) begin() error {
 
 var errComplete = foci.Errorf(foci.Closed, "the upload is complete")
 
-// ended records the end of storing a part. It reports whether the upload was complete
-// before, so that the part is not in the object.
+// ended records that the attempt to store a part has finished. It reports whether the upload had
+// already been completed, in which case the part is not in the object.
 func (u *Upload) ended(p Part, err error) (late bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -276,8 +276,7 @@ func (u *Upload) unused(head record.Head) []record.Manifest {
 	return slices.DeleteFunc(u.stored(), func(m record.Manifest) bool { return used[m.Upload] })
 }
 
-// stored is the chunks of all parts, failed and replaced ones included. The caller
-// holds mu.
+// stored returns the chunks of all parts, including failed and replaced parts. The caller holds mu.
 func (u *Upload) stored() []record.Manifest {
 	all := slices.Clone(u.spare)
 	for _, p := range u.parts {
@@ -346,7 +345,7 @@ func (u *Upload) wait(ctx context.Context) error {
 	}
 }
 
-// take waits for the turn of Complete or Abort.
+// take acquires u.turn, so that only one call of Complete or Abort runs at a time.
 func (u *Upload) take(ctx context.Context) error {
 	select {
 	case u.turn <- struct{}{}:

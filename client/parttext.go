@@ -46,7 +46,7 @@ func (p *partText) part() Part {
 	return Part{Number: int(p.number), Size: int64(p.manifest.Size), object: p.object, manifest: p.manifest}
 }
 
-// validate fails for a part that the caller made or changed.
+// validate fails if the caller constructed the Part itself or modified its fields.
 func (p Part) validate() error {
 	if p.Number < 1 || p.Number > foci.MaxParts || p.Size != int64(p.manifest.Size) || p.object == (foci.ID{}) {
 		return foci.Errorf(foci.Invalid, "part %d of %d bytes does not match a result of Upload.Part", p.Number, p.Size)

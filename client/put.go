@@ -33,15 +33,16 @@ type PutOptions struct {
 	// [Meta].
 	Meta func() ([]byte, error)
 
-	// IfAbsent puts only if there is no such object.
+	// IfAbsent makes the put succeed only if the object does not exist.
 	IfAbsent bool
-	// IfVersion puts only if the object has this version. See [Condition].
+	// IfVersion makes the put succeed only if the object has this version. See [Condition].
 	IfVersion foci.Version
-	// Fence puts only if the object has seen no greater token of this lock: see [Fence].
+	// Fence makes the put succeed only if the object has seen no greater token of the same lock. See
+	// [Fence].
 	Fence Fence
 }
 
-// condition is the condition of a put.
+// condition converts the options to the condition of a compare-and-set.
 func (o *PutOptions) condition() paxos.Condition {
 	return (&Condition{IfAbsent: o.IfAbsent, IfVersion: o.IfVersion, Fence: o.Fence}).toInternal()
 }
@@ -132,12 +133,12 @@ func (s *Session) PutAsync(ctx context.Context, n foci.Name, r io.Reader, size i
 	return s.writeAsync(ctx, &change{op: record.OpPut, name: n, from: r, size: size, meta: o.Meta, when: o.condition()}, done)
 }
 
-// AppendAsync begins an Append as PutAsync begins a Put.
+// AppendAsync is the asynchronous form of [Session.Append]. It works like [Session.PutAsync].
 func (s *Session) AppendAsync(ctx context.Context, n foci.Name, r io.Reader, size int64, done func(Result, error)) *Future[Result] {
 	return s.writeAsync(ctx, &change{op: record.OpAppend, name: n, from: r, size: size}, done)
 }
 
-// RemoveAsync begins a Remove as PutAsync begins a Put.
+// RemoveAsync is the asynchronous form of [Session.Remove]. It works like [Session.PutAsync].
 func (s *Session) RemoveAsync(ctx context.Context, n foci.Name, done func(Result, error)) *Future[Result] {
 	return s.writeAsync(ctx, &change{op: record.OpRemove, name: n}, done)
 }
@@ -152,7 +153,7 @@ type change struct {
 	when paxos.Condition
 }
 
-// write runs a change and waits for its end.
+// write performs a write and waits for its result.
 func (s *Session) write(ctx context.Context, c *change) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, err
@@ -168,7 +169,7 @@ func (s *Session) write(ctx context.Context, c *change) (Result, error) {
 	return s.begin(ctx, c.op.String(), rec, c.when, from, nil).await(ctx)
 }
 
-// writeAsync begins a change.
+// writeAsync starts a write without waiting for its result.
 func (s *Session) writeAsync(ctx context.Context, c *change, done func(Result, error)) *Future[Result] {
 	f := newFuture(s.client, done)
 	if err := c.check(); err != nil {
@@ -217,7 +218,7 @@ func (c *change) check() error {
 // large reports whether the change may need more than one record.
 func (c *change) large() bool { return c.from != nil && (c.size < 0 || c.size > foci.MaxPayload) }
 
-// transaction is the record of the change without content and metadata.
+// transaction returns the record for the write, without its content and metadata.
 func (c *change) transaction() record.Record {
 	return record.Record{Entry: record.Entry{Op: c.op}, Name: c.name}
 }
@@ -240,10 +241,12 @@ func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	return bytes.Clone(b), nil
 }
 
-// rereadFrom is the least payload, in bytes, that is re-read instead of buffered.
+// rereadFrom is the smallest payload size, in bytes, at which content is re-read for each attempt
+// instead of being buffered.
 const rereadFrom = 16 << 10
 
-// small begins a change of one record and completes f when it has ended.
+// small starts a write whose content fits into one record, and completes f when the write has
+// finished.
 func (s *Session) small(ctx context.Context, c *change, f *Future[Result]) {
 	rec := c.transaction()
 	from, err := c.read(&rec)
@@ -299,7 +302,7 @@ func sealFrom(rec *record.Record, r io.Reader, size int64) error {
 	return rec.SealFrom(r, size, scratch.B)
 }
 
-// large runs a change of several records and waits for its end.
+// large performs a write that may need several records, and waits for its result.
 func (s *Session) large(ctx context.Context, c *change) (Result, error) {
 	if ctx.Err() != nil {
 		return Result{}, about(c.op.String(), c.name, canceled(context.Cause(ctx)))
@@ -308,9 +311,9 @@ func (s *Session) large(ctx context.Context, c *change) (Result, error) {
 	return res, about(c.op.String(), c.name, err)
 }
 
-// rereadable is the next size bytes of r as an [io.ReaderAt], or nil. It accepts only
-// types whose Read returns the same bytes as ReadAt: another type may embed an
-// *os.File and transform what Read returns.
+// rereadable returns the next size bytes of r as an [io.ReaderAt], or nil if r cannot be re-read. It
+// accepts only types whose Read returns the same bytes as ReadAt: another type may embed an *os.File
+// and transform what Read returns.
 func rereadable(r io.Reader, size int64) io.ReaderAt {
 	if size < 0 {
 		return nil
@@ -339,7 +342,7 @@ func rereadable(r io.Reader, size int64) io.ReaderAt {
 	return io.NewSectionReader(at, begin, size)
 }
 
-// shortRead is the error of content that ends early or cannot be read.
+// shortRead returns the error for content that ends early or cannot be read.
 func shortRead(err error, size int64) error {
 	if size >= 0 && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
 		return foci.Errorf(foci.Invalid, "the content ended before its %d bytes, nothing was stored", size)

@@ -31,9 +31,9 @@ type Recovery struct {
 const recoveryTimeout = 10 * time.Second
 
 // RecoverLayout appoints new keepers after a majority of the keepers is permanently lost. The new
-// keepers start with the layout of the node from. If from is zero, any node's layout is used, and
-// all nodes that respond must agree on it. If plan is set, RecoverLayout only reports what it would
-// do. why is recorded in the layout history.
+// keepers start with the layout of the node given by the parameter from. If from is zero, any node's
+// layout is used, and all nodes that respond must agree on it. If plan is set, RecoverLayout only
+// reports what it would do. why is recorded in the layout history.
 //
 // RecoverLayout fails with Denied while the current keepers work. If it fails with OutcomeUnknown,
 // check the layout history before you retry.
@@ -51,8 +51,8 @@ func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool,
 		err = ask(from)
 	}
 	if err == nil && !plan && done.Recovery != nil {
-		// Do not fail over: if this node's response is lost, another node would start a second
-		// lineage.
+		// Do not fail over: if this node's response is lost, another node would start a second,
+		// conflicting recovery.
 		done, err = c.peer.ChangeLayout(ctx, done.Recovery.From, q, false)
 		if err != nil && !peer.Answered(err) && !foci.KindOf(err).NotApplied() {
 			err = &foci.Error{

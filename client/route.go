@@ -16,14 +16,14 @@ type Route struct {
 	Name        string           `json:"name"`
 	Incarnation foci.Incarnation `json:"incarnation"`
 	Role        foci.Role        `json:"role"`
-	// ToldBy is the node that sent the entry; empty: it is from the layout.
+	// ToldBy is the node that sent the entry. It is empty if the entry comes from the layout.
 	ToldBy string `json:"told_by,omitempty"`
-	// Via is the relay that requests to the node would take now; empty: the path is
-	// direct, or there is none.
+	// Via is the relay through which requests to the node would currently go. It is empty if the path
+	// is direct or if there is no path.
 	Via   string      `json:"via,omitempty"`
 	Addrs []RouteAddr `json:"addrs"`
-	// Tables are the paths that this client keeps to the node, and Classes the table that
-	// each class takes. They are empty without a link.
+	// Tables are the paths that this client keeps to the node, and Classes lists the route table that
+	// each traffic class uses. Both are empty if the client has no link to the node.
 	Tables  []TableStatus `json:"tables,omitempty"`
 	Classes []ClassTable  `json:"classes,omitempty"`
 }
@@ -32,10 +32,10 @@ type Route struct {
 type RouteAddr struct {
 	Addr  string     `json:"addr"`
 	Table foci.Table `json:"table"`
-	Used  bool       `json:"used"` // this client keeps a path to the node by its table
+	Used  bool       `json:"used"` // whether this client keeps a path to the node over this address's route table
 }
 
-// TableStatus is the health of the path to a node by one route table.
+// TableStatus is the health of the path to a node over one route table.
 type TableStatus struct {
 	Table foci.Table    `json:"table"`
 	State string        `json:"state"`         // healthy, returning (recently recovered), failed or unknown
@@ -45,7 +45,7 @@ type TableStatus struct {
 	Heard time.Duration `json:"heard_ns"`      // time since the last response; 0 if there was none
 }
 
-// ClassTable is the route table that a class takes now.
+// ClassTable is the route table that a traffic class currently uses.
 type ClassTable struct {
 	Class foci.Class `json:"class"`
 	Table foci.Table `json:"table"`
@@ -76,7 +76,7 @@ func (c *Client) Routes() []Route {
 	return out
 }
 
-// keeps reports whether a channel is open by a table.
+// keeps reports whether a channel to the node is open over route table t.
 func (r *Route) keeps(t foci.Table) bool {
 	for i := range r.Tables {
 		if s := &r.Tables[i]; s.Table == t {
@@ -86,7 +86,7 @@ func (r *Route) keeps(t foci.Table) bool {
 	return false
 }
 
-// links are the links of this client by node.
+// links returns this client's links, keyed by node ID.
 func (c *Client) links() map[foci.NodeID]*LinkStatus {
 	own, err := recode[MeshStatus](c.peer.Mesh())
 	if err != nil {
@@ -99,7 +99,8 @@ func (c *Client) links() map[foci.NodeID]*LinkStatus {
 	return links
 }
 
-// measureTime bounds Measure: a ping is sent as soon as a path is open.
+// measureTime is the longest time that Measure waits. It can be short because a ping is sent as soon
+// as a path is open.
 const measureTime = time.Second
 
 // Measure waits until a ping has been answered on each of the client's paths, for at most one
@@ -182,7 +183,7 @@ func (c *Client) ownerPath(snap *layout.Snapshot, links map[foci.NodeID]*LinkSta
 // in those tables.
 type PathsStatus struct {
 	Tables  []foci.Table                `json:"tables"`            // the tables that the process uses
-	Classes map[foci.Class][]foci.Table `json:"classes,omitempty"` // the tables that classes are set to prefer, best first
+	Classes map[foci.Class][]foci.Table `json:"classes,omitempty"` // the configured table preference of each class, best first
 	Probes  []PathProbe                 `json:"probes"`
 }
 

@@ -17,7 +17,7 @@ import (
 // Off disables an option whose zero value means the default.
 const Off = -1
 
-// AskMode says which groups a request goes to first.
+// AskMode selects which groups receive a request first.
 type AskMode uint8
 
 // The modes.
@@ -26,7 +26,7 @@ const (
 	// when a group fails or is slow (hedging). With three groups this saves a third of the
 	// requests.
 	AskNearest AskMode = iota + 1
-	// AskAll asks all groups at once: latency is lower when a node becomes slow.
+	// AskAll sends the request to all groups at once, which lowers latency when a node becomes slow.
 	AskAll
 )
 
@@ -41,15 +41,15 @@ type SessionOptions struct {
 	// default is foci.Quorum. With foci.One, reads are not linearizable and may return stale
 	// content.
 	Read foci.Level
-	// Ask says which groups are asked first. Default: AskNearest.
+	// Ask selects which groups receive a request first. The default is AskNearest.
 	Ask AskMode
 	// Timeout limits one operation, and each chunk of large content. With Off, only the context
 	// limits the operation. Progress does not extend a timeout that is set here. The default is
 	// Config.Timeout.
 	Timeout time.Duration
 	// Stall is how long to wait for a response before resending a request, over another channel or
-	// relay if possible. Values below 1 ms count as 1 ms, and a negative value inherits. To disable
-	// resends, set Resends to Off. The default is Config.Stall.
+	// relay if possible. Values below 1 ms count as 1 ms, and a negative value is treated like zero.
+	// To disable resends, set Resends to Off. The default is Config.Stall.
 	Stall time.Duration
 	// Resends is how many times a stalled request is resent before its replica counts as failed.
 	// Off disables resends. The default is Config.Resends.
@@ -65,7 +65,8 @@ type Session struct {
 	opts   SessionOptions
 	turns  *turns
 
-	// fixedTimeout reports whether the caller has set the timeout, so that progress does not extend it.
+	// fixedTimeout reports whether the caller has set the timeout explicitly. Progress does not extend
+	// such a timeout.
 	fixedTimeout bool
 }
 
@@ -107,21 +108,22 @@ func set[T comparable](option *T, value T) {
 	}
 }
 
-// Options are the settings of the session, none of them zero.
+// Options returns the session's effective settings, with all defaults filled in.
 func (s *Session) Options() SessionOptions { return s.opts }
 
-// Client is the client that made the session.
+// Client returns the client that created the session.
 func (s *Session) Client() *Client { return s.client }
 
-// canceled is the error of an operation that its caller ended before it was sent.
+// canceled returns the error for an operation that the caller canceled before anything was sent.
 func canceled(why error) error {
 	return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", why)
 }
 
-// endless is the deadline of an operation without one. Additions to it do not overflow.
+// endless is the deadline value for an operation that has no deadline. It is small enough that adding
+// a duration does not overflow.
 const endless = math.MaxInt64 / 4
 
-// deadline is the latest end of an operation that begins now.
+// deadline returns the deadline for an operation that starts now.
 func (s *Session) deadline(ctx context.Context) time.Duration {
 	return s.deadlineAfter(ctx, s.opts.Timeout)
 }
@@ -138,7 +140,7 @@ func (s *Session) deadlineAfter(ctx context.Context, left time.Duration) time.Du
 	return s.client.peer.Now() + max(left, 0)
 }
 
-// op is an operation with the settings of the session.
+// op returns an operation that uses the session's settings.
 func (s *Session) op(id foci.ID, scope wire.Scope, bucket string, class foci.Class, deadline time.Duration) peer.Op {
 	return peer.Op{ID: id, Scope: scope, Bucket: bucket, Class: class, Deadline: deadline, Stall: s.opts.Stall, Resends: s.opts.Resends}
 }
@@ -150,8 +152,8 @@ func (s *Session) run(ctx context.Context, m quorum.Machine, op peer.Op) {
 	s.client.peer.RunAndWait(ctx, m, op)
 }
 
-// givenUp returns err, or Canceled with the cause of ctx if the end of ctx is the
-// reason for NoQuorum.
+// givenUp converts a NoQuorum error to Canceled, with the cause of ctx, if the operation failed
+// because ctx ended. It returns other errors unchanged.
 func givenUp(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() == context.Canceled && foci.KindOf(err) == foci.NoQuorum {
 		return canceled(context.Cause(ctx))
@@ -159,8 +161,8 @@ func givenUp(ctx context.Context, err error) error {
 	return err
 }
 
-// config configures an operation on an object that begins now. It fails if ctx has
-// ended.
+// config returns the configuration for an operation that starts now on the given object. It fails if
+// ctx has ended.
 func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foci.Level) (quorum.Config, error) {
 	if ctx.Err() != nil {
 		return quorum.Config{}, canceled(context.Cause(ctx))
@@ -168,7 +170,7 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 	return s.configBy(n, id, level, s.deadline(ctx))
 }
 
-// configBy configures an operation that ends by a deadline.
+// configBy is like config, but takes an explicit deadline.
 func (s *Session) configBy(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
 	if s.opts.Ask == AskAll {
@@ -178,7 +180,7 @@ func (s *Session) configBy(n foci.Name, id foci.ID, level foci.Level, deadline t
 }
 
 // about annotates err with the operation and the object's name. If op is "", about returns err
-// unchanged and leaves that to the enclosing operation.
+// unchanged, and the enclosing operation annotates it.
 func about(op string, n foci.Name, err error) error {
 	if err == nil || op == "" {
 		return err
@@ -186,8 +188,8 @@ func about(op string, n foci.Name, err error) error {
 	return &foci.Error{Kind: foci.KindOf(err), Op: op, Where: n.String(), Msg: err.Error(), Err: foci.Cause(err)}
 }
 
-// tooFew is the error when fewer groups than needed answered. If a replica refused
-// with Denied, that is the error: the others would refuse too.
+// tooFew returns the error for an operation to which too few groups responded. If a replica refused
+// with Denied, tooFew returns that refusal, because the other replicas would refuse too.
 func tooFew(got, need int, what string, groups foci.Replicas) error {
 	if at := slices.IndexFunc(groups, func(r foci.Replica) bool { return r.Err != nil && foci.KindOf(r.Err) == foci.Denied }); at >= 0 {
 		return groups[at].Err

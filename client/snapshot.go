@@ -16,7 +16,7 @@ import (
 type snapshot struct {
 	info    Info
 	content []byte          // nil: there is no such object
-	is      paxos.Condition // is holds until the object changes.
+	is      paxos.Condition // is holds a condition that stays true until the object changes.
 	at      time.Duration   // at is a lower bound for the time at which the snapshot was current.
 }
 
@@ -73,7 +73,7 @@ func inherited(meta []byte) []byte {
 	for _, name := range s3ContentFields {
 		delete(fields, name)
 	}
-	rest, _ := json.Marshal(fields) // they were valid JSON
+	rest, _ := json.Marshal(fields) // cannot fail: the fields were decoded from valid JSON
 	return rest
 }
 
@@ -82,7 +82,7 @@ func inherited(meta []byte) []byte {
 type snapshots struct {
 	mu   sync.Mutex // guards the fields below
 	all  map[foci.Name]*snapshot
-	size int // size is the total size of all, in bytes.
+	size int // size is the total size of the cached snapshots, in bytes.
 }
 
 const (

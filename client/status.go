@@ -26,7 +26,7 @@ type NodeStatus struct {
 	Error string      `json:"error,omitempty"` // why there is no report
 	Lost  time.Time   `json:"lost,omitzero"`   // when the other nodes lost contact; zero if up or unknown
 	Addrs []string    `json:"addrs"`
-	// Groups are the groups of its backends in the layout.
+	// Groups lists the groups to which the layout assigns the node's backends.
 	Groups []foci.Group `json:"groups"`
 	Node   *NodeReport  `json:"node,omitempty"` // nil: the node did not answer
 }
@@ -48,19 +48,19 @@ type NodeReport struct {
 	Backends    []BackendReport  `json:"backends"`
 	Moves       []MoveReport     `json:"moves,omitempty"`           // range transfers to the node's backends
 	Freed       uint64           `json:"freed,omitempty"`           // unreferenced chunks freed since the start; each chunk is counted by one node
-	Destroyed   uint64           `json:"destroyed,omitempty"`       // tombstones purged since the start, counted the same way
-	Build       string           `json:"build,omitempty"`           // version of its binary
+	Destroyed   uint64           `json:"destroyed,omitempty"`       // tombstones purged since the start; each tombstone is counted by one node
+	Build       string           `json:"build,omitempty"`           // version of the node's binary
 	Certificate time.Time        `json:"certificate_ends,omitzero"` // expiry of the node's certificate; zero if it has none
 	DenyError   string           `json:"deny_error,omitempty"`      // DenyError says why the deny file is not in force, or is empty.
-	Served      []ServedClass    `json:"served,omitempty"`          // requests of peers that it has answered, by class
+	Served      []ServedClass    `json:"served,omitempty"`          // requests from peers that the process has served, by class
 	NotVoting   string           `json:"not_voting,omitempty"`      // why the node is out of quorum (serves no version queries or writes); otherwise empty
 	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public key for sealing secrets that the cluster key can open
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 }
 
-// Protocols is a range of versions of the protocol. The zero value, of nodes that
-// report none, means version 1.
+// Protocols is a range of protocol versions. A node that reports no range has the zero value, which
+// means version 1.
 type Protocols struct {
 	Min uint16 `json:"min"`
 	Max uint16 `json:"max"`
@@ -81,30 +81,31 @@ type BackendReport struct {
 	Queued   int            `json:"queued"`         // records that wait for their fsync
 	Hints    int            `json:"hints"`          // pending hints (hinted handoff): pairs of object and group
 	Unhinted uint64         `json:"unhinted"`       // hints refused because there were too many, since the start
-	ReadOnly string         `json:"read_only"`      // why writes are refused; empty: they are not
-	NotReady string         `json:"not_ready"`      // why requests are refused; empty: they are not
+	ReadOnly string         `json:"read_only"`      // why the backend refuses writes; empty if it accepts them
+	NotReady string         `json:"not_ready"`      // why the backend refuses requests; empty if it accepts them
 	Hung     bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
 
 	Damaged    uint64  `json:"damaged"`          // records found to be damaged
-	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0: none has
+	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0 if no scrub has finished
 	ScrubPart  float64 `json:"scrub_part"`       // progress of the running scrub, 0 to 1
 	ScrubLate  bool    `json:"scrub_late"`       // the scrub's rate limit is too low to finish within its period
 	IndexWrong string  `json:"index_wrong"`      // mismatch between index and log that a scrub found; otherwise empty
-	LiveSum    string  `json:"live_sum"`         // digest sum of all objects except lone tombstones; empty until computed
+	LiveSum    string  `json:"live_sum"`         // digest sum of all objects except those of which only a tombstone remains; empty until computed
 	AllSum     string  `json:"all_sum"`          // digest sum of all objects
 
 	Free      uint64 `json:"free_bytes"`   // free disk space; 0: unknown or full
 	LogBytes  uint64 `json:"log_bytes"`    // total size of all segments
 	LiveBytes uint64 `json:"live_bytes"`   // current content within LogBytes; the rest is history and garbage
 	Compacts  uint64 `json:"compacts"`     // number of the segment that is being compacted; 0: none
-	Paused    string `json:"paused"`       // why compaction is slow; empty: it is not
+	Paused    string `json:"paused"`       // why compaction is slowed down; empty if it is not
 	Copied    uint64 `json:"copied_bytes"` // bytes rewritten by compaction since the start
 	Freed     uint64 `json:"freed_bytes"`  // bytes of segments that compaction removed since the start
 	Dropped   uint64 `json:"dropped"`      // history records that compaction dropped since the start
 	Left      int    `json:"left"`         // segments that cannot be compacted because they are partly unreadable
 
-	// KeepsHistory reports that the backend keeps all history: it holds data of a release that
-	// kept every version, and [retention] is not set on its node.
+	// KeepsHistory reports that the backend keeps all history. This is the case if the backend holds
+	// data from a release that kept every version, and the node's configuration has no [retention]
+	// section.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 
 	Syncs Latencies `json:"syncs"` // fsync latency of commit batches
@@ -156,7 +157,7 @@ type CompactionReport struct {
 	Asked    bool      `json:"asked"`            // a requested compaction has not finished
 	Ended    time.Time `json:"ended,omitzero"`   // end of the last requested compaction; zero if none since the node started
 	Segment  uint64    `json:"segment"`          // the segment being compacted; 0: none
-	Paused   string    `json:"paused,omitempty"` // why it is slow; empty: it is not
+	Paused   string    `json:"paused,omitempty"` // why compaction is slowed down; empty if it is not
 	Segments int       `json:"segments"`         // files of the log
 	Log      uint64    `json:"log_bytes"`        // total size of the segments
 	Live     uint64    `json:"live_bytes"`       // content of objects; the rest is history and garbage
@@ -165,7 +166,7 @@ type CompactionReport struct {
 	Removed  uint64    `json:"removed"`          // segments removed since the node started
 	Dropped  uint64    `json:"dropped"`          // history records dropped since the node started
 	Left     int       `json:"left"`             // segments that cannot be compacted because they are partly unreadable
-	Why      string    `json:"why,omitempty"`    // the error of one such segment
+	Why      string    `json:"why,omitempty"`    // the read error of one of the segments that Left counts
 }
 
 // ComparisonReport is the anti-entropy status of a pair of backends in different groups.
@@ -185,8 +186,8 @@ type ComparisonReport struct {
 	Error    string    `json:"error,omitempty"` // why the last comparison, or one of its repairs, failed
 }
 
-// NodeStates asks every node of the layout for its report and yields each node when it
-// has answered. A node that does not answer is yielded with Error set.
+// NodeStates requests a report from every node in the layout, and yields each node as its response
+// arrives. A node that does not answer is yielded with Error set.
 func (c *Client) NodeStates(ctx context.Context) iter.Seq[NodeStatus] {
 	return func(yield func(NodeStatus) bool) {
 		snap := c.layout.Load()
@@ -285,7 +286,7 @@ func (c *Client) Comparisons(ctx context.Context, start bool) ([]ProcessStatus[[
 	return tasks[ComparisonReport](ctx, c, status.AskRepair, start)
 }
 
-// tasks asks every node for the reports of a task, in the order of the layout.
+// tasks requests every node's reports on a background task, and returns them in layout order.
 func tasks[T any](ctx context.Context, c *Client, what string, start bool) ([]ProcessStatus[[]T], error) {
 	if start {
 		what = wire.Do + what
@@ -314,8 +315,8 @@ func processes[T any](ctx context.Context, c *Client, what string, own any) ([]P
 	return all, ctx.Err()
 }
 
-// recode converts a report of this process to a type of this package, through the JSON
-// that nodes send.
+// recode converts an internal report of this process to the matching public type. It encodes and
+// decodes the same JSON that nodes send.
 func recode[T any](own any) (*T, error) {
 	b, err := json.Marshal(own)
 	if err != nil {
@@ -325,7 +326,7 @@ func recode[T any](own any) (*T, error) {
 	return is, json.Unmarshal(b, is)
 }
 
-// askAll asks all nodes of the layout, as ask does.
+// askAll calls ask for all nodes of the layout.
 func askAll[T any](ctx context.Context, c *Client, snap *layout.Snapshot, what string) iter.Seq2[int, ProcessStatus[T]] {
 	return ask[T](ctx, c, snap, snap.Nodes, what)
 }

@@ -5,9 +5,9 @@ import (
 	"io"
 )
 
-// stream is content of unknown size. Only io.EOF itself ends it. Any other error is
-// wrapped and repeated, so that a source's own io.ErrUnexpectedEOF, as from a cut HTTP
-// body, cannot be mistaken for a last chunk that is shorter than its buffer.
+// stream reads content of unknown size. Only io.EOF itself marks the end of the content. Any other
+// error is wrapped and returned by every later Read. Otherwise an io.ErrUnexpectedEOF from the source,
+// such as a truncated HTTP body, could be mistaken for a last chunk that is shorter than its buffer.
 type stream struct {
 	from io.Reader
 	err  error

@@ -34,11 +34,11 @@ func (m *mutation) extendOnProgress(cfg *quorum.Config, proposes bool) peer.Prog
 	return m.s.extendOnProgress(cfg, int64(m.rec.Length), m.limit)
 }
 
-// transfers describes the long writes that have held the turn of a key. The default timeout
-// of the changes that wait for the turn starts over when one of these writes succeeds.
+// transfers tracks the large writes that have run at the front of a key's write queue. When such a
+// write succeeds, the default timeout of the writes queued behind it restarts.
 type transfers struct {
-	running   bool          // running reports whether a long write holds the turn.
-	succeeded time.Duration // succeeded is when the last long write was acknowledged; 0 = never.
+	running   bool          // running reports whether a large write to the key is in progress.
+	succeeded time.Duration // succeeded is when the last large write was acknowledged, or 0 if none was.
 }
 
 func (t *turns) transferBegan(n foci.Name) {
@@ -65,22 +65,22 @@ func (t *turns) transfersOf(n foci.Name) transfers {
 	return t.transfers[n]
 }
 
-// extraWait returns how much longer a caller whose timeout is over may wait for the turn of a key.
-// The result is positive only behind long writes that have not failed.
+// extraWait returns how much longer a caller whose timeout has expired may wait in a key's write
+// queue. The result is positive only if the caller is queued behind large writes that have not failed.
 func (s *Session) extraWait(n foci.Name) time.Duration {
 	switch ahead := s.turns.transfersOf(n); {
 	case s.fixedTimeout:
 		return 0
-	case ahead.running: // the write ahead has a timeout of its own
+	case ahead.running: // The running write is limited by its own timeout.
 		return s.opts.Timeout
 	default:
 		return ahead.succeeded + s.opts.Timeout - s.client.peer.Now()
 	}
 }
 
-// turnDeadline returns the deadline of a mutation that waits for its turn, or has just got it.
-// The result behind reports whether a long write holds the turn. If that write succeeds, the
-// deadline moves.
+// turnDeadline returns the deadline of a mutation that is waiting in its key's queue or has just
+// reached the front. The result behind reports whether a large write to the key is in progress. If
+// that write succeeds, the deadline is extended.
 func (m *mutation) turnDeadline() (deadline time.Duration, behind bool) {
 	if m.s.fixedTimeout {
 		return m.deadline, false
@@ -89,12 +89,12 @@ func (m *mutation) turnDeadline() (deadline time.Duration, behind bool) {
 	return max(m.deadline, min(m.limit, ahead.succeeded+m.s.opts.Timeout)), ahead.running
 }
 
-// overdue runs when the timer of a mutation that waits for its turn fires. It ends the
-// mutation, unless the mutation waits behind long writes that have not failed.
+// overdue is called when a queued mutation's timer fires. It fails the mutation, unless the mutation
+// is queued behind large writes that have not failed.
 func (m *mutation) overdue() {
 	deadline, behind := m.turnDeadline()
 	now := m.s.client.peer.Now()
-	if behind { // the write ahead has a timeout of its own
+	if behind { // The running write is limited by its own timeout.
 		deadline = min(m.limit, now+m.s.opts.Timeout)
 	}
 	if now >= deadline {

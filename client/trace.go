@@ -19,7 +19,7 @@ func WithTrace(ctx context.Context, id foci.TraceID) context.Context {
 	return context.WithValue(ctx, traceKey{}, id)
 }
 
-// traceOf is the trace id of a context; 0: it has none.
+// traceOf returns the context's trace ID, or 0 if the context has none.
 func traceOf(ctx context.Context) foci.TraceID {
 	id, _ := ctx.Value(traceKey{}).(foci.TraceID)
 	return id
@@ -28,16 +28,16 @@ func traceOf(ctx context.Context) foci.TraceID {
 // TraceStep is one step of an operation.
 type TraceStep struct {
 	Trace foci.TraceID `json:"trace"`
-	At    time.Time    `json:"at"` // by the clock of the process
+	At    time.Time    `json:"at"` // according to the clock of the process that recorded the step
 	What  string       `json:"what"`
 	Node  foci.NodeID  `json:"node,omitzero"` // zero: this client
 	Name  string       `json:"name"`
 }
 
-// Trace returns the steps of an operation that this client and every node have
-// recorded, in the order of their clocks. Each process remembers its last 4,096 steps
-// of all operations. If a node does not answer, Trace returns the steps of the others
-// and an error that names the node.
+// Trace returns the steps of an operation that this client and every node have recorded, sorted by
+// their timestamps, which come from each process's own clock. Each process remembers its last 4,096
+// steps of all operations. If a node does not answer, Trace returns the steps of the others and an
+// error that names the node.
 func (c *Client) Trace(ctx context.Context, id foci.TraceID) ([]TraceStep, error) {
 	nodes, err := processes[[]TraceStep](ctx, c, status.AskTrace+id.String(), c.peer.Trace(id))
 	if err != nil {
@@ -67,20 +67,20 @@ type TxnStatus struct {
 	Bytes    int64        `json:"bytes"`   // payload bytes held by pending transactions
 	Hints    int          `json:"hints"`   // pending hints of a node (hinted handoff)
 
-	Served []ServedClass `json:"served,omitempty"` // requests of peers that it has answered, by class
+	Served []ServedClass `json:"served,omitempty"` // requests from peers that the process has served, by class
 }
 
 // TxnCounters count events of a process's transactions, since its start.
 type TxnCounters struct {
 	Submitted   uint64 `json:"submitted"`
-	Refused     uint64 `json:"refused"`     // because too many were pending
+	Refused     uint64 `json:"refused"`     // transactions refused because too many were pending
 	Transmitted uint64 `json:"transmitted"` // requests sent, including resends
 	Asked       uint64 `json:"asked"`       // queries that check whether a body has arrived before it is resent
 	Resent      uint64 `json:"resent"`      // attempts after the first
 	Stalls      uint64 `json:"stalls"`
-	Backoffs    uint64 `json:"backoffs"` // waits after Busy and the like
+	Backoffs    uint64 `json:"backoffs"` // delays before a retry, after Busy or a similar error
 	Parked      uint64 `json:"parked"`   // requests put on hold because the peer was unreachable
-	Unparked    uint64 `json:"unparked"` // sent because the peer was reachable again
+	Unparked    uint64 `json:"unparked"` // parked requests that were sent once the peer was reachable again
 	Done        uint64 `json:"done"`
 	Failed      uint64 `json:"failed"`
 	Expired     uint64 `json:"expired"` // failures that were caused by the deadline
@@ -101,5 +101,5 @@ type PendingTxn struct {
 	Age      time.Duration `json:"age_ns"`
 	Attempts int           `json:"attempts"`
 	Left     int           `json:"left"`  // remaining resends
-	Trace    foci.TraceID  `json:"trace"` // for [Client.Trace]
+	Trace    foci.TraceID  `json:"trace"` // the ID to pass to [Client.Trace]
 }

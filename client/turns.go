@@ -9,15 +9,15 @@ import (
 	"github.com/foci-store/foci/internal/core/txn"
 )
 
-// maxQueued bounds the changes of a session that wait for an earlier one of the same
-// key.
+// maxQueued limits how many of a session's writes may wait for an earlier write to the same key.
 const maxQueued = 16384
 
-// turns runs the changes of one key one at a time. mu guards the other fields.
+// turns holds a write queue for each key, so that writes to the same key run one at a time. The
+// running write is said to hold the key's turn. mu guards the other fields.
 type turns struct {
 	mu        sync.Mutex
 	order     *txn.Order[foci.Name, turn]
-	transfers map[foci.Name]transfers // transfers has an entry for each busy key that has had a long write.
+	transfers map[foci.Name]transfers // transfers has an entry for each key whose current queue has included a large write.
 }
 
 // turn is an entry in a key's write queue: a mutation, or a caller of [Session.Update].
@@ -31,7 +31,8 @@ func newTurns() *turns {
 	return &turns{order: txn.NewOrder[foci.Name, turn](maxQueued)}
 }
 
-// awaitKey waits for the turn of a key, which the caller must release.
+// awaitKey waits until all earlier writes to a key have finished. The caller then holds the key's turn
+// and must release it.
 func (s *Session) awaitKey(ctx context.Context, n foci.Name) error {
 	if ctx.Err() != nil {
 		return canceled(context.Cause(ctx))
@@ -64,13 +65,14 @@ func (s *Session) awaitKey(ctx context.Context, n foci.Name) error {
 	t.mu.Lock()
 	waited := t.order.Withdraw(n, c)
 	t.mu.Unlock()
-	if !waited { // its turn has just come
+	if !waited { // The caller has just reached the front of the queue.
 		t.release(n)
 	}
 	return err
 }
 
-// caller is a goroutine that waits for a turn. The channel is closed when it has come.
+// caller represents a goroutine that waits in a key's write queue. The channel is closed when the
+// goroutine reaches the front.
 type caller chan struct{}
 
 func (c caller) start() bool {
@@ -78,8 +80,9 @@ func (c caller) start() bool {
 	return true
 }
 
-// release ends the turn of a key's change and starts the next one. It loops over
-// changes that end while they start, so that a long queue needs no deep stack.
+// release finishes a key's current write and starts the next queued write. If that write ends
+// immediately, release continues in a loop instead of recursing, so that a long queue does not need a
+// deep stack.
 func (t *turns) release(n foci.Name) {
 	for {
 		t.mu.Lock()

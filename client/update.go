@@ -11,10 +11,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// UpdateOptions are the options of an update; the zero value has none.
+// UpdateOptions are the options of [Session.Update]. The zero value uses no fence.
 type UpdateOptions struct {
-	// Fence updates only if the object has seen no greater token of this lock. See [Fence]. With
-	// [Strict], repeated updates of an object take one round trip each instead of two.
+	// Fence makes the update succeed only if the object has seen no greater token of the same lock.
+	// See [Fence]. With [Strict], repeated updates of an object take one round trip each instead of
+	// two.
 	Fence Fence
 }
 
@@ -55,7 +56,8 @@ func (s *Session) Update(ctx context.Context, n foci.Name, o UpdateOptions, chan
 	return u.run(ctx, change)
 }
 
-// update is one call of [Session.Update], which has the turn of its key.
+// update is one call of [Session.Update]. Other writes of the session to the same key wait until it
+// ends.
 type update struct {
 	s     *Session
 	name  foci.Name
@@ -91,7 +93,8 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 	}
 }
 
-// read reads the object. An append that comes meanwhile may tear its content, which is then read again.
+// read reads the object. A concurrent append can make the content inconsistent, in which case read
+// starts again.
 func (u *update) read(ctx context.Context) (*snapshot, error) {
 	const tries = 16
 	for try := 1; ; try++ {
@@ -102,7 +105,7 @@ func (u *update) read(ctx context.Context) (*snapshot, error) {
 	}
 }
 
-// write stores next if the condition is holds, and fills in the remaining fields of next.
+// write stores next if the given condition holds, and fills in the remaining fields of next.
 func (u *update) write(ctx context.Context, next *snapshot, is paxos.Condition) (Result, error) {
 	size := len(next.content)
 	if size > foci.MaxPayload {

@@ -58,7 +58,7 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	return res, err
 }
 
-// commitHead stores the record that names the chunks.
+// commitHead stores the head record, which references the chunks.
 func (s *Session) commitHead(ctx context.Context, rec record.Record, head record.Head, when paxos.Condition, meta func() ([]byte, error)) (Result, error) {
 	rec.Payload, rec.Manifest, rec.Size = head.Append(nil), true, head.Size()
 	res, err := s.commit(ctx, rec, when, meta)
@@ -83,7 +83,7 @@ type chunkWriter struct {
 	ctx      context.Context
 	name     foci.Name
 	manifest record.Manifest
-	since    time.Duration // since ranks the upload in the client's line.
+	since    time.Duration // since is when the upload last joined the client's chunk queue, which determines its position.
 	slots    chan struct{} // slots is a semaphore that limits the chunks in flight.
 	failed   chan error    // the first error
 	over     byte          // over is the byte that was read ahead to detect a second chunk.
@@ -133,8 +133,8 @@ func (u *chunkWriter) stamp() error {
 	return nil
 }
 
-// all stores all chunks, at most chunkWindow at a time, and waits for their ends. more
-// reports whether content follows the first one.
+// all stores all chunks, at most chunkWindow at a time, and waits until they have finished. more
+// reports whether further content follows the first chunk.
 func (u *chunkWriter) all(chunk source, more bool, r io.Reader, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
@@ -173,7 +173,8 @@ func (u *chunkWriter) wait() error {
 	}
 }
 
-// allFrom stores the chunks of content that each attempt re-reads; nothing is buffered.
+// allFrom stores all chunks without buffering them. Each attempt reads its chunk from the source
+// again.
 func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
@@ -257,7 +258,7 @@ func (u *chunkWriter) slot() error {
 	}
 }
 
-// store sends one chunk. Its buffer is free again when no attempt reads it.
+// store sends one chunk. The chunk's buffer is reused once no attempt is reading from it.
 func (u *chunkWriter) store(index uint32, chunk source) error {
 	turn, err := u.awaitTurn(index, int64(len(chunk.memory.B)))
 	if err != nil {
@@ -275,7 +276,7 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 	return u.send(index, rec, payload, turn)
 }
 
-// chunk is the record of a chunk without content.
+// chunk returns a chunk's record, without its content.
 func (u *chunkWriter) chunk(index uint32, size int64) record.Record {
 	place := record.ChunkMeta{Upload: u.manifest.Upload, Index: index}
 	return record.Record{
@@ -284,7 +285,7 @@ func (u *chunkWriter) chunk(index uint32, size int64) record.Record {
 	}
 }
 
-// send runs a chunk's transaction, which owns the payload and the turn from now on.
+// send runs a chunk's transaction, which takes ownership of the payload and of the chunkTurn.
 func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payload, turn *chunkTurn) error {
 	defer payload.Release()
 	cfg, err := u.config(u.ctx, u.name, rec.ID, u.opts.Ack)

@@ -80,7 +80,7 @@ func (s *Session) acquire(ctx context.Context, q request) (*Held, error) {
 	}
 	e := lockstate.Entry{ID: rand.Text(), Session: s.id, TTL: s.TTL().Milliseconds(), Shared: q.shared, Value: q.value}
 	h := &Held{session: s, name: q.name, id: e.ID}
-	both, end := context.WithCancelCause(ctx) // ends with the session, too
+	both, end := context.WithCancelCause(ctx) // This context is also canceled when the session ends.
 	defer end(nil)
 	defer context.AfterFunc(s.ended, func() { end(s.Err()) })()
 	err := h.wait(both, e, q)
@@ -147,7 +147,7 @@ func (h *Held) next(ctx context.Context, l *lockstate.Lock, lookout *lockstate.L
 		}
 		ended, err := h.session.look(ctx, lookout, ahead)
 		if err != nil {
-			continue // Without a quorum nothing is known, and no session can be renewed either.
+			continue // Without a quorum, the sessions' state is unknown, and no session can be renewed either.
 		}
 		gone := func(session string) bool { return ended[session] }
 		for _, dead := range ended {

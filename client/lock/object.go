@@ -58,9 +58,9 @@ func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v f
 	return l, k.version, false, err
 }
 
-// update modifies a lock by compare-and-set. change reports whether it modified l. After a
-// conflict, change is called again with the lock's new state; repeated then reports whether an
-// earlier attempt may have taken effect.
+// update modifies a lock by compare-and-set. The callback change reports whether it modified the lock.
+// After a conflict, change is called again with the lock's new state, and its argument repeated
+// reports whether an earlier attempt may have taken effect.
 func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockstate.Lock, repeated bool) (bool, error)) (*lockstate.Lock, foci.Version, error) {
 	l, v, fresh, err := s.last(ctx, n)
 	repeated := false
@@ -112,9 +112,10 @@ func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foc
 	return l, v, err
 }
 
-// write stores a lock if its object still has version was, or does not exist if was is zero. The
-// write is fenced with token+1. Fences outlive a removal, so a removed lock does not restart at the
-// first token. The fence also makes the object strict; see [client.Strict].
+// write stores a lock if its object still has the version in the parameter was. If that version is
+// zero, the object must not exist. The write is fenced with token+1. Fences outlive a removal, so a
+// removed lock does not restart at the first token. The fence also makes the object strict; see
+// [client.Strict].
 func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uint64, was foci.Version) (foci.Version, error) {
 	o := client.PutOptions{IfAbsent: was.IsZero(), IfVersion: was, Fence: client.Fence{Lock: n.String(), Token: token + 1}}
 	r, err := s.store.Put(ctx, n, bytes.NewReader(text), int64(len(text)), o)

@@ -20,7 +20,7 @@ type Session struct {
 	store  *client.Session
 	bucket string
 	id     string
-	began  time.Time // began is the monotonic time base of the lease and of lookouts.
+	began  time.Time // began is the monotonic time base for the lease and for watching other sessions.
 	ended  context.Context
 	end    context.CancelCauseFunc
 	idle   chan struct{} // idle is closed when the renewal goroutine has exited.
@@ -36,7 +36,7 @@ type known struct {
 	version foci.Version
 }
 
-// maxKnown bounds the locks whose state a session remembers.
+// maxKnown limits the number of locks whose state a session caches.
 const maxKnown = 256
 
 // NewSession starts a session for locks in a bucket. If the process stops, its locks pass to other
@@ -84,7 +84,7 @@ func (s *Session) Err() error {
 	s.mu.Lock()
 	over := s.now() >= s.lease.End()
 	s.mu.Unlock()
-	if over { // the goroutine that ends it may not have run yet
+	if over { // The goroutine that ends the session may not have run yet.
 		s.end(errEnded)
 	}
 	return context.Cause(s.ended)

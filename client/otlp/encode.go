@@ -57,7 +57,7 @@ type (
 	}
 )
 
-// Values of OTLP.
+// Constants that the OTLP protocol defines.
 const (
 	kindServer = 2
 	kindClient = 3
@@ -114,7 +114,7 @@ func spansOf(by string, s span) resourceSpans {
 // span returns the span ID of a process within the call, or of the call itself if process is "".
 func (c *Call) span(process string) string {
 	h := fnv.New64a()
-	_, _ = h.Write(c.Parent.Trace[:]) // it never fails
+	_, _ = h.Write(c.Parent.Trace[:]) // Writing to a hash never fails.
 	_, _ = h.Write(c.Parent.Span[:])
 	_, _ = h.Write(binary.LittleEndian.AppendUint64([]byte(c.By+"\x00"+process), uint64(c.Began.UnixNano())))
 	return hex.EncodeToString(h.Sum(nil))

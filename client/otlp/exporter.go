@@ -42,7 +42,7 @@ func (c *Call) End(err error) {
 	}
 }
 
-// Exporter sends the traces of calls.
+// Exporter sends the traces of calls to an OpenTelemetry collector.
 type Exporter struct {
 	url     string
 	steps   func(context.Context, foci.TraceID) ([]client.TraceStep, error)

@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// bucket has all films.
+// bucket is the bucket that stores all films.
 const bucket = "films"
 
-// viewers answers GET and HEAD of /film/clip, also with Range.
+// viewers is the HTTP handler for GET and HEAD requests to /film/clip, including range requests.
 type viewers struct{ session *client.Session }
 
 func (v *viewers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -48,7 +48,7 @@ func (v *viewers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 type clip struct {
 	object *client.Object
 	at     int64
-	from   io.ReadCloser // reads from at; nil: nothing was read since Seek
+	from   io.ReadCloser // from reads at the current position. It is nil until the first Read after a Seek.
 }
 
 const step = 1 << 20
@@ -82,7 +82,7 @@ func (c *clip) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close ends the reading.
+// Close closes the reader of the current range.
 func (c *clip) Close() error {
 	from := c.from
 	if c.from = nil; from == nil {
