@@ -133,7 +133,7 @@ func TestConfigRules(t *testing.T) {
 	for want, c := range map[string]Node{
 		"role":                   {Addresses: addr, Role: "transport"},
 		"host:port:family-table": {Addresses: []Address{{Addr: "10.0.0.1:1025"}}},
-		"there twice":            {Addresses: append(addr, addr...)},
+		"listed twice":           {Addresses: append(addr, addr...)},
 		"stores nothing":         {Addresses: addr, Role: "client", Backends: []Backend{{Dir: "x"}}},
 		"has no dir":             {Addresses: addr, Backends: []Backend{{}}},
 		"is another's":           {Addresses: addr, Backends: []Backend{{Dir: "x"}, {Dir: "./x"}}},
