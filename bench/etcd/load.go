@@ -13,13 +13,13 @@ import (
 
 // store is a system under test: Foci or etcd.
 type store interface {
-	// change returns a function that updates a key by compare-and-set, without contention. A strict
-	// key accepts only compare-and-set writes, which etcd allows for any key.
+	// change returns a function that updates a key by compare-and-set, without contention. If
+	// strict is set, the Foci object accepts only compare-and-set writes. etcd needs no such mode.
 	change(ctx context.Context, key string, strict bool) (func() error, error)
 	// compete returns a function that retries a compare-and-set until it succeeds, despite other
 	// writers or killed members. If apart is set, callers share no state.
 	compete(ctx context.Context, key string, apart bool) (func() error, error)
-	// lock returns a function that locks and unlocks a lock once.
+	// lock returns a function that acquires and releases the named lock once.
 	lock(ctx context.Context, name string) (func() error, error)
 	// processes returns the members that run in separate processes.
 	processes() []*member
@@ -87,7 +87,8 @@ func middle[T cmp.Ordered](all []result, of func(result) T) T {
 	return values[len(values)/2]
 }
 
-// run runs a load for the duration d. If during is not nil, it runs concurrently.
+// run runs a load for the duration d. If the function during is not nil, run calls it concurrently
+// with the load.
 func run(ctx context.Context, s store, l load, d time.Duration, during func() error) (r result, err error) {
 	var mu sync.Mutex
 	var all []time.Duration

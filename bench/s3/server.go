@@ -103,12 +103,12 @@ func (s *server) stop() {
 // addr returns the loopback address of the server's i-th reserved port.
 func (s *server) addr(i int) string { return fmt.Sprintf("127.0.0.1:%d", s.port+i) }
 
-// path names a file in the server's directory.
+// path returns the path of a file in the server's directory.
 func (s *server) path(format string, a ...any) string {
 	return filepath.Join(s.dir, fmt.Sprintf(format, a...))
 }
 
-// spawn runs the system's binary until the server stops.
+// spawn starts the system's binary. The process runs until the server is stopped.
 func (s *server) spawn(env []string, args ...string) error {
 	log, err := os.OpenFile(s.path("log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {

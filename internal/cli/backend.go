@@ -147,7 +147,7 @@ func (w *weightFlag) String() string {
 	return strconv.FormatUint(uint64(*w), 10)
 }
 
-// Set reads a weight.
+// Set parses a weight.
 func (w *weightFlag) Set(s string) error {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil || n == 0 || n > ring.MaxWeight {
@@ -162,8 +162,8 @@ func (*weightFlag) Type() string { return "weight" }
 
 const weightHelp = "relative weight, which sets the backend's share of its group (default 100)"
 
-// changeBackend makes c a layout change for the backend that its first argument names. ask fills in
-// the request and receives the remaining arguments.
+// changeBackend turns c into a layout change command for the backend named by its first argument.
+// The function ask fills in the request and receives the remaining arguments.
 func (a *app) changeBackend(c *cobra.Command, ask func(b *client.LayoutBackend, q *request, args []string) error) *cobra.Command {
 	return a.change(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
 		b, err := findBackend(l, args[0])

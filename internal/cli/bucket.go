@@ -197,7 +197,7 @@ func historyText(r *client.Retention) string {
 	return fmt.Sprintf("%d versions, %v", r.Versions, r.Age)
 }
 
-// bucketInfo is what bucket stat prints with --json.
+// bucketInfo is the output of foci bucket stat --json.
 type bucketInfo struct {
 	client.Bucket
 	Objects int64 `json:"objects"`

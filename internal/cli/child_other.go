@@ -4,6 +4,6 @@ package cli
 
 import "syscall"
 
-// endsWithParent needs Linux. Windows gets the same effect from guardProcess. On other
-// systems a command keeps running if its parent is killed.
+// endsWithParent returns nil, because only Linux has a parent-death signal. Windows gets the same
+// effect from guardProcess. On other systems a command keeps running if its parent is killed.
 func endsWithParent() *syscall.SysProcAttr { return nil }

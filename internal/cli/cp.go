@@ -121,7 +121,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 		}
 	})
 	finish()
-	if many && ctx.Err() != nil { // One message replaces an error for each file.
+	if many && ctx.Err() != nil { // After cancellation, print one message instead of an error for each file.
 		a.message("%v: files in progress may or may not have been copied; run it again to copy the rest", context.Cause(ctx))
 	}
 	err = a.print(sum, func() error {

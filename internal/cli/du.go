@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// usedLine is what du prints with --json, for each folder and for the total.
+// usedLine is the output of foci du --json for one folder or for the total.
 type usedLine struct {
 	Key     string `json:"key"` // a folder or an object; empty for the total
 	Objects int64  `json:"objects"`

@@ -76,7 +76,7 @@ func (a *app) copyObject(ctx context.Context, s *client.Session, n foci.Name, o 
 	return obj.WriteTo(bar.writer(w))
 }
 
-// gotFile is what get with -o prints with --json.
+// gotFile is the output of foci get -o --json.
 type gotFile struct {
 	Key  string `json:"key"`
 	File string `json:"file"`
@@ -115,7 +115,7 @@ func (r *byteRange) String() string {
 	return fmt.Sprintf("%d-%d", r.offset, r.offset+r.length-1)
 }
 
-// Set reads a range.
+// Set parses a byte range.
 func (r *byteRange) Set(s string) error {
 	bad := foci.Errorf(foci.Invalid, "range %q: want FIRST-LAST or FIRST-, in bytes from 0", s)
 	first, last, ok := strings.Cut(s, "-")

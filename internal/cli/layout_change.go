@@ -29,8 +29,8 @@ type request struct {
 	ends string // ends describes what is removed, for the confirmation prompt. If empty, there is no prompt.
 }
 
-// change makes c a command that changes the layout, with the flags --dry-run, --yes and --wait. ask
-// builds the request from the current layout.
+// change turns c into a command that changes the layout, with the flags --dry-run, --yes and
+// --wait. The function ask builds the request from the current layout.
 func (a *app) change(c *cobra.Command, ask func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*request, error)) *cobra.Command {
 	s := changeFlags{remoteFlags: remoteFlags{each: true}}
 	c.Long += `

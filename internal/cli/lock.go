@@ -170,8 +170,8 @@ func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
 	}
 	guarded, err := guardProcess(cmd.Process)
 	if err != nil {
-		_ = cmd.Process.Kill() // it may have ended
-		_ = cmd.Wait()         // reports the kill
+		_ = cmd.Process.Kill() // the process may have exited already
+		_ = cmd.Wait()         // the error only reports the kill
 		return guarded, fmt.Errorf("%s was stopped, because foci could not ensure that it stops when the lock is lost: %w", cmd.Path, err)
 	}
 	return guarded, nil

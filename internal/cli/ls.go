@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// listLine is what ls prints with --json, one for each key or folder of keys.
+// listLine is the output of foci ls --json for one key or common prefix.
 type listLine struct {
 	Key      string     `json:"key"`
 	Folder   bool       `json:"folder,omitempty"` // Folder marks a common prefix, whose keys are not listed.

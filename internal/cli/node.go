@@ -191,8 +191,8 @@ foci layout show stops listing it.
 	})
 }
 
-// changeNode makes c a layout change for the node that its first argument names. ask fills in the
-// request.
+// changeNode turns c into a layout change command for the node named by its first argument. The
+// function ask fills in the request.
 func (a *app) changeNode(c *cobra.Command, ask func(l *client.LayoutStatus, n *client.LayoutNode, q *request) error) *cobra.Command {
 	return a.change(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
 		n, err := findNode(l, args[0])

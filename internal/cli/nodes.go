@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-// ask makes c a command without arguments that connects to the cluster and calls do, all within
-// --timeout.
+// ask turns c into a command that takes no arguments, connects to the cluster and calls do, all
+// within --timeout.
 func (a *app) ask(c *cobra.Command, do func(context.Context, *client.Client) error) *cobra.Command {
 	var r remoteFlags
 	c.Args = usageArgs(cobra.NoArgs)

@@ -97,7 +97,7 @@ can be at most 4 MiB.
 	return c
 }
 
-// written is what put and append print with --json.
+// written is the output of foci put and foci append with --json.
 type written struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`

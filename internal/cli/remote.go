@@ -42,8 +42,8 @@ type remoteFlags struct {
 	signals context.Context // signals is the command's context without the --timeout deadline.
 
 	used    contexts.Context // used is the context that supplied the nodes. Its name is empty if none did.
-	nowhere bool             // nowhere reports whether defaultRemote is tried because nothing names a node.
-	damaged error            // damaged is an error from reading the contexts that --remote made non-fatal.
+	nowhere bool             // nowhere reports whether defaultRemote is used because no node was specified.
+	damaged error            // damaged is the error from reading the contexts file. It is not fatal if --remote names the nodes.
 }
 
 // The defaults of --stall and --resends match the client's defaults.
@@ -143,7 +143,7 @@ func (r *remoteFlags) addLevels(c *cobra.Command, writes bool) {
 // levelFlag is a foci.Level as a flag.
 type levelFlag struct{ foci.Level }
 
-// Set reads one, quorum or all.
+// Set parses a consistency level: one, quorum or all.
 func (l *levelFlag) Set(s string) error { return l.UnmarshalText([]byte(s)) }
 
 // Type names the flag's value in help texts.

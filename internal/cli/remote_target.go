@@ -48,9 +48,9 @@ func (r *remoteFlags) target() (contexts.Context, error) {
 	return t, nil
 }
 
-// contextOf returns the saved context with the given name, or else the context that knows remotes,
-// or, if there are no remotes, the selected context. If there is no such context and no name was
-// given, it returns one for defaultRemote.
+// contextOf picks a saved context. It returns the context with the given name if there is a name,
+// the context that knows remotes if there are remotes, and otherwise the selected context. If no
+// context matches and no name was given, it returns a context for defaultRemote.
 func contextOf(remotes []string, name string) (contexts.Context, error) {
 	all, err := contexts.Load()
 	if err != nil {

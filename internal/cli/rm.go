@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// removed is what rm prints with --json. Version is the version of the removal itself.
+// removed is the output of foci rm --json. Version is the version of the removal itself.
 type removed struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`
@@ -133,7 +133,7 @@ func (p *existenceProbe) missing(ctx context.Context, s *client.Session, n foci.
 	return missing
 }
 
-// patternHint returns an addition to a message about a key that looks like a shell pattern.
+// patternHint returns a hint to append to an error message if key looks like a shell pattern.
 func patternHint(key string) string {
 	if !strings.ContainsAny(key, "*?[") {
 		return ""
@@ -176,7 +176,7 @@ func (a *app) void(ctx context.Context, r *remoteFlags, names []foci.Name, versi
 // maxRemovals is how many objects rm -r removes at a time.
 const maxRemovals = 64
 
-// removedBelow is what rm -r prints with --json, for each prefix.
+// removedBelow is the output of foci rm -r --json for one prefix.
 type removedBelow struct {
 	Prefix  string `json:"prefix"`
 	Objects int64  `json:"objects"`

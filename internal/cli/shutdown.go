@@ -44,8 +44,8 @@ func (e *shutdown) after() time.Duration {
 	return e.within
 }
 
-// follow abandons the command once ctx has been done for the duration that within returns. Calling
-// stop before ctx is done prevents that.
+// follow abandons the command if it is still running some time after ctx is done. The function
+// within returns that time. Calling stop before ctx is done cancels this.
 func (e *shutdown) follow(ctx context.Context, within func() time.Duration) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
 		time.AfterFunc(within(), func() {

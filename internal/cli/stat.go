@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-// modified is the time of a version.
+// modified returns the timestamp of a version.
 func modified(v foci.Version) time.Time { return time.Unix(0, v.Time) }
 
-// objectInfo is what stat prints with --json.
+// objectInfo is the output of foci stat --json.
 type objectInfo struct {
 	Key      string    `json:"key"`
 	Version  string    `json:"version"`
@@ -80,7 +80,7 @@ func (a *app) printInfo(name foci.Name, info client.Info) error {
 	})
 }
 
-// historyLine is what history prints with --json, one for each transaction.
+// historyLine is the output of foci history --json for one transaction.
 type historyLine struct {
 	Version string    `json:"version"`
 	Op      string    `json:"op"`

@@ -104,7 +104,7 @@ func checkParallel(n int) error {
 	return nil
 }
 
-// change is what sync --dry-run prints with --json.
+// change is the output of foci sync --dry-run --json for one file.
 type change struct {
 	Path   string `json:"path"`
 	Action string `json:"action"` // copy or remove

@@ -27,7 +27,7 @@ type guardedProcess struct{ process *os.Process }
 func guardProcess(p *os.Process) (guardedProcess, error) { return guardedProcess{p}, nil }
 
 // terminate asks the command to stop.
-func (g guardedProcess) terminate() { _ = g.process.Signal(syscall.SIGTERM) } // it may have ended
+func (g guardedProcess) terminate() { _ = g.process.Signal(syscall.SIGTERM) } // the process may have exited already
 
 // release is called after the command has ended.
 func (guardedProcess) release() {}

@@ -56,7 +56,8 @@ func fit(rows [][]string, minors []bool, width int) (fitted [][]string, lacking 
 	return wrapped(rows, width), lacking
 }
 
-// hasValues reports whether a column contains any value other than those in nothing.
+// hasValues reports whether a column contains any value other than the placeholders in the argument
+// nothing.
 func hasValues(rows [][]string, column int, nothing ...string) bool {
 	return slices.ContainsFunc(rows[1:], func(r []string) bool {
 		return len(r) == len(rows[0]) && !slices.Contains(nothing, r[column])

@@ -52,8 +52,8 @@ func (a *app) line(format string, args ...any) error {
 	return err
 }
 
-// table writes rows under a header, in columns that fit the terminal. A ~ before a name marks a
-// column that may be left out.
+// table writes rows under a header, in columns that fit the terminal. A ~ before a column name
+// marks the column as optional.
 func (a *app) table(header string, rows [][]string) error {
 	names := strings.Fields(header)
 	minors := make([]bool, len(names))
@@ -106,8 +106,8 @@ func escapeText(s string) string {
 	return string(escaped([]byte(s), textEscape))
 }
 
-// unprintable reports whether a character is anything but a letter, a mark, a
-// number, punctuation, a symbol, or the space of ASCII.
+// unprintable reports whether r is anything other than a letter, mark, number, punctuation
+// character, symbol or ASCII space.
 func unprintable(r rune) bool { return !unicode.IsPrint(r) }
 
 // escaped returns text with its unprintable parts replaced.
@@ -147,8 +147,8 @@ func jsonEscape(dst []byte, r rune, _ []byte) []byte {
 	return fmt.Appendf(dst, `\u%04x`, r)
 }
 
-// quickSize is the size, in bytes, below which a transfer shows no progress:
-// it would only flicker.
+// quickSize is the size in bytes below which a transfer shows no progress bar, because the bar
+// would only flicker.
 const quickSize = 8 << 20
 
 // bar is the progress bar of one transfer. A nil bar displays nothing.
@@ -251,7 +251,8 @@ func (c *counter) done() {
 // explainAfter is how long a command waits before it explains the delay.
 const explainAfter = 2 * time.Second
 
-// waiting prints the message what on a terminal, unless ended is called within explainAfter.
+// waiting prints the given message on a terminal, unless the returned function is called within
+// explainAfter.
 func (a *app) waiting(what string) (ended func()) {
 	if !a.onTerminal() {
 		return func() {}

@@ -148,7 +148,7 @@ func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
 	})
 }
 
-// readyEvent is what up prints with --json once all nodes serve.
+// readyEvent is the output of foci up --json once all nodes are serving.
 type readyEvent struct {
 	Event   string              `json:"event"`
 	Nodes   []localcluster.Node `json:"nodes"`
@@ -156,7 +156,7 @@ type readyEvent struct {
 	S3      *s3Access           `json:"s3,omitempty"`      // nil if no node serves S3
 }
 
-// childEvent is what up prints with --json when a node ends or starts again.
+// childEvent is the output of foci up --json when a node exits or restarts.
 type childEvent struct {
 	Event  string `json:"event"`
 	Node   string `json:"node"`
@@ -164,7 +164,7 @@ type childEvent struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// localEvent prints what happened to the cluster.
+// localEvent prints an event of a local cluster.
 func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bool) error {
 	if e.Kind == localcluster.Ready {
 		return a.printReady(l, e)

@@ -44,8 +44,8 @@ func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
 	return nil
 }
 
-// printS3 prints how to configure S3 clients. If s is nil, it reports that the address wanted is in
-// use.
+// printS3 prints how to configure S3 clients. If s is nil, it reports that the requested address is
+// in use.
 func (a *app) printS3(s *s3Access, wanted string) error {
 	switch {
 	case s == nil && wanted == "":

@@ -77,7 +77,7 @@ func (a *app) filter(ctx context.Context, command []string, in []byte) ([]byte, 
 	out, err := io.ReadAll(io.LimitReader(pipe, foci.MaxPayload+1))
 	if len(out) > foci.MaxPayload {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
+		_ = cmd.Wait() // the error only reports the kill
 		return out, nil
 	}
 	err = errors.Join(err, cmd.Wait())

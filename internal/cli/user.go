@@ -166,7 +166,7 @@ within a second.
 	return c
 }
 
-// userLine is what user ls prints of a user with --json.
+// userLine is the output of foci user ls --json for one user.
 type userLine struct {
 	Name    string    `json:"name"`
 	Rights  string    `json:"rights"`

@@ -132,7 +132,7 @@ func (w *worker) read(ctx context.Context, k *key) error {
 	return err
 }
 
-// is reports whether the content is the state's.
+// is reports whether content matches the state.
 func (s state) is(content []byte) bool {
 	for _, p := range s.parts {
 		if len(content) < p.size || !bytes.Equal(content[:p.size], p.bytes()) {

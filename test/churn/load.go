@@ -35,7 +35,7 @@ type Load struct {
 
 	mu     sync.Mutex
 	failed int   // operations that ended with an error
-	wrong  error // the first wrong content
+	wrong  error // error for the first read that returned wrong content
 	first  error // the first other error
 }
 
@@ -60,7 +60,7 @@ func (l *Load) Stop() {
 	l.running.Wait()
 }
 
-// Ops is how many operations have succeeded.
+// Ops returns the number of successful operations.
 func (l *Load) Ops() int64 { return l.ops.Load() }
 
 // Written returns the log bytes that successful changes sent to each replica.
@@ -70,8 +70,8 @@ func (l *Load) Written() int64 { return l.written.Load() }
 // objects, including headers, and the newest tombstone of each removed object.
 func (l *Load) Alive() int64 { return l.alive.Load() }
 
-// Failed is how many operations ended with an error, how many had an unknown outcome,
-// and the first error.
+// Failed returns the number of failed operations, the number with an unknown outcome, and the first
+// error.
 func (l *Load) Failed() (n int, unknown int64, first error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,7 +139,7 @@ func (w *worker) run(ctx context.Context) {
 	}
 	for ctx.Err() == nil {
 		k := w.keys[w.rng.IntN(len(w.keys))]
-		// An operation that has begun ends by itself, within the session's timeout.
+		// Do not cancel a started operation. The session's timeout bounds it.
 		if err := w.step(context.WithoutCancel(ctx), k); err != nil {
 			w.load.fail(fmt.Errorf("%v: %w", k.name, err))
 		} else {
@@ -169,7 +169,7 @@ func (w *worker) step(ctx context.Context, k *key) error {
 	}
 }
 
-// maxParts is how many appends an object gets at most.
+// maxParts is the maximum number of appends to an object.
 const maxParts = 8
 
 func (w *worker) part() part {
@@ -178,10 +178,10 @@ func (w *worker) part() part {
 	return part{seed: w.rng.Uint64(), size: most/2 + w.rng.IntN(most/2+1)}
 }
 
-// maxTries is how often a key with an unknown change is overwritten at the end.
+// maxTries limits the attempts to overwrite a key whose state is uncertain at the end of the load.
 const maxTries = 5
 
-// checkAll compares every key of the worker with what it must read as.
+// checkAll reads each of the worker's keys and compares it with the expected content.
 func (w *worker) checkAll(ctx context.Context) error {
 	for _, k := range w.keys {
 		for try := 1; !k.certain(); try++ {

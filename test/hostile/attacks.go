@@ -53,7 +53,7 @@ func (a *attacker) target(node int) wire.Target {
 	return wire.Target{Epoch: a.nodes[node].Node.Epoch, Group: a.nodes[node].Groups[0]}
 }
 
-// each runs an attack at all nodes at the same time.
+// each runs an attack against all nodes concurrently.
 func (a *attacker) each(ctx context.Context, do func(ctx context.Context, node int) error) error {
 	errs := make([]error, len(a.remotes))
 	var wg sync.WaitGroup
@@ -163,7 +163,7 @@ func impersonate(ctx context.Context, a *attacker) error {
 	})
 }
 
-// announceBodies begins long requests and sends nothing of their bodies.
+// announceBodies starts large requests and never sends their bodies.
 func announceBodies(ctx context.Context, a *attacker) error {
 	const conns, headers = 16, 100
 	return a.each(ctx, func(ctx context.Context, node int) error {
@@ -194,7 +194,7 @@ func hoardReplies(ctx context.Context, a *attacker) error {
 	body := make([]byte, foci.MaxPayload)
 	_, _ = rand.Read(body)
 	if _, err := a.client.Session(client.SessionOptions{}).Put(ctx, name, bytes.NewReader(body), int64(len(body)), client.PutOptions{}); err != nil {
-		return nil // shut out already
+		return nil // the node has already disconnected this client
 	}
 	const conns, fetches = 16, 12
 	return a.each(ctx, func(ctx context.Context, node int) error {
@@ -220,7 +220,7 @@ func hoardReplies(ctx context.Context, a *attacker) error {
 
 // takeConnections opens as many channels as it can, and keeps them.
 func takeConnections(ctx context.Context, a *attacker) error {
-	const most = 1000 // per node; as many handshakes as two CPUs finish in the time
+	const most = 1000 // per node; about as many handshakes as two CPUs finish during the attack
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		var kept []*channel
 		for ctx.Err() == nil && len(kept) < most {

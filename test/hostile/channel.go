@@ -22,7 +22,7 @@ import (
 type channel struct {
 	conn    net.Conn
 	welcome handshake.Welcome
-	next    uint32 // stream
+	next    uint32 // ID of the next stream
 	replies atomic.Int64
 	errors  atomic.Int64
 }
@@ -34,7 +34,7 @@ var errRefused = errors.New("refused")
 // a new connection.
 const dialTimeout = 5 * time.Second
 
-// open does a handshake with a node, with TLS when there are certificates.
+// open performs a handshake with a node, over TLS if certificates are given.
 func open(ctx context.Context, remote string, certs *auth.Certificates, change func(*handshake.Hello)) (*channel, error) {
 	host := strings.TrimSuffix(remote, ":2")
 	d := net.Dialer{Timeout: dialTimeout}
@@ -112,8 +112,8 @@ func (c *channel) read() (frame.Header, []byte, error) {
 	return h, contents, err
 }
 
-// drain reads and counts replies until the connection ends; accepted is called
-// with each that is no error.
+// drain reads and counts responses until the connection ends. It calls accepted for each successful
+// response.
 func (c *channel) drain(accepted func()) {
 	for {
 		h, _, err := c.read()

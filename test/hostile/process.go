@@ -17,7 +17,7 @@ import (
 // itself and passes the orders in the environment.
 type orders struct {
 	Remotes    []string      `json:"remotes"`
-	Credential string        `json:"credential"` // "": it has none
+	Credential string        `json:"credential"` // empty for an attacker without a credential
 	For        time.Duration `json:"for"`
 	Spin       bool          `json:"spin"` // only burn CPU, as a baseline
 }
@@ -74,7 +74,7 @@ func newAttacker(ctx context.Context, o *orders) (*attacker, error) {
 	return a, err
 }
 
-// all runs the attacks side by side.
+// all runs the attacks concurrently.
 func (a *attacker) all(ctx context.Context, list []attack) (status int) {
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup

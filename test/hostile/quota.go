@@ -21,7 +21,7 @@ func newQuota() (*quota, error) {
 	name := fmt.Sprintf("foci-hostile-%d", os.Getpid())
 	v2 := "/sys/fs/cgroup/cgroup.controllers"
 	if _, err := os.Stat(v2); err == nil {
-		_ = os.WriteFile("/sys/fs/cgroup/cgroup.subtree_control", []byte("+cpu"), 0o644) // it may be on already
+		_ = os.WriteFile("/sys/fs/cgroup/cgroup.subtree_control", []byte("+cpu"), 0o644) // the controller may already be enabled
 		q := &quota{filepath.Join("/sys/fs/cgroup", name)}
 		return q, q.make("cpu.max", fmt.Sprintf("%d %d", share, period))
 	}

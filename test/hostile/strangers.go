@@ -50,7 +50,7 @@ func hangInHandshake(ctx context.Context, a *attacker) error {
 				pause(ctx, 20*time.Millisecond)
 				continue
 			}
-			// A handshake record of TLS that announces more than comes.
+			// Send a TLS handshake record that is shorter than its declared length.
 			_, _ = conn.Write([]byte{0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}[:i%12])
 			if kept = append(kept, conn); len(kept) > most {
 				_ = kept[0].Close()

@@ -18,12 +18,11 @@ import (
 // patience bounds each wait for something that must happen.
 const patience = 60 * time.Second
 
-// target is a cluster of three nodes that foci up started, and the files of its
-// clients.
+// target is a three-node cluster started by foci up, together with the files that its clients need.
 type target struct {
 	binary  string
 	dir     string
-	home    string // of the user that started it
+	home    string // home directory of the user who started the cluster
 	remotes []string
 	pids    []int
 	cmd     *exec.Cmd
@@ -86,7 +85,7 @@ func ready(t *testing.T, stdout io.Reader) []int {
 	return nil
 }
 
-// command is a command of a user whose settings are the cluster's alone.
+// command returns a command whose home and configuration directories belong to this cluster.
 func (c *target) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Env = append(os.Environ(), "HOME="+c.home, "XDG_CONFIG_HOME="+filepath.Join(c.home, ".config"), "FOCI_CREDENTIAL=", "FOCI_REMOTE=")
@@ -107,7 +106,7 @@ func (c *target) credential(t *testing.T, name string) string {
 	return file
 }
 
-// sizes are the resident sizes of the nodes, in bytes.
+// sizes returns the resident memory of each node, in bytes.
 func (c *target) sizes() ([]int64, error) {
 	out := make([]int64, len(c.pids))
 	for i, pid := range c.pids {

@@ -18,7 +18,7 @@ import (
 const (
 	victimKeys = 64
 	victimSize = 1024
-	victims    = 8 // callers
+	victims    = 8 // number of concurrent callers
 )
 
 func victimName(i int) foci.Name {
@@ -33,7 +33,7 @@ type load struct {
 	took   []time.Duration
 	failed int
 	first  error
-	last   [victimKeys]int // acknowledged by the one caller of each key
+	last   [victimKeys]int // last acknowledged value of each key; each key has one writer
 }
 
 // run issues operations until ctx ends, and lets those in progress finish.
@@ -49,7 +49,7 @@ func (l *load) run(ctx context.Context) {
 	wg.Wait()
 }
 
-// once puts a key and reads it back; a put and a get, timed apart.
+// once puts a key and reads it back. It returns the duration of each operation.
 func (l *load) once(key, i int) (put, get time.Duration, err error) {
 	want := victimContent(key, i)
 	began := time.Now()

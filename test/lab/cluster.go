@@ -32,13 +32,13 @@ type Cluster struct {
 	key   auth.Key // cluster key
 	proof string   // path of the client credential; "" until it is created
 
-	middle *Middle // through which all connections pass; nil: none
+	middle *Middle // proxy through which all connections pass; nil if there is none
 	plan   *plan   // nodes file of the cluster; nil if the lab generated the layout
 	gate   *Host   // gateway in front of a node that listens on another address; may be nil
 	tables []int   // route table of each host network; nil if nodes use only the first network
 }
 
-// Cluster makes and starts a cluster with a host for each name.
+// Cluster creates and starts a cluster with one host for each name.
 func (l *Lab) Cluster(names ...string) *Cluster {
 	l.t.Helper()
 	c := l.Planned("", names...)
@@ -73,8 +73,8 @@ func (l *Lab) ClusterThrough(m *Middle, hosts ...*Host) *Cluster {
 	return c
 }
 
-// ClusterIn makes a cluster on these hosts whose nodes have an address on each of their
-// networks, in these route tables, without starting it.
+// ClusterIn creates a cluster on the given hosts without starting it. Each node has an address on
+// each of its host's networks, and tables gives the route table of each network.
 func (l *Lab) ClusterIn(tables []int, extra string, hosts ...*Host) *Cluster {
 	l.t.Helper()
 	c := &Cluster{lab: l, hosts: hosts, nodes: map[*Host]*Process{}, tables: tables}
@@ -91,7 +91,7 @@ func (c *Cluster) prepare(extra string) {
 	}
 }
 
-// address is what others dial to reach the node of a host.
+// address returns the address that other nodes dial to reach a host's node.
 func (c *Cluster) address(h *Host) string {
 	if c.middle != nil {
 		return c.middle.address(h)
@@ -110,10 +110,10 @@ func (c *Cluster) remote(h *Host) string {
 	return h.Remote()
 }
 
-// address is what others dial, in table 0.
+// address returns the address that other nodes dial, in route table 0.
 func (h *Host) address() string { return fmt.Sprintf("%v:%d:2-0", h.Addr(), nodePort) }
 
-// init writes the layout, which has these addresses for the nodes.
+// init writes the layout, using addr to get each node's address.
 func (c *Cluster) init(addr func(*Host) string) {
 	c.lab.t.Helper()
 	c.newKey()
@@ -133,7 +133,7 @@ func (c *Cluster) newKey() {
 	}
 }
 
-// layout gives each node the first layout of a plan.
+// layout creates the initial layout from a nodes file and gives it to each node.
 func (c *Cluster) layout(plan string) {
 	c.lab.t.Helper()
 	cmd := exec.Command(binary, "init", "--nodes", "-")
@@ -163,7 +163,7 @@ func (c *Cluster) name() string {
 	return fmt.Sprintf("lab-%d", c.lab.lan.id)
 }
 
-// Configure writes the foci.toml of a node of the layout, and the cluster's key.
+// Configure writes the foci.toml and the cluster key for a node that is in the layout.
 func (c *Cluster) Configure(h *Host, extra string) {
 	c.lab.t.Helper()
 	c.write(h, fmt.Sprintf("name = %q\n%s", h.name, extra))
@@ -184,7 +184,7 @@ func (c *Cluster) write(h *Host, settings string) {
 	h.File("node/metrics.token", metricsToken)
 	common := fmt.Sprintf("cluster = %q\nkey = \"cluster.key\"\nmetrics = \"%v:%d\"\nmetrics_token = \"metrics.token\"\n%s\n", c.name(), h.Addr(), metricsPort, settings)
 	if c.plan != nil {
-		h.File("node/foci.toml", common) // its addresses are in the layout
+		h.File("node/foci.toml", common) // the node takes its addresses from the layout
 		return
 	}
 	listen := ""
@@ -207,7 +207,7 @@ func (c *Cluster) credential() string {
 	return c.proof
 }
 
-// CredentialOf makes the credential of a further client.
+// CredentialOf creates a credential for an additional client.
 func (c *Cluster) CredentialOf(name string, r rights.Rights) (file string) {
 	c.lab.t.Helper()
 	ca, err := c.key.Authority()
@@ -221,7 +221,7 @@ func (c *Cluster) CredentialOf(name string, r rights.Rights) (file string) {
 	return c.hosts[0].File(name+".credential", string(text))
 }
 
-// Start starts all nodes and waits until each serves.
+// Start starts all nodes and waits until they are ready.
 func (c *Cluster) Start() {
 	c.lab.t.Helper()
 	for _, h := range c.hosts {
@@ -232,14 +232,14 @@ func (c *Cluster) Start() {
 	}
 }
 
-// Restart starts the node of a host again and waits until it serves.
+// Restart restarts a host's node and waits until it is ready.
 func (c *Cluster) Restart(h *Host) {
 	c.lab.t.Helper()
 	c.nodes[h] = h.Start("serve", "--json", "--config", "node/foci.toml")
 	c.nodes[h].AwaitReady()
 }
 
-// Host is the host of that name.
+// Host returns the host with the given name.
 func (c *Cluster) Host(name string) *Host {
 	c.lab.t.Helper()
 	for _, h := range c.hosts {
@@ -251,7 +251,7 @@ func (c *Cluster) Host(name string) *Host {
 	return nil
 }
 
-// Node is the process on the host of that name.
+// Node returns the node process on the named host.
 func (c *Cluster) Node(name string) *Process { return c.nodes[c.Host(name)] }
 
 // Remote returns the address that a client uses for the host.
@@ -310,7 +310,7 @@ func (c *Cluster) CLI(h *Host, args ...string) (string, error) {
 	return string(out), err
 }
 
-// command is a foci command line on a host, as a client of the cluster.
+// command returns a foci command that runs on a host as a client of the cluster.
 func (c *Cluster) command(h *Host, args ...string) *exec.Cmd {
 	c.lab.t.Helper()
 	cmd := h.command(binary, args...)

@@ -16,21 +16,21 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// inside is set in the environment of the process that is in the lab.
+// inside is the environment variable that marks a process as running inside the lab.
 const inside = "FOCI_LAB_INSIDE"
 
 // unable is the reason why this machine cannot run a lab, or "" if it can.
 var unable string
 
-// binary is foci, built once.
+// binary is the path of the foci binary, which is built once.
 var binary string
 
-// Full reports whether scenarios take their full lengths.
+// Full reports whether scenarios run at full length.
 func Full() bool { return os.Getenv("FOCI_LAB") == "full" }
 
 func must() bool { return Full() || os.Getenv("FOCI_LAB") == "ci" }
 
-// Main is TestMain of packages that use the lab. It returns the exit status.
+// Main implements TestMain for packages that use the lab. It returns the exit status.
 func Main(m *testing.M) int {
 	if os.Getenv(inside) == "" {
 		if unable = lacking(); unable == "" {
@@ -87,7 +87,7 @@ func lacking() string {
 // exits, the kernel kills every process in the namespaces and removes them. The child is
 // killed if this process dies.
 func again() (int, error) {
-	runtime.LockOSThread() // Pdeathsig follows the thread
+	runtime.LockOSThread() // Pdeathsig fires when this thread exits, not the process
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -147,7 +147,7 @@ func build(dir string) (err error) {
 	return err
 }
 
-// ip runs commands of the program ip, one a line.
+// ip runs the ip program with one command per line.
 func ip(lines ...string) error {
 	return feed(exec.Command("ip", "-batch", "-"), strings.Join(lines, "\n")+"\n")
 }

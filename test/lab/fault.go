@@ -60,7 +60,7 @@ func (l *Lab) CutDials(dialler, listener *Host) *Fault {
 	return l.breaks(map[*Host][]string{listener: from(dialler, "ct direction original meta l4proto tcp drop")})
 }
 
-// Loss drops a share of the packets that come in to a host, from 0 to 1.
+// Loss drops the given fraction, from 0 to 1, of a host's inbound packets.
 func (l *Lab) Loss(h *Host, share float64) *Fault {
 	l.t.Helper()
 	return l.breaks(map[*Host][]string{h: {fmt.Sprintf("numgen random mod 10000 < %d drop", int(share*10000))}})
@@ -72,7 +72,7 @@ func (l *Lab) LossOn(h *Host, n *Network, share float64) *Fault {
 	return l.breaks(map[*Host][]string{h: {fmt.Sprintf("iifname %s numgen random mod 10000 < %d drop", h.ports[h.on(n)].inner, int(share*10000))}})
 }
 
-// Rate limits what the host sends on a network, in megabits a second.
+// Rate limits the host's outbound traffic on a network, in megabits per second.
 func (h *Host) Rate(n *Network, megabits int) {
 	h.lab.t.Helper()
 	if _, err := h.Run("tc", "qdisc", "replace", "dev", h.ports[h.on(n)].inner, "root", "tbf", "rate", fmt.Sprintf("%dmbit", megabits), "burst", "512kb", "latency", "50ms"); err != nil {

@@ -27,7 +27,7 @@ func (l *Lab) Firewall(far *Network, forget time.Duration) *Firewall {
 		"counter drop",
 	}
 	r.filter()
-	// The test itself is on the near side alone.
+	// The test process is attached only to the near network.
 	err := ip("addr flush dev "+far.bridge(), fmt.Sprintf("route add %v/24 via %v", far.addr(0), r.AddrOn(0)))
 	if err != nil {
 		l.t.Fatal(err)

@@ -25,12 +25,12 @@ type Host struct {
 	all   []*Process
 }
 
-// port is an interface of a host.
+// port is a network interface of a host.
 type port struct {
 	net    *Network
 	number int
-	outer  string // the end at the bridge
-	inner  string // the end in the host
+	outer  string // name of the interface on the bridge side
+	inner  string // name of the interface inside the host
 }
 
 // Host adds a machine on the given networks, or on the lab's first network if none is given.
@@ -47,7 +47,7 @@ func (l *Lab) Host(name string, nets ...*Network) *Host {
 	return l.host(name, ports)
 }
 
-// host adds a machine with these ports, which have their networks and numbers.
+// host adds a machine with the given ports. Each port's network and host number must be set.
 func (l *Lab) host(name string, ports []port) *Host {
 	l.t.Helper()
 	h := &Host{lab: l, name: name, ns: fmt.Sprintf("%s-%d", name, l.lan.id), dir: filepath.Join(l.dir, name), ports: ports}
@@ -94,7 +94,7 @@ func (h *Host) AddrOn(i int) netip.Addr { return h.ports[i].net.addr(h.ports[i].
 // Addr6 is the host's IPv6 address on its first network.
 func (h *Host) Addr6() netip.Addr { return h.ports[0].net.addr6(h.ports[0].number) }
 
-// Received is how many bytes have come in to the host on its i-th network.
+// Received returns the number of bytes that the host has received on its i-th network.
 func (h *Host) Received(i int) int64 { return h.counter(i, "rx_bytes") }
 
 // counter reads a kernel counter of the host's interface on its i-th network.
@@ -134,7 +134,7 @@ func (h *Host) watched() (n int) {
 	return n
 }
 
-// LinkDown pulls the host's cable on its first network.
+// LinkDown takes down the host's link on its first network, as if the cable were unplugged.
 func (h *Host) LinkDown() { h.cable("down") }
 
 // LinkUp reverses LinkDown.
@@ -207,7 +207,7 @@ func (h *Host) Run(name string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// command is a command line that runs on the host.
+// command returns a command that runs on the host.
 func (h *Host) command(name string, args ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", h.ns, name}, args...)...)
 }

@@ -38,7 +38,7 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (conn net.Conn, e
 func (h *Host) enter(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so that the thread exits with the goroutine
 		ns, err := os.Open("/var/run/netns/" + h.ns)
 		if err == nil {
 			err = enterNetwork(ns)

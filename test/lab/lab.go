@@ -16,7 +16,7 @@ import (
 // a method says otherwise.
 type Lab struct {
 	t     testing.TB
-	dir   string // of the hosts' files
+	dir   string // directory for the hosts' files
 	lan   *Network
 	hosts []*Host
 }
@@ -68,7 +68,7 @@ func (l *Lab) keepLogs() {
 	}
 }
 
-// networks are counted over all labs of the process, which may run in parallel.
+// networks counts the networks of all labs in this process, because labs may run in parallel.
 var networks atomic.Int32
 
 // Network is a bridge. The test process is host 1 on every network, except those created from
@@ -79,7 +79,7 @@ type Network struct {
 	taken int     // highest host number assigned
 }
 
-// Network adds a network; New has made the first one.
+// Network adds a network. New creates the first network.
 func (l *Lab) Network() *Network {
 	l.t.Helper()
 	n := l.bridged()
@@ -91,7 +91,7 @@ func (l *Lab) Network() *Network {
 	return n
 }
 
-// bridged is a network without addresses.
+// bridged creates a network without addresses.
 func (l *Lab) bridged() *Network {
 	l.t.Helper()
 	n := &Network{id: int(networks.Add(1)), taken: 9}
@@ -113,13 +113,13 @@ func (n *Network) addr(host int) netip.Addr {
 	return netip.AddrFrom4([4]byte{n.base[0], n.base[1], n.base[2], byte(host)})
 }
 
-// addr6 is the IPv6 address.
+// addr6 is like addr, but returns the IPv6 address.
 func (n *Network) addr6(host int) netip.Addr {
 	return netip.AddrFrom16([16]byte{0: 0xfd, 1: 0x77, 7: byte(n.id), 15: byte(host)})
 }
 
-// Eventually waits until check returns nil, for as long as within, and returns how
-// long that took.
+// Eventually waits until check returns nil, and returns how long that took. The argument within is
+// the timeout.
 func (l *Lab) Eventually(within time.Duration, what string, check func() error) time.Duration {
 	l.t.Helper()
 	return testwait.Until(l.t, within, what, check)

@@ -22,7 +22,7 @@ type Lines struct {
 	callers sync.WaitGroup
 
 	mu      sync.Mutex
-	acked   map[string]string // object, by line
+	acked   map[string]string // maps each acknowledged line to its object
 	unknown map[string]string
 	failed  int
 	silent  error // an Internal error, which leaves the outcome unexplained
@@ -33,7 +33,7 @@ const (
 	lineObjects = 5
 )
 
-// Lines starts to append to objects of a bucket of its own.
+// Lines starts a load that appends to objects in the given bucket, which the load must not share.
 func (l *Lab) Lines(cl *client.Client, bucket string, timeout time.Duration) *Lines {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	d := &Lines{

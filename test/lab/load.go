@@ -22,7 +22,7 @@ type Load struct {
 	stop    context.CancelFunc
 	callers sync.WaitGroup
 	next    atomic.Int64
-	newest  atomic.Int64 // when the last one was acknowledged, Unix ns
+	newest  atomic.Int64 // time of the last acknowledged put, in Unix nanoseconds
 
 	mu    sync.Mutex
 	acked []int64
@@ -38,7 +38,7 @@ const (
 	loadSize    = 2000
 )
 
-// Load starts to put objects into a bucket of its own.
+// Load starts a load that puts objects into the given bucket, which the load must not share.
 func (l *Lab) Load(cl *client.Client, bucket string, timeout time.Duration) *Load {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	d := &Load{t: l.t, session: cl.Session(client.SessionOptions{Timeout: timeout}), bucket: bucket, stop: cancel, errs: map[foci.Kind]int{}}
@@ -88,14 +88,14 @@ func (d *Load) Stop() {
 	d.callers.Wait()
 }
 
-// Acked is how many puts were acknowledged so far.
+// Acked returns the number of acknowledged puts so far.
 func (d *Load) Acked() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.acked)
 }
 
-// Failed is how many puts ended with an error, and the first of these.
+// Failed returns the number of failed puts and the first error.
 func (d *Load) Failed() (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -113,7 +113,8 @@ func (d *Load) Slowest() time.Duration {
 	return d.slow
 }
 
-// Progress waits until more additional puts are acknowledged, and returns how long that took.
+// Progress waits until the given number of additional puts is acknowledged, and returns how long
+// that took.
 func (d *Load) Progress(l *Lab, more int, within time.Duration) time.Duration {
 	l.t.Helper()
 	want := d.Acked() + more

@@ -16,7 +16,7 @@ type Metrics map[string]float64
 // scraper disables keep-alives, so that it never reuses a connection that a fault broke.
 var scraper = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// Metrics are what the node on the host shows at this moment.
+// Metrics scrapes the current metrics of the host's node.
 func (h *Host) Metrics() (Metrics, error) {
 	q, err := http.NewRequest(http.MethodGet, fmt.Sprintf("http://%v:%d/metrics", h.Addr(), metricsPort), nil)
 	if err != nil {
@@ -46,7 +46,7 @@ func (h *Host) Metrics() (Metrics, error) {
 	return m, nil
 }
 
-// Linked reports whether the node has a link to the node of that name.
+// Linked reports whether the scraped node has a link to the named node.
 func (m Metrics) Linked(name string) bool {
 	return m[fmt.Sprintf("foci_mesh_link_up{peer=%q}", name)] == 1
 }
@@ -112,12 +112,12 @@ type Size struct {
 	Goroutines int
 }
 
-// String is for people.
+// String formats the resource usage as readable text.
 func (s Size) String() string {
 	return fmt.Sprintf("%d MiB, %d goroutines", s.Memory>>20, s.Goroutines)
 }
 
-// Sizes are those of all nodes that run, by name.
+// Sizes returns the resource usage of each running node, by name.
 func (c *Cluster) Sizes() map[string]Size {
 	c.lab.t.Helper()
 	sizes := map[string]Size{}
@@ -148,7 +148,7 @@ func (c *Cluster) NotGrown(before map[string]Size) {
 // Unlike NotGrown, it ignores memory that a node used temporarily to catch up.
 func (c *Cluster) NothingKept(before map[string]Size) {
 	c.lab.t.Helper()
-	const live, goroutines = 64 << 20, 20 // a node that catches up holds up to 60 MiB of what it lacks
+	const live, goroutines = 64 << 20, 20 // a node that is catching up buffers up to 60 MiB of missing data
 	for name, now := range c.Sizes() {
 		c.lab.t.Logf("%s: %v, then %v; in use %d MiB, then %d MiB", name, before[name], now, before[name].Live>>20, now.Live>>20)
 		if now.Live-before[name].Live > live || now.Goroutines-before[name].Goroutines > goroutines {

@@ -53,7 +53,7 @@ func (l *Lab) ClusterOf(nodes, settings string, own map[string]string) *Cluster 
 	return c
 }
 
-// port is where a host with this address is plugged in.
+// port returns the network interface for a host with the given address.
 func (c *Cluster) port(a route.Address) port {
 	c.lab.t.Helper()
 	ip, err := netip.ParseAddr(a.Host)
@@ -74,13 +74,13 @@ func (c *Cluster) port(a route.Address) port {
 	return port{net: n, number: int(b[3])}
 }
 
-// remote is the first address of a node.
+// remote returns the first address of a host's node.
 func (p *plan) remote(h *Host) string {
 	i := slices.IndexFunc(p.Nodes, func(n layout.PlanNode) bool { return n.Name == h.name })
 	return p.Nodes[i].Addrs[0].Remote().String()
 }
 
-// listens is the IPv4 address that a node binds in place of the one that others dial.
+// listens returns the IPv4 address that a node binds instead of its advertised address.
 func listens(settings string) string {
 	_, rest, _ := strings.Cut(settings, "listen = \"")
 	ip, _, _ := strings.Cut(rest, ":")
@@ -117,7 +117,7 @@ func (c *Cluster) At(h *Host, table foci.Table) string {
 	return fmt.Sprintf("%v:%d:2", h.in(c.Net(table)), nodePort)
 }
 
-// in is the host's address on a network.
+// in returns the host's address on the network n.
 func (h *Host) in(n *Network) netip.Addr { return n.addr(h.ports[h.on(n)].number) }
 
 // has reports whether the host is on a network.
@@ -135,7 +135,7 @@ func (h *Host) on(n *Network) int {
 	return i
 }
 
-// Traffic is how many bytes passed the interfaces of each of some hosts, by route table.
+// Traffic holds the bytes that passed through each host's interfaces, by route table.
 type Traffic map[*Host]map[foci.Table]int64
 
 // Traffic reads the interface byte counters of the hosts, which need not be in the plan.
@@ -153,7 +153,7 @@ func (c *Cluster) Traffic(hosts ...*Host) Traffic {
 	return all
 }
 
-// Since is the traffic after an earlier reading, of all its hosts together.
+// Since returns the traffic since an earlier reading, summed over all hosts.
 func (t Traffic) Since(earlier Traffic) map[foci.Table]int64 {
 	sum := map[foci.Table]int64{}
 	for h, tables := range t {
@@ -179,8 +179,8 @@ func (l *Lab) only(what string, table foci.Table, traffic map[foci.Table]int64) 
 	}
 }
 
-// Bench runs foci bench on the host on, against node's address in a route table. It returns
-// the throughput in bytes per second.
+// Bench runs foci bench on the first host, against the second host's address in the given route
+// table. It returns the throughput in bytes per second.
 func (c *Cluster) Bench(on, node *Host, table foci.Table, args ...string) float64 {
 	c.lab.t.Helper()
 	args = append([]string{"bench", "--json", "--limit-time", "0s", "--remote", c.At(node, table)}, args...)

@@ -20,13 +20,13 @@ type Process struct {
 	host  *Host
 	name  string
 	cmd   *exec.Cmd
-	log   string // path
+	log   string // path of the log file
 	ready chan struct{}
 	ended chan struct{}
 }
 
-// Start runs foci on the host and returns at once. A node is ready when it
-// has printed so: see [Process.AwaitReady].
+// Start runs foci on the host and returns immediately. Use [Process.AwaitReady] to wait until a
+// node is ready.
 func (h *Host) Start(args ...string) *Process {
 	h.lab.t.Helper()
 	return h.start(binary, args...)
@@ -60,7 +60,7 @@ func (h *Host) start(program string, args ...string) *Process {
 				close(p.ready)
 			}
 		})
-		_ = p.cmd.Wait() // how it ended is in its state
+		_ = p.cmd.Wait() // the exit status is available in ProcessState
 		close(p.ended)
 	}()
 	return p
@@ -101,7 +101,7 @@ func (p *Process) Freeze() { p.signal(syscall.SIGSTOP) }
 // Thaw resumes a frozen process.
 func (p *Process) Thaw() { p.signal(syscall.SIGCONT) }
 
-// Stop asks the process to end, and waits until it has.
+// Stop asks the process to exit and waits for it.
 func (p *Process) Stop() {
 	p.signal(syscall.SIGCONT)
 	p.signal(syscall.SIGTERM)

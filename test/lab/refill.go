@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Layout is the layout as the node of a host knows it.
+// Layout returns the layout that a host's node currently uses.
 func (c *Cluster) Layout(h *Host) (*client.LayoutStatus, error) {
 	out, err := c.CLI(h, "layout", "show", "--json")
 	if err != nil {
@@ -22,7 +22,8 @@ func (c *Cluster) Layout(h *Host) (*client.LayoutStatus, error) {
 	return l, json.Unmarshal([]byte(out), l)
 }
 
-// refill empties the disk of a node, as if it had been replaced, and has the others fill it.
+// refill wipes a node's disk, as if the disk had been replaced, and lets the other nodes restore
+// its data.
 func (c *Cluster) refill(h *Host) {
 	t := c.lab.t
 	t.Helper()

@@ -37,7 +37,7 @@ const (
 	registerPause   = 20 * time.Millisecond // pause after each call, to keep the history small enough to check
 )
 
-// Registers starts to use objects of a bucket of its own.
+// Registers starts a load on objects in the given bucket, which the load must not share.
 func (l *Lab) Registers(cl *client.Client, bucket string, timeout time.Duration) *Registers {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	r := &Registers{t: l.t, session: cl.Session(client.SessionOptions{Timeout: timeout}), bucket: bucket, began: time.Now(), stop: cancel}
@@ -87,7 +87,7 @@ func (r *Registers) call(ctx context.Context, caller, i int) {
 	}
 }
 
-// get reads an object; a missing one is empty.
+// get reads an object. A missing object reads as empty.
 func (r *Registers) get(ctx context.Context, n foci.Name) (string, error) {
 	o, err := r.session.Get(ctx, n, client.GetOptions{})
 	if errors.Is(err, foci.NotFound) {

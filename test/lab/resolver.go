@@ -14,14 +14,14 @@ import (
 // Resolver is a DNS server on the lab's first network. Its records must not change once it is
 // serving.
 type Resolver struct {
-	Hosts map[string][]netip.Addr // by name, with the dot at its end; IPv4 and IPv6
+	Hosts map[string][]netip.Addr // IPv4 and IPv6 addresses, by host name with a trailing dot
 	SRV   map[string][]SRV
 	asked atomic.Int64
 }
 
 // SRV is one service record.
 type SRV struct {
-	Target string // with the dot at its end
+	Target string // host name with a trailing dot
 	Port   uint16
 }
 

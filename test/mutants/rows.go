@@ -5,11 +5,11 @@ import "github.com/foci-store/foci/internal/core/mutant"
 // row pairs a mutant with the test that must detect it.
 type row struct {
 	mutant mutant.Name
-	pkg    string // folder of the test, from the top of the module
-	test   string // its full name
+	pkg    string // package of the test, relative to the module root
+	test   string // full name of the test
 }
 
-// rows are sorted by package, so that each is built once.
+// rows is sorted by package, so that each package is built once.
 var rows = []row{
 	{mutant.HealthByPeer, "internal/core/link", "TestLinkStories"},
 	{mutant.HastyReturn, "internal/core/link", "TestLinkStories"},

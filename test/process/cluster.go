@@ -20,7 +20,7 @@ type Cluster struct {
 
 // Member is a node of a [Cluster].
 type Member struct {
-	*Server // nil: never started
+	*Server // nil if the node was never started
 	Dir     string
 	config  string
 	log     string
@@ -79,7 +79,8 @@ func StartCluster(t testing.TB, binary string, nodes int, settings string, patie
 	return c
 }
 
-// Join starts a further node, which is in no layout yet, with a seed.
+// Join starts an additional node that is not in the layout yet. The node finds the cluster through
+// a seed.
 func (c *Cluster) Join(binary, settings string, patience time.Duration) (addr string, err error) {
 	first, i := c.Nodes[0], len(c.Nodes)
 	name := fmt.Sprintf("n%d", i+1)
@@ -97,13 +98,13 @@ func (c *Cluster) Join(binary, settings string, patience time.Duration) (addr st
 	return addr, m.Start(binary, patience)
 }
 
-// Start starts the node as this binary and returns when it is ready.
+// Start runs the node with the given binary and returns when the node is ready.
 func (m *Member) Start(binary string, patience time.Duration) error {
 	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the process has its own
+	defer log.Close() // the child process has its own file descriptor
 	m.Server, err = Serve(binary, m.config, log, patience)
 	return err
 }

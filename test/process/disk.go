@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// FillDisk leaves no space on the disk of a file that it makes.
+// FillDisk creates the file ballast and grows it until the disk is full.
 func FillDisk(ballast string) error {
 	f, err := os.Create(ballast)
 	if err != nil {

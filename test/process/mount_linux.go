@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// inMounts marks a process of a test that has mounts of its own.
+// inMounts is the environment variable that marks a test process with a private mount namespace.
 const inMounts = "FOCI_TEST_MOUNTS"
 
 // SmallDisk mounts a small file system and returns its directory. It first reruns the test in

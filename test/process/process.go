@@ -1,5 +1,5 @@
-// Package process builds foci for tests of whole processes, reads what foci up and
-// foci serve print with --json, and measures their memory.
+// Package process supports tests that run real foci processes. It builds the binary, parses the
+// --json output of foci up and foci serve, and measures the memory of processes.
 package process
 
 import (
@@ -19,13 +19,13 @@ type Event struct {
 	Nodes []Node `json:"nodes"` // set in the ready event of foci up
 }
 
-// Node is a process of foci up.
+// Node is a node process that foci up started.
 type Node struct {
 	Name string `json:"name"`
 	PID  int    `json:"pid"`
 }
 
-// Ready is the event of a process that serves.
+// Ready is the event that a process prints once it is serving.
 const Ready = "ready"
 
 // Events calls yield for each event until the output ends. Other lines are skipped.
@@ -37,10 +37,10 @@ func Events(stdout io.Reader, yield func(Event)) {
 			yield(e)
 		}
 	}
-	_, _ = io.Copy(io.Discard, stdout) // after an overlong line: never block the process
+	_, _ = io.Copy(io.Discard, stdout) // keep reading after an overlong line, so that the process never blocks
 }
 
-// Memory is what a process holds, in bytes.
+// Memory is the memory usage of a process, in bytes.
 type Memory struct {
 	Resident  int64
 	Anonymous int64 // resident memory that is not backed by a file

@@ -45,7 +45,7 @@ func start(cmd *exec.Cmd, stderr io.Writer, patience time.Duration) (*Server, er
 				ready <- struct{}{}
 			}
 		})
-		_ = s.cmd.Wait() // how it ended is in its state
+		_ = s.cmd.Wait() // the exit status is available in ProcessState
 	}()
 	select {
 	case <-ready:
@@ -63,14 +63,14 @@ func (s *Server) PID() int { return s.cmd.Process.Pid }
 
 // Kill ends the process with SIGKILL and returns when it is gone.
 func (s *Server) Kill() {
-	_ = s.cmd.Process.Kill() // it may have ended by itself
+	_ = s.cmd.Process.Kill() // the process may have exited already
 	<-s.ended
 }
 
 // Stop sends SIGTERM and waits for the process to exit. It returns an error unless the process
 // exits successfully within the given time.
 func (s *Server) Stop(within time.Duration) error {
-	_ = s.cmd.Process.Signal(syscall.SIGTERM) // it may have ended by itself
+	_ = s.cmd.Process.Signal(syscall.SIGTERM) // the process may have exited already
 	select {
 	case <-s.ended:
 	case <-time.After(within):

@@ -29,7 +29,7 @@ func (v *Verdict) Slower() bool {
 	return v.Now.Median > Most*v.Base.Median && v.Now.Least > Most*v.Base.Least
 }
 
-// String is the verdict in one line.
+// String formats the verdict as one line.
 func (v *Verdict) String() string {
 	return fmt.Sprintf("%-18s median %8.1f µs, base %8.1f µs: %.2f ×; least %8.1f µs, base %8.1f µs: %.2f ×", v.Row,
 		v.Now.Median, v.Base.Median, v.Now.Median/v.Base.Median, v.Now.Least, v.Base.Least, v.Now.Least/v.Base.Least)

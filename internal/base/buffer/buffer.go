@@ -11,7 +11,7 @@ import (
 // to a record with the largest payload. Some leave room for a message head.
 var sizes = [...]int{1 << 10, 4 << 10, 8 << 10, 16 << 10, 64 << 10, 80 << 10, 272 << 10, 1 << 20, foci.MaxPayload + 64<<10}
 
-// firstLong is the first class with a free list.
+// firstLong is the index of the first size class that uses a free list instead of a sync.Pool.
 const firstLong = 4
 
 // pools holds the free buffers of the small size classes.
@@ -65,7 +65,7 @@ func Tight(n int) *Buffer {
 // Of wraps b in a Buffer that is not pooled.
 func Of(b []byte) *Buffer { return &Buffer{B: b, class: -1} }
 
-// take returns a free buffer of a class; nil if there is none.
+// take returns a free buffer of the given size class, or nil if there is none.
 func take(class int) *Buffer {
 	if class >= firstLong {
 		return long.take(class)

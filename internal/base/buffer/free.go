@@ -14,10 +14,11 @@ const (
 	trimEvery = 5 * time.Second
 )
 
-// long are the free buffers of the long classes.
+// long holds the free buffers of the large size classes.
 var long freeLists
 
-// freeLists are lists of free buffers, of which the last freed is taken first.
+// freeLists holds one list of free buffers per size class. The most recently freed buffer is reused
+// first.
 type freeLists struct {
 	mu sync.Mutex
 
@@ -29,7 +30,7 @@ type freeLists struct {
 
 type freeList struct {
 	free []*Buffer
-	idle int // minimum length of free since the last trim: that many went unused
+	idle int // minimum length of free since the last trim, which is the number of unused buffers
 }
 
 func (l *freeLists) take(class int) *Buffer {
@@ -48,7 +49,7 @@ func (l *freeLists) take(class int) *Buffer {
 	return v
 }
 
-// give adds a buffer, unless too many bytes are free.
+// give adds a buffer to its free list, unless the lists would then exceed MaxFree bytes.
 func (l *freeLists) give(v *Buffer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +62,7 @@ func (l *freeLists) give(v *Buffer) {
 	c.free = append(c.free, v)
 }
 
-// trim drops the buffers that were free all the time since the last trim.
+// trim drops the buffers that have not been used since the last trim.
 func (l *freeLists) trim(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,5 +90,5 @@ func (l *freeLists) drop() {
 // garbage collector. It is cheap; call it periodically.
 func Trim() { long.trim(time.Now()) }
 
-// Drop returns all free long buffers to the collector.
+// Drop releases all free large buffers to the garbage collector.
 func Drop() { long.drop() }

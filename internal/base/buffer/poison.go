@@ -10,26 +10,26 @@ import (
 // Poisoned reports whether free buffers are overwritten.
 const Poisoned = true
 
-// poison is what free buffers are filled with.
+// poison is the byte value that overwrites freed buffers.
 const poison = 0xDB
 
 var pattern = bytes.Repeat([]byte{poison}, sizes[len(sizes)-1])
 
-// mark says whether a buffer is free.
+// mark records whether a buffer is free.
 type mark struct{ free atomic.Bool }
 
-// freed overwrites b, the memory of a buffer that is freed.
+// freed overwrites b, the memory of a buffer that is being freed.
 func (m *mark) freed(b []byte) {
 	if m.free.Swap(true) {
 		panic("buffer: freed twice")
 	}
 	for i := 0; i < len(b); i += 1 << 10 {
-		b[i] = poison // the race detector sees these
+		b[i] = poison // unlike the writes in fill, these writes are visible to the race detector
 	}
 	fill(b)
 }
 
-// fill overwrites b unseen by the race detector, which would take long for it.
+// fill overwrites b with the poison pattern. It bypasses the race detector, which would be slow.
 //
 //go:norace
 func fill(b []byte) {
@@ -38,12 +38,12 @@ func fill(b []byte) {
 	}
 }
 
-// intact reports whether b is as fill has left it, unseen likewise.
+// intact reports whether b still holds the poison pattern. It also bypasses the race detector.
 //
 //go:norace
 func intact(b []byte) bool { return string(b) == string(pattern[:len(b)]) }
 
-// taken checks that b, the memory of a free buffer, was not written to.
+// taken checks that b, the memory of a buffer being reused, was not modified while it was free.
 func (m *mark) taken(b []byte) {
 	if !intact(b) {
 		panic("buffer: written after it was freed")

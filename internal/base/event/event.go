@@ -24,7 +24,7 @@ const (
 	Disk        Part = "disk"        // a backend and its directory
 	Layout      Part = "layout"      // changes of data ownership
 	Role        Part = "role"        // the node starts, stops, or enters or leaves the quorum
-	Certificate Part = "certificate" // keys, certificates, and who is denied
+	Certificate Part = "certificate" // changes of keys, certificates and the deny list
 )
 
 // The parts that have their own log level but produce no events.
@@ -35,12 +35,12 @@ const (
 	S3     Part = "s3"     // S3 clients
 )
 
-// events are the parts that [Ring] remembers.
+// events lists the parts whose log lines [Ring] records.
 var events = []Part{Peer, Disk, Layout, Role, Certificate}
 
 const partKey = "part"
 
-// Of returns a logger whose lines are about a part.
+// Of returns a logger that labels its lines with the part p.
 func Of(log *slog.Logger, p Part) *slog.Logger { return log.With(partKey, string(p)) }
 
 // Event is a change of the state of a process.
@@ -56,17 +56,17 @@ type Event struct {
 // log.
 const (
 	maxEvents = 512
-	maxText   = 300 // bytes of each text
+	maxText   = 300 // maximum bytes of each text
 	maxAbout  = 8
 )
 
-// Ring has the last events of a process. Its zero value is empty and ready for use.
+// Ring holds the most recent events of a process. Its zero value is empty and ready for use.
 type Ring struct {
 	mu   sync.Mutex
 	last []Event // guarded by mu; oldest first
 }
 
-// Since returns the events after a time, the oldest first.
+// Since returns the events that occurred after t, oldest first.
 func (r *Ring) Since(t time.Time) []Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,8 +104,8 @@ type keeper struct {
 	ring   *Ring
 	filter *Filter
 	part   Part        // empty if the logger has no part
-	events bool        // lines are events
-	attrs  []slog.Attr // of the logger
+	events bool        // whether the logger's lines are recorded as events
+	attrs  []slog.Attr // attributes that were added to the logger
 }
 
 // Enabled implements slog.Handler.
@@ -158,7 +158,7 @@ func (k *keeper) WithGroup(name string) slog.Handler {
 	return &with
 }
 
-// short cuts a text at maxText bytes.
+// short truncates s to maxText bytes.
 func short(s string) string {
 	if len(s) > maxText {
 		return strings.ToValidUTF8(s[:maxText], "") + "…"

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// parts are all parts, for settings.
+// parts lists all parts that a log level setting may name.
 var parts = append(slices.Clone(events), Mesh, Keeper, Repair, S3)
 
 // Levels holds the minimum log level of each part. The zero value logs
@@ -29,7 +29,7 @@ func (l *Levels) Of(p Part) slog.Level {
 	return l.Rest
 }
 
-// UnmarshalText reads "info" or "info,peer=debug,disk=warn".
+// UnmarshalText parses a setting such as "info" or "info,peer=debug,disk=warn".
 func (l *Levels) UnmarshalText(text []byte) error {
 	next := Levels{}
 	for i, item := range strings.Split(string(text), ",") {
@@ -59,7 +59,7 @@ func (l *Levels) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText formats the levels in the syntax that UnmarshalText parses.
 func (l Levels) MarshalText() ([]byte, error) {
 	text := strings.ToLower(l.Rest.String())
 	for _, p := range slices.Sorted(maps.Keys(l.Parts)) {

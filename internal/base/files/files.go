@@ -22,7 +22,7 @@ type FS interface {
 	WriteSecret(name string, data []byte) error
 }
 
-// OS is the file system of the machine.
+// OS returns the operating system's file system.
 func OS() FS { return system{} }
 
 type system struct{}
@@ -68,7 +68,7 @@ func replace(name string, data []byte, create func() (*os.File, error)) error {
 // ErrTooLong reports that a file exceeds its size limit.
 var ErrTooLong = errors.New("file exceeds the size limit")
 
-// ReadFile reads a file. It fails with [ErrTooLong] above limit bytes.
+// ReadFile reads a file. It returns [ErrTooLong] if the file is larger than limit bytes.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -78,7 +78,7 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// Read reads all of f. It fails with [ErrTooLong] above limit bytes.
+// Read reads all of f. It returns [ErrTooLong] if f has more than limit bytes.
 func Read(f io.Reader, limit int64) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {

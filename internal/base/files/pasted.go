@@ -2,8 +2,9 @@ package files
 
 import "bytes"
 
-// PastedHint returns an addition to a syntax error in the given line, counted from 1, if the line
-// has characters that web pages and word processors substitute for ASCII. Otherwise it returns "".
+// PastedHint returns a hint to append to a syntax error if the given line contains characters that
+// web pages and word processors substitute for ASCII. Otherwise it returns "". Lines are counted
+// from 1.
 func PastedHint(text []byte, line int) string {
 	for content := range bytes.Lines(text) {
 		if line--; line != 0 {

@@ -72,7 +72,7 @@ func privateDescriptor() (*windows.SECURITY_DESCRIPTOR, error) {
 // Windows has no permission bits, so Exposed reads the access control list of the file.
 func Exposed(f fs.File, name string) (*Exposure, error) {
 	file, ok := f.(*os.File)
-	if !ok { // in memory
+	if !ok { // an in-memory file has no access control list
 		return nil, nil
 	}
 	descriptor, err := windows.GetSecurityInfo(windows.Handle(file.Fd()), windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
@@ -80,7 +80,7 @@ func Exposed(f fs.File, name string) (*Exposure, error) {
 		return nil, fmt.Errorf("reading its permissions: %w", err)
 	}
 	acl, _, err := descriptor.DACL()
-	if err != nil || acl == nil { // a file without a list is open to everyone
+	if err != nil || acl == nil { // a file without an access control list is open to everyone
 		return &Exposure{Detail: "it has no access control list", Fix: "move it to your user profile on an NTFS drive"}, nil
 	}
 	const content = windows.FILE_READ_DATA | windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA |

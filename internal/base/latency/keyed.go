@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// MaxKeys bounds the histograms of a Keyed; durations of further keys are not counted.
+// MaxKeys is the maximum number of histograms in a Keyed. Durations for additional keys are
+// ignored.
 const MaxKeys = 4096
 
-// Keyed has a histogram for each key. Its zero value is empty and ready for use.
+// Keyed holds one histogram per key. Its zero value is empty and ready for use.
 type Keyed[K comparable] struct {
 	mu  sync.Mutex
 	all map[K]*Histogram // guarded by mu
 }
 
-// Observe counts one duration of a key.
+// Observe records one duration in the histogram for key.
 func (k *Keyed[K]) Observe(key K, d time.Duration) {
 	if h := k.histogram(key); h != nil {
 		h.Observe(d)

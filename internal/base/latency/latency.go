@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Bounds are the upper bounds of the buckets. One more bucket has what took longer.
+// Bounds are the upper bounds of the buckets. An overflow bucket counts longer durations.
 var Bounds = [...]time.Duration{
 	100 * time.Microsecond, 300 * time.Microsecond,
 	time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond,
@@ -47,7 +47,7 @@ func (h *Histogram) Counts() Counts {
 	return c
 }
 
-// Total is the number of durations.
+// Total returns the number of recorded durations.
 func (c *Counts) Total() (n uint64) {
 	for _, b := range c.Buckets {
 		n += b
@@ -65,6 +65,6 @@ func (c *Counts) Add(o *Counts) {
 
 var start = time.Now()
 
-// Now returns the monotonic time since the process started. It is smaller than
-// a [time.Time] and takes half as long to read.
+// Now returns the monotonic time since the process started. The result uses less memory than a
+// [time.Time] and takes half as long to obtain.
 func Now() time.Duration { return time.Since(start) }

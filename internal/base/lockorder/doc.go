@@ -6,7 +6,7 @@
 // the tag, a [Mutex] is a plain sync.Mutex.
 package lockorder
 
-// Rank is the place of a mutex in the order.
+// Rank is the position of a mutex in the lock order.
 type Rank interface{ rank() int }
 
 type (

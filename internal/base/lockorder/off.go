@@ -4,5 +4,5 @@ package lockorder
 
 import "sync"
 
-// Mutex is a mutex with a place in the order. The zero value is unlocked.
+// Mutex is a mutex with rank R in the lock order. The zero value is unlocked.
 type Mutex[R Rank] struct{ sync.Mutex }

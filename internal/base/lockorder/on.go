@@ -11,11 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// Mutex is a mutex with a place in the order. The zero value is unlocked.
+// Mutex is a mutex with rank R in the lock order. The zero value is unlocked.
 type Mutex[R Rank] struct{ mu sync.Mutex }
 
-// Lock locks m. It panics when the goroutine holds a mutex whose place is not
-// before that of m.
+// Lock locks m. It panics unless m ranks after every mutex that the goroutine already holds.
 func (m *Mutex[R]) Lock() {
 	var r R
 	held.enter(r)
@@ -29,7 +28,7 @@ func (m *Mutex[R]) Unlock() {
 	m.mu.Unlock()
 }
 
-// held are the mutexes that each goroutine holds or waits for.
+// held records the mutexes that each goroutine holds or is waiting for.
 var held = holders{by: map[int64][]Rank{}}
 
 type holders struct {

@@ -48,7 +48,7 @@ func (m *trigger) due(now time.Time, s sample) bool {
 	return m.quiet >= 2 && s.held > m.after+m.after/4+8<<20 && !now.Before(m.rest)
 }
 
-// collected records what is held after a collection.
+// collected records the size of the heap after a collection.
 func (m *trigger) collected(now time.Time, held uint64) {
 	m.after, m.rest = held, now.Add(betweenCollections)
 }
@@ -67,7 +67,7 @@ func read() sample {
 	}
 }
 
-// Trim gives memory back to the system after each load, until ctx ends.
+// Trim returns memory to the operating system after each burst of load, until ctx is done.
 func Trim(ctx context.Context, log *slog.Logger) {
 	var m trigger
 	m.last = read()

@@ -74,8 +74,8 @@ func (w *Work) figures() []*float64 {
 	}
 }
 
-// All runs puts and gets of several sizes in turn, each like [Objects]. It removes the
-// objects that it has put, unless ctx ends.
+// All runs puts and gets of several sizes in turn, each like [Objects]. It removes its objects
+// afterwards, unless ctx is canceled.
 func All(ctx context.Context, s *client.Session, o *AllOptions) (*AllReport, error) {
 	r := &AllReport{Runs: o.Runs, Files: o.Files}
 	if r.Files == 0 {

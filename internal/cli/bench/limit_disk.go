@@ -61,8 +61,8 @@ type commitLog struct {
 	most  int // maximum records per fdatasync
 }
 
-// load appends buf from several writers until ctx ends or every writer has appended each
-// records. It returns the number of committed records.
+// load appends buf from several writers until ctx is done or every writer has appended the number
+// of records given by each. It returns the number of committed records.
 func (l *commitLog) load(ctx context.Context, buf []byte, writers int, each int64) (int64, error) {
 	var committer, all sync.WaitGroup
 	committer.Go(func() { l.run(ctx, buf) })

@@ -24,7 +24,7 @@ type ListReport struct {
 	Folders float64 `json:"folders_ms"` // time to list all common prefixes, median of five
 }
 
-// Listing puts empty objects in Folders folders and lists them.
+// Listing puts empty objects under [Folders] common prefixes and measures how fast they are listed.
 func Listing(ctx context.Context, s *client.Session, keys int64, concurrency int) (*ListReport, error) {
 	prefix := rand.Text()[:8] + "/"
 	put := func(ctx context.Context, i int64) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Bucket is where [Objects] keeps its objects.
+// Bucket is the bucket in which [Objects] stores its objects.
 const Bucket = "foci-bench"
 
 // Modes are the loads that [Objects] can generate.
@@ -61,9 +61,9 @@ func (r *Report) Failed() int64 {
 	return n
 }
 
-// Objects runs a load of operations on objects through s, and measures the limits of
-// the machine for the same sizes before and after it. Failed operations are counted in
-// the report; they are not an error of the run.
+// Objects runs a load of object operations through s. Before and after the load, it measures the
+// machine's limits for the same sizes. Failed operations are counted in the report and do not make
+// Objects return an error.
 func Objects(ctx context.Context, s *client.Session, o Options) (*Report, error) {
 	t := newTarget(s, o.Size)
 	ops, err := t.ops(ctx, &o)

@@ -11,26 +11,26 @@ import (
 
 // Context holds the settings that commands need to connect to one cluster.
 type Context struct {
-	Name       string   `json:"name"`                 // letters, digits, '.', '_' and '-'; 1 to 64
-	Cluster    string   `json:"cluster,omitempty"`    // cluster name; nodes of other clusters reject it
-	Remotes    []string `json:"remotes"`              // see [route.ParseRemote]; 1 to 64
+	Name       string   `json:"name"`                 // 1 to 64 letters, digits, '.', '_' or '-'
+	Cluster    string   `json:"cluster,omitempty"`    // cluster name; nodes of other clusters reject the connection
+	Remotes    []string `json:"remotes"`              // 1 to 64 addresses in the format of [route.ParseRemote]
 	Members    []string `json:"members,omitempty"`    // discovered nodes; at most 16
 	Tables     string   `json:"tables,omitempty"`     // in the format of --tables
-	Credential string   `json:"credential,omitempty"` // absolute path of a file; empty: none
+	Credential string   `json:"credential,omitempty"` // absolute path of the credential file; empty if there is none
 	Local      bool     `json:"local,omitempty"`      // created by foci up; dropped when its directory is deleted
 }
 
-// The limits of a context and of their number.
+// Limits on the size of a context and on the number of contexts.
 const (
 	maxName    = 64
-	maxText    = 256 // of a cluster and of tables
+	maxText    = 256 // maximum length of the Cluster and Tables fields
 	maxPath    = 4096
 	maxRemotes = 64
 	maxMembers = 16
 	maxAll     = 256
 )
 
-// Validate reports what is wrong with a context, as an Invalid error.
+// Validate returns an Invalid error if the context is not valid.
 func (c *Context) Validate() error {
 	switch {
 	case c.Name == "" || len(c.Name) > maxName || strings.Trim(c.Name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") != "":
@@ -52,7 +52,7 @@ func (c *Context) Validate() error {
 	return nil
 }
 
-// reaches reports whether a remote leads to this cluster, as far as is known.
+// reaches reports whether remote is a known address of this cluster.
 func (c *Context) reaches(remote string) bool {
 	want := place(remote)
 	return want != "" && slices.ContainsFunc(slices.Concat(c.Remotes, c.Members), func(s string) bool { return place(s) == want })
@@ -73,13 +73,13 @@ func place(remote string) string {
 	return r.HostPort()
 }
 
-// All are the contexts of a user.
+// All holds all contexts of one user.
 type All struct {
-	Selected string    `json:"selected,omitempty"` // the name of one; empty: none
-	Contexts []Context `json:"contexts"`           // the newest last
+	Selected string    `json:"selected,omitempty"` // name of the selected context; empty if none is selected
+	Contexts []Context `json:"contexts"`           // oldest first
 }
 
-// Named returns the context of a name, or nil.
+// Named returns the context with the given name, or nil.
 func (a *All) Named(name string) *Context {
 	i := slices.IndexFunc(a.Contexts, func(c Context) bool { return c.Name == name })
 	if i < 0 {
@@ -88,8 +88,8 @@ func (a *All) Named(name string) *Context {
 	return &a.Contexts[i]
 }
 
-// Reaching returns the context of the cluster that all these remotes lead to: the selected
-// one, or else the newest; nil if there is none.
+// Reaching returns a context that knows all of the given addresses, or nil. If several contexts
+// match, it prefers the selected context, and then the newest.
 func (a *All) Reaching(remotes []string) *Context {
 	reaches := func(c *Context) bool {
 		return c != nil && !slices.ContainsFunc(remotes, func(r string) bool { return !c.reaches(r) })
@@ -121,7 +121,7 @@ func (a *All) Add(c Context) error {
 	return nil
 }
 
-// Remove removes a context. It reports whether there was one.
+// Remove removes the named context and reports whether it existed.
 func (a *All) Remove(name string) bool {
 	n := len(a.Contexts)
 	a.Contexts = slices.DeleteFunc(a.Contexts, func(c Context) bool { return c.Name == name })

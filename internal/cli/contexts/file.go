@@ -20,7 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Where the file is, below the user's configuration directory, and its limit.
+// The path of the contexts file within the user's configuration directory, and its size limit.
 const (
 	folder   = "foci"
 	fileName = "contexts.json"
@@ -132,7 +132,7 @@ func update(path string, change func(*All) error) error {
 	if err != nil {
 		return err
 	}
-	defer lock.Close() // which unlocks it
+	defer lock.Close() // closing the file releases the lock
 	a, err := load(path)
 	if err != nil {
 		a = &All{}

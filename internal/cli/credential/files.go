@@ -25,7 +25,7 @@ type File struct {
 	Mode fs.FileMode `json:"-"`
 }
 
-// The names of the files of a new cluster.
+// The file names of a new cluster's keys and credentials.
 const (
 	KeyFile    = "cluster.key"
 	ClientFile = "client.credential"
@@ -34,14 +34,14 @@ const (
 	caKeyFile  = "ca.key"
 )
 
-// The names of the first two clients.
+// The names of the two clients that are created with a new cluster.
 const (
 	firstClient = "client"
 	firstAdmin  = "admin"
 )
 
-// ForCluster makes the cluster key and the credentials of the first clients of a new
-// cluster; with tls also an authority, and a certificate for each node.
+// ForCluster creates the cluster key and the first client credentials for a new cluster. If tls is
+// set, it also creates a certificate authority and a certificate for each node.
 func ForCluster(l *layout.Layout, tls bool, now time.Time) ([]File, error) {
 	key, err := auth.NewKey(rand.Reader)
 	if err != nil {
@@ -87,8 +87,8 @@ func ForCluster(l *layout.Layout, tls bool, now time.Time) ([]File, error) {
 	return files, nil
 }
 
-// ForClients makes the credentials of the first two clients: one that may read and
-// write, one that may also administer.
+// ForClients creates two client credentials: one with read and write rights, and one that also has
+// admin rights.
 func ForClients(ca *auth.Authority, now time.Time) ([]File, error) {
 	var files []File
 	for _, c := range []struct {
@@ -107,8 +107,7 @@ func ForClients(ca *auth.Authority, now time.Time) ([]File, error) {
 	return files, nil
 }
 
-// ForNode makes the certificate of a node and its private key, in base.pem and
-// base.key.
+// ForNode creates a node's certificate and private key, as the files base.pem and base.key.
 func ForNode(ca *auth.Authority, id foci.NodeID, name, base string, now time.Time) ([]File, error) {
 	cert, key, err := ca.Node(id, name, now)
 	return []File{

@@ -19,8 +19,7 @@ func (e *examination) silent() {
 	}
 }
 
-// isSilent reports whether a node has given no report, and no process that tried has reached
-// it.
+// isSilent reports whether a node sent no report and every attempt to reach it failed.
 func (e *examination) isSilent(id foci.NodeID) bool {
 	tried := false
 	for i := range e.reports {
@@ -44,7 +43,7 @@ func (e *examination) isSilent(id foci.NodeID) bool {
 // tried collects the results of all probes of one address.
 type tried struct {
 	client.PathProbe
-	answered, refused []string // processes whose probe succeeded, and failed
+	answered, refused []string // processes whose probe succeeded; processes whose probe failed
 	why               string   // error of the first failed probe
 }
 
@@ -127,7 +126,7 @@ func (e *examination) name(id foci.NodeID) string {
 	return id.Short()
 }
 
-// port is the port of host:port:family-table.
+// port returns the port of an address of the form host:port:family-table.
 func port(addr string) string {
 	parts := strings.Split(addr, ":")
 	return parts[max(0, len(parts)-2)]

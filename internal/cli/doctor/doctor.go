@@ -21,16 +21,16 @@ type Kind string
 
 // The kinds of findings.
 const (
-	Silent      Kind = "silent node"        // it does not answer at all
+	Silent      Kind = "silent node"        // a node does not respond at all
 	Unreachable Kind = "unreachable node"   // clients in some table cannot reach the node
-	Lone        Kind = "lone table"         // one node has an address in it
-	Class       Kind = "class table"        // a class prefers a table that nodes lack
+	Lone        Kind = "lone table"         // only one node has an address in a route table
+	Class       Kind = "class table"        // a class prefers a route table in which some nodes have no address
 	Address     Kind = "unanswered address" // no node, or the wrong node, responds at the address
 	Packets     Kind = "large packets"      // a table drops large packets
 
 	Clock       Kind = "clock"       // a node's clock is skewed
 	Layout      Kind = "layout"      // a node has an old layout, or the layout cannot be changed
-	Disk        Kind = "disk"        // it is full, nearly full, failed or damaged
+	Disk        Kind = "disk"        // a disk is full, nearly full, failed or damaged
 	Certificate Kind = "certificate" // a certificate expires soon
 	Files       Kind = "open files"  // the open file limit is too low
 	Version     Kind = "versions"    // nodes run different versions
@@ -40,8 +40,8 @@ const (
 type Node struct {
 	ID     foci.NodeID
 	Name   string
-	Tables []foci.Table // in which it has an address
-	Stores bool         // it has a backend
+	Tables []foci.Table // route tables in which the node has an address
+	Stores bool         // whether the node has a backend
 }
 
 // Report holds the path probes and class preferences of one process.

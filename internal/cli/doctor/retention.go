@@ -10,7 +10,7 @@ import (
 // Retention is the kind of finding for nodes that keep all history until [retention] is set.
 const Retention Kind = "retention"
 
-// retention finds nodes that hold data of a release that kept every version.
+// retention finds nodes whose data was written by a release that kept every version.
 func (e *examination) retention(nodes []client.NodeStatus) {
 	var names []string
 	for i := range nodes {

@@ -28,8 +28,8 @@ func (e *examination) tables() map[foci.Table][]*Node {
 	return all
 }
 
-// unreachable finds nodes that clients of a table reach neither directly nor through a relay,
-// which has an address in that table and one in a table of the node.
+// unreachable finds nodes that the clients in some route table cannot reach, either directly or
+// through a relay. A relay needs an address in the clients' table and in one of the node's tables.
 func (e *examination) unreachable() {
 	tables := e.tables()
 	for _, t := range slices.Sorted(maps.Keys(tables)) {
@@ -101,7 +101,7 @@ func (e *examination) preferences() (all []preference) {
 	return all
 }
 
-// list names tables: "table 0", "tables 0 and 2".
+// list formats route tables as text, such as "table 0" or "tables 0 and 2".
 func list(tables []foci.Table) string {
 	var names []string
 	for _, t := range tables {

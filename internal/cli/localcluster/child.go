@@ -27,11 +27,11 @@ type child struct {
 	err   error // exit status; valid once ended is closed
 }
 
-// spawn starts a node; command makes its process. Each line that the process writes
-// to standard error goes to onLine.
+// spawn starts a node with the process that command returns. It passes each line of the process's
+// standard error to onLine.
 func spawn(n Node, command func(Node) *exec.Cmd, onLine func(Node, string)) (*child, error) {
 	cmd := command(n)
-	// Ctrl-C goes to up alone, which then stops its children in order.
+	// Only foci up receives Ctrl-C. It then stops its children in order.
 	cmd.SysProcAttr = ownProcessGroup()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -54,7 +54,7 @@ func spawn(n Node, command func(Node) *exec.Cmd, onLine func(Node, string)) (*ch
 	readers.Go(func() { c.readStdout(stdout) })
 	readers.Go(func() { eachLine(stderr, func(line string) { onLine(c.node, line) }) })
 	go func() {
-		readers.Wait() // Wait may close the pipes only after they were read
+		readers.Wait() // Wait closes the pipes, so finish reading them first
 		c.err = cmd.Wait()
 		close(c.ended)
 	}()
@@ -72,7 +72,7 @@ func (c *child) readStdout(r io.Reader) {
 			close(c.ready)
 		}
 	}
-	_, _ = io.Copy(io.Discard, r) // after an overlong line: never block the child
+	_, _ = io.Copy(io.Discard, r) // keep reading after an overlong line, so that the child never blocks
 }
 
 // eachLine calls do for each line, and splits a line that is too long.
@@ -89,7 +89,7 @@ func eachLine(r io.Reader, do func(string)) {
 	}
 }
 
-// awaitReady waits until the node serves. The error says why it does not.
+// awaitReady waits until the node is serving, or returns the reason why the node did not start.
 func (c *child) awaitReady(ctx context.Context) error {
 	select {
 	case <-c.ready:
@@ -101,7 +101,7 @@ func (c *child) awaitReady(ctx context.Context) error {
 	}
 }
 
-// Reason describes how a process ended; err is that of [exec.Cmd.Wait].
+// Reason describes how a process ended, given the error from [exec.Cmd.Wait].
 func Reason(err error) string {
 	if err == nil {
 		return "it stopped"
@@ -112,7 +112,7 @@ func Reason(err error) string {
 // stopGrace is how long a child may take to stop before it is killed.
 const stopGrace = 15 * time.Second
 
-// stop asks the process to end and waits until it has.
+// stop asks the process to exit and waits for it.
 func (c *child) stop() {
 	_ = c.stdin.Close()
 	_ = c.cmd.Process.Signal(syscall.SIGTERM)

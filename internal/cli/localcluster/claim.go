@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/credential"
 )
 
-// clusterFile marks a directory as a local cluster's.
+// clusterFile is the file that marks a directory as belonging to a local cluster.
 const clusterFile = "cluster.json"
 
 // claim marks the directory as belonging to this cluster, or checks that an existing mark
@@ -42,7 +42,7 @@ func (l *Spec) claim(ready func() error) error {
 	case old.Key && !l.Key:
 		return refuse("holds a cluster with a key, which --insecure cannot disable")
 	case l.Key && !old.Key:
-		l.Key = false // the cluster was made without a key and stays so
+		l.Key = false // the cluster was created without a key, and no key is added later
 	}
 	if old != *l {
 		return refuse("holds cluster %s of %d nodes in %d groups from port %d, not %s of %d in %d from %d",
@@ -78,8 +78,8 @@ func (l *Spec) claimEmpty(ready func() error, refuse func(string, ...any) error)
 	return nil
 }
 
-// writable checks the directory before nodes are started, whose own errors would come
-// later and once for each node.
+// writable checks that the directory is writable before any node starts. Otherwise each node would
+// report the same error later.
 func writable(dir string, refuse func(string, ...any) error) error {
 	f, err := os.CreateTemp(dir, ".writable-*")
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Files of a node's directory.
+// The names of the files in a node's directory.
 const (
 	ConfigFile = "foci.toml"
-	layoutFile = "layout.json" // also of the cluster's
+	layoutFile = "layout.json" // the cluster's directory also has a file of this name
 )
 
 // create writes any missing layout and configuration files, so it also completes an interrupted
@@ -46,7 +46,7 @@ func (l *Spec) create(nodes []Node, configure func(*Spec, Node) ([]byte, error))
 	return nil
 }
 
-// layoutText is the cluster's layout, made when there is none.
+// layoutText returns the cluster's layout file, and creates the file if it is missing.
 func (l *Spec) layoutText(nodes []Node) ([]byte, error) {
 	path := filepath.Join(l.Dir, layoutFile)
 	text, err := os.ReadFile(path)
@@ -78,7 +78,7 @@ func (l *Spec) plan(nodes []Node) *layout.Plan {
 
 func writeMissing(path string, text []byte) error { return writeMissingAs(path, text, 0o644) }
 
-// writeMissingAs writes a file with these permissions where there is none.
+// writeMissingAs writes a file with the given permissions, unless the file already exists.
 func writeMissingAs(path string, text []byte, mode fs.FileMode) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

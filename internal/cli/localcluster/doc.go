@@ -5,7 +5,7 @@
 // output of the nodes to OnLine.
 //
 // Each child has three goroutines: two that read its pipes and one that waits for
-// its end. Run has one more for each node, which watches and restarts it, and
-// returns when all have ended. Locks: Runner.mu guards the running children;
-// Runner.out lets one event out at a time. Neither is acquired under the other.
+// it to exit. Run starts one more goroutine per node to watch and restart the node, and
+// returns when all have finished. Runner.mu guards the running children, and Runner.out
+// serializes calls to OnEvent. Neither lock is acquired while the other is held.
 package localcluster

@@ -21,7 +21,7 @@ const runFile = "up.pid"
 func (l *Spec) idle() error {
 	f, err := os.Open(filepath.Join(l.Dir, runFile))
 	if err != nil {
-		return nil // none ever has, or hold will say why it cannot be read
+		return nil // the cluster has never run, or hold will report why the file is unreadable
 	}
 	defer f.Close()
 	return l.lock(f)
@@ -40,7 +40,7 @@ func (l *Spec) hold() (release func() error, err error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f.Close, nil // which unlocks it
+	return f.Close, nil // closing the file releases the lock
 }
 
 func (l *Spec) lock(f *os.File) error {
@@ -58,7 +58,7 @@ func write(f *os.File, text string) error {
 // runner returns the process ID stored in f, or 0 if there is no valid ID.
 func runner(f *os.File) int {
 	var text [20]byte
-	n, _ := f.ReadAt(text[:], 0) // at its end
+	n, _ := f.ReadAt(text[:], 0) // a short read returns io.EOF
 	pid, err := strconv.Atoi(string(bytes.TrimSpace(text[:n])))
 	if err != nil || pid < 2 {
 		return 0
@@ -66,9 +66,9 @@ func runner(f *os.File) int {
 	return pid
 }
 
-// Down ends the cluster that runs in a directory, and returns when its nodes have ended.
+// Down stops the cluster that runs in dir and waits for its nodes to exit.
 //
-// Kinds of errors: NotFound if none runs there.
+// It returns a NotFound error if no cluster is running there.
 func Down(ctx context.Context, dir string) error {
 	none := &foci.Error{Kind: foci.NotFound, Op: "down", Where: dir, Msg: "no cluster of foci up runs here", Fix: "pass the cluster's directory with --dir"}
 	f, err := os.OpenFile(filepath.Join(dir, runFile), os.O_RDWR|noFollow|syscall.O_NONBLOCK, 0)

@@ -61,6 +61,6 @@ func (l *Spec) remember(nodes []Node) (string, error) {
 	return c.Name, contexts.Change(func(a *contexts.All) error { return a.Add(c) })
 }
 
-// AdminCredential is the file with the credential of the cluster's administrator: the user who
-// runs the cluster, and owns its key.
+// AdminCredential returns the path of the admin credential. It belongs to the user who runs the
+// cluster and owns the cluster key.
 func (l *Spec) AdminCredential() string { return filepath.Join(l.Dir, credential.AdminFile) }

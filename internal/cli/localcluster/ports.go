@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// portsFree reports the first address that another process listens on, before
-// any node is started.
+// portsFree returns an error for the first node address that is already in use. It is called before
+// any node starts.
 func portsFree(nodes []Node) error {
 	for _, n := range nodes {
 		l, err := net.Listen(n.Addr.Family.Network(), n.Addr.HostPort())

@@ -11,11 +11,11 @@ import (
 
 // Runner runs the processes of a local cluster.
 type Runner struct {
-	Respawn bool                              // start a node again when its process ends
-	Command func(Node) *exec.Cmd              // makes a node's process
-	Config  func(*Spec, Node) ([]byte, error) // makes the text of a node's ConfigFile
+	Respawn bool                              // restart a node when its process exits
+	Command func(Node) *exec.Cmd              // returns the command that runs a node
+	Config  func(*Spec, Node) ([]byte, error) // returns the content of a node's ConfigFile
 
-	// OnEvent is called for what happens, one call at a time.
+	// OnEvent is called for each [Event]. The calls never overlap.
 	OnEvent func(Event) error
 
 	// OnLine is called for each line that a node writes to standard error, from
@@ -25,22 +25,22 @@ type Runner struct {
 	out sync.Mutex // held while OnEvent runs
 
 	mu      sync.Mutex        // guards the fields below
-	running map[string]*child // by node; nil while nothing may start
+	running map[string]*child // by node name; nil while no node may be started
 }
 
 // Kinds of events.
 const (
-	Ready   = "ready"   // all nodes serve
+	Ready   = "ready"   // all nodes are serving
 	Exit    = "exit"    // a node's process has ended
-	Respawn = "respawn" // a node's process was started again
-	Failed  = "failed"  // a node's process could not be started again
+	Respawn = "respawn" // a node was restarted
+	Failed  = "failed"  // a node could not be restarted
 )
 
-// Event is what happened to a cluster.
+// Event reports a state change of a local cluster.
 type Event struct {
 	Kind  string
-	Nodes []Node // all nodes for Ready, else the one
-	Err   error  // Exit: why, nil for a process that stopped; Failed: why
+	Nodes []Node // all nodes for Ready; otherwise the affected node
+	Err   error  // the cause of an Exit or Failed event; nil after a clean exit
 
 	// Context is the name of the context that was saved for the cluster. Unknown is the error if
 	// saving failed. Both are set only for Ready.
@@ -125,7 +125,7 @@ func (r *Runner) start(n Node) (*child, error) {
 	return c, err
 }
 
-// stopAll stops all nodes at once and lets no new ones start.
+// stopAll stops all nodes concurrently and prevents further restarts.
 func (r *Runner) stopAll() {
 	r.mu.Lock()
 	running := r.running
@@ -147,7 +147,7 @@ func (r *Runner) stopping() bool {
 // respawnDelay keeps a node that fails at startup from restarting in a busy loop.
 const respawnDelay = time.Second
 
-// watch reports the end of a node and, with Respawn, starts it again.
+// watch reports when a node exits, and restarts the node if Respawn is set.
 func (r *Runner) watch(ctx context.Context, c *child) {
 	for {
 		<-c.ended

@@ -8,17 +8,17 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Spec describes a local cluster. It is kept in the cluster's directory, so that a
-// later start with other numbers is refused.
+// Spec describes a local cluster. It is saved in the cluster's directory, so that a later start
+// with different parameters is rejected.
 type Spec struct {
 	Cluster string `json:"cluster"`
 	Nodes   int    `json:"nodes"`
 	Groups  int    `json:"groups"`
-	Port    int    `json:"port"`          // of the first node; the next ones follow
+	Port    int    `json:"port"`          // port of the first node; the other nodes use the following ports
 	Key     bool   `json:"key,omitempty"` // whether a cluster key is required; false in directories from older releases
 
-	Dir string `json:"-"` // of the cluster; absolute
-	S3  string `json:"-"` // IP:port at which the first node serves S3 clients, if it is free; empty: nowhere
+	Dir string `json:"-"` // absolute path of the cluster's directory
+	S3  string `json:"-"` // IP:port at which the first node serves S3 if the address is free; empty disables S3
 }
 
 // Node is one node of a local cluster.
@@ -28,16 +28,17 @@ type Node struct {
 	Addr  route.Address `json:"addr"`
 	Group foci.Group    `json:"group"`
 	Dir   string        `json:"dir"`
-	S3    string        `json:"s3,omitempty"` // IP:port at which it serves S3 clients, once it serves
+	S3    string        `json:"s3,omitempty"` // IP:port of the node's S3 gateway; set once the node is ready
 }
 
 // First is the name of the first node.
 const First = "n1"
 
-// maxNodes bounds a local cluster: it is for trying out, on one machine.
+// maxNodes is the maximum size of a local cluster, which is meant for trials on one machine.
 const maxNodes = 64
 
-// Validate rejects numbers that make no cluster, and names the flags of foci up.
+// Validate returns an error if the parameters do not describe a valid cluster. The error names the
+// offending flag of foci up.
 func (l *Spec) Validate() error {
 	switch {
 	case l.Nodes < 1 || l.Nodes > maxNodes:

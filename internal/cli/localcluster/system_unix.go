@@ -14,7 +14,8 @@ import (
 // noFollow makes opening a symbolic link fail.
 const noFollow = syscall.O_NOFOLLOW
 
-// ownProcessGroup keeps the terminal's Ctrl-C from a child process.
+// ownProcessGroup returns attributes that prevent a child process from receiving the terminal's
+// Ctrl-C.
 func ownProcessGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 // terminate asks a process to stop.

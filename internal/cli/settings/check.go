@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/beacon"
 )
 
-// Complete fills in cluster and role, and reports the first setting that breaks
-// a rule.
+// Complete fills in the default cluster name and role, and returns an error for the first invalid
+// setting.
 func (c *Node) Complete() error {
 	if c.Cluster == "" {
 		c.Cluster = DefaultCluster

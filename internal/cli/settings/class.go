@@ -7,7 +7,8 @@ import (
 
 // Class holds the settings of one traffic class.
 type Class struct {
-	// DSCP marks the class's packets for the network, 0 to 63. 0: as usual.
+	// DSCP is the value, from 0 to 63, with which the class's IP packets are marked. 0 keeps the
+	// default marking.
 	DSCP int `toml:"dscp,omitempty"`
 
 	// Compress is zstd (smaller), lz4 (faster) or off, the default. It applies to bodies over 4 KiB
@@ -50,7 +51,7 @@ func (s *Class) mesh() (m mesh.ClassConfig, err error) {
 	return m, err
 }
 
-// ranked reads tables = [[0, 1], 2].
+// ranked parses a tables setting such as [[0, 1], 2].
 func ranked(list []any) (foci.Tables, error) {
 	var all foci.Tables
 	for _, v := range list {
@@ -74,5 +75,5 @@ func ranked(list []any) (foci.Tables, error) {
 	return all, all.Check()
 }
 
-// leastQueue is the smallest queue of a class: a chunk must fit.
+// leastQueue is the minimum queue size of a class, because one chunk must fit in the queue.
 const leastQueue = foci.MaxPayload

@@ -1,6 +1,6 @@
 package settings
 
-// Help is the long help of serve, with a foci.toml of every setting.
+// Help is the long help text of foci serve. It includes a foci.toml that shows every setting.
 const Help = `Run one node in the foreground. On SIGINT or SIGTERM, the node finishes its requests, closes its
 backends and exits within 10 s. A second signal stops it at once, without losing data.
 

@@ -26,10 +26,10 @@ func (c *Node) Logger(w io.Writer) (*slog.Logger, *event.Ring, *event.Filter) {
 
 // shown formats durations and errors in a log attribute as readable text.
 func shown(_ []string, a slog.Attr) slog.Attr {
-	if d, ok := a.Value.Any().(time.Duration); ok { // else JSON has nanoseconds, without saying so
+	if d, ok := a.Value.Any().(time.Duration); ok { // the JSON handler would print nanoseconds without a unit
 		a.Value = slog.StringValue(d.String())
 	}
-	if err, ok := a.Value.Any().(error); ok { // else text has the stack traces of some libraries
+	if err, ok := a.Value.Any().(error); ok { // the text handler would print the stack traces that some libraries attach
 		a.Value = slog.StringValue(err.Error())
 	}
 	return a

@@ -24,7 +24,7 @@ type Mesh struct {
 	Return Duration `toml:"return,omitempty"`
 }
 
-// Classes is [class.*].
+// Classes holds the [class.*] sections of the configuration file.
 type Classes struct {
 	Ping     Class `toml:"ping,omitempty"`
 	State    Class `toml:"state,omitempty"`

@@ -34,7 +34,7 @@ func Read(path string) (Node, error) {
 	return c, nil
 }
 
-// Parse reads the text of foci.toml; errors name the line and the key.
+// Parse parses the text of foci.toml. Its errors include the line number and the key.
 func Parse(text []byte) (Node, error) {
 	if len(text) > maxConfig {
 		return Node{}, foci.Errorf(foci.TooLarge, "over %d bytes: this is no configuration file", maxConfig)

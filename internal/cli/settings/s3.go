@@ -8,17 +8,18 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// S3 is [s3].
+// S3 is the [s3] section of the configuration file.
 type S3 struct {
-	// Listen is the IP:port, or :port for all addresses, at which S3 clients are served.
-	// Their keys are made by foci credential --s3. Empty: nowhere.
+	// Listen is the IP:port of the S3 gateway, or :port for all addresses. Empty disables the
+	// gateway. Create keys for S3 clients with foci credential --s3.
 	Listen string `toml:"listen,omitempty"`
 
-	// Domain lets clients name a bucket by the host BUCKET.DOMAIN. Empty: by the path alone.
+	// Domain enables virtual-hosted-style requests to BUCKET.DOMAIN. If it is empty, only
+	// path-style requests are accepted.
 	Domain string `toml:"domain,omitempty"`
 
-	// Cert and Key are files with the certificate of the address and its private key, as
-	// PEM, for HTTPS; both or none. Empty: HTTP.
+	// Cert and Key are the PEM files with the certificate and private key for HTTPS. Set both or
+	// neither. Without them, the gateway serves plain HTTP.
 	Cert string `toml:"cert,omitempty"`
 	Key  string `toml:"key,omitempty"`
 }

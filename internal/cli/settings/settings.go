@@ -9,15 +9,15 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// File is where serve looks for its configuration.
+// File is the default name of the configuration file of foci serve.
 const File = localcluster.ConfigFile
 
 // DefaultCluster is the cluster name that is used when none is configured.
 const DefaultCluster = "foci"
 
-// Node is foci.toml, the configuration of one node. Every setting has a
-// flag or a default, so that the file may be short; a key that is not here is
-// an error, because a misspelt setting would silently have no effect.
+// Node holds the contents of foci.toml, the configuration of one node. Every setting has a flag or
+// a default, so the file can be short. Unknown keys are errors, because a misspelled setting would
+// otherwise be silently ignored.
 type Node struct {
 	// Cluster is the cluster name. Every member and client must present it, so that two clusters on
 	// one network never mix. The default is "foci".
@@ -27,16 +27,16 @@ type Node struct {
 	// that entry. A node without a name is not in the layout and owns no data.
 	Name string `toml:"name,omitempty"`
 
-	// Dir holds the node's identity and its copy of the layout. A relative path
-	// begins at the file's own directory. Empty: that directory.
+	// Dir is the directory that holds the node's identity and its copy of the layout. A relative
+	// path is resolved against the directory of the configuration file, which is also the default.
 	Dir string `toml:"dir,omitempty"`
 
-	// Role is data for a node that stores, client for a member that does not.
-	// Empty: data.
+	// Role is "data", the default, for a node that stores data, or "client" for a member that
+	// stores none.
 	Role string `toml:"role,omitempty"`
 
-	// Seeds are peers to contact first, as host:port or srv:name.
-	// Empty: those that the layout names.
+	// Seeds are the peers to contact first, as host:port or srv:name. The default is the nodes in
+	// the layout.
 	Seeds []route.Remote `toml:"seeds,omitempty"`
 
 	// Multicast is the group and port, like 239.17.19.23:1026, on which nodes discover each other
@@ -47,7 +47,7 @@ type Node struct {
 	// their own levels, as in "info,mesh=debug". SIGHUP reloads it.
 	Log event.Levels `toml:"log,omitempty"`
 
-	// LogFormat is text or json. Empty: text.
+	// LogFormat is "text", the default, or "json".
 	LogFormat string `toml:"log_format,omitempty"`
 
 	// Key is the path of the cluster key file that foci init creates, relative to the configuration
@@ -67,12 +67,12 @@ type Node struct {
 	// can connect may then read and write everything.
 	Insecure bool `toml:"insecure,omitempty"`
 
-	// Metrics is the IP:port at which /metrics is served for Prometheus. Anything
-	// but loopback needs MetricsToken. Empty: nowhere.
+	// Metrics is the IP:port at which /metrics is served for Prometheus. A non-loopback address
+	// requires MetricsToken. Empty disables the endpoint.
 	Metrics string `toml:"metrics,omitempty"`
 
-	// MetricsToken is a file with the token that scrapers must send, relative to
-	// this file's own directory; it must not be readable by everybody. Empty: none.
+	// MetricsToken is the path of a file with the token that scrapers must send, relative to the
+	// configuration file. The file must not be world-readable. If empty, no token is required.
 	MetricsToken string `toml:"metrics_token,omitempty"`
 
 	// Profiles serves runtime profiles under /debug/pprof/ at the Metrics address. It requires
@@ -123,13 +123,14 @@ type Node struct {
 // Retention is the [retention] section of the configuration file. A migrated backend keeps all
 // history while Versions and Age are nil.
 type Retention struct {
-	// Versions is how many earlier versions of an object are kept, puts and removes, each
-	// with its appends; at most 1024. 0: none, beyond Age.
+	// Versions is the number of earlier versions kept per object, at most 1024. Each put, together
+	// with its appends, and each remove counts as a version. With 0, versions are kept only for
+	// Age.
 	Versions *int `toml:"versions,omitempty"`
 
 	// Age is how long a version is kept after it is replaced, like "24h", so that reads in progress
-	// can finish. It ranges from 1ms to 10 years; the default is 1m. "-1s" keeps no version because
-	// of its age.
+	// can finish. It ranges from 1ms to 10 years; the default is 1m. "-1s" disables retention by
+	// age.
 	Age *Duration `toml:"age,omitempty"`
 
 	// Uploads is the time limit for an upload of over 4 MiB. It ranges from 1m to 10 years and must
@@ -138,7 +139,7 @@ type Retention struct {
 	Uploads Duration `toml:"uploads,omitempty"`
 }
 
-// Compaction is [compaction].
+// Compaction is the [compaction] section of the configuration file.
 type Compaction struct {
 	// Off disables automatic compaction. foci compact still works.
 	Off bool `toml:"off,omitempty"`
@@ -152,23 +153,24 @@ type Compaction struct {
 	Segment Size `toml:"segment,omitempty"`
 
 	// Rate limits the bytes per second that each backend copies, up to 1TiB; the default is 32MiB.
-	// While other records are waiting, compaction uses an eighth of the rate and of the time, unless
-	// garbage is growing. The limit is lifted while the disk is nearly full.
+	// While other records are waiting to be written, compaction uses an eighth of this rate and
+	// runs an eighth of the time, unless garbage is growing. The limit is lifted while the disk is
+	// nearly full.
 	Rate Size `toml:"rate,omitempty"`
 }
 
-// Scrub is [scrub].
+// Scrub is the [scrub] section of the configuration file.
 type Scrub struct {
 	// Every is the interval between the starts of two scrubs. It ranges from 1m to a year; the
 	// default is 336h. With "-1s", only foci scrub starts a scrub.
 	Every Duration `toml:"every,omitempty"`
 
 	// Rate limits the bytes per second that a scrub reads from one backend, up to 1TiB. By default,
-	// a scrub uses 5 % of the rate measured at its start, and 5 % of the time.
+	// a scrub uses 5 % of the rate measured at its start, and runs 5 % of the time.
 	Rate Size `toml:"rate,omitempty"`
 }
 
-// Repair is [repair].
+// Repair is the [repair] section of the configuration file.
 type Repair struct {
 	// Every is the pause between two comparisons with the other groups, which repair any
 	// differences. It ranges from 1s to a year; the default is 1m. With "-1s", only foci repair run
@@ -181,7 +183,7 @@ type Repair struct {
 	Rate Size `toml:"rate,omitempty"`
 }
 
-// Txn is [txn].
+// Txn is the [txn] section of the configuration file.
 type Txn struct {
 	// Stall is how long a request waits for a response before it counts as stalled and is resent. It
 	// ranges from 1ms to 1h; the default is 2s.
@@ -191,12 +193,11 @@ type Txn struct {
 	// selects the default of 5, and -1 disables resends.
 	Resends int `toml:"resends,omitempty"`
 
-	// Deadline is how long one transaction may take in all, like "30s"; at most
-	// 24h. Empty: 30s.
+	// Deadline is the total time limit of one transaction, at most 24h. The default is 30s.
 	Deadline Duration `toml:"deadline,omitempty"`
 }
 
-// Duration is a time span in the file, as text like "1.5s".
+// Duration is a duration that the configuration file gives as text, such as "1.5s".
 type Duration time.Duration
 
 // UnmarshalText parses the format of [time.ParseDuration].
@@ -212,7 +213,7 @@ func (d *Duration) UnmarshalText(text []byte) error {
 // MarshalText formats d like [time.Duration.String].
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-// Bounds of Txn and of the flags that mean the same.
+// Bounds of the Txn settings and of the equivalent flags.
 const (
 	MinStall    = time.Millisecond
 	MaxStall    = time.Hour
@@ -232,7 +233,7 @@ type TLS struct {
 	IssuingKey string `toml:"issuing_key,omitempty"`
 }
 
-// Auth is [auth].
+// Auth is the [auth] section of the configuration file.
 type Auth struct {
 	// Deny is the path of the deny list, relative to the configuration file. A line "serial HEX"
 	// denies one certificate, "name client/NAME" or "name node/UUID" denies an identity, and #
@@ -241,23 +242,23 @@ type Auth struct {
 	Deny string `toml:"deny,omitempty"`
 }
 
-// Address is one [[address]].
+// Address is one [[address]] section of the configuration file.
 type Address struct {
-	// Addr is host:port:family-table, what others dial. Never empty.
+	// Addr is the address that other processes dial, as host:port:family-table. It is required.
 	Addr string `toml:"addr"`
 
 	// Listen is the IP:port to bind instead of Addr, for NAT, virtual IPs and containers.
 	Listen string `toml:"listen,omitempty"`
 }
 
-// Backend is one [[backend]].
+// Backend is one [[backend]] section of the configuration file.
 type Backend struct {
-	// Dir is its directory, relative to the file's own. Never empty.
+	// Dir is the backend's directory, relative to the configuration file. It is required.
 	Dir string `toml:"dir"`
 
-	// Group is the backend's group, numbered from 1. Each group holds one replica of all data and is
-	// typically a datacenter, a rack or a node. 0 selects the group of the node's first backend in
-	// the layout that has no directory yet.
+	// Group is the backend's group, numbered from 1. Each group holds one replica of all data and
+	// is typically a datacenter, a rack or a node. With 0, the group comes from the layout: it is
+	// that of the node's first backend without a directory.
 	Group foci.Group `toml:"group,omitempty"`
 }
 
@@ -272,7 +273,7 @@ type Connections struct {
 	Recovery int `toml:"recovery,omitempty"` // repair; usually 2
 }
 
-// maxConnections bounds one class of Connections.
+// maxConnections is the maximum number of connections per class.
 const maxConnections = 64
 
 // perClass returns the connection counts, indexed by class. 0 means the default.

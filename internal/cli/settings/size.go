@@ -9,8 +9,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Size is a number of bytes, written 512, 4KiB, 1.5MiB or 1GiB. It is a
-// flag's value and a setting's.
+// Size is a number of bytes, written as 512, 4KiB, 1.5MiB or 1GiB. Both flags and settings use it.
 type Size int64
 
 var sizeUnits = []struct {
@@ -24,8 +23,9 @@ var sizeUnits = []struct {
 	{"B", 1},
 }
 
-// String returns the shortest exact form, or a number of the largest unit with one decimal below
-// 100. It has 7 characters at most, below 10000TiB: tables are laid out for that.
+// String formats the size in the largest unit that fits. An exact multiple of that unit has no
+// decimals; other values below 100 have one. Below 10000TiB the result has at most 7 characters,
+// which table layouts rely on.
 func (b Size) String() string {
 	for _, u := range sizeUnits {
 		if v := int64(b); v >= u.bytes && u.bytes > 1 {
@@ -42,7 +42,7 @@ func (b Size) String() string {
 	return strconv.FormatInt(int64(b), 10) + "B"
 }
 
-// Set reads a size.
+// Set parses a size from a flag.
 func (b *Size) Set(s string) error {
 	number, factor := s, int64(1)
 	for _, u := range sizeUnits {
@@ -59,10 +59,10 @@ func (b *Size) Set(s string) error {
 	return nil
 }
 
-// UnmarshalText reads a setting.
+// UnmarshalText parses a size from the configuration file.
 func (b *Size) UnmarshalText(text []byte) error { return b.Set(string(text)) }
 
-// MarshalText returns an exact text for UnmarshalText.
+// MarshalText formats the size without rounding, in the syntax that UnmarshalText parses.
 func (b Size) MarshalText() ([]byte, error) {
 	return append(strconv.AppendInt(nil, int64(b), 10), 'B'), nil
 }

@@ -34,7 +34,7 @@ func openRegular(path string) (f *os.File, size int64, err error) {
 	return f, info.Size(), nil
 }
 
-// notRegular is the error for a source that is no regular file.
+// notRegular returns the error for a source that is not a regular file.
 func notRegular(path string, mode os.FileMode) error {
 	what := "a device"
 	switch {

@@ -13,16 +13,16 @@ import (
 // job is one file of a copy.
 type job struct {
 	name foci.Name
-	path string // local: absolute or relative to the working directory; below the target for downloads
-	rel  string // the key below the prefix, which is the path below the folder
-	size int64  // -1 = unknown
-	skip string // why the file is left out, if it is
-	err  error  // why the file cannot be copied, if it cannot
+	path string // local path, absolute or relative to the working directory; for a download, relative to the target
+	rel  string // key relative to the prefix, which equals the path relative to the folder
+	size int64  // -1 if unknown
+	skip string // reason for skipping the file, or ""
+	err  error  // reason why the file cannot be copied, or nil
 
-	item  *Listed     // the object, if it was listed
-	file  fs.FileInfo // the file, if there is one
-	to    foci.Name   // of a copy within the store
-	extra bool        // the target has it, and the source has not: it is removed
+	item  *Listed     // the object's listing entry, or nil
+	file  fs.FileInfo // the local file, or nil
+	to    foci.Name   // destination of a copy within the store
+	extra bool        // the file exists only in the target and is to be removed
 }
 
 // uploads yields a job for each file below root, in key order. Links, devices and sockets are
@@ -42,7 +42,7 @@ func uploads(root string, to Place) iter.Seq[job] {
 	}
 }
 
-// fill names the object of a file found below root.
+// fill completes the job for a file found below root, including the name of its object.
 func (j *job) fill(root string, to Place, d fs.DirEntry) {
 	rel, err := filepath.Rel(root, j.path)
 	if err != nil {

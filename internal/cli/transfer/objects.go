@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
-// Objects is what a copy needs of the store.
+// Objects is the interface through which a copy accesses the store.
 type Objects interface {
 	Put(ctx context.Context, name foci.Name, f *os.File, size int64) (int64, error)
 	Get(ctx context.Context, name foci.Name, w *os.File) (int64, error)
@@ -27,7 +27,7 @@ type Listed struct {
 	Key      string
 	Size     int64
 	Modified time.Time
-	Hash     [16]byte // of content and metadata; zero: unknown
+	Hash     [16]byte // hash of content and metadata; zero if unknown
 }
 
 // Through returns an Objects that uses the session s.
@@ -49,7 +49,7 @@ type session struct {
 	s    *client.Session
 	meta []byte // metadata to store; if nil, uploads get none and copies keep the source's
 
-	progress *Progress // nil: it is not counted
+	progress *Progress // nil if progress is not tracked
 }
 
 func (o session) Put(ctx context.Context, n foci.Name, f *os.File, size int64) (int64, error) {

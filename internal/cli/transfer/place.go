@@ -11,18 +11,18 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Scheme marks the side of a copy that is in Foci.
+// Scheme is the prefix that marks a source or target as being in Foci.
 const Scheme = "foci://"
 
-// Place is one side of a copy.
+// Place is the source or target of a copy.
 type Place struct {
 	Remote bool
-	Path   string // local: as given
-	Bucket string // remote
-	Key    string // remote: a key or a prefix; may be empty
+	Path   string // local path, as the user gave it
+	Bucket string // set only for a remote place
+	Key    string // key or prefix of a remote place; may be empty
 }
 
-// ParseSides reads source and target, of which at least one is in Foci.
+// ParseSides parses a source and a target. At least one of them must be in Foci.
 func ParseSides(src, dst string) (from, to Place, err error) {
 	if from, err = ParsePlace(src); err == nil {
 		to, err = ParsePlace(dst)
@@ -33,7 +33,7 @@ func ParseSides(src, dst string) (from, to Place, err error) {
 	return from, to, err
 }
 
-// ParsePlace reads foci://bucket/prefix or a local path. It refuses any other URL.
+// ParsePlace parses foci://bucket/prefix or a local path. It rejects any other URL.
 func ParsePlace(s string) (Place, error) {
 	rest, ok := CutScheme(s)
 	if !ok {
@@ -56,7 +56,7 @@ func ParsePlace(s string) (Place, error) {
 	return p, nil
 }
 
-// Prefix is the place as a folder of keys: empty, or ending in a slash.
+// Prefix returns the place as a key prefix, which is empty or ends with a slash.
 func (p Place) Prefix() string {
 	if p.Key == "" || strings.HasSuffix(p.Key, "/") {
 		return p.Key
@@ -64,7 +64,7 @@ func (p Place) Prefix() string {
 	return p.Key + "/"
 }
 
-// keyFor is the key of a local file of that base name copied to the place.
+// keyFor returns the key that a local file gets when it is copied to p.
 func (p Place) keyFor(localPath string) string {
 	if p.Key == "" || strings.HasSuffix(p.Key, "/") {
 		return p.Key + filepath.Base(localPath)
@@ -72,8 +72,8 @@ func (p Place) keyFor(localPath string) string {
 	return p.Key
 }
 
-// fileFor is the local file that a key is copied to when the place is its
-// target: the place itself, or a file in it when it is a folder.
+// fileFor returns the local path that an object gets when it is copied to p. The result is p itself
+// or, if p is a folder, a file inside p.
 func (p Place) fileFor(key string) (string, error) {
 	info, err := os.Stat(p.Path)
 	folder := strings.HasSuffix(filepath.ToSlash(p.Path), "/") || err == nil && info.IsDir()
@@ -87,9 +87,8 @@ func (p Place) fileFor(key string) (string, error) {
 	return filepath.Join(p.Path, name), nil
 }
 
-// safeRelative rejects a key (or its part below a prefix) that does not name exactly one
-// file below a folder: the file would be outside of the folder, or another key would have
-// the same file ("a//b" and "a/b").
+// safeRelative rejects a relative key that does not map to its own file inside a folder. Such a key
+// would either escape the folder or share a file with another key, as "a//b" and "a/b" do.
 func safeRelative(rel string) error {
 	refuse := func(why string) error {
 		return foci.Errorf(foci.Invalid, "%s; get it with foci get and -o", why)
@@ -117,8 +116,8 @@ func safeRelative(rel string) error {
 	return nil
 }
 
-// quoted returns a key for a message: as it is, or quoted if it holds characters
-// that a terminal would interpret.
+// quoted formats a key for a message. It quotes the key only if the key contains characters that a
+// terminal would interpret.
 func quoted(key string) string {
 	if q := strconv.Quote(key); q[1:len(q)-1] != key {
 		return q

@@ -10,13 +10,13 @@ import (
 // Options describes a copy.
 type Options struct {
 	Objects   Objects
-	From, To  Place // one of them is remote, or both
-	Move      bool  // from one place of the store to another: the source is removed
-	Recursive bool  // all files below From
+	From, To  Place // at least one must be remote
+	Move      bool  // remove the source after a copy within the store
+	Recursive bool  // copy all files below From
 	Sync      bool  // copy only the files below From that differ
-	Delete    bool  // with Sync: what only To has is removed
-	DryRun    bool  // with Sync: nothing is changed, and events say what would be
-	Parallel  int   // files at a time
+	Delete    bool  // with Sync, remove the files that exist only in To
+	DryRun    bool  // with Sync, change nothing and only report the planned changes as events
+	Parallel  int   // number of files copied concurrently
 }
 
 // ArgumentError reports an invalid source or target.
@@ -29,8 +29,8 @@ func badArgument(format string, args ...any) error {
 	return &ArgumentError{foci.Errorf(foci.Invalid, format, args...)}
 }
 
-// New plans a copy. Of a remote prefix it fetches the first page of the listing:
-// a prefix without keys is NotFound, and nothing is created for it.
+// New plans a copy. If the source is a remote prefix, New fetches the first page of its listing. If
+// the prefix has no keys, New returns NotFound and creates nothing.
 func New(ctx context.Context, o Options) (*Copy, error) {
 	c := &Copy{parallel: o.Parallel}
 	var err error
@@ -109,7 +109,7 @@ func openTarget(path string) (*os.Root, error) {
 	return os.OpenRoot(path)
 }
 
-// downloadTo copies one object to a file that the user has named.
+// downloadTo returns a function that copies one object to the file that the user named.
 func downloadTo(o Objects) func(context.Context, job) (int64, error) {
 	return func(ctx context.Context, j job) (int64, error) {
 		f, commit, err := Create(j.path)

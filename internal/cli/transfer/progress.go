@@ -32,7 +32,7 @@ type passing struct {
 	of   *Progress
 	file *os.File
 	size int64
-	at   atomic.Int64 // the farthest that was reached
+	at   atomic.Int64 // highest offset reached so far
 }
 
 func (p *Progress) begin(file *os.File, size int64) *passing {
@@ -56,7 +56,7 @@ func (f *passing) reach(end int64) {
 	}
 }
 
-// reader is the content of the file, which the client can read again.
+// reader returns the file's content in a form that the client can read more than once.
 func (f *passing) reader() io.Reader { return io.NewSectionReader(f, 0, f.size) }
 
 // ReadAt implements io.ReaderAt.

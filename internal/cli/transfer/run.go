@@ -13,12 +13,12 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Summary says how a copy ended.
+// Summary holds the totals of a finished copy.
 type Summary struct {
 	Files   int64         `json:"files"`
 	Bytes   int64         `json:"bytes"`
-	Removed int64         `json:"removed,omitempty"` // by a sync
-	Same    int64         `json:"same,omitempty"`    // nothing to copy
+	Removed int64         `json:"removed,omitempty"` // files that a sync removed
+	Same    int64         `json:"same,omitempty"`    // files that were already up to date
 	Skipped int64         `json:"skipped"`
 	Errors  int64         `json:"errors"`
 	Took    time.Duration `json:"took_ns"`
@@ -26,15 +26,14 @@ type Summary struct {
 
 // Event reports the outcome for one file: copied, removed, skipped or failed.
 type Event struct {
-	Path    string // the file, or the object where no path can be named
-	Bytes   int64  // copied
-	Removed bool   // the source did not have it
-	Skipped string // why the file was left out; empty if it was not
+	Path    string // path of the file, or the object's name if there is no local path
+	Bytes   int64  // number of bytes copied
+	Removed bool   // the file was removed because the source does not have it
+	Skipped string // reason for skipping the file, or ""
 	Err     error  // why the file was not copied
 }
 
-// Copy copies the files of a plan, several at a time, and goes on past those that
-// fail.
+// Copy copies the files of a plan, several at a time, and continues if a file fails.
 type Copy struct {
 	jobs        iter.Seq[job]
 	do          func(context.Context, job) (bytes int64, err error)
@@ -44,12 +43,11 @@ type Copy struct {
 
 	mu    sync.Mutex // guards the fields below, and is held while onFile runs
 	sum   Summary
-	first error // of the first file that failed
+	first error // error of the first file that failed
 }
 
-// Run copies all files and returns when the last one has ended. It calls onFile at
-// the end of each file, one call at a time. The error is that of the first file
-// that failed.
+// Run copies all files and waits for them to finish. It calls onFile after each file, and the calls
+// never overlap. It returns the error of the first file that failed.
 func (c *Copy) Run(ctx context.Context, onFile func(Event)) (Summary, error) {
 	c.onFile = onFile
 	began := time.Now()
@@ -72,7 +70,7 @@ func (c *Copy) Run(ctx context.Context, onFile func(Event)) (Summary, error) {
 	close(queue)
 	workers.Wait()
 	if c.closeTarget != nil {
-		_ = c.closeTarget() // every file in it was closed, with its error
+		_ = c.closeTarget() // write errors were already reported when each file was closed
 	}
 	c.sum.Took = time.Since(began)
 	return c.sum, c.first
@@ -132,7 +130,7 @@ func (c *Copy) finish(j job, n int64, err error) {
 	c.onFile(e)
 }
 
-// upload copies one local file into the store.
+// upload returns a function that copies one local file into the store.
 func upload(o Objects) func(context.Context, job) (int64, error) {
 	return func(ctx context.Context, j job) (int64, error) {
 		f, size, err := openRegular(j.path)
@@ -144,9 +142,9 @@ func upload(o Objects) func(context.Context, job) (int64, error) {
 	}
 }
 
-// download copies one object to a file below target. The folder is opened as a
-// root, so that no link inside it leads a key elsewhere; the file appears under
-// its name only when it is complete.
+// download returns a function that copies one object to a file below target. Because target is an
+// [os.Root], symbolic links cannot redirect the write outside it. The file gets its final name only
+// when it is complete.
 func download(o Objects, target *os.Root) func(context.Context, job) (int64, error) {
 	return func(ctx context.Context, j job) (n int64, err error) {
 		dir := path.Dir(j.path)

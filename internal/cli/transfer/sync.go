@@ -39,7 +39,7 @@ func (c *Copy) planSync(ctx context.Context, o *Options) error {
 	if err != nil {
 		return err
 	}
-	if o.DryRun { // the folder is not made, and may be missing
+	if o.DryRun { // a dry run does not create the folder, so the folder may be missing
 		c.do = unlessSame(o, func(j job) string { return filepath.Join(o.To.Path, j.path) }, nil, nil)
 	} else {
 		root, err := openTarget(o.To.Path)
@@ -61,11 +61,11 @@ func present(folder string) iter.Seq[job] {
 			return
 		}
 		for j := range uploads(folder, Place{}) {
-			if j.skip != "" { // a link or a device is no copy, and is left
+			if j.skip != "" { // links and devices in the target are left alone
 				continue
 			}
 			if j.rel != "" {
-				j.path, j.err = j.rel, nil // it need not be the name of an object
+				j.path, j.err = j.rel, nil // the file's path need not be a valid object name
 			}
 			if !yield(j) {
 				return
@@ -124,7 +124,8 @@ func merge(source, target iter.Seq[job], extras bool) iter.Seq[job] {
 	}
 }
 
-// unlessSame copies a file whose target differs, and removes what is extra.
+// unlessSame returns a function that copies a file only if the target differs, and removes a file
+// that exists only in the target.
 func unlessSame(o *Options, path func(job) string, do func(context.Context, job) (int64, error), remove func(context.Context, job) error) func(context.Context, job) (int64, error) {
 	return func(ctx context.Context, j job) (int64, error) {
 		if !j.extra && j.item != nil && j.file != nil {
@@ -171,7 +172,7 @@ func same(ctx context.Context, o *Options, j *job, path string) (bool, error) {
 	return err == nil && len(meta) > 0 && record.ContentHash(record.OpPut, false, meta, content) == j.item.Hash, err
 }
 
-// readFile reads a file that is as long as one record at most.
+// readFile reads a file whose content fits in one record.
 func readFile(path string) ([]byte, error) {
 	f, _, err := openRegular(path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // directory.
 type found struct {
 	path  string
-	entry fs.DirEntry // nil with err
+	entry fs.DirEntry // nil if err is set
 	err   error
 }
 
@@ -39,7 +39,7 @@ func walk(folder string, yield func(found) bool) (more bool) {
 	return true
 }
 
-// keyPart is the part of a key that stands for an entry.
+// keyPart returns the part of a key that corresponds to a directory entry.
 func keyPart(e fs.DirEntry) string {
 	if e.IsDir() {
 		return e.Name() + "/"

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// planWithin plans a copy from one place of the store to another, through this process.
+// planWithin plans a copy within the store. The data passes through this process.
 func (c *Copy) planWithin(ctx context.Context, o *Options) error {
 	c.do = func(ctx context.Context, j job) (int64, error) {
 		n, err := o.Objects.Copy(ctx, j.name, j.to)

@@ -21,7 +21,7 @@ func Authority(t testing.TB, k auth.Key) *auth.Authority {
 	return ca
 }
 
-// File makes the credential file of a client with rights in text form.
+// File creates a credential file for a client whose rights are given as text.
 func File(t testing.TB, ca *auth.Authority, name, text string) string {
 	t.Helper()
 	r, err := rights.Parse(text)

@@ -123,9 +123,9 @@ func (c *appendCheck) impossible(g *Op, i int, v string) string {
 	return ""
 }
 
-// mustSee reports whether a get has to see an append: it was acknowledged, or
-// seen by another get, before the get began, and the base that the get saw cannot have come
-// later.
+// mustSee reports whether the get g must include the append a. That is the case if a was
+// acknowledged or seen by another get before g began, and the base that g saw cannot have been
+// written after a.
 func (c *appendCheck) mustSee(g, a *Op) bool {
 	known, ok := c.known[a.Value]
 	return ok && known < g.Call && !slices.ContainsFunc(c.bases, func(b *Op) bool {

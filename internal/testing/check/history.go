@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Action is what a caller asked for.
+// Action is the kind of operation that a caller requested.
 type Action uint8
 
 // The actions.
@@ -35,9 +35,9 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Acknowledged Outcome = iota // it happened
-	Unknown                     // it may have happened, or may still
-	Failed                      // it certainly did not happen
+	Acknowledged Outcome = iota // the operation took effect
+	Unknown                     // the operation may have taken effect, or may do so later
+	Failed                      // the operation definitely had no effect
 )
 
 // Broken is the error for a violated guarantee.
@@ -45,10 +45,10 @@ type Broken struct {
 	Promise string // the guarantee's label in docs/concepts/promises.md
 	Key     string
 	What    string
-	History []Op // of the key; may be empty
+	History []Op // operations on the affected key; may be empty
 }
 
-// Error says what was broken, and shows the operations of all callers.
+// Error describes the violation and lists the operations of all callers.
 func (b *Broken) Error() string {
 	s := fmt.Sprintf("%s of %s: %s", b.Promise, b.Key, b.What)
 	if len(b.History) > 0 {
@@ -57,9 +57,8 @@ func (b *Broken) Error() string {
 	return s
 }
 
-// Op is one operation of one caller on one key. Times are of one clock that
-// all callers share. Values are unique over a history and never empty, and no
-// value is a part of another one.
+// Op is one operation by one caller on one key. All callers take their times from one shared clock.
+// Each value is non-empty, unique within a history, and not a substring of another value.
 type Op struct {
 	Client  int
 	Key     string
@@ -80,10 +79,10 @@ type Op struct {
 	Missing  bool         // GetVersion found no such version
 	Token    uint64       // fencing token; 0 if none
 
-	TestNote string // for people who read a failing history
+	TestNote string // note that is shown when a failing history is printed
 }
 
-// String is one line for people.
+// String formats the operation as one readable line.
 func (o *Op) String() string {
 	s := fmt.Sprintf("%10.3fms client %d %-6s %s", float64(o.Call)/1e6, o.Client, o.Action, o.Key)
 	switch {

@@ -7,12 +7,12 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// registerInput and the string outputs are what porcupine sees of an operation.
+// registerInput is the input of an operation in the porcupine model. The outputs are strings.
 type registerInput struct {
 	read     bool
-	swap     bool   // written only if it was expected
-	expected string // "" = removed
-	value    string // written; "" = removed
+	swap     bool   // the write is conditional on expected
+	expected string // "" means that the object is absent
+	value    string // value to write; "" for a remove
 }
 
 var registerModel = porcupine.Model{
@@ -86,7 +86,7 @@ func registerEvents(ops []Op) []porcupine.Operation {
 			e.Input = registerInput{read: true}
 			e.Output = o.Read[0]
 		case o.Outcome == Unknown && (o.Action == Put || o.Action == Swap) && !read[o.Value]:
-			continue // no read ever saw it: leaving it out is always possible
+			continue // no read saw this write, so it can always be omitted
 		case o.Outcome == Unknown:
 			e.Input, e.Return = registerInput{value: o.Value}, end+1
 		default:
@@ -110,7 +110,7 @@ func registerEvents(ops []Op) []porcupine.Operation {
 	return events
 }
 
-// valuesRead is the set of base values that some get returned.
+// valuesRead returns the set of base values that any get returned.
 func valuesRead(ops []Op) map[string]bool {
 	m := map[string]bool{}
 	for i := range ops {

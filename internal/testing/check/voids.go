@@ -35,7 +35,7 @@ func Voids(h []Op, destroyed func(key string, v foci.Version) bool) error {
 type voidCheck struct {
 	key       string
 	destroyed func(key string, v foci.Version) bool
-	voids     []*Op // that may have happened
+	voids     []*Op // voids that may have taken effect
 	byVersion map[foci.Version]*Op
 }
 

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// TLS is a configuration for both sides of TLS 1.3 that accepts every peer: it is
-// for tests of what encryption costs, not of authentication.
+// TLS returns a TLS 1.3 configuration for both clients and servers that accepts every peer. Use it
+// to measure the cost of encryption, not to test authentication.
 func TLS(t testing.TB) *tls.Config {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

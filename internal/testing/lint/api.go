@@ -76,7 +76,7 @@ func publicPatterns(m *Module) []string {
 	return patterns
 }
 
-// apiWalk follows the types that an exported name leads to.
+// apiWalk visits the types that are reachable from an exported name.
 type apiWalk struct {
 	rel      string
 	internal string // import path prefix of internal packages
@@ -84,7 +84,7 @@ type apiWalk struct {
 	out      []Finding
 }
 
-// object walks the type of an exported name, and of a type's methods.
+// object walks the type of an exported name. If the name is a type, object also walks its methods.
 func (w *apiWalk) object(at string, o types.Object) {
 	w.walk(at, o.Type())
 	if _, named := o.(*types.TypeName); !named {
@@ -98,7 +98,7 @@ func (w *apiWalk) object(at string, o types.Object) {
 	}
 }
 
-// walk looks at a type and at what can be reached from it by exported names.
+// walk checks a type and every type that is reachable from it through exported names.
 func (w *apiWalk) walk(at string, t types.Type) {
 	if n, ok := t.(*types.Named); ok && n.Obj().Pkg() != nil && strings.HasPrefix(n.Obj().Pkg().Path(), w.internal) {
 		p := n.Obj().Pkg()

@@ -39,7 +39,7 @@ func DependencyReasons(m *Module) []Finding {
 // reasonLine matches the line with which a decision record lists a dependency.
 var reasonLine = regexp.MustCompile("^- `([^`]+\\.[^`]+/[^`]+)`:")
 
-// staleReasons are lines about modules that nothing here uses.
+// staleReasons reports the lines of decision records that list unused modules.
 func (m *Module) staleReasons(direct map[string]bool) []Finding {
 	var out []Finding
 	for _, f := range m.Files {
@@ -72,7 +72,7 @@ func (m *Module) explained(mod string) bool {
 	return false
 }
 
-// requirements are the module paths and the tools that go.mod names.
+// requirements returns the module paths and tools listed in go.mod.
 func (m *Module) requirements() (required, tools []string, err error) {
 	cmd := exec.Command("go", "mod", "edit", "-json")
 	cmd.Dir = m.Root

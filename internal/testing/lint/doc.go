@@ -14,10 +14,10 @@ import "fmt"
 type Finding struct {
 	File string // relative to the module's root; may be empty
 	Line int    // 0 = the whole file
-	Msg  string // what is wrong and what to do
+	Msg  string // the problem and how to fix it
 }
 
-// String is file:line: message, as compilers print.
+// String formats the finding as file:line: message, like a compiler error.
 func (f Finding) String() string {
 	switch {
 	case f.File == "":
@@ -28,7 +28,7 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s:%d: %s", f.File, f.Line, f.Msg)
 }
 
-// A Rule looks at a whole module.
+// A Rule is a check that runs on a complete module.
 type Rule struct {
 	Name  string
 	Check func(*Module) []Finding

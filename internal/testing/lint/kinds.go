@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// knownKinds are the extensions of the files that belong in this repository.
-// A new kind is added here, in the commit that brings its first file.
+// knownKinds lists the file extensions that are allowed in this repository. Add an extension in the
+// commit that adds the first such file.
 var knownKinds = []string{".conf", ".go", ".json", ".md", ".mod", ".service", ".sh", ".sum", ".toml", ".txt", ".txtar", ".yaml", ".yml"}
 
 // knownFiles lists the allowed files that have no regular extension.
 var knownFiles = []string{".gitattributes", ".gitignore", "BASE", "Containerfile", "FROM", "LICENSE"}
 
-// knownFolders hold programs without an extension.
+// knownFolders lists the folders that may hold scripts without an extension.
 var knownFolders = []string{".ci"}
 
 // fuzzHeader begins every seed of a fuzz target.

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// layer gives a folder its height. A package may import only packages of a lower
-// height. The first row that matches counts, so an exception precedes its parent folder.
+// layer assigns a height to a folder. A package may import only packages of a lower height. The
+// first matching row applies, so an exception must precede its parent folder.
 type layer struct {
 	folder string
 	height int
@@ -106,7 +106,7 @@ var sideways = map[string]string{
 	"test/hostile -> test/process":                               "system tests share process helpers",
 }
 
-// Layers wants imports to point down.
+// Layers checks that packages import only from lower layers.
 func Layers(m *Module) []Finding {
 	var out []Finding
 	for _, p := range m.Packages {
@@ -142,7 +142,7 @@ func height(rel string) (int, bool) {
 	return 0, false
 }
 
-// within reports whether the folder is root or below it.
+// within reports whether the folder rel is root or is inside root.
 func within(rel, root string) bool {
 	return rel == root || strings.HasPrefix(rel, root+"/")
 }

@@ -31,8 +31,8 @@ func LightClients(m *Module) []Finding {
 	return out
 }
 
-// engineBelow is a chain of imports from a package to an engine; nil when there
-// is none.
+// engineBelow returns a chain of imports from a package to a storage engine, or nil if there is
+// none.
 func (m *Module) engineBelow(imports map[string][]string, from string, seen map[string]bool) []string {
 	if slices.ContainsFunc(engines, func(e string) bool { return within(from, e) }) {
 		return []string{from}

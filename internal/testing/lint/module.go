@@ -31,7 +31,7 @@ type Module struct {
 type Package struct {
 	Rel     string // relative to the module's root; "." for the root package
 	Name    string
-	Imports []string // of the files that are built into it; not of its tests
+	Imports []string // imports of the package's non-test files
 	Tests   []string // imports of its tests
 	Tagged  []string // imports of the files that build constraints leave out
 	Sources []*Source
@@ -58,7 +58,7 @@ func Load(root string) (*Module, error) {
 	return m, nil
 }
 
-// listed is the part of go list's output that is needed.
+// listed holds the fields of the go list output that the rules need.
 type listed struct {
 	Dir, ImportPath, Name              string
 	Module                             *struct{ Path string }
@@ -68,7 +68,7 @@ type listed struct {
 }
 
 func (m *Module) list() error {
-	// -e: a package that does not build is the compiler's finding, not ours.
+	// With -e, go list tolerates build errors. The compiler reports those.
 	cmd := exec.Command("go", "list", "-e", "-json=Dir,ImportPath,Name,Module,GoFiles,TestGoFiles,XTestGoFiles,IgnoredGoFiles,Imports,TestImports,XTestImports", "./...")
 	cmd.Dir = m.Root
 	var stderr bytes.Buffer
@@ -133,7 +133,7 @@ func (m *Module) load(l listed) (*Package, error) {
 	return p, nil
 }
 
-// rel turns an import path of the module into a folder; others stay as they are.
+// rel converts an import path inside the module to a folder. It returns other paths unchanged.
 func (m *Module) rel(importPath string) string {
 	if importPath == m.Path {
 		return "."
@@ -151,7 +151,7 @@ func (m *Module) own(importPath string) bool {
 
 func (m *Module) line(n ast.Node) int { return m.Fset.Position(n.Pos()).Line }
 
-// read is a tracked file's text, or nil when there is no such file.
+// read returns the content of a tracked file, or nil if there is no such file.
 func (m *Module) read(rel string) []byte {
 	b, err := os.ReadFile(filepath.Join(m.Root, filepath.FromSlash(rel)))
 	if err != nil {
@@ -169,7 +169,7 @@ func tracked(root string) ([]string, error) {
 		files := strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00")
 		return slices.DeleteFunc(files, func(f string) bool {
 			_, err := os.Lstat(filepath.Join(root, f))
-			return err != nil // deleted, not yet committed
+			return err != nil // the file is deleted, but the deletion is not committed yet
 		}), nil
 	}
 	var files []string

@@ -25,12 +25,12 @@ var openers = []opener{
 			"internal/cli/*.go",         // the user's own files: put, get, cp, configuration
 			"internal/cli/credential",   // the user's own files: init, credential, up
 			"internal/cli/contexts",     // the user's own files: contexts
-			"internal/cli/localcluster", // up: the cluster's directory
-			"internal/cli/transfer",     // cp: the user's own files
+			"internal/cli/localcluster", // creates the cluster directory for foci up
+			"internal/cli/transfer",     // reads and writes the user's files for foci cp
 			"examples",                  // the user's own files
 			"test",                      // drives whole processes
 			"internal/testing/lint",     // reads the source tree
-			"internal/testing/story",    // plays and updates files of tests
+			"internal/testing/story",    // reads and updates golden files
 		},
 	},
 	{
@@ -40,25 +40,25 @@ var openers = []opener{
 			"internal/transport/probe",           // dials the addresses of other nodes to test them
 			"internal/testing/conntest",          // connection pairs for tests
 			"internal/transport/dns",             // DNS
-			"internal/transport/nowait",          // wraps the listeners of others
+			"internal/transport/nowait",          // wraps listeners that other packages open
 			"internal/transport/beacon",          // multicast
 			"internal/cli/bench/mesh_net.go",     // a bare TCP connection, and one that is reset under load
-			"internal/cli/localcluster/ports.go", // up: says before it starts that a port is in use
+			"internal/cli/localcluster/ports.go", // checks for busy ports before foci up starts nodes
 			"internal/node/metrics",              // accepts scrapers' connections and never dials
 			"internal/s3",                        // accepts S3 clients' connections and never dials
 			"internal/testing/testports",         // holds ports for tests
-			"examples",                           // serve their users
-			"test",                               // free ports, proxies that delay and cut
+			"examples",                           // the examples run their own servers
+			"test",                               // finds free ports, and runs proxies that delay or cut connections
 		},
 	},
 	{
 		path: "net/http", what: "sockets", home: "internal/node/metrics", reaches: httpFunction,
 		elsewise: []string{
-			"examples",                 // serve their users
+			"examples",                 // the examples run their own servers
 			"test",                     // scrapes metrics
 			"internal/s3",              // accepts S3 clients' connections and never dials
 			"client/otlp",              // sends traces to a collector
-			"internal/cli/bench/s3.go", // a client of S3, beside the Go client
+			"internal/cli/bench/s3.go", // the benchmark's S3 client
 		},
 	},
 }

@@ -28,10 +28,10 @@ var clockReaders = map[string]bool{
 var composed = map[string][]string{
 	"internal/core/operation":     {"internal/core/quorum", "internal/core/txn"},
 	"internal/core/paxos":         {"internal/core/quorum", "internal/core/object"},
-	"internal/core/paxos/promise": {"internal/core/share"},                       // its table is divided among principals
-	"internal/core/quorum":        {"internal/core/object"},                      // what an object's history says
-	"internal/core/digest":        {"internal/core/ring"},                        // what two backends share, and can compare
-	"internal/core/rangetransfer": {"internal/core/ring"},                        // what moves, and who owned it
+	"internal/core/paxos/promise": {"internal/core/share"},                       // its table is shared fairly among principals
+	"internal/core/quorum":        {"internal/core/object"},                      // interprets an object's history
+	"internal/core/digest":        {"internal/core/ring"},                        // finds the token ranges that two backends share
+	"internal/core/rangetransfer": {"internal/core/ring"},                        // finds the token ranges that move and their previous owners
 	"internal/core/path":          {"internal/core/route"},                       // parsed addresses
 	"internal/core/link":          {"internal/core/path", "internal/core/route"}, // a link dials the addresses that path picks
 }
@@ -95,7 +95,7 @@ func impureCalls(m *Module, s *Source) []Finding {
 	return out
 }
 
-// importName is the name under which a file uses an import; "" when it does not.
+// importName returns the name under which f imports path, or "" if f does not import it.
 func importName(f *ast.File, path string) string {
 	for _, i := range f.Imports {
 		if strings.Trim(i.Path.Value, `"`) != path {

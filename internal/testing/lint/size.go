@@ -14,11 +14,11 @@ const (
 	MaxFunctionLines = 60
 )
 
-// LongFunctions is the file that lists functions over the limit with their
-// length, "path Function lines" on each line. It may only shrink.
+// LongFunctions is the file that lists the functions that exceed the limit. Each line has the form
+// "path Function lines". The list may only shrink.
 const LongFunctions = "internal/testing/lint/long_functions.txt"
 
-// FileLength refuses Go files over [MaxFileLines].
+// FileLength reports Go files that are longer than [MaxFileLines].
 func FileLength(m *Module) []Finding {
 	var out []Finding
 	for s := range m.sources() {
@@ -79,7 +79,7 @@ func longFunctions(m *Module) (map[string]int, []Finding) {
 	return allowed, out
 }
 
-// functionName is Name or Type.Name.
+// functionName returns Name for a function and Type.Name for a method.
 func functionName(f *ast.FuncDecl) string {
 	if f.Recv == nil || len(f.Recv.List) == 0 {
 		return f.Name.Name

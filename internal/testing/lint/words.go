@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// forbidden are words that must not be published. They are put together here
-// so that this file does not contain them.
+// forbidden lists the words that must not be published. Each word is concatenated from parts, so
+// that this file does not contain it.
 var forbidden = []struct {
 	pattern *regexp.Regexp
 	why     string

@@ -31,7 +31,7 @@ type ambush struct {
 	frozen  bool // only range transfers store records
 }
 
-const ambushes = 4 // in a run
+const ambushes = 4 // number of ambushes per run
 
 // newAmbush returns the run's ambush, or nil if it has none. It uses a separate random source.
 func newAmbush(seed uint64) *ambush {
@@ -63,12 +63,12 @@ func (a *ambush) hold(m *wire.Store) func(send func()) {
 	return nil
 }
 
-// leaves reports whether clients must leave a key alone for now.
+// leaves reports whether clients must currently avoid a key.
 func (a *ambush) leaves(key string) bool {
 	return a != nil && (a.key == key || a.quiet && a.key != "")
 }
 
-// lieInWait begins the ambushes of a run.
+// lieInWait schedules the ambushes of a run.
 func (c *cluster) lieInWait() {
 	if c.fenced {
 		c.ambush.quiet = true

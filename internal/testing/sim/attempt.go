@@ -110,7 +110,7 @@ func (s *shell) hold(a *operation.Attempt, to *node) func(send func()) {
 	return nil
 }
 
-// staleEpoch is the cause of an error of kind StaleLayout: the replica's epoch.
+// staleEpoch is the cause of a StaleLayout error. Its value is the replica's epoch.
 type staleEpoch foci.Epoch
 
 func (staleEpoch) Error() string { return "newer layout" }

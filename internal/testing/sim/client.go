@@ -87,7 +87,7 @@ type client struct {
 	ahead   time.Duration       // extra clock offset, until the clock is corrected
 	epoch   foci.Epoch          // epoch of the newest layout that the client knows
 	running int                 // number of operations in progress
-	own     map[string]own      // by key; lost on restart, like turns
+	own     map[string]own      // result of the last swap of each key; lost on restart, like turns
 	turns   map[string][]func() // by key: swaps queued behind the running swap
 	token   uint64              // fencing token with which the client believes it holds the lock
 	proc    *simmesh.Process
@@ -123,7 +123,7 @@ func (c *client) config(level foci.Level) quorum.Config {
 	return quorum.Config{
 		Plan: c.plan(), Level: level, Hedge: c.Between(0, 30*time.Millisecond), Deadline: c.Now + patience,
 		Clock: c.wall, Nonce: c.nonce,
-		LeastAwaited: 1, // contents are short here
+		LeastAwaited: 1, // simulated content is only a few bytes long
 	}
 }
 
@@ -143,10 +143,10 @@ func (c *client) plan() quorum.Plan {
 	return p
 }
 
-// learn takes the newest layout.
+// learn adopts the newest layout.
 func (c *client) learn() { c.adopt(c.cluster.epoch) }
 
-// adopt takes a layout, unless the client has a newer one.
+// adopt switches to the layout of epoch e, unless the client already has a newer layout.
 func (c *client) adopt(e foci.Epoch) {
 	if c.epoch < e {
 		c.epoch = e
@@ -154,8 +154,7 @@ func (c *client) adopt(e foci.Epoch) {
 	}
 }
 
-// next does one random operation, or a burst of appends, and then goes on
-// after a pause.
+// next runs one random operation or a burst of appends, and schedules itself again after a pause.
 func (c *client) next() {
 	if c.over {
 		return
@@ -198,7 +197,7 @@ func (c *client) level(key string) foci.Level {
 	return foci.Quorum
 }
 
-// leave kills the client's process, whatever it is doing, and starts a new one.
+// leave kills the client's process, even in the middle of an operation, and starts a new process.
 func (c *client) leave() {
 	c.Leaves++
 	c.running, c.own, c.turns = 0, nil, nil

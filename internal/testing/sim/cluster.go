@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
-// wallStart is the wall clock at virtual time 0: high enough that a clock an
-// hour slow is still positive.
+// wallStart is the wall clock at virtual time 0. It is high enough that a clock that runs an hour
+// behind is still positive.
 const wallStart = int64(24 * time.Hour)
 
 // cluster holds all state of one run.
@@ -61,7 +61,7 @@ func (c *cluster) misend(format string, args ...any) {
 
 const (
 	maxGroups = 5
-	spares    = 2 // nodes beyond the groups, for changes of layout
+	spares    = 2 // extra nodes that layout changes can move data to
 	callers   = 4
 )
 
@@ -123,7 +123,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	return c
 }
 
-// drawLinks draws the configuration of a run's links.
+// drawLinks picks a random configuration for the links of a run.
 func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	return simmesh.Config{
 		Mutants: c.mutant.links(),

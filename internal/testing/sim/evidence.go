@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// needsEvidence reports whether evidence from another owner may lift a refusal.
+// needsEvidence reports whether a refused request might be accepted with evidence from another
+// owner.
 func (n *node) needsEvidence(e version.Evidence, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked
 }

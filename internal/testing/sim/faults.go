@@ -160,8 +160,8 @@ func (c *cluster) allBut(cl *client, but *node) []pair {
 	return pairs
 }
 
-// cutOff cuts the paths of pairs in one direction or both, in one table or all, for
-// a while. Links detect it by silence.
+// cutOff temporarily cuts the paths between the given pairs, in one or both directions and in one
+// or all route tables. Links notice the cut only because no messages arrive.
 func (c *cluster) cutOff(pairs []pair, inward, outward bool, most time.Duration) {
 	tables := allTables
 	if k := c.Rand.IntN(6); k < len(tables) {
@@ -242,10 +242,10 @@ func (c *cluster) collect() {
 	}
 }
 
-// destroys reports whether a node may agree to destroy a tombstone, and destroy it, given the
-// owners as of epoch since. It may not while it knows of a transfer of the range. The new
-// owner pulls from one source after another, and would keep records older than a tombstone
-// that was destroyed between two pulls.
+// destroys reports whether a node may agree to destroy a tombstone, and then destroy it, given the
+// owners as of the epoch since. The node must refuse while it knows of a transfer of the range. The
+// new owner pulls from one source after another, so it would keep older records if the tombstone
+// were destroyed between two pulls.
 func (n *node) destroys(tokenRange int, since foci.Epoch) bool {
 	l := n.layouts[n.epoch]
 	return n.up && !n.lost() && l.since[tokenRange][0] == since && (!l.moving(tokenRange) || n.mutant == DestroyMoving)

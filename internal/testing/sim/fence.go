@@ -63,7 +63,7 @@ func (c *client) fence(i int, level foci.Level, then func()) {
 	})
 }
 
-// guards reports whether a change is to have a token.
+// guards reports whether a change should carry a fencing token.
 func (c *client) guards(a check.Action, key string) bool {
 	if !c.fenced || c.over || a == check.Append {
 		return false
@@ -140,7 +140,7 @@ func (s *store) guards(id foci.ID) bool {
 	return !f.At.IsZero() && f.At != s.log(id).ReplicaState().Base
 }
 
-// base is the replica's newest base of an object, synced or not.
+// base returns the newest base record of an object, whether synced or not.
 func (s *store) base(id foci.ID) *record.ReplicaState {
 	v := s.log(id).ReplicaState()
 	v.Newest = s.newest(id)

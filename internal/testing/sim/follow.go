@@ -40,7 +40,7 @@ func (c *client) inTurn(key string, run func()) {
 	run()
 }
 
-// turnEnds begins the next swap of a key.
+// turnEnds starts the next queued swap of a key.
 func (c *client) turnEnds(key string) {
 	waiting := c.turns[key]
 	if len(waiting) == 0 {

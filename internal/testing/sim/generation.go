@@ -31,8 +31,7 @@ func (n *node) decay() float64 {
 	return 0.1
 }
 
-// lose replaces the directory of a node that is down by an empty one, or by an older copy
-// of itself.
+// lose replaces the directory of a stopped node with an empty directory or an older copy.
 func (n *node) lose() {
 	n.disk = n.copied
 	if n.disk == nil || n.Chance(0.5) {
@@ -53,7 +52,7 @@ func (n *node) lose() {
 	n.inspect()
 }
 
-// lost reports whether the node's directory is not the one that the layout knows.
+// lost reports whether the node's directory differs from the one registered in the layout.
 func (n *node) lost() bool {
 	return n.epoch == 0 || n.layouts[n.epoch].births[n.at] != n.birth
 }

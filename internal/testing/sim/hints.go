@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// hint says that a group may lack something of an object.
+// hint records that a group may be missing records of an object.
 type hint struct {
 	id     foci.ID
 	missed foci.Group
@@ -93,7 +93,7 @@ func (k *keeper) keep(m *wire.Hint, reply func(quorum.Answer)) {
 	})
 }
 
-// plan delivers a hint some time later.
+// plan schedules the delivery of a hint.
 func (k *keeper) plan() {
 	if k.waits || len(k.kept) == 0 {
 		return
@@ -142,7 +142,7 @@ func (k *keeper) deliver() {
 	})
 }
 
-// crash drops what is in memory. Hints on disk stay.
+// crash discards the in-memory state. Hints on disk survive.
 func (k *keeper) crash() {
 	for h := range k.kept {
 		k.kept[h] = object.Missed{Any: true}

@@ -71,7 +71,7 @@ func (l *layout) change(tokenRange int, g foci.Group, e foci.Epoch) {
 	l.since[tokenRange][0], l.since[tokenRange][g] = e, e
 }
 
-// storing returns the nodes that own anything.
+// storing returns the nodes that own at least one token range.
 func (l *layout) storing() (all []engine.Endpoint) {
 	for at := range engine.Endpoint(l.groups + spares) {
 		if l.groupOf(at, 0) != 0 || l.groupOf(at, 1) != 0 {
@@ -131,8 +131,8 @@ func (l *layout) othersSwitched(at engine.Endpoint, tokenRange int) bool {
 // the current state.
 type change func(next *layout, e foci.Epoch) bool
 
-// apply makes a change to the newest layout. Most nodes are told of it, at different
-// times; the others learn of it by requests.
+// apply changes the newest layout. Most nodes are notified, each at a different time. The other
+// nodes learn of the change from incoming requests.
 func (c *cluster) apply(f change) bool { return c.applyTo(c.epoch, f) }
 
 func (c *cluster) applyTo(from foci.Epoch, f change) bool {
@@ -162,8 +162,8 @@ func (n *node) learn(within time.Duration) {
 	})
 }
 
-// adopt writes the epoch of a newer layout into the node's log. The node works by that
-// layout when the record is durable.
+// adopt writes the epoch of a newer layout to the node's log. The node starts using that layout
+// once the record is durable.
 func (n *node) adopt(e foci.Epoch) {
 	if e > n.disk.logged {
 		n.write(&pending{epoch: e, synced: []func(bool, error){func(bool, error) { n.adopted() }}})

@@ -31,7 +31,7 @@ func (c *cluster) beginAhead() {
 	}
 }
 
-// step moves a clock, and back after a while.
+// step shifts a clock and shifts it back after a while.
 func (c *cluster) step(ahead *time.Duration, by, within time.Duration) {
 	*ahead += by
 	c.After(within, func() {
@@ -101,6 +101,6 @@ func (c *cluster) lie() {
 	}
 }
 
-// newLiar returns a random source of its own, so that lies do not change the other
-// faults of a seed.
+// newLiar returns a separate random source, so that forged records do not affect the other faults
+// of a seed.
 func newLiar(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x6c696172)) }

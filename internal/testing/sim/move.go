@@ -69,7 +69,7 @@ func (n *node) handover(m *move) rangetransfer.Config {
 	}
 }
 
-// current reports whether the mover's move is still to be carried out.
+// current reports whether the mover's transfer is still needed.
 func (m *mover) current() bool {
 	if !m.up || m.born != m.life {
 		return false
@@ -78,7 +78,7 @@ func (m *mover) current() bool {
 	return have != nil && *have == m.move
 }
 
-// next takes the machine's next step.
+// next runs the next step of the transfer state machine.
 func (m *mover) next() {
 	if !m.current() {
 		return
@@ -97,7 +97,7 @@ func (m *mover) next() {
 		m.destroy()
 		doubts := m.disk.promises.TakeOver(&m.heir)
 		if m.mutant != ProgressAhead && doubts.IsZero() {
-			m.complete() // all that was pulled is durable
+			m.complete() // all pulled records are durable
 			return
 		}
 		m.note(doubts)
@@ -107,7 +107,7 @@ func (m *mover) next() {
 	}
 }
 
-// complete proposes that the move is done, now that all is durable.
+// complete proposes a layout that marks the move as done. All pulled records must be durable.
 func (m *mover) complete() {
 	if !m.current() {
 		return
@@ -214,7 +214,8 @@ func (p *pull) page() {
 	})
 }
 
-// ask sends a request to the old owner. It calls then on success and ends the pull on error.
+// ask sends a request to the old owner. On success it calls the function then. On error it ends the
+// pull.
 func (p *pull) ask(m wire.Aimed, then func(*quorum.Answer)) {
 	q := quorum.NewSingle(p.from.Group, m)
 	p.hints.client.runAmong(q, p.Now+time.Second, nil, func() {

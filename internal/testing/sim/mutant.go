@@ -40,7 +40,7 @@ const (
 
 	SealAtDoor       Mutant = "seal-at-door"      // a record's epoch is checked on arrival, not in log order
 	SealForgotten    Mutant = "seal-forgotten"    // a crash forgets the epoch record
-	ShortSeal        Mutant = "short-seal"        // a range transfer pulls from one old owner too few
+	ShortSeal        Mutant = "short-seal"        // a range transfer pulls from one fewer old owner than required
 	EmptyDirVotes    Mutant = "empty-dir-votes"   // a wiped directory keeps its disk generation
 	SnapshotVotes    Mutant = "snapshot-votes"    // a directory restored from an older copy keeps its disk generation
 	VoteBeforeDone   Mutant = "vote-before-done"  // a backend joins quorums as soon as it becomes the owner
@@ -71,7 +71,7 @@ const (
 	PutsIgnorePromises    Mutant = "puts-ignore-promises"    // a replica accepts puts older than its promise
 	AppendsIgnorePromises Mutant = "appends-ignore-promises" // a replica accepts appends older than its promise
 	RepairsIgnorePromises Mutant = "repairs-ignore-promises" // a replica accepts any repair older than its promise
-	HeldByFewer           Mutant = "held-by-fewer"           // a repair overrides a promise with one holder too few
+	HeldByFewer           Mutant = "held-by-fewer"           // a repair overrides a promise with one fewer holder than required
 	PromiseForgotten      Mutant = "promise-forgotten"       // a promise evicted from the table is forgotten
 	PromiseInMemory       Mutant = "promise-in-memory"       // a crash forgets all promises
 	NoUnconfirmed         Mutant = "no-unconfirmed"          // a swap is refused because of unconfirmed content
@@ -82,7 +82,7 @@ const (
 	InheritedAcked        Mutant = "inherited-acked"         // a backend acknowledges transferred records regardless of promises
 	InheritedCounts       Mutant = "inherited-counts"        // unconfirmed transferred records count toward a quorum
 	PromisesLeft          Mutant = "promises-left"           // a transfer omits the promises
-	OwnUnderWay           Mutant = "own-under-way"           // a swap is refused while a record of its own may still take effect
+	OwnUnderWay           Mutant = "own-under-way"           // a swap is refused although one of its own records may still take effect
 	NewestIsState         Mutant = "newest-is-state"         // content is compared by its newest transaction only
 
 	// Mutants of strict objects, which accept only compare-and-set.
@@ -107,7 +107,7 @@ const (
 	MoveFixed     Mutant = "move-fixed"      // a request that must not be sent twice is sent twice
 	MoveForEver   Mutant = "move-for-ever"   // a request may move between channels without limit
 	KeepBoth      Mutant = "keep-both"       // two channels may share a slot
-	KeepStale     Mutant = "keep-stale"      // a new incarnation resets nothing
+	KeepStale     Mutant = "keep-stale"      // a link keeps its old state when the peer restarts
 	FailAtOnce    Mutant = "fail-at-once"    // a lost channel fails its requests instead of moving them
 	NoRedial      Mutant = "no-redial"       // a peer that is down is not dialled again
 )

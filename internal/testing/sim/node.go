@@ -21,11 +21,11 @@ type node struct {
 	up     bool // the node is serving
 	born   int  // incarnation; work from an earlier incarnation never finishes
 	disk   *store
-	copied *store        // an older copy of disk; nil: none
+	copied *store        // an older copy of disk, or nil
 	epoch  foci.Epoch    // epoch of the layout in use, which is recorded in the log
 	birth  int           // disk generation
 	whole  [ranges]bool  // by token range: the directory holds everything that an owner must have
-	clock  time.Duration // how far its clock is off
+	clock  time.Duration // offset of the node's clock
 	ahead  time.Duration // added to clock until it is corrected
 	ready  time.Duration // the node is out of quorum until this time
 	hints  *keeper
@@ -38,7 +38,7 @@ type node struct {
 // wall reads the node's clock.
 func (n *node) wall() int64 { return wallStart + int64(n.Now+n.clock+n.ahead) }
 
-// unsyncedKept is how many of the unsynced records a crash happens to keep.
+// unsyncedKept picks how many unsynced records survive a crash.
 func (n *node) unsyncedKept() int {
 	switch n.Rand.IntN(3) {
 	case 1:
@@ -69,7 +69,7 @@ func (n *node) crash(keep int) {
 	n.hints.crash()
 }
 
-// start brings a crashed node back.
+// start restarts a crashed node.
 func (n *node) start() {
 	n.up = true
 	n.proc.Start()
@@ -251,7 +251,7 @@ func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 	return quorum.Answer{Msg: rep, Body: body}
 }
 
-// put stores a record with the evidence for its time.
+// put stores a record, using the given evidence to validate its timestamp.
 func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.Answer)) {
 	if err := n.sealed(m); err != nil {
 		reply(quorum.Answer{Err: err})

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
-// authoredError is an error reply with the node that made it: a relay passes an owner's
-// errors on unchanged.
+// authoredError is an error response together with the node that produced it. The origin is needed
+// because a relay forwards an owner's errors unchanged.
 type authoredError struct {
 	at  engine.Endpoint
 	err error
@@ -22,7 +22,7 @@ type authoredError struct {
 func (s *authoredError) Error() string { return s.err.Error() }
 func (s *authoredError) Unwrap() error { return s.err }
 
-// receive takes a request for the node, or for a node that it relays to.
+// receive handles a request that is addressed to this node or is to be relayed through it.
 func (n *node) receive(p *parcel, reply func(quorum.Answer)) {
 	if p.to != n {
 		n.forward(p, reply)
@@ -39,9 +39,9 @@ func (n *node) signed(a quorum.Answer) quorum.Answer {
 	return a
 }
 
-// forward relays a request over the node's own channel, and the response back, by the
-// rules of the mesh's relay: NoRoute and Busy when nothing was sent, Unreachable
-// when the owner or its response was lost.
+// forward relays a request over the node's own channel and relays the response back. Like the
+// production relay, it returns NoRoute or Busy if nothing was sent, and Unreachable if the owner or
+// its response was lost.
 func (n *node) forward(p *parcel, reply func(quorum.Answer)) {
 	if !n.up {
 		return
@@ -151,8 +151,7 @@ func (s *shell) rerouted() {
 	s.do(s.machine.RouteChanged(nil, s.Now))
 }
 
-// tell announces to most clients with a channel to the node that another node is
-// reachable.
+// tell notifies most of the clients connected to n that the node up is reachable.
 func (n *node) tell(up *node) {
 	for _, cl := range n.clients {
 		s := cl.shell

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// promises is what a backend keeps for compare-and-set.
+// promises holds a backend's Paxos state for compare-and-set.
 type promises struct {
 	*promise.Table
 	durable promise.Durable
@@ -72,7 +72,7 @@ func (p *pull) askPromises() {
 	})
 }
 
-// note makes a note durable.
+// note persists a promise note.
 func (n *node) note(note promise.Note) {
 	if !note.IsZero() {
 		n.write(&pending{note: note})

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
-// Report is what happened in a run.
+// Report holds the results of a run.
 type Report struct {
 	Counts
 	Virtual time.Duration
@@ -31,20 +31,20 @@ type Counts struct {
 	Claims               int // layout changes that register such a directory
 	Rotten               int // records that an old owner could not read
 	Pulled, Sealed       int // records copied by transfers; records refused because owners had changed
-	Drops                int // tombstones destroyed, at one replica
+	Drops                int // tombstones destroyed, counted once per replica
 	Lost                 int // messages dropped by the network
 	Resent, Asked, Found int // retries; Have requests; Have responses that said "stored"
-	Stalled, Parked      int // replica requests that stalled; that were parked
-	Hinted, Delivered    int // hints kept, and delivered to their groups
+	Stalled, Parked      int // replica requests that stalled; replica requests that were parked
+	Hinted, Delivered    int // hints stored; hints delivered to their groups
 	Denied, Brought      int // write-backs denied to read-only clients; write-backs that a replica did for them
-	Relayed, Declined    int // requests relayed, and those that a relay declined
+	Relayed, Declined    int // requests relayed; requests that a relay declined
 	Inquiries, Vouched   int // inquiries for evidence of a timestamp; inquiries that found it
 	Ahead, Lies          int // runs whose clocks began two days ahead; forged records sent
 	Voided, Replaced     int // versions voided; voided versions that were current
 	Promised, Proposed   int // ballots; changes and reads by compare-and-set
 	Swapped, Refused     int // conditions that held; conditions that failed
-	Fenced, Outdated     int // changes with a fencing token, and those that had lost the lock
-	Followed, Reserved   int // conditional changes that skipped the prepare phase; that reused a refused change's ballot
+	Fenced, Outdated     int // changes with a fencing token; such changes by clients that had lost the lock
+	Followed, Reserved   int // conditional changes that skipped the prepare phase; changes that reused a refused change's ballot
 	Outbid, Confirmed    int // plain changes blocked by a Paxos promise; reads blocked by one
 	Paged, Reread        int // Paged counts page requests after the listing. Reread counts downloads whose records changed.
 	Astray               int // requests refused by clock-skewed nodes
@@ -141,7 +141,7 @@ const (
 	maxDrain   = time.Minute
 )
 
-// heal ends all faults for good.
+// heal ends all faults permanently.
 func (c *cluster) heal() {
 	c.over = true
 	c.Network.Heal()
@@ -194,7 +194,7 @@ func endless(format string, args ...any) error {
 	return &check.Broken{Promise: "E", What: fmt.Sprintf(format, args...)}
 }
 
-// readBack gets every key from all groups, which makes them equal (read repair).
+// readBack reads every key from all groups, so that read repair brings the replicas in sync.
 func (c *cluster) readBack() error {
 	c.After(path.MaxRest, func() {}) // wait until relays that had no path are retried
 	if err := c.drain(); err != nil {
@@ -269,8 +269,8 @@ func (c *cluster) verify() error {
 	return check.Register(c.history, 20*time.Second)
 }
 
-// logged reports whether some replica still has the transaction, or may have
-// destroyed it because all of them had a newer tombstone.
+// logged reports whether any replica still holds the transaction, or whether the transaction may
+// have been destroyed because all replicas had a newer tombstone.
 func (c *cluster) logged(key string, o *check.Op) bool {
 	id := objectID(key)
 	if !c.dropped[id].Less(o.Version) {

@@ -27,7 +27,7 @@ type shell struct {
 // call is an operation, as its caller sees it.
 type call struct {
 	limit  time.Duration // deadline
-	among  []foci.Group  // the only groups to ask; nil: all of the layout
+	among  []foci.Group  // groups to ask; nil means all groups in the layout
 	prompt foci.Group    // if not 0, the only group whose responses are not delayed
 	done   func()
 	ends   int
@@ -48,7 +48,7 @@ func newShell(c *client) *shell {
 		}
 	}
 	s.machine = operation.New(operation.Config{
-		// Payloads are small here, and Have is to be asked all the same.
+		// Use Have requests even though simulated payloads are small.
 		Txn:    txn.Config{Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.growth, Resends: 5, AskAbove: 1},
 		Linger: c.Between(stall, time.Second), Ended: s.ended,
 	})
@@ -65,7 +65,7 @@ func newShell(c *client) *shell {
 	return s
 }
 
-// run runs an operation; done is called once, unless the client leaves.
+// run runs an operation and calls done once, unless the client's process is killed first.
 func (c *client) run(m quorum.Machine, deadline time.Duration, done func()) {
 	r := &call{done: done}
 	if c.Chance(0.1) && !c.over {
@@ -74,7 +74,7 @@ func (c *client) run(m quorum.Machine, deadline time.Duration, done func()) {
 	c.shell.start(m, deadline, r)
 }
 
-// runAmong runs an operation that asks some groups only.
+// runAmong is like run, but sends requests only to the given groups.
 func (c *client) runAmong(m quorum.Machine, deadline time.Duration, among []foci.Group, done func()) {
 	c.shell.start(m, deadline, &call{among: among, done: done})
 }
@@ -131,7 +131,7 @@ func (s *shell) schedule() {
 	})
 }
 
-// answer calls the caller back, unless its process has ended.
+// answer runs the caller's callback, unless the caller's process has ended.
 func (s *shell) answer(o *operation.Operation) {
 	r := o.Ref.(*call)
 	if r.ends++; r.ends > 1 || s.Now > r.limit || r.idle {
@@ -152,7 +152,7 @@ func (s *shell) idle(o *operation.Operation) {
 	r.idle = true
 }
 
-// replan takes the newest layout.
+// replan updates an operation to the newest layout.
 func (s *shell) replan(o *operation.Operation) {
 	if s.closed {
 		return
@@ -172,14 +172,14 @@ func (s *shell) ended(asked codec.Message, o txn.Outcome) {
 	}
 }
 
-// leave ends the process: it resends nothing. Messages in flight may still arrive.
+// leave ends the process, so nothing is resent. Messages in flight may still arrive.
 func (s *shell) leave() {
 	s.proc.Crash()
 	s.closed = true
 	s.do(s.machine.Close(nil, s.Now))
 }
 
-// id is the node's identity; nodeOf is its inverse.
+// id returns the node's ID. nodeOf is the inverse.
 func (n *node) id() foci.NodeID { return idOf(n.at) }
 
 func idOf(at engine.Endpoint) foci.NodeID { return foci.NodeID{byte(at) + 1} }

@@ -40,7 +40,7 @@ func newStore(v Mutant) *store {
 	return s
 }
 
-// log is the visible log of an object, never nil.
+// log returns the visible log of an object. The result is never nil.
 func (s *store) log(id foci.ID) *object.Log {
 	if l := s.objects[id]; l != nil {
 		return l
@@ -58,7 +58,7 @@ func (s *store) replicaState(id foci.ID) record.ReplicaState {
 	return v
 }
 
-// from is the visible log from a version on.
+// from returns the visible records of an object, starting at version v.
 func (s *store) from(id foci.ID, v foci.Version) []record.Record {
 	recs := slices.Clone(s.log(id).From(v))
 	if s.mutant == ReadBeforeSync {
@@ -83,8 +83,8 @@ func (s *store) withUnsynced(id foci.ID) record.ReplicaState {
 	return v
 }
 
-// put writes a record; done is called when it is durable, or at once with an
-// error. evidence is the node's evidence for the record's time.
+// put writes a record. It calls done once the record is durable, or immediately on error. evidence
+// is used to validate the record's timestamp.
 func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done func(dup bool, err error)) {
 	admit, watermark := *m, s.watermark[arcOf(m.Record.ID)]
 	admit.Evidence = evidence
@@ -234,8 +234,8 @@ func without(l *object.Log, gone func(r *record.Record) bool) *object.Log {
 	return left
 }
 
-// crash loses the unsynced records from number keep on. The kept ones had
-// reached the disk by luck; recovery syncs them before it serves.
+// crash keeps the first keep unsynced records and loses the rest. The kept records happened to
+// reach the disk, and recovery syncs them before the node serves.
 func (s *store) crash(keep int) {
 	for _, p := range s.unsynced[:keep] {
 		_, _ = s.take(p)
@@ -296,7 +296,7 @@ func (s *store) writing(r *record.Record) bool {
 	return slices.ContainsFunc(s.unsynced, func(p *pending) bool { return p.rec.ID == r.ID && p.rec.Version == r.Version })
 }
 
-// whenSynced calls f when all that is in the log now is durable.
+// whenSynced calls f once every record that is currently in the log is durable.
 func (s *store) whenSynced(f func()) {
 	if len(s.unsynced) == 0 {
 		f()
@@ -306,7 +306,7 @@ func (s *store) whenSynced(f func()) {
 	last.synced = append(last.synced, func(bool, error) { f() })
 }
 
-// clone returns a copy of what is durable.
+// clone returns a copy of the store's durable state.
 func (s *store) clone() *store {
 	c := *s
 	c.objects, c.unsynced, c.logged = make(map[foci.ID]*object.Log, len(s.objects)), nil, s.epoch

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// content is what a client read of a key.
+// content is the result of a client's read of a key.
 type content struct {
 	state   record.State
 	version foci.Version // set if a single record holds all of the content; otherwise zero
@@ -90,7 +90,7 @@ func (c *client) refused(i int, p *paxos.Proposer) {
 	}
 }
 
-// record is the record of an operation, without its version.
+// record builds the record for an operation, without a version.
 func (c *client) record(op record.Op, o *check.Op) record.Record {
 	rec := record.Record{Entry: record.Entry{Op: op}, ID: objectID(o.Key), Name: foci.Name{Bucket: bucket, Key: o.Key}, Payload: []byte(o.Value)}
 	rec.Size = uint64(len(rec.Payload))
@@ -98,7 +98,7 @@ func (c *client) record(op record.Op, o *check.Op) record.Record {
 	return rec
 }
 
-// propose makes the machine of a compare-and-set.
+// propose creates the state machine for a compare-and-set.
 func (c *client) propose(cfg *quorum.Config, change paxos.Change) *paxos.Proposer {
 	c.Proposed++
 	return paxos.New(*cfg, change)

@@ -143,7 +143,7 @@ type versionGet struct {
 	then  func()
 }
 
-// resolve finds the newest transaction, which the log must have.
+// resolve finds the object's newest transaction, which the surveyed log must contain.
 func (g *versionGet) resolve() {
 	cfg := g.config(foci.Quorum)
 	o := &g.history[g.op]

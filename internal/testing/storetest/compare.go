@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Compare says how the store differs from the model, in anything that its
-// methods can show; nil when it does not.
+// Compare returns an error that describes any observable difference between the store and the
+// model, or nil if they agree.
 func Compare(s Store, m *Model) error {
 	seen := make(map[foci.ID]bool)
 	var last foci.ID
@@ -51,7 +51,7 @@ func highest() (id foci.ID) {
 	return id
 }
 
-// CompareObject says how the store's object differs from the model's.
+// CompareObject is like Compare for a single object.
 func CompareObject(s Store, m *Model, id foci.ID) error {
 	log := m.Logs[id]
 	want := log.From(foci.Version{})
@@ -77,7 +77,7 @@ func CompareObject(s Store, m *Model, id foci.ID) error {
 	f := &wire.Fetch{ID: id, MaxBytes: foci.MaxPayload}
 	for tries := 1; ; tries++ {
 		rep, b, err := s.Fetch(f, nil)
-		if m.Forgets && foci.KindOf(err) == foci.Gone && tries < 1000 { // dropped since it was listed
+		if m.Forgets && foci.KindOf(err) == foci.Gone && tries < 1000 { // the record was dropped after it was listed
 			continue
 		}
 		if err != nil {
@@ -169,7 +169,7 @@ func compareLists(s Store, m *Model) error {
 	return nil
 }
 
-// tagOf is the tag of an object whose content is one record.
+// tagOf returns the tag of an object whose content is a single record.
 func tagOf(log *object.Log) (t wire.Tag) {
 	v := log.ReplicaState()
 	if !v.Exists() || v.Count != 1 {

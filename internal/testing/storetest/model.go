@@ -21,7 +21,7 @@ func testModel(t *testing.T, open func(t testing.TB) Store, forgets bool) {
 	defer func() { must(t, s.Close()) }()
 	m := NewModel()
 	m.Forgets = forgets
-	run := 0 // every run has keys of its own: opening a store costs more than a run
+	run := 0 // opening a store is slow, so the runs share one store and use distinct keys
 	rapid.Check(t, func(rt *rapid.T) {
 		run++
 		rt.Repeat(map[string]func(*rapid.T){

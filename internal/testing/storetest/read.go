@@ -26,7 +26,7 @@ func testFetchWindows(t *testing.T, s Store) {
 	id := records[0].ID
 	for _, c := range []struct {
 		f     wire.Fetch
-		bytes []uint32 // of each entry
+		bytes []uint32 // size of each entry
 		body  []byte
 		more  bool
 	}{
@@ -97,8 +97,8 @@ func testList(t *testing.T, s Store) {
 	}
 }
 
-// testPrefixes: of a common prefix the first key that is not removed is listed, or the
-// first one when removed keys are wanted.
+// testPrefixes checks that a listing returns one key per common prefix: the first key that is not
+// removed or, if removed keys are requested, the first key.
 func testPrefixes(t *testing.T, s Store) {
 	var records []record.Record
 	for i, k := range []string{"a", "a/1", "a/2", "b/", "b/x", "c", "c/1/2", "c/1/3", "d/1", "d/2"} {
@@ -110,7 +110,7 @@ func testPrefixes(t *testing.T, s Store) {
 	check(t, s, records...)
 	for _, c := range []struct {
 		l    wire.List
-		want []string // with > after keys whose prefix is skipped, and - before removed ones
+		want []string // ">" follows a key whose prefix is skipped; "-" precedes a removed key
 		more bool
 	}{
 		{wire.List{}, []string{"a", "-a/1", "a/2", "b/", "b/x", "-c", "c/1/2", "c/1/3", "-d/1", "-d/2"}, false},

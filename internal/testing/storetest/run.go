@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Run tests a store. open makes an empty one, whose clock says [Now].
+// Run runs the conformance suite. The function open must return an empty store whose clock reads
+// [Now].
 func Run(t *testing.T, open func(t testing.TB) Store) {
 	for _, c := range []struct {
 		name string
@@ -44,7 +45,7 @@ func Run(t *testing.T, open func(t testing.TB) Store) {
 	t.Run("ManyWriters", func(t *testing.T) { testManyWriters(t, open) })
 }
 
-// check stores the records and compares with the model.
+// check stores the records and compares the store with the model.
 func check(t *testing.T, s Store, records ...record.Record) *Model {
 	t.Helper()
 	m := NewModel()
@@ -163,7 +164,7 @@ func testClock(t *testing.T, s Store) {
 	must(t, err)
 	_, err = PutStore(s, &wire.Store{Record: Record(record.OpPut, "k", next.Version.Time+2, []byte("z"), nil), Repair: true})
 	wantKind(t, err, foci.ClockAhead)
-	dup, err := PutStore(s, &wire.Store{Record: r}) // it is there: no rule can undo that
+	dup, err := PutStore(s, &wire.Store{Record: r}) // the record is already stored, so no rule may reject the duplicate
 	if !dup || err != nil {
 		t.Fatalf("repeat: %v %v", dup, err)
 	}
@@ -193,7 +194,7 @@ func testWatermark(t *testing.T, s Store) {
 	}
 	old := Record(record.OpPut, "k", 40, []byte("y"), nil)
 	_, err = PutStore(s, &wire.Store{Record: old, Repair: true, Watermark: want})
-	wantKind(t, err, foci.BelowWatermark) // the watermark is another than the sender saw
+	wantKind(t, err, foci.BelowWatermark) // the watermark differs from the one that the sender saw
 }
 
 func testEpoch(t *testing.T, s Store) {
@@ -243,6 +244,6 @@ func testClose(t *testing.T, s Store) {
 	wantKind(t, Adopt(s, 1), foci.Closed)
 }
 
-// RunForgetting tests a store that may drop what is older than an object's base while
-// the test runs.
+// RunForgetting is like Run for a store that may drop records older than an object's base during
+// the test.
 func RunForgetting(t *testing.T, open func(t testing.TB) Store) { testModel(t, open, true) }

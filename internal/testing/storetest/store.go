@@ -29,13 +29,13 @@ type Store interface {
 	Close() error
 }
 
-// Now is the clock that the stores under test must have.
+// Now is the time that the clock of a store under test must return.
 const Now = int64(1_000_000_000_000_000_000)
 
 // Patience is how long a test waits for an acknowledgement.
 const Patience = 20 * time.Second
 
-// Record makes a record of the object bucket/key with a version of that time.
+// Record returns a record for the object bucket/key, whose version has the timestamp at.
 func Record(op record.Op, key string, at int64, payload, meta []byte) record.Record {
 	n := foci.Name{Bucket: "bucket", Key: key}
 	r := record.Record{ID: foci.ObjectID(n), Name: n, Meta: meta, Payload: payload}
@@ -49,14 +49,14 @@ func VoidMeta(at int64, above bool) []byte {
 	return (&record.Void{Version: foci.Version{Time: at, Nonce: uint64(at)*7 + 1}, Above: above}).Append(nil)
 }
 
-// Chunk makes a chunk of an upload.
+// Chunk returns the record for one chunk of an upload.
 func Chunk(upload byte, index uint32, at int64, payload []byte) record.Record {
 	r := Record(record.OpChunk, fmt.Sprintf("upload-%d", upload), at, payload, nil)
 	r.ID = foci.ChunkID("bucket", foci.UploadID{upload}, index)
 	return r
 }
 
-// Adopt has a store refuse everything of an epoch below e.
+// Adopt makes the store reject all requests from epochs earlier than e.
 func Adopt(s Store, e foci.Epoch) error {
 	return s.Adopt(e, func(uint64) foci.Epoch { return e })
 }
@@ -66,7 +66,7 @@ func Put(s Store, r record.Record) (dup bool, err error) {
 	return PutStore(s, &wire.Store{Target: wire.Target{Epoch: s.Epoch()}, Record: r})
 }
 
-// PutStore stores what a request asks for and waits.
+// PutStore sends a Store request to the store and waits for the result.
 func PutStore(s Store, req *wire.Store) (dup bool, err error) {
 	type outcome struct {
 		dup bool
@@ -82,17 +82,17 @@ func PutStore(s Store, req *wire.Store) (dup bool, err error) {
 	}
 }
 
-// Model is what a store should hold.
+// Model holds the expected contents of a store.
 type Model struct {
 	mu   sync.Mutex
 	Logs map[foci.ID]*object.Log
-	Name map[foci.ID]foci.Name // of objects, not chunks
+	Name map[foci.ID]foci.Name // names of objects; chunks have no entry
 
-	// Forgets says that the store may have dropped what is older than an object's base.
+	// Forgets reports whether the store may have dropped records older than an object's base.
 	Forgets bool
 }
 
-// NewModel is an empty model.
+// NewModel returns an empty model.
 func NewModel() *Model {
 	return &Model{Logs: make(map[foci.ID]*object.Log), Name: make(map[foci.ID]foci.Name)}
 }
@@ -112,7 +112,7 @@ func (m *Model) Add(r record.Record) (dup bool, err error) {
 	return l.Add(r)
 }
 
-// old reports whether a version is below its object's base, so that it may have been
+// old reports whether a version is older than its object's base, and may therefore have been
 // dropped.
 func (m *Model) old(id foci.ID, v foci.Version) bool {
 	m.mu.Lock()
@@ -135,7 +135,7 @@ func (m *Model) Drop(id foci.ID, v foci.Version) {
 	rest := new(object.Log)
 	for _, r := range m.Logs[id].From(foci.Version{}) {
 		if r.Version != v {
-			_, _ = rest.Add(r) // it was in a log
+			_, _ = rest.Add(r) // cannot fail, because the record comes from a valid log
 		}
 	}
 	m.Logs[id] = rest

@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "write what happens into the stories")
 
-// Dir is where a package keeps its stories.
+// Dir is the directory that holds a package's stories.
 const Dir = "testdata/stories"
 
 // Run runs each story of the package as a subtest. For each story, begin creates a state
@@ -106,7 +106,7 @@ func (s *Story) AtWake(word string, nextWake func() (time.Duration, bool)) time.
 	return now
 }
 
-// Wake describes when a machine wants its next tick.
+// Wake formats the time at which a state machine needs its next tick.
 func Wake(due time.Duration, ok bool) string {
 	if !ok {
 		return "never"
@@ -114,7 +114,7 @@ func Wake(due time.Duration, ok bool) string {
 	return "at " + due.String()
 }
 
-// Duration reads a time span, like 1.5s.
+// Duration parses a duration, such as 1.5s.
 func (s *Story) Duration(text string) time.Duration {
 	s.T.Helper()
 	d, err := time.ParseDuration(text)
@@ -124,7 +124,7 @@ func (s *Story) Duration(text string) time.Duration {
 	return d
 }
 
-// Number reads a number, like 7 or #7.
+// Number parses a number, such as 7 or #7.
 func (s *Story) Number(text string) int {
 	s.T.Helper()
 	n, err := strconv.Atoi(strings.TrimPrefix(text, "#"))
@@ -134,7 +134,7 @@ func (s *Story) Number(text string) int {
 	return n
 }
 
-// Kind reads a kind of error, with dashes for spaces, like no-quorum.
+// Kind parses an error kind, written with dashes for spaces, such as no-quorum.
 func (s *Story) Kind(name string) foci.Kind {
 	s.T.Helper()
 	for k := range foci.NumKinds {
@@ -146,7 +146,7 @@ func (s *Story) Kind(name string) foci.Kind {
 	return 0
 }
 
-// Class reads a class, like reg.
+// Class parses a traffic class, such as reg.
 func (s *Story) Class(name string) (c foci.Class) {
 	s.T.Helper()
 	if err := c.UnmarshalText([]byte(name)); err != nil {
@@ -155,7 +155,7 @@ func (s *Story) Class(name string) (c foci.Class) {
 	return c
 }
 
-// Options reads words like name=value; a word without = has no value.
+// Options parses words of the form name=value. A word without = gets an empty value.
 func Options(words []string) map[string]string {
 	all := make(map[string]string, len(words))
 	for _, w := range words {

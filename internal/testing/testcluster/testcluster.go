@@ -34,7 +34,7 @@ func Nodes(n int) [][]foci.Table { return slices.Repeat([][]foci.Table{{0}}, n) 
 type Cluster struct {
 	Layout  *layout.Layout
 	Nodes   []*node.Node // an entry is nil while that node is down
-	Addrs   []string     // to dial the nodes by
+	Addrs   []string     // addresses at which clients dial the nodes
 	cfg     Config
 	release func() // releases the reserved ports
 }
@@ -57,7 +57,7 @@ func (c *Cluster) init(port int) error {
 	for i, in := range c.cfg.Tables {
 		n := layout.PlanNode{Name: Name(i), Backends: []layout.PlanBackend{{Group: foci.Group(i%c.cfg.Groups + 1)}}}
 		for _, table := range in {
-			a, err := route.ParseAddress(fmt.Sprintf("127.0.0.%d:%d:2-%d", 1+table, port, table)) // another host for each table
+			a, err := route.ParseAddress(fmt.Sprintf("127.0.0.%d:%d:2-%d", 1+table, port, table)) // each route table uses a different loopback address
 			if err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ func (c *Cluster) Start(i int) (err error) {
 	return err
 }
 
-// Stop stops a node, unless it is down.
+// Stop stops a node. It does nothing if the node is already down.
 func (c *Cluster) Stop(i int) error {
 	n := c.Nodes[i]
 	if n == nil {

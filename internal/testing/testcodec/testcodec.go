@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Stable checks that encoding is stable across round trips. It decodes b into one, encodes
-// one, decodes the result into two, and requires two to encode identically. If b is not a
-// valid message, the error must be of kind Protocol.
+// Stable checks that encoding is stable across round trips. It decodes b into a message, encodes
+// that message, decodes the result into a second message, and requires both messages to encode
+// identically. If b is not a valid message, the error must be of kind Protocol.
 func Stable(t *testing.T, b []byte, one, two codec.Message) {
 	t.Helper()
 	if err := codec.Unmarshal(b, one); err != nil {

@@ -23,7 +23,7 @@ const (
 	slots    = (high - low) / slotSize
 )
 
-// Most is how many ports one reservation may have.
+// Most is the maximum number of ports in one reservation.
 const Most = slotSize - 1
 
 // Reserve reserves n consecutive free ports on 127.0.0.1 until the test ends, and returns the
@@ -38,7 +38,7 @@ func Reserve(t testing.TB, n int) (first int) {
 	return first
 }
 
-// Addr is one reserved address, as host:port.
+// Addr reserves one port and returns its address as host:port.
 func Addr(t testing.TB) string {
 	t.Helper()
 	return fmt.Sprintf("127.0.0.1:%d", Reserve(t, 1))
@@ -57,12 +57,12 @@ func find(n, low, slots int) (first int, release func(), err error) {
 		first = low + (start+i)%slots*slotSize
 		held, err := listen(first + Most)
 		if err != nil {
-			continue // another test has it
+			continue // another test has reserved this slot
 		}
 		if allFree(first, n) {
 			return first, func() { _ = held.Close() }, nil
 		}
-		_ = held.Close() // nothing was accepted
+		_ = held.Close() // the listener accepted no connections
 	}
 	return 0, nil, fmt.Errorf("no slot of %d free ports between %d and %d", n, low, low+slots*slotSize)
 }
@@ -71,14 +71,14 @@ func listen(port int) (net.Listener, error) {
 	return net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", port))
 }
 
-// allFree reports whether nobody listens on any of n ports.
+// allFree reports whether the n ports starting at first are all unused.
 func allFree(first, n int) bool {
 	for i := range n {
 		ln, err := listen(first + i)
 		if err != nil {
 			return false
 		}
-		_ = ln.Close() // nothing was accepted
+		_ = ln.Close() // the listener accepted no connections
 	}
 	return true
 }

@@ -9,8 +9,8 @@ type event struct {
 	run        func()
 }
 
-// events is a heap, the next event first. It is written out because a run
-// handles tens of thousands, and container/heap allocates for each.
+// events is a min-heap of events, ordered by time. It does not use container/heap, which allocates
+// for each of the tens of thousands of events in a run.
 type events []event
 
 func (e events) less(i, j int) bool {

@@ -35,7 +35,7 @@ func NewNetwork(w *World) *Network {
 	return &Network{World: w, Tables: map[Endpoint][]foci.Table{}, cut: map[Path]bool{}}
 }
 
-// Shared are the tables that two endpoints have in common.
+// Shared returns the route tables that two endpoints have in common.
 func (n *Network) Shared(a, b Endpoint) []foci.Table {
 	var both []foci.Table
 	for _, t := range n.Tables[a] {
@@ -46,8 +46,8 @@ func (n *Network) Shared(a, b Endpoint) []foci.Table {
 	return both
 }
 
-// Send runs f at the path's end, sometimes late, twice or never. It reports
-// whether f may run twice.
+// Send simulates a message by running f at the destination of p. It sometimes runs f late, twice or
+// never. It reports whether f may run twice.
 func (n *Network) Send(p Path, f func()) (doubled bool) {
 	copies := 1
 	if n.Chance(n.Doubled) {

@@ -17,19 +17,20 @@ type World struct {
 	pending int // number of queued events, excluding background events
 }
 
-// New makes a world at time 0. Streams of one seed are independent.
+// New creates a world at time 0. The same seed with different streams gives independent random
+// sequences.
 func New(seed, stream uint64) *World {
 	return &World{Rand: rand.New(rand.NewPCG(seed, stream))}
 }
 
-// After schedules f for the time when d has passed.
+// After schedules f to run after the duration d.
 func (w *World) After(d time.Duration, f func()) {
 	w.pending++
 	w.schedule(d, f, false)
 }
 
-// Background schedules f like After; [World.Settled] does not wait for it. It is for
-// events that repeat for ever.
+// Background schedules f like After, but [World.Settled] does not wait for f. Use it for events
+// that repeat forever.
 func (w *World) Background(d time.Duration, f func()) { w.schedule(d, f, true) }
 
 func (w *World) schedule(d time.Duration, f func(), background bool) {
@@ -37,7 +38,7 @@ func (w *World) schedule(d time.Duration, f func(), background bool) {
 	w.queue.push(event{w.Now + max(d, 0), w.serial, background, f})
 }
 
-// Run runs events while there are any and more returns true.
+// Run runs events until the queue is empty or the function more returns false.
 func (w *World) Run(more func() bool) {
 	for len(w.queue) > 0 && more() {
 		e := w.queue.pop()
@@ -50,19 +51,19 @@ func (w *World) Run(more func() bool) {
 	}
 }
 
-// Settled reports whether nothing is scheduled but background events.
+// Settled reports whether only background events remain.
 func (w *World) Settled() bool { return w.pending == 0 }
 
-// Next is the time of the next event; there must be one.
+// Next returns the time of the next event. The queue must not be empty.
 func (w *World) Next() time.Duration { return w.queue[0].at }
 
 // Chance returns true with probability p.
 func (w *World) Chance(p float64) bool { return w.Rand.Float64() < p }
 
-// Between draws a time from lo to hi.
+// Between returns a random duration between lo and hi.
 func (w *World) Between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(w.Rand.Int64N(int64(hi-lo)+1))
 }
 
-// UpTo draws a time from 0 to below d.
+// UpTo returns a random duration in [0, d).
 func (w *World) UpTo(d time.Duration) time.Duration { return time.Duration(w.Rand.Int64N(int64(d))) }

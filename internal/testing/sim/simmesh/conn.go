@@ -22,7 +22,7 @@ type conn struct {
 	l        *Link
 	to       *Process
 	path     engine.Path
-	broken   bool          // nothing arrives any more
+	broken   bool          // the connection delivers no more messages
 	there    bool          // the server has accepted the hello
 	toServer time.Duration // arrival time of the last message sent
 	toClient time.Duration
@@ -37,7 +37,7 @@ type conn struct {
 	told     bool // the state machine has been told of the loss
 	calls    []*Request
 	heard    int64
-	last     time.Duration // when something last arrived
+	last     time.Duration // arrival time of the last message received
 	asked    bool          // a ping is unanswered
 }
 
@@ -143,7 +143,7 @@ func (c *conn) close(why error) {
 		}
 		news := !c.told && !c.l.m.Retired(c.id)
 		c.told = true
-		c.l.last = c.Now // a reset is not silence
+		c.l.last = c.Now // a reset counts as activity from the peer
 		c.l.remove(c)
 		c.l.step(func(out []link.Effect, now time.Duration) []link.Effect { return c.l.m.Lost(out, now, c.id, why) })
 		if c.Linked && news && !c.draining && c.l.hasOpen(c.inc, foci.NumClasses) {
@@ -153,14 +153,14 @@ func (c *conn) close(why error) {
 			c.l.orphaned(q, c, why)
 		}
 	}
-	if c.Rand.IntN(4) == 0 { // a request may try to use it meanwhile
+	if c.Rand.IntN(4) == 0 { // a request may try to use the closed channel in the meantime
 		c.Background(c.UpTo(2*time.Millisecond), finish)
 		return
 	}
 	finish()
 }
 
-// usable reports whether the channel takes requests, as far as the machine knows.
+// usable reports whether the state machine considers the channel able to carry requests.
 func (c *conn) usable() bool { return c.open && !c.told && !c.draining && !c.l.m.Retired(c.id) }
 
 // String returns the channel's state, for error messages.

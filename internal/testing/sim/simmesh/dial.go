@@ -68,7 +68,7 @@ func (c *conn) greet(end func(error)) {
 			return
 		}
 		if c.Rand.IntN(40) == 0 && !c.Healed {
-			// The client reads it late, perhaps after the server's process has ended.
+			// The client reads the welcome late, perhaps after the server has exited.
 			c.Background(c.UpTo(handshake), func() {
 				c.inc = inc
 				end(nil)

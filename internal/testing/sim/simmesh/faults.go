@@ -8,8 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// Plan schedules probes, and faults of single connections and paths, from now
-// until the time span is over.
+// Plan schedules probes and faults of individual connections and paths for the duration span.
 func (m *Mesh) Plan(span time.Duration) {
 	for range 20 + m.Rand.IntN(40) {
 		m.Background(m.UpTo(span), m.Probe)
@@ -46,8 +45,8 @@ func (m *Mesh) fault() {
 	}
 }
 
-// anyConn returns a random connection that is not broken; nil when there is none. It
-// drops finished ones.
+// anyConn returns a random connection that is not broken, or nil if there is none. It also discards
+// finished connections.
 func (m *Mesh) anyConn() *conn {
 	kept := m.conns[:0]
 	var open []*conn
@@ -111,8 +110,8 @@ func (m *Mesh) Heal() {
 	})
 }
 
-// Reset breaks the link's channels in the given route tables, or a single such channel if one
-// is set. The dialing side notices within the given time.
+// Reset breaks the link's channels in the given route tables. If the argument one is true, it
+// breaks only a single channel. The dialing side notices within the given time.
 func (l *Link) Reset(tables []foci.Table, within time.Duration, one bool) {
 	if l == nil {
 		return

@@ -16,7 +16,7 @@ type Link struct {
 	*Mesh
 	p       *Process
 	to      *Process
-	tables  []foci.Table // in which the two processes reach each other
+	tables  []foci.Table // route tables in which the two processes can reach each other
 	prefers path.Classes
 	m       *link.Machine
 	conns   []*conn // connections known to the state machine, oldest first
@@ -24,7 +24,7 @@ type Link struct {
 	wake    time.Duration
 	state   link.State
 	since   time.Duration // time of the last state change
-	last    time.Duration // when something last arrived
+	last    time.Duration // arrival time of the last message received
 }
 
 // newLink creates a link that is kept open. Some links start out open only while in use, and
@@ -67,7 +67,7 @@ func (l *Link) addr(t foci.Table) route.Address {
 // IsUp reports whether a channel is open, as far as the link knows.
 func (l *Link) IsUp() bool { return l != nil && !l.dead && l.m.State() == link.Up }
 
-// Load is how many requests are on its channels.
+// Load returns the number of requests on the link's channels.
 func (l *Link) Load() (n int64) {
 	for _, c := range l.conns {
 		n += int64(len(c.calls))
@@ -137,7 +137,7 @@ func (l *Link) carryOut(out []link.Effect) {
 	l.arm()
 }
 
-// arm schedules the machine's next deadline.
+// arm schedules a timer for the state machine's next deadline.
 func (l *Link) arm() {
 	at, ok := l.m.NextWake()
 	if !ok || l.wake >= l.Now && l.wake <= at {

@@ -47,7 +47,7 @@ type Config struct {
 	Full    float64 // share of requests for which no channel has room
 }
 
-// Counts is what happened in a run, or in many.
+// Counts holds the event counters of one or more runs.
 type Counts struct {
 	Probes, Answered, Failed, Moved, Waited, Canceled, HandedOut, Twice, Poisoned int
 	Dials, Resets, MidHandshake, MidBody, Silences, Restarts, Drains, OneWays     int
@@ -79,7 +79,7 @@ type Broken struct {
 	What  string
 }
 
-// Error says when, and what was broken.
+// Error describes the violation and when it occurred.
 func (b *Broken) Error() string { return fmt.Sprintf("links: after %v: %s", b.After, b.What) }
 
 // broken records a violation, unless an earlier one is recorded.

@@ -6,8 +6,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Probe sends a request that carries only its number from a random process to
-// another.
+// Probe sends a numbered request without a payload between two random processes.
 func (m *Mesh) Probe() {
 	l := m.anyLink()
 	if l == nil {
@@ -33,7 +32,7 @@ func (m *Mesh) Probe() {
 	}
 }
 
-// anyLink returns a random link of a living process.
+// anyLink returns a random link of a running process.
 func (m *Mesh) anyLink() *Link {
 	if p := m.procs[m.Rand.IntN(len(m.procs))]; len(p.links) > 0 {
 		return p.links[m.Rand.IntN(len(p.links))]

@@ -20,7 +20,7 @@ type Process struct {
 	// Changed is called when a peer becomes reachable or unreachable.
 	Changed func(to engine.Endpoint, up bool)
 
-	listens bool // others dial it
+	listens bool // other processes dial this process
 	alive   bool
 	links   []*Link
 }
@@ -77,8 +77,8 @@ func (p *Process) Crash() {
 	}
 }
 
-// Drain makes the process announce on all channels that it takes no more requests,
-// and refuse connections.
+// Drain starts a graceful shutdown. The process announces on all channels that it accepts no more
+// requests, and refuses new connections.
 func (p *Process) Drain() {
 	p.Drains++
 	p.Up = false

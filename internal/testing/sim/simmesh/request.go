@@ -32,25 +32,25 @@ type Request struct {
 	Hold    func(send func())
 	// Accepted is called whenever a channel takes the request; it may be nil.
 	Accepted func(c link.Conn, t foci.Table)
-	// Done is called exactly once, unless the process ends before.
+	// Done is called exactly once, unless the process ends first.
 	Done func(answer any, err error)
 
 	// Fields of probes. A probe is lost only with its connection, and arrives in order.
 	pieces int  // number of fragments in the request
 	parts  int  // number of fragments in the response
-	fixed  bool // it must not be sent twice
+	fixed  bool // the request must not be sent twice
 	stream bool // the caller gets the response as soon as its first fragment arrives
-	poison bool // the server breaks the connection when it receives it
+	poison bool // the server breaks the connection on receiving the request
 
 	p        *Process
 	l        *Link // nil for a request to the process itself
 	number   int
-	doubled  bool // the network may have duplicated it
+	doubled  bool // the network may have duplicated the request
 	moves    int
 	since    time.Duration
 	sent     int
 	executed int
-	got      int // parts of the reply, on its present channel
+	got      int // response fragments received on the current channel
 	ended    int
 	on       *conn
 }
@@ -58,7 +58,7 @@ type Request struct {
 // Sent reports whether a channel accepted the request, which may therefore have arrived.
 func (q *Request) Sent() bool { return q.sent > 0 }
 
-// Moved reports whether it was sent more than once.
+// Moved reports whether the request was sent more than once.
 func (q *Request) Moved() bool { return q.sent > 1 || q.doubled }
 
 // Send sends a request to another process, or to this one.
@@ -203,9 +203,9 @@ func (c *conn) send(q *Request) error {
 	return nil
 }
 
-// transmit sends a request of the cluster, which may be lost, duplicated and
-// reordered by itself. A request in flight when its connection breaks may arrive; a
-// response does not.
+// transmit sends a request that is not a probe. Each such request may be lost, duplicated or
+// reordered independently of its connection. If the connection breaks, a request in flight may
+// still arrive, but a response in flight is lost.
 func (c *conn) transmit(q *Request) {
 	arrive := func() {
 		if c.broken && c.Chance(0.5) {
@@ -288,7 +288,7 @@ func (q *Request) Cancel() {
 }
 
 func (q *Request) fail(err error) {
-	if q.ended == 0 || foci.KindOf(err) != foci.Unreachable { // a canceled request may still fail where it waited
+	if q.ended == 0 || foci.KindOf(err) != foci.Unreachable { // a request that was canceled while queued may still fail later
 		q.end(nil, err)
 	}
 }

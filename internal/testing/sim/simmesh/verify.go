@@ -77,7 +77,7 @@ func (m *Mesh) Verify() *Broken {
 	return m.Err
 }
 
-// VerifyIdle checks that no request waits when no caller is left.
+// VerifyIdle checks that no request is still pending after all callers have finished.
 func (m *Mesh) VerifyIdle() *Broken {
 	for _, p := range m.procs {
 		for _, l := range p.links {
