@@ -19,7 +19,7 @@ type Beacon struct {
 	Route Route
 }
 
-// Append appends the binary encoding to b.
+// Append appends the beacon's binary encoding to the given slice.
 func (b *Beacon) Append(to []byte) []byte {
 	to = codec.AppendU64(codec.AppendU64(to, uint64(b.Time)), b.Nonce)
 	return b.Route.append(codec.AppendString(to, b.Cluster))

@@ -132,7 +132,7 @@ func decodeRoutes(rd *codec.Reader) []Route {
 
 func (p *RouteProof) size() int { return 4 + len(p.Cert) + 4 + len(p.Sig) }
 
-// appendProofs appends the proofs of the routes, identified by route index. It appends no proofs if
+// appendProofs appends the proofs of the routes, in route order. It appends no proofs if
 // no route has one.
 func appendProofs(b []byte, all []Route) []byte {
 	if !slices.ContainsFunc(all, func(r Route) bool { return !r.Proof.IsZero() }) {

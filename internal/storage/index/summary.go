@@ -117,7 +117,7 @@ func (s *Summary) append(b []byte) []byte {
 	return s.appendSet(s.appendState(binary.AppendUvarint(b, s.Total)))
 }
 
-// appendSet encodes the trailing fields of an object row.
+// appendSet appends s.Set to an object row, unless it is the default set.
 func (s *Summary) appendSet(b []byte) []byte {
 	if s.Set != 0 {
 		b = binary.LittleEndian.AppendUint32(b, s.Set)
@@ -176,7 +176,7 @@ const (
 	entryLength   = 1 << 6 // the payload length differs from the content size and is stored separately
 )
 
-// appendPlaced encodes an entry without its version, and its place. It is a version row.
+// appendPlaced encodes a version row: an entry without its version, and the entry's location.
 //
 // The fields that neighbouring rows tend to share come first, and the random ones last: Snappy
 // shortens only runs of four repeated bytes or more.

@@ -19,7 +19,7 @@ func (b *Backend) enter(batch *commitBatch) error {
 		return err
 	}
 	b.visibleBatch.Store(batch.number)
-	_ = batch.rows.Close() // returns it to its pool
+	_ = batch.rows.Close() // Close returns the rows to their pool
 	b.totals.store(t)
 	b.live.change(batch.live)
 	b.visibleSegment.Store(batch.end.Segment)
@@ -32,7 +32,7 @@ func (b *Backend) enter(batch *commitBatch) error {
 	return nil
 }
 
-// settle answers the callers of a batch. An index error makes the backend read-only.
+// settle reports a batch's outcome to its callers. An index error makes the backend read-only.
 func (b *Backend) settle(batch *commitBatch, err error) {
 	if err != nil {
 		err = b.stop(&foci.Error{

@@ -27,7 +27,7 @@ type commitBatch struct {
 	changes    []digest.Change  // changes to the digest sums
 	erases     bool             // the batch erases objects
 	forgets    bool             // an erased object is not a tombstone covered by the watermark
-	watermarks index.Watermarks // after the batch
+	watermarks index.Watermarks // the watermarks after this batch
 	epoch      foci.Epoch
 
 	before  <-chan struct{} // closed when the previous batch has been applied or has failed
@@ -35,8 +35,8 @@ type commitBatch struct {
 
 	mu       sync.Mutex // guards the fields below
 	finished bool
-	err      error  // why it did not become visible, once finished
-	again    []item // duplicates of records of this batch: they share its outcome
+	err      error  // why the batch did not become visible; valid once finished
+	again    []item // duplicates of this batch's records, which share the batch's outcome
 }
 
 // share makes the item wait for the batch. If the batch has already finished, share returns its
@@ -94,7 +94,8 @@ func (c *committer) pace() {
 	}
 }
 
-// maxYields bounds how long a batch is held back while it grows.
+// maxYields bounds the number of scheduler yields for which a batch is delayed to collect more
+// records.
 const maxYields = 64
 
 // moving returns the number of batches that are waiting for the index or have not been

@@ -9,7 +9,7 @@ import (
 
 // Buckets provides the per-bucket settings of a layout that a backend needs.
 type Buckets interface {
-	// AsOf is the epoch of the layout.
+	// AsOf returns the epoch of the layout that the settings come from.
 	AsOf() foci.Epoch
 	// SetOf returns the number of the set of groups that stores a bucket. Set 0 is the default.
 	SetOf(bucket string) uint32

@@ -10,12 +10,13 @@ import (
 // summed adds a checksum to a small JSON file that is replaced atomically. Embed it as the last
 // field.
 type summed struct {
-	Sum uint32 `json:"sum"` // the CRC-32C of the file with 0 in this place
+	Sum uint32 `json:"sum"` // CRC-32C of the file, computed with this field set to 0
 }
 
 func (s *summed) sum() *uint32 { return &s.Sum }
 
-// encodeSummed encodes a file that embeds summed. Its other fields can always be encoded.
+// encodeSummed encodes t, which embeds summed, with its checksum. The other fields of t must always
+// be encodable.
 func encodeSummed(t interface{ sum() *uint32 }) []byte {
 	*t.sum() = 0
 	text, _ := json.Marshal(t)
@@ -24,7 +25,8 @@ func encodeSummed(t interface{ sum() *uint32 }) []byte {
 	return text
 }
 
-// decodeSummed decodes the output of encodeSummed. It fails if the text differs in any way.
+// decodeSummed decodes the output of encodeSummed. It fails if the text has been altered in any
+// way.
 func decodeSummed(text []byte, t interface{ sum() *uint32 }) error {
 	if err := json.Unmarshal(text, t); err != nil {
 		return err

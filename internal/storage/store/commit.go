@@ -24,7 +24,7 @@ type committer struct {
 
 	plan *plan
 	over bool              // the queue is closed and empty
-	free []*commitBatch    // to be filled
+	free []*commitBatch    // batches that are available for reuse
 	past []*commitBatch    // applied batches that are still in the plan, oldest first
 	gone uint64            // number of the newest batch that has left the plan
 	next uint64            // number of the next batch
@@ -39,7 +39,7 @@ type committer struct {
 	writer     *segment.Writer  // nil: the next batch begins a new segment
 	prev       uint64           // the newest segment
 	sealed     uint32           // length of the newest segment, when writer is nil
-	watermarks index.Watermarks // as of the last batch, visible or not
+	watermarks index.Watermarks // watermarks after the last batch, whether or not that batch is visible yet
 	epoch      foci.Epoch
 	adopted    seal
 	unsure     bool // records have been written since the last mark
@@ -123,7 +123,7 @@ func (c *committer) countLiving(batch *commitBatch) (err error) {
 	return err
 }
 
-// prepare makes sure that there is a segment with room for the batch.
+// prepare ensures that the current segment exists and has room for the batch.
 func (c *committer) prepare(batch *commitBatch) error {
 	if err := c.b.refusal(); err != nil {
 		return err
@@ -162,7 +162,7 @@ func spaceOf(items []item) (bytes int64) {
 	return bytes + mark
 }
 
-// refuseRegular refuses the items of a batch that may not take the reserved space.
+// refuseRegular fails the batch's items that are not allowed to use the reserved disk space.
 func (c *committer) refuseRegular(batch *commitBatch, err error) {
 	kept := batch.taken[:0]
 	for _, it := range batch.taken {
@@ -197,7 +197,7 @@ func (c *committer) begin() error {
 	return nil
 }
 
-// seal ends the segment at what is known to be synced.
+// seal ends the current segment at its last synced position.
 func (c *committer) seal() {
 	c.sealed = c.writer.Synced()
 	_ = c.writer.Close() // all acknowledged data is already synced
@@ -235,9 +235,8 @@ func (c *committer) note(end segment.Pos) error {
 	return c.broken(err)
 }
 
-// broken turns a failed write or fsync into the error for the callers. After a
-// failed write the next batch tries again in a new segment. After a failed fsync
-// nothing is written any more.
+// broken converts a failed write or fsync into the error for the callers. After a failed write, the
+// next batch retries in a new segment. After a failed fsync, the backend stops writing.
 func (c *committer) broken(err error) error {
 	if segment.IsSyncError(err) {
 		return c.b.stop(&foci.Error{
@@ -284,7 +283,7 @@ func (b *Backend) refuse(items []item, err error) {
 // earlier records were synced, so recovery does not mistake damage to them for a torn write.
 func (c *committer) mark() {
 	if c.created != nil {
-		_ = c.created.Close() // it is empty
+		_ = c.created.Close() // the segment is empty
 	}
 	defer func() { _ = c.end.Close() }()
 	if c.writer == nil {
@@ -303,7 +302,7 @@ func (c *committer) mark() {
 	c.writer = nil
 }
 
-// room fails when a write would leave less than the reserved free space.
+// room returns an error if a write would leave less than the reserved free space.
 func (b *Backend) room(need int64) error {
 	if b.opts.ReserveBytes < 0 {
 		return nil

@@ -20,15 +20,15 @@ type sweep struct {
 	dispositions []disposition // outcome of each record in log order, one byte each
 	record       int           // index of the record that walk is visiting
 
-	keep    uint64 // bytes of the records that must be copied or carried
-	waits   uint64 // the part of keep that is history blocked by an older record
+	keep    uint64 // bytes of the records that must be rewritten, including control records
+	waits   uint64 // the part of keep that is history which cannot be dropped until an older record is gone
 	drops   bool   // the segment has records to drop
 	control bool   // the segment has control records
 
 	// The kinds of control records that the segment has:
 	epoch, watermark bool
 	hints            map[Hint]bool
-	settled          bool // a deleted hint was not carried, because no older segment can have it
+	settled          bool // no Unhint record was rewritten for a deleted hint, because no older segment can contain the hint
 
 	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
 	// extend the backend's retention during the sweep.
@@ -195,10 +195,10 @@ func (k *compactor) busy() bool {
 	return now.Before(k.idle)
 }
 
-// serving is how long after its last record or read a backend counts as serving.
+// serving is how long a backend counts as busy after its last foreground write or read.
 const serving = 10 * time.Millisecond
 
-// fullQueue is how long compaction waits when the queue has no room for it.
+// fullQueue is how long compaction waits before it retries when the commit queue is full.
 const fullQueue = 5 * time.Millisecond
 
 func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.b.closing) }

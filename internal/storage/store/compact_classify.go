@@ -13,10 +13,10 @@ type disposition uint8
 
 const (
 	unknown disposition = iota // not classified yet
-	dead                       // no row points at it
-	copied                     // it is content, or history that is kept
-	waits                      // it is copied only because an older record is left
-	dropped                    // it is history beyond retention
+	dead                       // no index row points to the record
+	copied                     // the record is current content or retained history
+	waits                      // the record is copied only because an older record of its object still exists
+	dropped                    // the record is history beyond the retention
 )
 
 // classifier determines the disposition of a segment's records, in id order.
@@ -66,7 +66,7 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 	return copied, nil
 }
 
-// recall finds a record in the history that was read last.
+// recall finds a record in the most recently loaded history.
 func (j *classifier) recall(r *record.Record) (p index.Placed, found bool) {
 	if r.ID == j.id {
 		for i := range j.history {

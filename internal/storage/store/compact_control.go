@@ -40,7 +40,7 @@ func hintOf(r *segment.Record) Hint { return Hint{Group: groupOf(r), ID: r.ID} }
 // maxHintsSeen bounds the set that a sweep uses to avoid carrying the same hint twice.
 const maxHintsSeen = 1 << 14
 
-// first reports whether this is the first record of its hint in the segment.
+// first reports whether h is the first record in the segment for its hint.
 func (w *sweep) first(h *segment.Head) bool {
 	k := hintOf(&h.Record)
 	if w.hints[k] {
@@ -213,7 +213,7 @@ func (r *replayer) forgetSegment(s segment.Entry, fs vfs.FS) error {
 	}
 	f, err := segment.OpenFile(fs, r.b.segmentsDir(), s.Number)
 	if errors.Is(err, iofs.ErrNotExist) {
-		return nil // the rows were deleted, durably, before the file
+		return nil // the rows were durably deleted before the file was removed
 	}
 	if err != nil {
 		return damagedRemoval(err)

@@ -25,12 +25,13 @@ type originals struct {
 	b        *Backend
 	manifest *segment.Manifest
 
-	mu    sync.Mutex // guards what follows, and the file
+	mu    sync.Mutex // guards the fields below and the file
 	noted []uint64   // content of the file: segments from which records were copied
-	left  []uint64   // the noted segments that outlived the attempt that copied from them
+	left  []uint64   // the noted segments that still exist after the compaction or repair that copied from them
 }
 
-// read reads the file. If that fails, any segment may have originals.
+// read loads the list of segments from its file. If that fails, any segment is assumed to hold
+// originals.
 func (o *originals) read() {
 	text, err := vfs.ReadFile(o.b.opts.FS, o.name(), maxCopiedBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -87,7 +88,7 @@ func (o *originals) any() bool {
 	return len(o.left) > 0
 }
 
-// gone reports whether a segment is not replayed any more.
+// gone reports whether a segment is excluded from replay.
 func (o *originals) gone(number uint64) bool {
 	all := o.manifest.Entries()
 	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.Number == number })

@@ -69,7 +69,8 @@ func (w *sweep) drop() error {
 	return errors.Join(err, w.k.flight.wait())
 }
 
-// except returns the dispositions that a walk may skip, or nil if none is true.
+// except returns the dispositions f, which a walk may skip. It returns nil if the argument none is
+// true.
 func except(none bool, f ...disposition) []disposition {
 	if none {
 		return nil
@@ -91,7 +92,7 @@ func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...dispositi
 	}, nil)
 }
 
-// headAt is a record of an object that walkByID has found, without its metadata.
+// headAt is an object record that walkByID has found. It omits the record's metadata.
 type headAt struct {
 	record.Record
 	loc    segment.Loc
@@ -142,7 +143,7 @@ func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segmen
 	return sorted()
 }
 
-// some calls fn for records, which are in the order of their ids.
+// some calls fn for each record in all, which must be sorted by id.
 func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
 	if w.classifier.ids, err = w.k.b.inOrder(); err != nil {
 		return err
@@ -158,7 +159,7 @@ func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
 // inOrder looks up objects in ascending id order in one index snapshot.
 type inOrder struct {
 	rows  *index.Ascending
-	batch uint64 // for sightings
+	batch uint64 // number of a batch that the snapshot includes; see sighting
 }
 
 func (b *Backend) inOrder() (*inOrder, error) {

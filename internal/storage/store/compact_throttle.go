@@ -71,7 +71,7 @@ func (f *flight) len() int {
 
 // pace is the rate limiter of compaction. Only the compactor's goroutine uses it.
 type pace struct {
-	rate    *atomic.Int64 // bytes each second; negative: no bound
+	rate    *atomic.Int64 // bytes per second; negative means no limit
 	urgent  bool          // ignore the limit, because the disk is nearly full
 	pressed bool          // use the full rate even under foreground load, because garbage is growing
 	next    time.Time

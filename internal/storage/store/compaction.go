@@ -45,8 +45,8 @@ type compactor struct {
 	idle     time.Time // when the backend counts as idle if no more requests arrive
 	told     string    // the interruption that was logged last; empty if none
 
-	ask   chan chan<- error // requests a full compaction and receives its result
-	look  chan struct{}     // the disk has become full, or a segment was sealed
+	ask   chan chan<- error // receives requests for a full compaction, each with a channel for the result
+	look  chan struct{}     // signals that the disk has become full or a segment was sealed
 	soon  chan struct{}     // like ask, but the caller does not wait for the end
 	ended chan struct{}
 
@@ -61,12 +61,12 @@ type CompactionStats struct {
 	Live    uint64 // the part of Log that is current object content
 	Asked   bool   // a compaction requested by Request has not finished
 	Ended   int64  // when the last requested compaction finished, in Unix nanoseconds; 0: never
-	Running uint64 // the segment that is compacted; 0: none
+	Running uint64 // the segment being compacted; 0: none
 	Paused  string // why compaction is throttled; empty at full speed
-	Copied  uint64 // bytes
-	Dropped uint64 // records of history
+	Copied  uint64 // bytes rewritten
+	Dropped uint64 // history records dropped
 	Freed   uint64 // bytes of segments that were removed
-	Removed uint64 // segments
+	Removed uint64 // segments removed
 	Left    int    // segments that cannot be compacted because of read errors
 	Why     string // the latest such error
 }
@@ -75,7 +75,7 @@ type CompactionStats struct {
 const (
 	compactEvery   = 5 * time.Second
 	recheckHistory = time.Minute // delay before a skipped segment is checked again, unless its garbage grows
-	indexSlack     = 8 * mib     // left for the index on a full disk
+	indexSlack     = 8 * mib     // space left for the index on a full disk
 )
 
 func (b *Backend) startCompaction(m *segment.Manifest) {
@@ -88,7 +88,7 @@ func (b *Backend) startCompaction(m *segment.Manifest) {
 	k.copied.read()
 	k.flight.changed.L = &k.flight.mu
 	b.compaction.running.Store(k)
-	k.look <- struct{}{} // a node that is often restarted must not fall behind
+	k.look <- struct{}{} // check at startup, so that a node that restarts often still compacts
 	go k.work()
 }
 
@@ -277,7 +277,7 @@ func (k *compactor) space() compaction.Space {
 	}
 }
 
-// stopped returns why nothing can be compacted now.
+// stopped returns an error if compaction cannot run at the moment.
 func (k *compactor) stopped() error {
 	select {
 	case <-k.b.closing:

@@ -48,7 +48,8 @@ func (c *Content) Size() int64 { return c.size }
 // Held estimates the memory that c uses, excluding one block.
 func (c *Content) Held() int64 { return int64(len(c.parts))*56 + segment.MaxHead }
 
-// add appends a range; h is the record's head if it has been read.
+// add appends a payload range to the content. h is the record's head, or nil if the head has not
+// been read yet.
 func (c *Content) add(p *index.Placed, h *segment.Head, off, n uint32) {
 	if n == 0 {
 		return
@@ -77,7 +78,7 @@ func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 			}
 			c.known = c.known && n == 0 && len(c.block) == len(p)
 		}
-		k := copy(p[n:], c.block) // it copies nothing if the block was read into p
+		k := copy(p[n:], c.block) // copies nothing if the block was read directly into p
 		n, c.block = n+k, c.block[k:]
 		c.at += int64(k)
 	}
@@ -95,7 +96,7 @@ func (c *Content) Close() error {
 	return nil
 }
 
-// all appends the rest to dst.
+// all appends the unread content to dst.
 func (c *Content) all(dst []byte) ([]byte, error) {
 	at := len(dst)
 	if n := at + int(c.size-c.at); n > cap(dst) {
@@ -106,7 +107,8 @@ func (c *Content) all(dst []byte) ([]byte, error) {
 	return dst, err
 }
 
-// next reads and verifies the next block, into p if it is long enough; io.EOF after the last one.
+// next reads and verifies the next block, directly into p if p is long enough. It returns io.EOF
+// after the last block.
 func (c *Content) next(p []byte) error {
 	if c.part >= len(c.parts) {
 		return io.EOF
@@ -132,7 +134,7 @@ func (c *Content) load(p []byte) error {
 	})
 }
 
-// follow finds the place to which compaction has moved a record.
+// follow finds the new location of a record that compaction has moved.
 func (c *Content) follow(part *payloadPart) error {
 	p, _, found, err := c.b.placeOf(&c.id, part.version)
 	if err == nil && !found {
@@ -180,8 +182,8 @@ func (c *Content) loadPart(p []byte) error {
 	return nil
 }
 
-// Open is [Backend.Fetch] without the payload, which is read from the returned
-// content. Its first block has been read and verified.
+// Open is like [Backend.Fetch], but the caller reads the payload from the returned Content. Open
+// has already read and verified the first block.
 //
 // Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
 // reclaimed meanwhile), Closed.

@@ -18,7 +18,7 @@ func onlyTombstone(s *index.Summary) bool {
 // OnlyTombstone reports whether the object consists of only the tombstone with version v, or is
 // absent and covered by a watermark of at least v.
 //
-// Kinds of errors: NotReady, Corrupt (the index), Closed.
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (b *Backend) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	if err := b.enterUse(); err != nil {
 		return false, err
@@ -77,7 +77,7 @@ func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	for i := range ids {
 		r, seen, found := b.anyRecord(&ids[i])
 		if found != nil && foci.KindOf(found) == foci.Corrupt {
-			continue // keep it until it is repaired, without blocking the others
+			continue // keep this tombstone until it is repaired, and continue with the others
 		}
 		if err = found; err != nil {
 			break

@@ -17,9 +17,9 @@ const maxFetchedMeta = 1 * mib
 
 var errMisplaced = errors.New("the index row points to a record of another object")
 
-// Fetch reads an object's log and content as [wire.Fetch] says. It appends the content
-// to dst[:0]. An object without transactions in the range has no entries; that is no
-// error. The caller sets rep.Epoch.
+// Fetch reads an object's log and content as specified by [wire.Fetch]. It appends the content to
+// dst[:0]. If the object has no transactions in the range, the response has no entries and there is
+// no error. The caller sets rep.Epoch.
 //
 // Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
 // reclaimed meanwhile), Closed.
@@ -70,7 +70,7 @@ func (b *Backend) entries(f *wire.Fetch) (places []index.Placed, more bool, err 
 	return places, more, err
 }
 
-// scanned reads the version rows that were asked for.
+// scanned reads the version rows in the requested range.
 func (b *Backend) scanned(f *wire.Fetch, limit int) (places []index.Placed, more bool, err error) {
 	bounded := !f.To.IsZero()
 	err = b.index.Versions(&f.ID, f.From, func(p index.Placed) bool {

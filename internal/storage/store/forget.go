@@ -124,7 +124,7 @@ func (f *forgetting) step(ids []foci.ID) (n int, err error) {
 		if err != nil {
 			break
 		}
-		if r == nil { // it is gone already
+		if r == nil { // the object is already gone
 			continue
 		}
 		if err = f.send(eraseItem(r, seen, func(stays bool, err error) { ended <- outcome{stays, err} })); err != nil {
@@ -174,7 +174,7 @@ func (b *Backend) anyRecord(id *foci.ID) (r *record.Record, seen sighting, err e
 	return r, seen, err
 }
 
-// anyHead returns the head of any record of an object that has some.
+// anyHead returns the head of any record of an object. The object must have at least one record.
 func (b *Backend) anyHead(id *foci.ID, s *index.Summary) (r *record.Record, err error) {
 	if s.Sole {
 		if r, err = b.headOf(id, s.Loc); err == nil || s.Total == 1 {

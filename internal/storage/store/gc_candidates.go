@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// gcStep is how many rows GCCandidates looks at in one call.
+// gcStep is the maximum number of rows that one call of GCCandidates scans.
 const gcStep = 16 << 10
 
 // GCCandidates returns the heads of garbage collection candidates: non-empty chunks no newer than
@@ -18,7 +18,7 @@ const gcStep = 16 << 10
 // One call scans a limited number of rows in (after, last]. Call GCCandidates again with next as after
 // until next equals last.
 //
-// Kinds of errors: NotReady, Corrupt (the index), Closed.
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (b *Backend) GCCandidates(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
 	if err := b.enterUse(); err != nil {
 		return nil, next, err

@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Directory owns backend.json, which holds the disk generation and the mark for keeping all
-// history. It also tracks the log positions by which a node detects a rolled-back directory.
+// Directory owns backend.json, which holds the disk generation and the flag that makes the backend
+// keep all history. It also tracks the log positions by which a node detects a rolled-back
+// directory.
 type Directory struct {
 	backend host
 	opts    *Options

@@ -10,7 +10,7 @@ import (
 // quotas. Older releases stored no sender.
 const (
 	byMember = 1
-	byClient = 2 // the principal follows
+	byClient = 2 // the client's principal follows this byte
 )
 
 // senderTag encodes a hint's sender for the record metadata and the index row. It returns nil
@@ -30,7 +30,7 @@ func senderOf(row []byte) share.Who {
 	return share.Who{Member: true}
 }
 
-// giver returns the peer that a hint counts against.
+// giver returns the peer whose quota a hint is charged to.
 func giver(w share.Who) share.Who {
 	if w.Member {
 		return share.Who{Member: true}
@@ -60,7 +60,7 @@ func (h *HintStore) uncount(w share.Who) {
 	h.pool.Give(p, 1)
 }
 
-// restore counts a stored hint at start, whatever the limits.
+// restore charges a stored hint to its sender's quota at startup, ignoring the limits.
 func restore(pool *share.Pool, w share.Who) {
 	p := pool.Join(giver(w))
 	defer pool.Leave(p)

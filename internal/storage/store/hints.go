@@ -17,7 +17,7 @@ type Hint struct {
 	ID    foci.ID
 }
 
-// GivenHint is a hint and the peer that it counts against.
+// GivenHint is a hint and the peer whose quota it is charged to.
 type GivenHint struct {
 	Hint
 	By share.Who
@@ -33,8 +33,8 @@ func LastHint(g foci.Group) Hint {
 }
 
 // HintStore stores a backend's hints. The hints are rows in the index; the HintStore holds their
-// in-memory state. It ensures that a hint that arrives again during delivery is not lost, and
-// that a repeat at any other time costs no write.
+// in-memory state. It ensures that a hint that arrives again during delivery is not lost, and that
+// a hint repeated at any other time causes no write.
 type HintStore struct {
 	backend host
 	queue   *queue
@@ -51,7 +51,7 @@ type HintStore struct {
 type movingHint struct {
 	followed bool          // the hint is being delivered
 	again    bool          // the hint arrived again during delivery
-	waiting  []func(error) // callers that wait for it to be durable
+	waiting  []func(error) // callers that are waiting for the hint to become durable
 	by       share.Who     // sender of the first waiting call
 	row      share.Who     // sender that the index row names
 	missed   object.Missed // versions reported by the waiting calls, or by calls during delivery
@@ -72,8 +72,8 @@ func (h *HintStore) stats() (n int, refused uint64) {
 // the transaction that the group missed, or zero if unknown. Hints for the same object and
 // group are merged and charged to the first peer.
 //
-// Kinds of errors: NotFound (this backend has nothing of the object), TooLarge
-// (too many hints are kept, of all or of this peer's), Busy, ReadOnly, NotReady,
+// Kinds of errors: NotFound (this backend has no record of the object), TooLarge
+// (the backend's or the peer's hint quota is exhausted), Busy, ReadOnly, NotReady,
 // Corrupt, Closed.
 func (h *HintStore) Add(k Hint, v foci.Version, by share.Who, done func(error)) {
 	if err := h.add(k, v, by, done); err != nil {
@@ -121,7 +121,7 @@ func (h *HintStore) give(k Hint, v foci.Version, by share.Who, done func(error))
 	}
 	m.missed.Add(v)
 	if m.followed {
-		m.again = true // its row stays
+		m.again = true // the hint's row must not be deleted
 		h.mu.Unlock()
 		done(nil)
 		return false
@@ -134,7 +134,7 @@ func (h *HintStore) give(k Hint, v foci.Version, by share.Who, done func(error))
 	return false
 }
 
-// write writes a hint.
+// write queues the log record that stores a hint.
 func (h *HintStore) write(k Hint, by share.Who) {
 	if why, ok := h.count(by); !ok {
 		h.kept(k, true, &foci.Error{
@@ -221,7 +221,7 @@ func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(brought b
 	m.followed, m.again, m.waiting = true, len(given) > 0, nil
 	h.mu.Unlock()
 	for _, done := range given {
-		done(nil) // its row stays
+		done(nil) // the hint's row has not been deleted
 	}
 	return from, func(brought bool) { h.endDelivery(k, m, brought) }
 }
@@ -282,7 +282,7 @@ func (h *HintStore) carry(k Hint) (m *movingHint, moving bool) {
 	return m, false
 }
 
-// carried releases the reservation of carry for a hint that still exists.
+// carried releases the reservation that [HintStore.carry] made, for a hint that still exists.
 func (h *HintStore) carried(k Hint, m *movingHint) {
 	h.mu.Lock()
 	delete(h.moving, k)

@@ -26,7 +26,8 @@ func (b *Backend) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, e
 	return e.Version.Less(cut), err
 }
 
-// horizons returns the cuts below which past compactions may have dropped history.
+// horizons returns the cuts (per-object history cutoffs) below which past compactions may have
+// dropped history.
 func (b *Backend) horizons() (cuts []compaction.Cut) {
 	if dropped := b.dropped.Load(); dropped != nil {
 		for _, h := range *dropped {
@@ -36,9 +37,10 @@ func (b *Backend) horizons() (cuts []compaction.Cut) {
 	return cuts
 }
 
-// cut returns the newest version at which any of the usual cuts falls for an object, or zero if
-// from is not in its history. If the bucket has its own retention, only that retention is used,
-// because it has applied since the object's first record.
+// cut returns the version below which an object's history may be dropped: the newest version that
+// any of the cuts in usual selects. It returns zero if from is not in the object's history. If the
+// bucket has its own retention, cut uses only that retention, because it has applied since the
+// object's first record.
 func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
 	s, ok, err := b.index.Object(id)
 	if err != nil || !ok || !from.Less(s.ReplicaState.Base) {

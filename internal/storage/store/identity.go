@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// The names in a backend's directory.
+// The names of the files in a backend's directory.
 const (
 	IdentityFile = "backend.json"
 	lockFile     = "LOCK"

@@ -46,7 +46,8 @@ func (d *Directory) KeepHistory() error {
 	return err
 }
 
-// keeping returns the identity with or without the mark, in the matching format.
+// keeping returns the identity with KeepHistory set to history, and with the directory format that
+// matches.
 func (id identity) keeping(history bool) identity {
 	if id.Format, id.KeepHistory = dirFormat, history; history {
 		id.Format = keepingFormat

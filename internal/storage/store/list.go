@@ -99,10 +99,10 @@ func (b *Backend) Buckets(above string, yield func(bucket string) bool) error {
 type page struct {
 	*wire.ListReply
 	limit   int
-	removed bool          // a removed key is evidence of its common prefix
-	rows    int           // that were read
+	removed bool          // a removed key counts as proof that its common prefix exists
+	rows    int           // number of rows read
 	passed  string        // key of the last row, if it was a deleted key skipped under a common prefix
-	places  []segment.Loc // as [index.Listing.Loc], of each key
+	places  []segment.Loc // the [index.Listing.Loc] of each key
 }
 
 func (p *page) add(k *index.Listing) index.Step {

@@ -18,7 +18,7 @@ type living struct {
 	changed []uint64 // segment numbers, possibly with duplicates
 }
 
-// begins counts a new live record.
+// begins adds a record to its segment's live count.
 func (l *living) begins(at segment.Loc) {
 	n := l.by[at.Segment]
 	n.Records++
@@ -26,7 +26,7 @@ func (l *living) begins(at segment.Loc) {
 	l.set(at.Segment, n)
 }
 
-// ends uncounts a record that was superseded or copied.
+// ends subtracts a superseded or copied record from its segment's live count.
 func (l *living) ends(at segment.Loc) {
 	n := l.by[at.Segment]
 	invariant.Check(n.Records > 0 && n.Bytes >= at.Space(), "a segment loses no more than lives in it")
@@ -46,8 +46,8 @@ func (l *living) set(segment uint64, n index.Live) {
 	}
 }
 
-// write appends the segments that have changed since the last call to dst, and writes
-// their rows.
+// write writes the index rows of the segments whose counts have changed since the last call, and
+// appends those segments to dst.
 func (l *living) write(rows *index.Rows, dst []segmentLive) ([]segmentLive, error) {
 	slices.Sort(l.changed)
 	l.changed = slices.Compact(l.changed)
@@ -98,7 +98,7 @@ func (s *sharedLive) clone() map[uint64]index.Live {
 	return maps.Clone(s.by)
 }
 
-// move changes a transaction's location from from to at.
+// move updates a transaction's location. from is the old location and at is the new one.
 func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, from segment.Loc, at placed) error {
 	if !r.Version.Less(o.sum.ReplicaState.Base) {
 		p.live.ends(from)

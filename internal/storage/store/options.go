@@ -13,9 +13,9 @@ import (
 
 // Options configures a backend. Each field documents the meaning of its zero value.
 type Options struct {
-	FS      vfs.FS         // nil: the operating system's
-	Dir     string         // the backend's directory; made when missing
-	Cluster string         // name of the cluster; a directory of another one is refused
+	FS      vfs.FS         // nil: the operating system's file system
+	Dir     string         // the backend's directory; created if it is missing
+	Cluster string         // name of the cluster; Open rejects a directory of another cluster
 	ID      foci.BackendID // zero: the one stored in the directory, or a new one
 	Now     func() int64   // the node's clock, nanoseconds since 1970; nil: time.Now
 
@@ -30,7 +30,7 @@ type Options struct {
 	MemTableBytes   int64 // size of the index's memtable, kept small because searches in it miss the CPU cache; 0: 4 MiB
 
 	ScrubEvery time.Duration // time between the starts of full scrubs; 0: 14 days; negative: only on request
-	ScrubRate  int64         // bytes that a scrub reads in a second, at most; 0: 5 % of the rate measured at its start, and 5 % of the time
+	ScrubRate  int64         // maximum bytes per second that a scrub reads; 0: 5 % of the disk rate measured at the start of the scrub, and at most 5 % of the time
 
 	NoCompaction   bool // segments are compacted only on request
 	CompactGarbage int  // percent of a segment that must be garbage for it to be compacted; 0: 40, see TestWriteAmplification
@@ -38,7 +38,7 @@ type Options struct {
 	// an eighth of the rate, unless garbage keeps growing. No limit applies while the disk is
 	// nearly full. Zero means 32 MiB, and a negative value means no limit.
 	CompactRate     int64
-	HistoryVersions int           // earlier puts or removes of an object that are kept, with their appends; at most 1024
+	HistoryVersions int           // number of earlier puts or removes to keep per object, with their appends; at most 1024
 	HistoryAge      time.Duration // how long replaced versions are kept, so that readers can finish; 0: 1 minute; negative: not at all
 
 	Buckets func() Buckets // returns the per-bucket settings; nil: defaults for all buckets

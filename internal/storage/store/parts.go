@@ -5,7 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// host is the view that a part has of its backend.
+// host is the interface through which a part accesses its backend.
 type host interface {
 	ID() foci.BackendID
 	// refusal returns why the backend rejects writes: ReadOnly or NotReady. It returns nil if the

@@ -51,8 +51,8 @@ func newPlan(x *index.Index, live map[uint64]index.Live, setOf func(bucket strin
 	return &plan{index: x, setOf: setOf, objects: make(map[foci.ID]*pendingObject), live: living{by: live}}
 }
 
-// open returns the object's state including its pending records. If seen is known, it saves the
-// index lookup.
+// open returns the object's state including its pending records. If seen holds a cached row, open
+// skips the index lookup.
 func (p *plan) open(id *foci.ID, seen *sighting) (*pendingObject, error) {
 	if o := p.objects[*id]; o != nil {
 		return o, nil
@@ -149,8 +149,8 @@ func (p *plan) next(o *pendingObject, id *foci.ID, e *record.Entry) (index.Summa
 	return index.Summary{ReplicaState: replicaState, Total: o.sum.Total + 1}, err
 }
 
-// superseded notes the records of the object's content that a base of version v
-// supersedes.
+// superseded collects the records of the object's content that are replaced by a base with version
+// v.
 func (p *plan) superseded(o *pendingObject, id *foci.ID, v foci.Version) (err error) {
 	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.ReplicaState.Sum { // the sums differ if there are also voids
 		if o.sum.Entry.Version.Less(v) {

@@ -12,7 +12,7 @@ import (
 // earlier writes are durable and included. It needs an fsync of its own at most once every few
 // seconds.
 //
-// Kinds of errors: as Put.
+// Kinds of errors: the same as for Put.
 func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, error) {
 	if m.Ballot.IsZero() {
 		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
@@ -38,7 +38,7 @@ func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, er
 	return rep, nil
 }
 
-// preparing is a Prepare on its way through the queue.
+// preparing is a Prepare request that is waiting in the commit queue.
 type preparing struct {
 	m      *wire.Prepare
 	by     share.Who

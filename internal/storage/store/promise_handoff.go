@@ -20,7 +20,7 @@ func (p *PromiseStore) HandoffState(tokenRanges []wire.TokenRange, all bool) (q 
 
 // Inherit adopts the promises of a range's previous owner. It returns when they are durable.
 //
-// Kinds of errors: ReadOnly; ClockAhead: too many objects are far ahead of the clock.
+// Kinds of errors: ReadOnly, ClockAhead (too many objects are far ahead of the clock).
 func (p *PromiseStore) Inherit(q *wire.HandoffState) error {
 	if q.IsNone() && len(q.Doubts) == 0 {
 		return nil
@@ -48,8 +48,8 @@ func (p *PromiseStore) TakeOver(h *promise.Heir) error {
 	return p.persist(&n)
 }
 
-// disowned returns an error if the backend must not acknowledge a version although it stores
-// it.
+// disowned returns an error if the backend must not acknowledge a version, even though the backend
+// stores that version.
 func (p *PromiseStore) disowned(id foci.ID, op record.Op, v foci.Version) error {
 	if !p.any.Load() {
 		return nil

@@ -114,7 +114,7 @@ func (p *PromiseStore) persist(n *promise.Note) error {
 	return nil
 }
 
-// validate validates a new record against the promises.
+// validate checks a new record against the promises.
 func (p *PromiseStore) validate(s *wire.Store) error {
 	if !p.any.Load() && !s.Record.Op.IsBallot() {
 		return nil
@@ -122,7 +122,7 @@ func (p *PromiseStore) validate(s *wire.Store) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n, err := p.table.Store(s, p.opts.Now())
-	if err == nil && !n.IsZero() { // with no change, the record does not depend on the file being current
+	if err == nil && !n.IsZero() { // if the promises did not change, the record does not need the file to be up to date
 		err = p.persist(&n)
 	}
 	return err

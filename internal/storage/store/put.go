@@ -13,8 +13,8 @@ import (
 // Put reads the index and may block on the disk. The caller must have validated the record with
 // [record.Record.Check]. Setting s.Checked saves Put from recomputing the id.
 //
-// Kinds of errors: Busy (too much waits already), StaleLayout (see [Backend.Adopt]),
-// ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (the index), Closed.
+// Kinds of errors: Busy (the queue is full), StaleLayout (see [Backend.Adopt]),
+// ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (damaged index), Closed.
 func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 	err := b.refusal()
 	if err == nil {
@@ -28,8 +28,8 @@ func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 	}
 }
 
-// accept looks the object up and queues the record. The lookup runs on the caller's
-// goroutine, because many callers can do that at once.
+// accept looks up the object and queues the record. The lookup runs on the caller's goroutine, so
+// that lookups for many callers can run in parallel.
 func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	if err := b.enterUse(); err != nil {
 		return err
@@ -37,8 +37,8 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	defer b.leaveUse()
 	it := item{store: s, done: done}
 	visible := b.visibleBatch.Load()
-	// Use only a recent cached row: it must still be covered by the plan after its time in the
-	// queue.
+	// Use a cached row only if it is recent: the plan must still hold all later batches when the record
+	// leaves the queue.
 	if seen, ok := b.sightings.recall(&s.Record.ID, visible-min(visible, rememberedBatches/2)); ok {
 		it.seen = seen
 		return b.queue.put(it)
@@ -80,7 +80,7 @@ func checkShape(s *wire.Store) error {
 	return r.Name.Validate()
 }
 
-// refusal returns why no records are accepted, or nil.
+// refusal returns the reason why the backend rejects records, or nil if it accepts them.
 func (b *Backend) refusal() error {
 	if err := b.committerError(); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (b *Backend) committerError() error {
 	return nil
 }
 
-// noSpace is the error of a full disk; records are accepted again once there is space.
+// noSpace returns the error for a full disk. The backend accepts records again once there is space.
 func (b *Backend) noSpace(why string) *foci.Error {
 	return &foci.Error{
 		Kind: foci.ReadOnly, Op: "commit", Where: b.opts.Dir, Msg: why,

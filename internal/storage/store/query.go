@@ -68,7 +68,7 @@ func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v recor
 // ReplicaState returns this replica's state of an object for the first phase of a write. It is
 // optimized for objects that do not exist.
 //
-// Kinds of errors: as Query.
+// Kinds of errors: the same as for Query.
 func (b *Backend) ReplicaState(id foci.ID) (v record.ReplicaState, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, err
@@ -80,7 +80,7 @@ func (b *Backend) ReplicaState(id foci.ID) (v record.ReplicaState, err error) {
 // Stat is like Query but returns metadata. rec is the base record (a put, restore or chunk)
 // without its payload, regardless of later appends. It is nil if there is no such record.
 //
-// Kinds of errors: as Query.
+// Kinds of errors: the same as for Query.
 func (b *Backend) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, nil, err
@@ -135,8 +135,8 @@ func (b *Backend) replicaState(id *foci.ID, absent bool, seen *sighting) (v reco
 		return v, err
 	}
 	b.sightings.note(id, *seen)
-	// The watermark is read after the object. It is raised before anything is
-	// destroyed, so that one of the two always shows the destroyed version.
+	// Read the watermark after the object. The watermark is raised before any record is destroyed, so
+	// either the object or the watermark shows the destroyed version.
 	v = seen.sum.ReplicaState
 	v.Watermark = b.Watermark(*id)
 	return v, nil
@@ -190,7 +190,7 @@ func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveStat
 	}
 }
 
-// placeOf returns the place of a visible transaction, and the object's row.
+// placeOf returns the log location of a visible transaction, and the object's row.
 func (b *Backend) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
 	if seen, err = b.look(id, false); err != nil {
 		return p, seen, false, err

@@ -26,15 +26,15 @@ type item struct {
 	done     func(dup bool, err error)
 }
 
-// sighting is a cached object row that includes at least the given batch. It saves the
-// committer an index lookup.
+// sighting is a cached object row that reflects all batches up to at least its batch number. It
+// saves the committer an index lookup.
 type sighting struct {
 	known bool
 	batch uint64
 	sum   index.Summary
 }
 
-// record is the item as it is written to the log.
+// record returns the item's log record.
 func (i *item) record() *segment.Record {
 	if i.store == nil {
 		return i.rec
@@ -42,7 +42,7 @@ func (i *item) record() *segment.Record {
 	return &segment.Record{Kind: segment.Object, Epoch: i.store.Epoch, Sums: i.store.Sums, Record: i.store.Record}
 }
 
-// space is what the item takes in the log and in the queue, in bytes.
+// space returns the item's size in the log and in the queue, in bytes.
 func (i *item) space() int64 {
 	if i.drop || i.erase || i.prepare != nil {
 		return 0
@@ -63,15 +63,15 @@ type waiter struct {
 	n    int
 }
 
-// queue holds what has been accepted until it is visible or refused. It is
-// bounded in records and bytes.
+// queue holds accepted items until they are visible or rejected. Both the number of records and
+// their total size are limited.
 type queue struct {
 	maxRecords int
 	maxBytes   int64
 
 	mu      sync.Mutex // guards the fields below
 	arrived sync.Cond
-	items   []item // not yet taken
+	items   []item // items that no worker has taken yet
 	records int    // unfinished items, including those that a worker has taken
 	bytes   int64
 	waiting map[waiting]waiter
@@ -126,8 +126,8 @@ func (q *queue) count(r *record.Record, n int) {
 	q.waiting[k] = w
 }
 
-// take moves the next items into dst, which is empty, waiting for the first.
-// It is false when the queue is closed and empty.
+// take waits for at least one item and moves the next items into dst, which must be empty. It
+// returns false when the queue is closed and empty.
 func (q *queue) take(dst []item, maxRecords int, maxBytes int64) ([]item, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -137,7 +137,7 @@ func (q *queue) take(dst []item, maxRecords int, maxBytes int64) ([]item, bool) 
 	return q.first(dst, maxRecords, maxBytes)
 }
 
-// rest takes what has not been taken, without waiting.
+// rest removes and returns all items that no worker has taken. It does not wait.
 func (q *queue) rest() []item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -162,8 +162,8 @@ func (q *queue) first(dst []item, maxRecords int, maxBytes int64) ([]item, bool)
 	return dst, n > 0
 }
 
-// finish removes items that are visible or refused, before their callers are called
-// back.
+// finish removes items that have become visible or were rejected. Call it before running their
+// callbacks.
 func (q *queue) finish(items ...item) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -176,7 +176,7 @@ func (q *queue) finish(items ...item) {
 	}
 }
 
-// find returns the content of a transaction that waits.
+// find looks up a transaction that is accepted but not yet visible.
 func (q *queue) find(id foci.ID, v foci.Version) (w waiter, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -184,7 +184,7 @@ func (q *queue) find(id foci.ID, v foci.Version) (w waiter, ok bool) {
 	return w, ok
 }
 
-// ready is how many items may be taken.
+// ready returns the number of items that are available to a worker.
 func (q *queue) ready() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -221,7 +221,7 @@ func (t *sightings) slot(id *foci.ID) *sightingSlot {
 	return &t.slots[id.Prefix()%uint64(len(t.slots))]
 }
 
-// note keeps a sighting in place of whatever was in its slot.
+// note caches a sighting, replacing the previous content of its slot.
 func (t *sightings) note(id *foci.ID, s sighting) {
 	k := t.slot(id)
 	k.mu.Lock()

@@ -25,7 +25,7 @@ type Ranges struct {
 	takeover  atomic.Pointer[takeoverText]    // progress saved since Open; nil: none
 }
 
-// rangesHost is the view that Ranges has of its backend.
+// rangesHost is the interface through which Ranges accesses its backend.
 type rangesHost interface {
 	host
 	anyRecord(id *foci.ID) (*record.Record, sighting, error)

@@ -18,7 +18,7 @@ import (
 // replayRecords is the number of records per index commit during replay.
 const replayRecords = 1024
 
-// replayer brings an index up to the end of the log at start.
+// replayer applies the log to an index at startup.
 type replayer struct {
 	b         *Backend
 	index     *index.Index
@@ -34,12 +34,12 @@ type replayer struct {
 	segments  int
 	grown     bool         // transactions were added
 	hints     *share.Pool  // counts the stored hints
-	after     func() error // called after each batch of rows; nil: nothing
+	after     func() error // called after each batch of rows, if not nil
 }
 
 // replay replays the synced records that the index lacks.
 //
-// A damaged log is Corrupt; any other error is the disk's.
+// It fails with Corrupt if the log is damaged. Any other error comes from the disk.
 func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() error) (*replayer, segment.Tail, error) {
 	live, err := x.Live()
 	if err != nil {
@@ -208,8 +208,8 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 
 // bad records a synced range of the log that holds no valid record. The affected objects are
 // unknown, so no replica state of this backend can be trusted. The rest of the log is still
-// indexed. The cursor stays before the range and the next start rebuilds the index, so the
-// damage is found again.
+// indexed. The cursor stays before the range, and the next start rebuilds the index, so the damage
+// is found again.
 func (r *replayer) bad(number uint64, from, to uint32) error {
 	if r.lost == nil {
 		r.index.Distrust(r.b.indexOptions())

@@ -26,7 +26,7 @@ func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 // is durable. It writes nothing if the transaction has an intact record or no longer exists. On
 // success, the record is removed from the damage list.
 //
-// Kinds of errors: Conflict (it is another transaction of that version), Invalid, ReadOnly,
+// Kinds of errors: Conflict (r differs from the stored transaction), Invalid, ReadOnly,
 // NotReady, Busy, Closed.
 func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 	if r.ID != bad.ID || r.Version != bad.Version {
@@ -48,7 +48,7 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 	return nil
 }
 
-// replace stores a transaction again, in place of its record at from.
+// replace stores a transaction again, replacing its record at location from.
 func (g *Integrity) replace(r *record.Record, from segment.Loc, seen sighting) error {
 	if k := g.compaction.running.Load(); k != nil {
 		if err := k.copied.note(from.Segment); err != nil {

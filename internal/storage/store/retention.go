@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// retention is how much history the backend keeps, unless a bucket has its own.
+// retention returns the backend's default retention, which applies to buckets without their own.
 func (b *Backend) retention() compaction.Retention {
 	if b.dir.KeepsHistory() {
 		return forever
@@ -28,7 +28,7 @@ func (b *Backend) retentionOf(bucket string) compaction.Retention {
 	return b.retention()
 }
 
-// present returns the cut below which compaction may drop history at this time.
+// present returns the cut (history cutoff) below which compaction may currently drop history.
 func (b *Backend) present() []compaction.Cut {
 	return []compaction.Cut{b.retention().Cut(b.opts.Now())}
 }

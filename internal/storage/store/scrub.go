@@ -23,7 +23,7 @@ type Integrity struct {
 	bad       damage.List
 }
 
-// integrityHost is the view that Integrity has of its backend.
+// integrityHost is the interface through which Integrity accesses its backend.
 type integrityHost interface {
 	host
 	Epoch() foci.Epoch
@@ -37,7 +37,7 @@ type ScrubStatus struct {
 	Over uint64          // damaged records that were found but are not listed
 }
 
-// startScrub starts the scrub of a backend that takes records.
+// startScrub starts the scrubber once the backend accepts writes.
 func (b *Backend) startScrub(m *segment.Manifest) {
 	s := scrubber.New(scrubber.Config{
 		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: b.opts.scrubDelay,
@@ -52,11 +52,12 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 		Dropped: b.mayLack,
 	})
 	b.integrity.scrub.Store(s)
-	s.SetRate(b.integrity.scrubRate.Load()) // it may have changed meanwhile
+	s.SetRate(b.integrity.scrubRate.Load()) // the rate may have changed meanwhile
 	s.Start()
 }
 
-// SetRates changes ScrubRate and CompactRate of the options, also for work that is under way.
+// SetRates changes Options.ScrubRate and Options.CompactRate. The new rates also apply to running
+// work.
 func (b *Backend) SetRates(scrub, compact int64) {
 	if compact == 0 {
 		compact = usualCompactRate
@@ -95,7 +96,8 @@ func (g *Integrity) addStats(s *Stats) {
 	}
 }
 
-// maxShown is the most bad records that ScrubStatus has; the others are counted.
+// maxShown is the maximum number of damaged records listed in a ScrubStatus. Further records are
+// only counted.
 const maxShown = 256
 
 // ScrubStatus returns the scrub's progress and the known damage.

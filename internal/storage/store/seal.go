@@ -12,17 +12,17 @@ import (
 // seal is the layout against which the committer validates writes. Every write admitted before
 // the seal precedes the layout's epoch record in the log.
 type seal struct {
-	epoch foci.Epoch                     // of the layout
-	since func(prefix uint64) foci.Epoch // when the owners of an id last changed
+	epoch foci.Epoch                     // epoch of the layout
+	since func(prefix uint64) foci.Epoch // returns the epoch in which the owners of an id prefix last changed
 }
 
-// sealOf refuses every store of an older epoch.
+// sealOf returns a seal that rejects all writes from epochs before e.
 func sealOf(e foci.Epoch) seal {
 	return seal{e, func(uint64) foci.Epoch { return e }}
 }
 
-// Sealed is the cause of an error of kind StaleLayout: the epoch of the layout that the
-// backend has adopted.
+// Sealed is the cause attached to a StaleLayout error. Its value is the epoch of the layout that
+// the backend has adopted.
 type Sealed foci.Epoch
 
 func (s Sealed) Error() string { return fmt.Sprintf("the layout here is of epoch %d", uint64(s)) }
@@ -46,8 +46,10 @@ func (s *seal) refuses(m *wire.Store) error {
 // Between startup and the first call, the epoch in the log applies to all ids. Adopt may use
 // the reserved disk space, so that ranges can move off a full disk.
 //
-// since must be quick and must not change. Kinds of errors: ReadOnly, NotReady, Closed; the
-// seal is in effect then, but not durable, and Adopt can be called again.
+// The function since must be fast, and its results must not change.
+//
+// Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
+// durable, and Adopt can be called again.
 func (b *Backend) Adopt(e foci.Epoch, since func(prefix uint64) foci.Epoch) error {
 	s := seal{e, since}
 	err := b.control(epochItem(s))
@@ -60,7 +62,7 @@ func (b *Backend) Adopt(e foci.Epoch, since func(prefix uint64) foci.Epoch) erro
 	return err
 }
 
-// outdated returns why a store is refused by the newest layout that Adopt was called with.
+// outdated returns an error if the newest layout passed to Adopt rejects the write.
 func (c *committer) outdated(m *wire.Store) error {
 	if s := c.b.unlogged.Load(); s != nil && s.epoch > c.adopted.epoch {
 		return s.refuses(m)

@@ -27,7 +27,7 @@ type Stats = backendstats.Stats
 type Backend struct {
 	opts   Options
 	id     foci.BackendID
-	format int // of the directory, when it was opened
+	format int // format of the directory when it was opened
 	log    *slog.Logger
 	lock   io.Closer
 	index  *index.Index
@@ -58,10 +58,10 @@ type Backend struct {
 	totals       sharedTotals
 	live         sharedLive
 	sums         *sums.Sets
-	dropped      atomic.Pointer[[]segment.Horizon] // what history compaction may have dropped
+	dropped      atomic.Pointer[[]segment.Horizon] // horizons of the history that compaction may have dropped
 	unlogged     atomic.Pointer[seal]              // the newest seal that could not be written to the log; nil: none
 
-	visibleSegment atomic.Uint64 // all records of the segments before it are in the index
+	visibleSegment atomic.Uint64 // all records in segments with lower numbers are in the index
 	visibleBytes   atomic.Uint64 // indexed bytes of visibleSegment
 
 	notReady error                      // the log is damaged; set once, by Open
@@ -73,9 +73,9 @@ type Backend struct {
 // maxOpenSegments is how many segments are kept open for reading.
 const maxOpenSegments = 512
 
-// Open opens the directory, or makes it, and replays the records that the index lacks.
-// A backend with a damaged log opens, answers everything with NotReady, and states the
-// reason in its Stats.
+// Open opens the backend's directory, creating it if needed, and replays the records that the index
+// lacks. A backend with a damaged log still opens, but it fails all requests with NotReady and
+// reports the reason in its Stats.
 //
 // It fails with Denied for a directory of another cluster or backend, with
 // Busy when another process has it open, and with ReadOnly when it cannot be
@@ -135,7 +135,7 @@ func (b *Backend) open() error {
 	}
 }
 
-// opened continues after an attempt to open the index.
+// opened continues [Open] with the result of the attempt to open the index.
 func (b *Backend) opened(r recovered) error {
 	switch {
 	case r.err == nil:
@@ -155,7 +155,7 @@ func (b *Backend) opened(r recovered) error {
 	return nil
 }
 
-// damaged makes the backend answer everything with NotReady.
+// damaged makes the backend fail all requests with NotReady.
 func (b *Backend) damaged(x *index.Index, err error) {
 	b.index = x
 	b.notReady = &foci.Error{
@@ -185,10 +185,10 @@ func (b *Backend) start(r recovered) {
 
 func (b *Backend) segmentsDir() string { return b.opts.FS.PathJoin(b.opts.Dir, segmentsDir) }
 
-// ID is the backend's identity, which stays with the directory.
+// ID returns the backend's ID, which is stored in its directory.
 func (b *Backend) ID() foci.BackendID { return b.id }
 
-// enterUse begins a use of index and files; leaveUse ends it.
+// enterUse keeps the index and the segment files open until leaveUse is called.
 func (b *Backend) enterUse() error {
 	b.life.RLock()
 	switch {
@@ -227,9 +227,9 @@ func (b *Backend) RaiseWatermarks(tokenRanges []ring.TokenRange, v foci.Version)
 	return b.RaiseWatermark(from, to, v)
 }
 
-// RaiseWatermark raises the watermark of the ids with prefixes from..to, both included,
-// before records as new as v are destroyed there. It returns when that is durable.
-// Watermarks rise with every call, see [record.Watermark.Raise].
+// RaiseWatermark raises the watermark of the id prefixes from..to, inclusive. Call it before
+// destroying records in that range with versions up to v. It returns when the change is durable.
+// Every call changes the watermark; see [record.Watermark.Raise].
 func (b *Backend) RaiseWatermark(from, to uint64, v foci.Version) error {
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
 		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
@@ -240,8 +240,8 @@ func (b *Backend) RaiseWatermark(from, to uint64, v foci.Version) error {
 // Epoch is the highest layout epoch that the backend has adopted.
 func (b *Backend) Epoch() foci.Epoch { return foci.Epoch(b.epoch.Load()) }
 
-// control queues a control record and waits until it is durable. A seal is queued even while
-// the index waits for space: it must take effect behind the stores that were queued before.
+// control queues a control record and waits until it is durable. A seal is queued even while the
+// index waits for space: the seal must take effect after the writes that were queued earlier.
 func (b *Backend) control(it item) error {
 	check := b.refusal
 	if it.seal != nil {
@@ -282,8 +282,8 @@ func (b *Backend) Stats() Stats {
 	return s
 }
 
-// Close waits for the accepted records, and closes. It may be called again. It does not
-// wait for space on the disk: the next Open replays from the log what the index lacks.
+// Close waits for the accepted records and closes the backend. It may be called more than once. It
+// does not wait for disk space, because the next Open replays any records that the index lacks.
 func (b *Backend) Close() error {
 	b.queue.close()
 	b.close.Do(func() { close(b.closing) })

@@ -41,8 +41,8 @@ func (c *committer) enter(batch *commitBatch) bool {
 func (c *committer) finish(batch *commitBatch, err error) {
 	c.b.settle(batch, err)
 	c.entries.remove(batch)
-	entered := batch.entered // the batch may be used again once it is back
-	c.back <- batch          // never waits
+	entered := batch.entered // copied because the batch may be reused once it is sent to c.back
+	c.back <- batch          // this send never blocks
 	close(entered)
 }
 
@@ -65,15 +65,15 @@ func (c *committer) watch() {
 	}
 }
 
-// fullLook is how long the index may wait for space before callers get an error: it
-// may recover meanwhile. Later looks are farther apart.
+// fullLook is how long the index may wait for disk space before callers get an error. The delay
+// gives the index a chance to recover. Later checks use longer intervals.
 const fullLook = time.Millisecond
 
 const indexWaits = "the disk is full, the index waits for space"
 
-// relieve waits a moment and checks whether batches still enter the index although the
-// disk is full. If not, all callers get an error. Records in the log stay there and
-// enter the index when there is space.
+// relieve waits briefly and checks whether batches are still being applied to the index despite the
+// full disk. If not, it fails all waiting callers. Records that are already in the log stay there
+// and are applied when space is available.
 func (c *committer) relieve() {
 	stuck, look := c.entries.oldest(), fullLook
 	if stuck == 0 {
@@ -108,17 +108,17 @@ func (c *committer) refuseBehind(stuck uint64) {
 // entries tracks the batches that are in the log but not yet in the index.
 type entries struct {
 	mu      sync.Mutex     // guards the fields below
-	moving  []*commitBatch // oldest first
+	moving  []*commitBatch // pending batches, oldest first
 	current *commitBatch   // the batch that is being applied
 	newest  <-chan struct{}
 	err     error // once set, no more batches are applied
 }
 
-// add queues a batch behind those before it.
+// add appends a batch to the pending batches.
 func (e *entries) add(batch *commitBatch) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.newest == nil { // the first
+	if e.newest == nil { // this is the first batch
 		none := make(chan struct{})
 		close(none)
 		e.newest = none
@@ -162,7 +162,7 @@ func (e *entries) fail(err error) *commitBatch {
 	return batch
 }
 
-// remove forgets a batch. It may be used again afterwards.
+// remove drops a batch from the pending batches, after which the batch may be reused.
 func (e *entries) remove(batch *commitBatch) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -182,7 +182,8 @@ func (e *entries) oldest() uint64 {
 	return 0
 }
 
-// last is the newest batch on its way into the index; nil if there is none.
+// last returns the newest batch that is waiting to be applied to the index, or nil if there is
+// none.
 func (e *entries) last() *commitBatch {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -192,14 +193,15 @@ func (e *entries) last() *commitBatch {
 	return e.moving[len(e.moving)-1]
 }
 
-// none reports whether no batch is on its way into the index.
+// none reports whether no batch is waiting to be applied to the index.
 func (e *entries) none() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return len(e.moving) == 0
 }
 
-// claim takes the callers of all batches, to be answered with err.
+// claim finishes all pending batches with err and returns the items whose callers still need an
+// answer.
 func (e *entries) claim(err error) (all []item) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

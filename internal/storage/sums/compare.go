@@ -56,7 +56,7 @@ func (k *Keeper) uncounted(ranges []ring.TokenRange) (depth int, few bool) {
 	return k.next.Depth(), part*float64(k.cfg.Objects()) <= fewObjects
 }
 
-// each calls add for the objects in some ranges.
+// each calls add for every object in the given token ranges.
 func (k *Keeper) each(w digest.Which, ranges []ring.TokenRange, add func(prefix uint64, s record.Sum)) error {
 	for _, a := range ranges {
 		err := k.objects(w, a, foci.ID{}, func(o *wire.ObjectSum) bool {
@@ -74,7 +74,7 @@ func (k *Keeper) whole(w digest.Which, q *digest.Question, ranges []ring.TokenRa
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree == nil {
-		if w == digest.All { // the requester is a backend that is being filled; anti-entropy can wait
+		if w == digest.All { // the requester is receiving a range transfer, so the scan should hurry; anti-entropy can wait
 			k.asked = time.Now()
 		}
 		return nil, nil, 0, &foci.Error{

@@ -16,10 +16,10 @@ import (
 // their number.
 const FileName = "digest"
 
-// Config is what a keeper needs of its backend.
+// Config gives a Keeper access to its backend.
 type Config struct {
 	FS      vfs.FS
-	Dir     string // of the backend
+	Dir     string // the backend's directory
 	Backend foci.BackendID
 	Key     digest.Key
 	Log     *slog.Logger
@@ -27,7 +27,7 @@ type Config struct {
 	// Scan calls yield for the objects with from <= id <= to, and their sets, until yield
 	// returns false. It must take its snapshot before the first call of yield.
 	Scan func(from, to foci.ID, yield func(id foci.ID, set uint32, v *record.ReplicaState) bool) error
-	// Objects is about how many objects there are, of all sets.
+	// Objects returns the approximate number of objects in all sets.
 	Objects func() uint64
 }
 
@@ -36,7 +36,7 @@ type Keeper struct {
 	cfg  Config
 	set  uint32
 	gate chan struct{} // a lock, held while rows change or a scan takes its snapshot
-	grow chan struct{} // the tree is too small
+	grow chan struct{} // signals that the tree is too small
 	stop chan struct{}
 	once sync.Once
 	scan sync.WaitGroup
@@ -45,20 +45,20 @@ type Keeper struct {
 	tree   *digest.Tree // nil: not complete yet
 	next   *digest.Tree // being filled by a scan; nil: there is none
 	filled int          // the scan has started on all leaves of next below this index
-	at     segment.Pos  // the log up to here is in the sums
-	asked  time.Time    // when a backend that is being filled last requested incomplete sums
+	at     segment.Pos  // the sums cover the log up to this position
+	asked  time.Time    // when a backend receiving a range transfer last requested sums that were incomplete
 }
 
 // Status describes the sums.
 type Status struct {
-	Complete bool   // else a scan is under way, and there are no sums yet
-	Leaves   int    // of the tree
-	Objects  uint64 // in the sums
+	Complete bool   // false while the first scan is running and no sums exist
+	Leaves   int    // number of leaves in the tree
+	Objects  uint64 // number of objects in the sums
 	Live     string // sum of all objects that are not a lone tombstone
 	All      string // sum of all objects
 }
 
-// New makes the keeper of a set. Nothing is counted before Start.
+// New returns the Keeper for a set of groups. It computes no sums until Start is called.
 func New(cfg Config, set uint32) *Keeper {
 	return &Keeper{cfg: cfg, set: set, gate: make(chan struct{}, 1), grow: make(chan struct{}, 1), stop: make(chan struct{})}
 }
@@ -71,7 +71,7 @@ func (k *Keeper) Start(at, unchanged segment.Pos) {
 	k.scan.Go(k.run)
 }
 
-// Stop ends the scan. Changes are still added.
+// Stop stops the scan. Later changes are still added to the sums.
 func (k *Keeper) Stop() {
 	k.once.Do(func() { close(k.stop) })
 	k.scan.Wait()
@@ -113,7 +113,7 @@ func (k *Keeper) add(changes []digest.Change, at segment.Pos) {
 	}
 }
 
-// Status describes the sums as they are.
+// Status returns the current state of the sums.
 func (k *Keeper) Status() Status {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -124,7 +124,7 @@ func (k *Keeper) Status() Status {
 	return Status{Complete: true, Leaves: 1 << k.tree.Depth(), Objects: n.Objects, Live: n.Live.String(), All: n.All.String()}
 }
 
-// At is the position up to which the log is in the index, and in the sums.
+// At returns the log position up to which both the index and the sums are current.
 func (k *Keeper) At() segment.Pos {
 	k.mu.Lock()
 	defer k.mu.Unlock()

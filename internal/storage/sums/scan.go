@@ -13,11 +13,11 @@ import (
 const (
 	chunk     = 64          // leaves per scan step in a tree of all objects; about a thousand objects
 	rest      = 3           // ratio of sleep time to work time
-	scanRetry = time.Minute // after a scan that failed
+	scanRetry = time.Minute // delay before a failed scan is retried
 
-	// atOnce is how long a scan runs before it starts to sleep between steps, so that a node
-	// that lives only for seconds can finish. A scan also skips its sleeps if a backend that is
-	// being filled has requested the sums within this time.
+	// atOnce is how long a scan runs before it starts to sleep between steps, so that a node that lives
+	// only for seconds can finish. A scan also skips its sleeps if a backend that is receiving a range
+	// transfer has requested the sums within this time.
 	atOnce   = time.Second
 	askAgain = 100 * time.Millisecond // retry delay suggested to requesters while the sums are incomplete
 )
@@ -42,7 +42,7 @@ func (k *Keeper) run() {
 			}
 			k.cfg.Log.Debug("digest sums taken from the index", "set", k.set, "took", time.Since(begun))
 			if k.set != 0 {
-				continue // how many objects there are is known only now
+				continue // the number of objects was unknown before this scan
 			}
 		}
 		select {
@@ -97,14 +97,14 @@ func (k *Keeper) fill(depth int) error {
 	return err
 }
 
-// awaited reports whether a backend that is being filled waits for the sums.
+// awaited reports whether a backend that is receiving a range transfer is waiting for the sums.
 func (k *Keeper) awaited() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.tree == nil && time.Since(k.asked) < atOnce
 }
 
-// read adds the objects of the leaves from i on.
+// read adds the objects of step leaves, starting at leaf i, to the tree being built.
 func (k *Keeper) read(i, step, depth int) error {
 	select {
 	case k.gate <- struct{}{}:
@@ -136,7 +136,7 @@ func (k *Keeper) read(i, step, depth int) error {
 	})
 }
 
-// pause waits, and reports false when the scan is to end.
+// pause waits for d. It returns false if the scan must stop.
 func (k *Keeper) pause(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

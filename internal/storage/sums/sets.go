@@ -21,18 +21,18 @@ type Sets struct {
 	tracked sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
-	wanted  []uint32   // the sets that are to be counted, besides 0
+	wanted  []uint32   // the sets to maintain sums for, besides set 0
 	stopped bool
 }
 
-// NewSets makes the sums of a backend. Nothing is counted before Start.
+// NewSets returns the Sets for one backend. It computes no sums until Start is called.
 func NewSets(cfg Config) *Sets {
 	s := &Sets{cfg: cfg, usual: New(cfg, 0)}
 	s.others.Store(new(map[uint32]*Keeper))
 	return s
 }
 
-// Start is [Keeper.Start] for set 0 and some others.
+// Start calls [Keeper.Start] for set 0 and for the given sets.
 func (s *Sets) Start(at, unchanged segment.Pos, sets []uint32) {
 	s.usual.Start(at, unchanged)
 	all := make(map[uint32]*Keeper, len(sets))
@@ -59,7 +59,7 @@ func (s *Sets) Track(sets []uint32) {
 
 func (s *Sets) track() {
 	select {
-	case s.usual.gate <- struct{}{}: // no rows change meanwhile
+	case s.usual.gate <- struct{}{}: // holding the gate keeps rows from changing
 	case <-s.usual.stop:
 		return
 	}
@@ -82,7 +82,7 @@ func (s *Sets) track() {
 	}
 }
 
-// Stop ends the scans. Changes are still added.
+// Stop stops the scans. Later changes are still added to the sums.
 func (s *Sets) Stop() {
 	s.mu.Lock()
 	s.stopped = true
@@ -139,7 +139,7 @@ func (k *Keeper) root() (n digest.Node, complete bool) {
 	return k.tree.Root(), true
 }
 
-// At is the position up to which the log is in the index, and in the sums.
+// At returns the log position up to which both the index and the sums are current.
 func (s *Sets) At() segment.Pos { return s.usual.At() }
 
 // Save writes the sums of all sets to disk. Call it during a clean shutdown, after the last

@@ -10,8 +10,8 @@ import (
 
 // Page and Sector are the units in which a crash tears unsynced data.
 const (
-	Page   = 4096 // the operating system's cache
-	Sector = 512  // a disk's atomic write
+	Page   = 4096 // unit of the operating system's cache
+	Sector = 512  // unit that a disk writes atomically
 )
 
 // Crashable is a file system in memory that tracks synced data. Clone returns the
@@ -22,7 +22,7 @@ type Crashable struct {
 	mu  *sync.RWMutex // held for writing while a crash is cloned
 }
 
-// NewCrashable is an empty file system.
+// NewCrashable returns an empty file system.
 func NewCrashable() *Crashable { return crashable(pebblevfs.NewCrashableMem()) }
 
 func crashable(mem *pebblevfs.MemFS) *Crashable {
@@ -33,7 +33,7 @@ func crashable(mem *pebblevfs.MemFS) *Crashable {
 type Crash struct {
 	Keep   int    // percent of the unsynced units that survive: 0, 100 or in between
 	Unit   int    // Page or Sector
-	Source uint64 // seed of the choice
+	Source uint64 // seed for the random choice of surviving units
 }
 
 // Clone returns the file system after a crash at this moment; c stays usable.
@@ -49,8 +49,8 @@ func (c *Crashable) Clone(how Crash) *Crashable {
 	return crashable(out)
 }
 
-// tear chooses again, sector by sector, which unsynced data survives. Files that have shrunk
-// since their last sync stay torn by page.
+// tear redoes the choice of which unsynced data survives, sector by sector instead of page by page.
+// Files that have shrunk since their last sync keep the page-level result.
 func tear(out, synced, now *pebblevfs.MemFS, keep int, rng *rand.Rand, dir string) {
 	names, err := out.List(dir)
 	must(err)
@@ -74,7 +74,8 @@ func tear(out, synced, now *pebblevfs.MemFS, keep int, rng *rand.Rand, dir strin
 	}
 }
 
-// torn is a file of which some sectors were written since it was synced.
+// torn returns the content of a file after a crash in which only some of the sectors written since
+// the last sync survive.
 func torn(was, is []byte, keep int, rng *rand.Rand) []byte {
 	out := bytes.Clone(was)
 	for at := 0; at < len(is); at += Sector {
@@ -100,7 +101,7 @@ func replace(fs *pebblevfs.MemFS, path string, data []byte) {
 	must(SyncDir(fs, fs.PathDir(path)))
 }
 
-// must panics at an error: files in memory do not fail.
+// must panics if err is not nil. Operations on in-memory files are not expected to fail.
 func must(err error) {
 	if err != nil {
 		panic(err)
@@ -146,8 +147,8 @@ type guardedFile struct {
 	mu *sync.RWMutex
 }
 
-// Write writes a copy of p: under the race detector Pebble's files in memory
-// overwrite their argument, which an os.File does not.
+// Write writes a copy of p. Under the race detector, Pebble's in-memory files overwrite their
+// argument, which an os.File does not do.
 func (f *guardedFile) Write(p []byte) (int, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

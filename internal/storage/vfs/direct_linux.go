@@ -19,14 +19,15 @@ const (
 	mostStage  = 4<<20 + 64<<10
 )
 
-// Direct appends to one file past the page cache (O_DIRECT). Its zero value is ready for use.
+// Direct appends to one file without using the page cache (O_DIRECT). Its zero value is ready for
+// use.
 //
 // Direct I/O writes whole pages only. Direct therefore rewrites the file's last partial page
 // with the same bytes, as the page cache would, and pads the final page with zeros.
 type Direct struct {
 	last    []byte // the bytes of the page in which the last append ended
-	end     int64  // of the last append
-	checked bool   // usable is known
+	end     int64  // file offset at which the last append ended
+	checked bool   // the field usable has been set
 	usable  bool
 }
 
@@ -57,7 +58,8 @@ func coherent(f File) bool {
 	return (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC) && fs.Bsize == Page && os.Getpagesize() == Page
 }
 
-// append moves the position of the file only when it has written everything.
+// append performs the direct write. It advances the file offset only after everything has been
+// written.
 func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err error) {
 	length := int(at % Page)
 	for _, p := range parts {
@@ -85,7 +87,7 @@ type stage struct {
 	file File
 	fd   int
 	at   int64  // page-aligned file offset of b
-	b    []byte // begins at a page of memory; its capacity is whole pages
+	b    []byte // page-aligned in memory; its capacity is a multiple of the page size
 }
 
 // bypassing calls write while the file bypasses the page cache.
@@ -115,7 +117,7 @@ func (s *stage) write(parts [][]byte) error {
 	return s.flush()
 }
 
-// flush writes the stage, and zeros up to the end of its last page.
+// flush writes the staged bytes, padded with zeros to the end of the last page.
 func (s *stage) flush() error {
 	defer beginOn(s.file, diskhealth.Write).end()
 	b := s.b[:wholePages(int64(len(s.b)))]
@@ -135,7 +137,7 @@ func (s *stage) flush() error {
 	return nil
 }
 
-// aligned returns the whole pages of memory in b.
+// aligned returns the part of b that consists of whole, aligned memory pages.
 func aligned(b []byte) []byte {
 	b = b[-uintptr(unsafe.Pointer(unsafe.SliceData(b)))%Page:]
 	n := len(b) - len(b)%Page

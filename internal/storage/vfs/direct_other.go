@@ -2,7 +2,7 @@
 
 package vfs
 
-// Direct appends to one file; on Linux it does so past the page cache.
+// Direct appends to one file. It bypasses the page cache only on Linux.
 type Direct struct{}
 
 // Append is [WriteAll].

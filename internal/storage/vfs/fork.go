@@ -17,7 +17,7 @@ import (
 
 // Limits of a fork.
 const (
-	maxForkFiles = 4096     // that stay open
+	maxForkFiles = 4096     // files of the original that the fork keeps open
 	maxForkCopy  = 64 << 20 // bytes copied when the fork is made
 )
 
@@ -119,14 +119,15 @@ func (f *Fork) Release() (err error) {
 	return err
 }
 
-// lower returns the original's file of that name, nil if the fork has changed it.
+// lower returns the original file with the given name, or nil if there is none or the fork has
+// changed it.
 func (f *Fork) lower(name string) *original {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.under[name]
 }
 
-// drop hides the original's file. It reports whether there was one.
+// drop hides the original file with the given name, and reports whether that file existed.
 func (f *Fork) drop(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -135,7 +136,7 @@ func (f *Fork) drop(name string) bool {
 	return there
 }
 
-// alias gives the original's file another name as well.
+// alias makes an original file available under a second name.
 func (f *Fork) alias(old, name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -257,7 +258,7 @@ func (f *Fork) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 // Unwrap implements [FS].
 func (f *Fork) Unwrap() FS { return nil }
 
-// view reads a file of the original with a position of its own.
+// view reads an original file with its own read offset.
 type view struct {
 	*original
 	at int64
@@ -274,7 +275,7 @@ func (v *view) Read(p []byte) (int, error) {
 
 func (v *view) Stat() (pebblevfs.FileInfo, error) { return v.info, nil }
 
-func (v *view) Close() error { return nil } // the fork closes it
+func (v *view) Close() error { return nil } // the fork closes the underlying file
 
 func (v *view) Write([]byte) (int, error) { return 0, os.ErrPermission }
 

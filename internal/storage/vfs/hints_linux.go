@@ -23,7 +23,7 @@ func Cached(f File, off int64) bool {
 	if err != nil {
 		return true
 	}
-	defer func() { _ = unix.Munmap(page) }() // fails only for what is not mapped
+	defer func() { _ = unix.Munmap(page) }() // fails only if the memory is not mapped
 	var resident byte
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&page[0])), 1, uintptr(unsafe.Pointer(&resident)))
 	return errno != 0 || resident&1 != 0

@@ -26,16 +26,16 @@ type Waiting struct {
 	FS
 	space *space
 	lost  atomic.Pointer[func(error)]
-	cut   chan struct{} // closed: changes through this Waiting wait for ever
+	cut   chan struct{} // once closed, changes through this Waiting block forever
 	once  sync.Once
 	plain atomic.Bool // changes fail at once when the disk is full
 }
 
-// space is shared by the file systems that wait together.
+// space is the disk state that a Waiting shares with its parent and children.
 type space struct {
 	every time.Duration // the interval at which a waiting change is retried
 	gate  sync.RWMutex  // held for reading during a change
-	cut   chan struct{} // closed: changes through all of them wait for ever
+	cut   chan struct{} // once closed, changes through every Waiting that shares this state block forever
 	once  sync.Once
 
 	mu      sync.Mutex // guards the fields below
@@ -43,8 +43,7 @@ type space struct {
 	full    chan struct{} // closed while waiting > 0
 }
 
-// WaitForSpace returns fs with changes that wait for space and are retried at the
-// given interval.
+// WaitForSpace wraps fs so that changes wait for disk space, retrying at the given interval.
 func WaitForSpace(fs FS, every time.Duration) *Waiting {
 	return newWaiting(fs, &space{every: every, cut: make(chan struct{}), full: make(chan struct{})})
 }
@@ -62,14 +61,14 @@ func (w *Waiting) Child() *Waiting { return newWaiting(w.FS, w.space) }
 // fsync returns its error.
 func (w *Waiting) OnLost(lost func(error)) { w.lost.Store(&lost) }
 
-// Full returns a channel that is closed while a change waits.
+// Full returns a channel that is closed while a change is waiting for disk space.
 func (w *Waiting) Full() <-chan struct{} {
 	w.space.mu.Lock()
 	defer w.space.mu.Unlock()
 	return w.space.full
 }
 
-// IsFull reports whether a change waits.
+// IsFull reports whether a change is waiting for disk space.
 func (w *Waiting) IsFull() bool {
 	select {
 	case <-w.Full():
@@ -79,8 +78,8 @@ func (w *Waiting) IsFull() bool {
 	}
 }
 
-// Stuck makes the disk count as full until over is called. It is for a caller that
-// repeats changes which fail for another reason.
+// Stuck makes the disk count as full until over is called. Use it while retrying changes that fail
+// for a reason other than a full disk.
 func (w *Waiting) Stuck() (over func()) {
 	w.space.wait(+1)
 	return func() { w.space.wait(-1) }
@@ -93,8 +92,7 @@ func (w *Waiting) Cut() {
 	w.space.settle()
 }
 
-// CutAll is Cut for all file systems that wait together: w, its parent, their
-// children.
+// CutAll applies Cut to every Waiting that shares w's disk state: w, its parent and their children.
 func (w *Waiting) CutAll() {
 	w.space.once.Do(func() { close(w.space.cut) })
 	w.space.settle()
@@ -110,7 +108,7 @@ func (s *space) settle() {
 // Plain makes every further change fail at once when the disk is full.
 func (w *Waiting) Plain() { w.plain.Store(true) }
 
-// Freeze calls fn while no change is under way, here or in a child.
+// Freeze calls fn while no change is running in w or in its children.
 func (w *Waiting) Freeze(fn func() error) error {
 	w.space.gate.Lock()
 	defer w.space.gate.Unlock()

@@ -14,14 +14,14 @@ import (
 // FS is a tree of files.
 type FS = pebblevfs.FS
 
-// File is an open file or directory. Write and Sync must not run at the same
-// time; ReadAt may run beside them.
+// File is an open file or directory. Write and Sync must not run concurrently. ReadAt may run
+// concurrently with either.
 type File = pebblevfs.File
 
 // OpenOption changes how a file is opened.
 type OpenOption = pebblevfs.OpenOption
 
-// Op is one operation on a file system, as seen by an injector of errors.
+// Op describes one file system operation to the inject function of [WithErrors].
 type Op = errorfs.Op
 
 // WithErrors returns fs with inject called before every operation. If inject returns
@@ -35,10 +35,10 @@ func Create(fs FS, name string) (File, error) {
 	return fs.Create(name, pebblevfs.WriteCategoryUnspecified)
 }
 
-// CreatePrivate is [Create] for a file that only its user may read.
+// CreatePrivate is [Create] for a file that only its owner may read.
 func CreatePrivate(fs FS, name string) (File, error) {
 	f, err := Create(fs, name)
-	if err != nil || f.Fd() == pebblevfs.InvalidFd { // in memory
+	if err != nil || f.Fd() == pebblevfs.InvalidFd { // the file is in memory
 		return f, err
 	}
 	if err := files.MakePrivate(name); err != nil {
@@ -69,7 +69,7 @@ func WriteAll(f File, parts [][]byte) error {
 	return nil
 }
 
-// ReadFile is the content of a small file, at most limit bytes of it.
+// ReadFile returns the content of a small file, up to limit bytes.
 func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -79,8 +79,8 @@ func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// WriteFile replaces a small file durably: after a crash the old content or
-// the new one is there, and the new one once WriteFile has returned nil.
+// WriteFile atomically and durably replaces a small file. After a crash, the file has either the
+// old or the new content. Once WriteFile has returned nil, it has the new content.
 func WriteFile(fs FS, name string, data []byte) error {
 	return Replace(fs, name, func(w io.Writer) error {
 		_, err := w.Write(data)
@@ -110,7 +110,7 @@ func Replace(fs FS, name string, write func(io.Writer) error) error {
 
 // MkdirAll makes a directory and its missing parents, durably.
 func MkdirAll(fs FS, dir string) error {
-	// Every directory that gains an entry has to be synced, once all exist.
+	// After all directories exist, sync every directory that gained an entry.
 	var gained []string
 	for d := dir; ; d = fs.PathDir(d) {
 		if _, err := fs.Stat(d); err == nil || d == fs.PathDir(d) {

@@ -12,7 +12,7 @@ import (
 // maxParts is how many parts one system call takes: IOV_MAX.
 const maxParts = 1024
 
-// writeSome writes the beginning of parts, and returns how many bytes that was.
+// writeSome writes a prefix of parts and returns the number of bytes written.
 func writeSome(f File, parts [][]byte) (int, error) {
 	fd := f.Fd()
 	if fd == pebblevfs.InvalidFd || len(parts) == 1 {

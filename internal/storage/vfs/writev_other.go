@@ -2,5 +2,5 @@
 
 package vfs
 
-// writeSome writes the beginning of parts, and returns how many bytes that was.
+// writeSome writes a prefix of parts and returns the number of bytes written.
 func writeSome(f File, parts [][]byte) (int, error) { return f.Write(parts[0]) }
