@@ -17,8 +17,8 @@ type Requester struct {
 // Check returns nil if the requester has the right that a request needs. Otherwise it returns a
 // Denied error whose text does not depend on the stored data.
 //
-// Check allows a request that [Blind] reports without knowing its bucket: the
-// caller must treat an object of a reserved bucket as absent.
+// If [Blind] is true for a request, Check allows the request without knowing its bucket. The caller
+// must then treat an object of a reserved bucket as absent.
 func Check(a *Requester, m codec.Message) error {
 	if a.Rights.Everything() {
 		return nil
@@ -41,12 +41,12 @@ func Check(a *Requester, m codec.Message) error {
 	return a.unnamed("the request does not include the object name, which is needed to check access rights")
 }
 
-// Blind reports whether a request identifies its object only by ID, as in protocol 1, while the
-// requester may not see all objects.
+// Blind reports whether a request identifies its object only by ID, as in protocol 1, and comes
+// from a requester whose rights do not cover all objects.
 func Blind(a *Requester, s *wire.Scope) bool { return !s.Named() && !a.Rights.Everything() }
 
-// MayRead reports whether the requester may read the object of a request that [Check] allowed,
-// possibly on a lesser right.
+// MayRead reports whether the requester may read a request's object. [Check] may have allowed the
+// request based on a lesser right than read.
 func MayRead(a *Requester, s *wire.Scope, id foci.ID) bool {
 	if a.Rights.Everything() {
 		return true
@@ -54,7 +54,7 @@ func MayRead(a *Requester, s *wire.Scope, id foci.ID) bool {
 	if bucket, ok := s.Within(id); ok {
 		return a.Rights.Allows(rights.Read, bucket)
 	}
-	return !a.Rights.Scoped() // a blind request
+	return !a.Rights.Scoped() // the request is blind: see Blind
 }
 
 // deny returns nil if the requester has one of the needed rights, and a Denied error otherwise.

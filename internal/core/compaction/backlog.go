@@ -1,10 +1,10 @@
 package compaction
 
-// Backlog decides when compaction must run at its full rate instead of yielding to regular
-// writes: while garbage is over a threshold and above its lowest level since crossing it. New
-// garbage is thus removed as fast as it appears, and old garbage in the background. One
-// segment's worth of old garbage also goes at the full rate, because otherwise the backlog
-// would grow with every restart.
+// Backlog decides when compaction must run at its full rate instead of yielding to regular writes.
+// That is the case while the amount of garbage exceeds both a threshold and its own lowest level
+// since it crossed the threshold. New garbage is thus removed as fast as it appears, and old
+// garbage in the background. One segment's worth of old garbage is also removed at the full rate,
+// because otherwise the backlog would grow with every restart.
 type Backlog struct {
 	least uint64 // lowest garbage level in bytes since crossing the threshold
 	much  bool

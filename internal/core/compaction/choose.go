@@ -39,16 +39,16 @@ type skipped struct {
 	wait    time.Duration // wait is the delay from which until was computed.
 	garbage uint64
 	drops   uint64 // bytes that could be dropped
-	waits   bool   // compaction would pay off once older segments are gone
+	waits   bool   // compaction would be worthwhile once older segments are deleted
 	needs   uint64 // free bytes required to compact it; 0 if space is not the obstacle
 }
 
-// tightLeast is the garbage threshold, in percent, on a nearly full disk. A lower threshold
-// would free hardly more than the copies take.
+// tightLeast is the garbage threshold, in percent, on a nearly full disk. A lower threshold would
+// free hardly more space than the copied records use.
 const tightLeast = 5
 
-// lookLeast is the percentage of a segment that must become garbage before it is looked
-// at again.
+// lookLeast is the percentage of a segment that must become garbage before a skipped segment is
+// examined again.
 const lookLeast = 5
 
 const maxRecheck = 24 * time.Hour
@@ -89,9 +89,9 @@ func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
 	return garbage*100 >= uint64(least)*bytes
 }
 
-// Looked reports whether a segment is worth compacting and the disk has room, given that keep
-// bytes, including history, must be copied. If not, the segment is skipped for a while. waits
-// is the part of keep that could be dropped if an older segment were gone.
+// Looked reports whether a segment is worth compacting and the disk has room for the copy. keep is
+// the number of bytes to copy, including history. If Looked returns false, the segment is skipped
+// for a while. waits is the part of keep that could be dropped if an older segment were gone.
 func (c *Chooser) Looked(now time.Duration, s Segment, keep, waits uint64, space Space) bool {
 	worth := c.enough(s.Bytes-min(keep, s.Bytes), s.Bytes, space.Tight)
 	if worth && keep <= space.Free {
@@ -126,8 +126,8 @@ func (c *Chooser) Left() map[uint64]string { return c.left }
 // requests a compaction.
 func (c *Chooser) Again() { c.left, c.skipped = nil, nil }
 
-// Removed forgets a deleted segment. Newer segments that were waiting for an older one to go
-// become eligible again.
+// Removed forgets a deleted segment. Newer segments that were waiting for the deletion of an older
+// segment become eligible again.
 func (c *Chooser) Removed(number uint64) {
 	delete(c.left, number)
 	delete(c.skipped, number)

@@ -42,13 +42,13 @@ func CutAt(until int64, versions int) Cut {
 	return Cut{until: until, keep: min(versions, MaxVersions) + 1}
 }
 
-// Add takes the next transaction.
+// Add processes the object's next transaction, in version order.
 func (c *Cut) Add(e *record.Entry) {
 	c.Fenced.Add(e)
 	if !e.Op.IsBase() {
 		return
 	}
-	if e.Op == record.OpChunk { // nothing reads an earlier record of a chunk
+	if e.Op == record.OpChunk { // earlier records of a chunk are never read
 		c.at = e.Version
 		return
 	}
@@ -79,7 +79,7 @@ type Fenced struct {
 	At foci.Version // At is the record's version, or zero if there is no such record.
 }
 
-// Add takes the next transaction.
+// Add processes the object's next transaction, in version order.
 func (f *Fenced) Add(e *record.Entry) {
 	switch {
 	case e.Op.IsFenced():
@@ -90,8 +90,8 @@ func (f *Fenced) Add(e *record.Entry) {
 }
 
 // Reach decides which of an object's records in one segment may be dropped. The caller adds the
-// object's transactions below the cut in version order, so that Reach can find the oldest one
-// that outlives the segment.
+// object's transactions below the cut in version order, so that Reach can find the oldest
+// transaction that will remain after the segment is deleted.
 type Reach struct {
 	cut    foci.Version
 	fenced foci.Version
@@ -99,7 +99,7 @@ type Reach struct {
 	any    bool
 }
 
-// Add takes the next transaction. here reports whether the transaction is in the segment.
+// Add processes the next transaction. here reports whether the transaction is in the segment.
 func (r *Reach) Add(e *record.Entry, here bool) {
 	if !r.any && e.Op != record.OpVoid && e.Version != r.fenced && !(here && r.droppable(e)) { // a void record holds no content
 		r.left, r.any = e.Version, true

@@ -24,8 +24,8 @@ type Question struct {
 	Cells    []uint32 // Cells are indexes of cells at level From.
 }
 
-// Part is a token range that covers only some of a leaf and so has no sum. The caller must add its objects
-// to the sum at index Sum.
+// Part is a token range that covers only part of a leaf, so the tree has no sum for the range. The
+// caller must add the range's objects to the sum at index Sum.
 type Part struct {
 	Sum int
 	ring.TokenRange
@@ -64,8 +64,8 @@ func (q *Question) check(depth int) error {
 	return nil
 }
 
-// Count computes the sums that a tree of the given depth would return, from the objects
-// themselves. each must call add for every object in the compared ranges, in any order.
+// Count computes, directly from the objects, the sums that a tree of the given depth would return.
+// The function each must call add for every object in the compared ranges, in any order.
 func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.Sum)) error) ([]record.Sum, error) {
 	if err := q.check(depth); err != nil {
 		return nil, err
@@ -126,8 +126,8 @@ func Within(ranges []ring.TokenRange, span ring.TokenRange) (in []ring.TokenRang
 	return in
 }
 
-// Descent compares the trees of two replicas, from the root down. They may differ in
-// depth. The comparison ends at the leaves of the shallower tree.
+// Descent compares the trees of two replicas, from the root down. The trees may differ in depth.
+// The comparison ends at the leaves of the shallower tree.
 type Descent struct {
 	depth int // depth is the level at which the comparison ends.
 	level int // level is the level of the entries in cells.

@@ -15,7 +15,8 @@ type Pairing struct {
 	found  []foci.ID
 }
 
-// Pair starts a comparison with the other replica's objects. most limits the differences found.
+// Pair starts a comparison with the other replica's objects. most is the maximum number of
+// differences to find.
 func Pair(theirs []wire.ObjectSum, most int) *Pairing { return &Pairing{theirs: theirs, most: most} }
 
 // PairLacking is like [Pair], but has no limit and ignores objects that only the local

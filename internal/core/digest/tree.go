@@ -55,15 +55,15 @@ func (t *Tree) Clone() *Tree {
 // Holder returns the index of the leaf that holds the IDs with the given prefix.
 func (t *Tree) Holder(prefix uint64) int { return int(prefix >> (64 - t.depth)) }
 
-// Apply adds a change.
+// Apply adds a change to the tree's sums.
 func (t *Tree) Apply(c *Change) {
 	i := t.Holder(c.Prefix)
 	t.leaves[i] = t.leaves[i].Add(c.Node)
 	t.root = t.root.Add(c.Node)
 }
 
-// Crowded reports whether the tree has so many objects that it should be deeper. Deepening
-// requires a new scan, because a leaf's sum cannot be split.
+// Crowded reports whether the tree has so many objects that it should be deeper. Deepening requires
+// a new scan, because a leaf's sum cannot be split.
 func (t *Tree) Crowded() bool {
 	return t.depth < MaxDepth && t.root.Objects > 2*perLeaf<<t.depth
 }

@@ -20,8 +20,8 @@ type Memory map[foci.BackendID]Known
 // changed. If the report contradicts the remembered state, the directory was lost: Observe
 // keeps the remembered state and returns it.
 //
-// placed is the generation that replaced a lost directory in the layout, or zero. That
-// generation supersedes all earlier ones. A new directory supersedes nothing, and is itself
+// placed is the generation that the layout records as the replacement of a lost directory, or zero.
+// That generation supersedes all earlier ones. A new directory supersedes nothing, and is itself
 // superseded by a directory that has joined a quorum.
 func (m Memory) Observe(start foci.Incarnation, l *wire.Generation, placed foci.Birth) (contradicts *wire.Generation, changed bool) {
 	k, known := m[l.Backend]
@@ -30,7 +30,7 @@ func (m Memory) Observe(start foci.Incarnation, l *wire.Generation, placed foci.
 	case !known, k.Birth != l.Birth && (k.New && !l.New || !placed.IsZero() && l.Birth == placed):
 	case k.Birth != l.Birth, k.Start != start && l.Began.Before(k.End):
 		return &wire.Generation{Backend: l.Backend, Birth: k.Birth, End: k.End}, false
-	default: // messages may overtake each other
+	default: // messages may arrive out of order
 		next.New = k.New && l.New
 		if next.End.Before(k.End) {
 			next.End = k.End

@@ -23,7 +23,7 @@ func (v Verdict) Lost() bool { return v >= Replaced }
 // Place holds the layout's information about a backend.
 type Place struct {
 	Birth  foci.Birth    // generation that replaced a lost directory; zero if none was lost
-	Moving bool          // Moving means that the backend is still receiving all its ranges. The transfer decides when it joins quorums.
+	Moving bool          // Moving means that all of the backend's ranges are still being transferred to it. The transfer decides when the backend joins quorums.
 	Others []foci.NodeID // the other data nodes
 }
 
@@ -31,7 +31,7 @@ type Place struct {
 type Validator struct {
 	backends map[foci.BackendID]*backend
 	founding bool                 // all backends were new when the node was started
-	heard    map[foci.NodeID]bool // nodes that have responded; true if they are founding too
+	heard    map[foci.NodeID]bool // nodes that have responded; true if that node also started with only new backends
 }
 
 type backend struct {
@@ -113,9 +113,9 @@ func (j *Validator) Verdict(id foci.BackendID, p *Place) Verdict {
 	return Votes
 }
 
-// enough reports whether a new directory that nobody contradicts may join quorums. Either all
-// other nodes have responded, or a majority of nodes are new, so that no quorum can remember an
-// earlier directory.
+// enough reports whether a new directory that no node contradicts may join quorums. That requires
+// either that all other nodes have responded, or that a majority of nodes are new, so that no
+// quorum can remember an earlier directory.
 func (j *Validator) enough(others []foci.NodeID) bool {
 	heard, founding := 0, 0
 	if j.founding {

@@ -47,7 +47,7 @@ type Verdict struct {
 type Machine struct {
 	calls Pending[Call]
 
-	// These fields are the ticks of the latest events.
+	// These fields hold the tick at which each kind of event last occurred.
 	synced        int64
 	readProgress  int64
 	writeProgress int64

@@ -5,8 +5,8 @@ import "iter"
 // Ticket identifies an entry of a [Pending] set.
 type Ticket int
 
-// Pending is a set of things in flight, each with its age in ticks. It reuses its entries, so
-// Add allocates only when the set reaches a new size. The zero value is an empty set.
+// Pending is a set of in-flight items, each with its age in ticks. It reuses its entries, so Add
+// allocates only when the set reaches a new size. The zero value is an empty set.
 type Pending[T any] struct {
 	now     int64
 	entries []entry[T]

@@ -1,7 +1,7 @@
-// Package invariant checks invariants of the core machines. A binary built with the
-// tag invariants, as the simulator and the tests under the race detector are, panics
-// with a [Violation] when a check fails. In all others [On] is the constant false and
-// [Check] is empty.
+// Package invariant checks invariants of the core machines. A binary built with the tag
+// "invariants" panics with a [Violation] when a check fails. The simulator and the tests under the
+// race detector use that tag. In all other binaries, [On] is the constant false and [Check] is
+// empty.
 //
 // An invariant holds between events, or follows from a rule of the protocol. A condition that a
 // peer can violate is not an invariant, and must produce an error instead.

@@ -2,7 +2,7 @@
 
 package invariant
 
-// On reports whether invariants are checked. It guards checks that take a loop.
+// On reports whether invariants are checked. Use it to guard checks that need a loop.
 const On = true
 
 // Check panics unless the condition holds.

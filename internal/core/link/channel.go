@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// The errors of [Machine.Opened] for channels that are not used.
+// [Machine.Opened] returns these errors when it rejects a channel.
 var (
 	ErrTaken = foci.Errorf(foci.Closed, "an equivalent channel is already open")
 	ErrStale = foci.Errorf(foci.Unreachable, "an earlier incarnation of the peer answered")
@@ -75,9 +75,9 @@ func (m *Machine) reset(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// Lost records that a channel has closed. It is dialled again at once; a loss
-// right after the handshake counts as a failed dial. The shell then gives the
-// channel's unanswered requests to Move.
+// Lost records that a channel has closed. The channel is redialled at once, but a loss right after
+// the handshake counts as a failed dial. After calling Lost, the shell passes the channel's
+// unanswered requests to Move.
 func (m *Machine) Lost(out []Effect, now time.Duration, conn Conn, why error) []Effect {
 	where, s := m.find(conn)
 	if s == nil || m.removed {
@@ -129,15 +129,16 @@ func (m *Machine) Draining(out []Effect, now time.Duration, conn Conn) []Effect 
 	return m.dial(out, now)
 }
 
-// Doomed records that a channel accepts no requests because it has closed. Lost
-// follows.
+// Doomed records that a channel accepts no requests because it has closed. The shell calls Lost
+// later.
 func (m *Machine) Doomed(conn Conn) {
 	if _, s := m.find(conn); s != nil {
 		s.doomed = true
 	}
 }
 
-// closeAll closes every channel. Their slots stay wanted, so they are dialled again.
+// closeAll closes every channel. Their slots are still marked as wanted, so new channels are
+// dialled.
 func (m *Machine) closeAll(out []Effect, why error) []Effect {
 	m.each(func(where Slot, s *slot) {
 		if s.conn != 0 {

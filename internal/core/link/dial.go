@@ -9,8 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Backoff is the pause after a number of consecutive failures: none for 0, else a
-// random time (r is in 0..1) between low and a ceiling that doubles up to high.
+// Backoff returns the delay after a number of consecutive failures. The delay is 0 if there were
+// none. Otherwise it lies between low and a ceiling that doubles with each failure, up to high. r
+// is a random number in 0..1 that selects the delay.
 func Backoff(failures int, low, high time.Duration, r float64) time.Duration {
 	if failures <= 0 {
 		return 0
@@ -23,21 +24,21 @@ func Backoff(failures int, low, high time.Duration, r float64) time.Duration {
 // [path.Addresses.Set].
 func (m *Machine) SetAddrs(out []Effect, now time.Duration, addrs []route.Address) []Effect {
 	if m.addrs.Set(addrs, m.open > 0) {
-		m.addrs.Backoffs(func(b *path.Backoff) { b.RetryAt = min(b.RetryAt, now) }) // the failures were of other addresses
+		m.addrs.Backoffs(func(b *path.Backoff) { b.RetryAt = min(b.RetryAt, now) }) // the earlier failures concerned other addresses
 	}
 	m.addPings()
 	m.each(func(_ Slot, s *slot) {
 		if s.dialing != 0 && !m.addrs.Has(s.dialled) {
-			s.dialing = 0 // a dial of an address that the peer no longer has may hang
+			s.dialing = 0 // abandon the dial: the address was removed, so the dial may hang
 		}
 	})
 	return m.dial(out, now)
 }
 
-// Addrs are the peer's addresses.
+// Addrs returns the peer's addresses.
 func (m *Machine) Addrs() []route.Address { return m.addrs.List() }
 
-// addPings adds the ping slots of new tables.
+// addPings adds ping slots for route tables that have none yet.
 func (m *Machine) addPings() {
 	for len(m.slots[foci.Ping]) < m.pings() {
 		m.slots[foci.Ping] = append(m.slots[foci.Ping], slot{})
@@ -50,8 +51,9 @@ func (m *Machine) Member(out []Effect, now time.Duration) []Effect {
 	return m.dial(out, now)
 }
 
-// Inbound records that the peer opened a channel to this process (+1), or that
-// one was lost (-1). A peer that dials is alive: the next dial is at once.
+// Inbound records that the peer opened a channel to this process (+1), or that such a channel was
+// lost (-1). An incoming channel shows that the peer is alive, so the next dial happens without
+// delay.
 func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect {
 	m.inbound = max(0, m.inbound+change)
 	if change > 0 {
@@ -63,8 +65,8 @@ func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect 
 // superseded is the age at which a dial in progress may be abandoned for a new one.
 const superseded = 200 * time.Millisecond
 
-// Revive records that the peer is alive: the next dial is at once. A dial in progress
-// may still fail, and counts as the first failure then.
+// Revive records that the peer is alive, so that the next dial happens without delay. If a dial in
+// progress fails afterwards, it counts as the first failure.
 func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	m.addrs.Backoffs(func(b *path.Backoff) { b.RetryAt, b.Failures = min(b.RetryAt, now), min(b.Failures, 1) })
 	m.failures = min(m.failures, 1)
@@ -163,7 +165,7 @@ func (m *Machine) Undialled(out []Effect, now time.Duration, where Slot, attempt
 	return m.dial(m.expire(out, now), now)
 }
 
-// allTried reports whether a dial failed on each table.
+// allTried reports whether a dial has failed in every route table.
 func (m *Machine) allTried() bool {
 	for i := range m.slots[foci.Ping] {
 		if s := &m.slots[foci.Ping][i]; !s.tried && m.wants(Slot{foci.Ping, i}, s) {

@@ -1,5 +1,5 @@
-// Package link keeps the channels to one peer open, and places requests that have no channel or
-// have lost theirs.
+// Package link keeps the channels to one peer open, and finds a channel for requests that have none
+// or whose channel was lost.
 //
 // The [Machine] does no I/O, and has no goroutines, locks, clock or random source of its own.
 // The caller (the shell) owns the open channels and sends most requests without the machine. It
@@ -15,9 +15,9 @@
 //     [Machine.NextWake] returns.
 //  6. Call [Machine.Remove] to close the link.
 //
-// Channels are independent. The loss of one moves its unanswered requests to a
-// sibling, or to the channel that is dialled in its place. Nothing is resumed:
-// messages are idempotent, so moving a request is sending it again.
+// Channels are independent. When a channel is lost, its unanswered requests move to another channel
+// of the same class, or to the channel that is dialled in its place. Nothing is resumed: messages
+// are idempotent, so a moved request is simply sent again.
 //
 // When a class should move to another route table ([path.Addresses.Better]), a new channel is
 // dialled in that table for each of its slots. The old channel is retired: it gets no new

@@ -70,7 +70,7 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 	}
 	for c := range m.waiting {
 		if len(m.waiting[c]) > 0 && m.usable(foci.Class(c)) {
-			out = m.flush(out, foci.Class(c)) // requests of Again, for which no channel had room
+			out = m.flush(out, foci.Class(c)) // retry the requests that Again queued because no channel had room
 		}
 	}
 	return m.Tick(out, now)
@@ -103,14 +103,15 @@ func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 	}
 }
 
-// silent reports whether a channel or peer counts as dead. still is the number of beats without
-// a received byte, and quiet is how many of those had a ping outstanding. The limit for quiet
-// is a third lower, because the first ping may be sent that long after the last byte.
+// silent reports whether a channel or peer counts as dead. still is the number of beats without a
+// received byte, and quiet is how many of those beats had a ping outstanding. The limit for quiet
+// is a third lower than the limit for still, because that much time may pass between the last byte
+// and the first ping.
 func (m *Machine) silent(still, quiet int) bool {
 	return still >= m.t.Quiet && quiet >= m.t.Quiet-m.t.Quiet/3
 }
 
-// closeSilent closes silent channels of a peer that is not silent.
+// closeSilent closes individual silent channels while the peer still responds on other channels.
 func (m *Machine) closeSilent(out []Effect, now time.Duration) []Effect {
 	var dead []foci.Table
 	m.each(func(where Slot, s *slot) {
@@ -157,14 +158,14 @@ func (m *Machine) suspect(out []Effect, now time.Duration) []Effect {
 	return m.become(out, Suspect, m.lastErr)
 }
 
-// down makes the peer down: it is unreachable. Waiting requests fail.
+// down marks the peer as down (unreachable) and fails the waiting requests.
 func (m *Machine) down(out []Effect, now time.Duration) []Effect {
 	out = m.failAll(out, m.unreachable(now))
 	m.release()
 	return m.become(out, Down, m.lastErr)
 }
 
-// release stops redialling the slots for which no request waits. They are dialled again on
+// release stops redialling the slots for which no request waits. These slots are dialled again on
 // demand. In linked mode all slots stay wanted, because they are dialled together.
 func (m *Machine) release() {
 	if m.cfg.Linked {

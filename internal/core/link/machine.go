@@ -10,28 +10,28 @@ import (
 
 // Config describes a link.
 type Config struct {
-	Node     foci.NodeID          // the peer, for errors
-	Channels [foci.NumClasses]int // channels per class, at least 1; for pings, per table
+	Node     foci.NodeID          // the peer's ID, used in error messages
+	Channels [foci.NumClasses]int // channels per class, at least 1; the ping class has this many per route table
 	Tables   path.Classes         // the tables that each class prefers
 	Linked   bool                 // when one channel is lost, all are closed
 	Eager    bool                 // keep all channels of a member open
-	Rand     func() float64       // 0..1, for the backoff; required
-	Timing   Timing               // zeros take the defaults
-	Waiting  int                  // maximum of requests of one class that wait for a channel; 0 = 16384
-	MaxMoves int                  // maximum of moves of one request to another channel; 0 = 8
+	Rand     func() float64       // returns a random number in 0..1 for the backoff; required
+	Timing   Timing               // zero fields select the defaults
+	Waiting  int                  // maximum number of requests per class that wait for a channel; 0 = 16384
+	MaxMoves int                  // maximum number of times a request moves to another channel; 0 = 8
 }
 
-// Timing holds the times of a link.
+// Timing holds a link's timeouts and delays.
 type Timing struct {
 	BackoffMin time.Duration // default 100 ms
 	BackoffMax time.Duration // default 10 s
-	Steady     time.Duration // a channel that is lost earlier counts as a failed dial; default 1 s
+	Steady     time.Duration // a channel lost sooner than this after opening counts as a failed dial; default 1 s
 	Suspect    time.Duration // how long a peer is suspect before it is down; default 1 s
 	// Patience is how long a request waits for a channel of its class while other channels are
 	// open. It must exceed the time needed to leave a silent table. The default is 4 s.
 	Patience time.Duration
-	Return   time.Duration // how long a table that failed is healthy before channels return to it; default path.DefaultReturn
-	Quiet    int           // beats without a byte, with a ping unanswered, after which a peer is silent; default 12
+	Return   time.Duration // how long a failed table must be healthy before channels return to it; default path.DefaultReturn
+	Quiet    int           // the peer is silent after this many beats with a ping unanswered and nothing received; default 12
 }
 
 // State is the state of the peer as observed by the link.
@@ -48,7 +48,7 @@ const (
 
 var stateNames = [numStates]string{"unknown", "up", "suspect", "down"}
 
-// String is the name used in output.
+// String returns the state's name as shown in output.
 func (s State) String() string {
 	if s >= numStates {
 		return "invalid"
@@ -56,7 +56,7 @@ func (s State) String() string {
 	return stateNames[s]
 }
 
-// MarshalText makes states readable in JSON.
+// MarshalText encodes the state as its name, for JSON output.
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText parses the output of MarshalText.
@@ -119,22 +119,22 @@ type Machine struct {
 
 	addrs   *path.Addresses
 	slots   [foci.NumClasses][]slot
-	retired []retired // channels that others have replaced
+	retired []retired // channels that were replaced but are still open
 	waiting [foci.NumClasses][]Request
 
 	state       State
-	until       time.Duration // the end of Suspect
+	until       time.Duration // when the Suspect state ends
 	open        int           // channels that accept requests
-	waits       int           // number of requests in waiting
+	waits       int           // number of queued requests, over all classes
 	incarnation foci.Incarnation
 	attempts    uint64
 	failures    int           // failed dials in a row
 	lastErr     error         // lastErr is the error of the last lost channel or failed dial.
-	still       int           // beats without a byte from the peer
+	still       int           // beats since a byte was last received from the peer
 	quiet       int           // how many of those beats had a ping outstanding
-	beatAt      time.Duration // the last beat
+	beatAt      time.Duration // time of the last beat
 	inbound     int           // channels that the peer has opened to this process
-	member      bool          // ping and state channels are kept open
+	member      bool          // the peer is a member, so its ping and state channels are kept open
 	shares      bool          // a class uses several tables together
 	removed     bool
 }
@@ -191,7 +191,7 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	return m.dial(m.expire(out, now), now)
 }
 
-// NextWake is when Tick is due; false if it is not due before another event.
+// NextWake returns when Tick must be called next. It returns false if no timer is set.
 func (m *Machine) NextWake() (time.Duration, bool) {
 	at, some := time.Duration(0), false
 	by := func(t time.Duration) {
@@ -244,7 +244,7 @@ func (m *Machine) OneWay() bool {
 	return m.open == 0 && m.inbound > 0 && (m.failures > 0 || m.state == Down)
 }
 
-// unreachable is the error of a request that cannot be sent.
+// unreachable returns the error for a request that cannot be sent.
 func (m *Machine) unreachable(now time.Duration) error {
 	at, _ := m.addrs.NextDial(0, true)
 	return &foci.Error{

@@ -17,15 +17,15 @@ type retired struct {
 }
 
 const (
-	// maxRetired bounds the retired channels; over it the oldest is closed, and its
-	// requests move.
+	// maxRetired limits the number of retired channels. Above the limit, the oldest channel is
+	// closed and its requests move to other channels.
 	maxRetired = 64
-	// idleBeats is how many beats a retired channel is idle before it is closed: another
-	// goroutine may have chosen it for a request just before.
+	// idleBeats is how many beats a retired channel must be idle before it is closed. The delay is
+	// needed because another goroutine may have just chosen the channel for a request.
 	idleBeats = 2
 )
 
-// errRetired is why a retired channel closes.
+// errRetired is the reason given for closing a retired channel.
 var errRetired = foci.Errorf(foci.Closed, "the channel's class has moved to another route table")
 
 // migrate dials a replacement for each channel that should change tables, because a preferred
@@ -39,7 +39,7 @@ func (m *Machine) migrate(out []Effect, now time.Duration) []Effect {
 		case where.Class == foci.Ping:
 		case s.dialing != 0:
 			if !s.usable() && now-s.dialledAt > superseded && m.addrs.Hangs(where.Class, s.dialled, now) {
-				s.dialing = 0 // if it succeeds, its channel is used
+				s.dialing = 0 // abandon the dial; if it still succeeds, its channel is used
 			}
 		case s.usable():
 			if addr, ok := m.addrs.Better(where.Class, where.Index, s.addr.Table, now); ok {
@@ -50,7 +50,7 @@ func (m *Machine) migrate(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// replaces reports whether a new channel takes the place of the one in its slot.
+// replaces reports whether a new channel should replace the channel that is in the slot.
 func (m *Machine) replaces(where Slot, by route.Address, now time.Duration) bool {
 	if where.Class == foci.Ping {
 		return false
@@ -97,8 +97,8 @@ func (m *Machine) forget(conn Conn) {
 	m.retired = slices.DeleteFunc(m.retired, func(r retired) bool { return r.conn == conn })
 }
 
-// Table is the route table that requests of a class take now; false if the peer has no
-// address.
+// Table returns the route table that requests of a class currently use. It returns false if the
+// peer has no address.
 func (m *Machine) Table(class foci.Class, now time.Duration) (foci.Table, bool) {
 	for i := range m.slots[class] {
 		if s := &m.slots[class][i]; s.usable() {
@@ -109,8 +109,8 @@ func (m *Machine) Table(class foci.Class, now time.Duration) (foci.Table, bool) 
 	return addr.Table, ok
 }
 
-// Lanes returns the tables that a class uses together now, with their rates; nil if it uses
-// one.
+// Lanes returns the tables that a class currently uses together, with their throughput. It returns
+// nil if the class uses only one table.
 func (m *Machine) Lanes(class foci.Class, now time.Duration) []path.Lane {
 	if m.cfg.Tables.Widest(class) < 2 {
 		return nil
@@ -124,14 +124,14 @@ func (m *Machine) Lanes(class foci.Class, now time.Duration) []path.Lane {
 	return m.addrs.Lanes(class, open, now)
 }
 
-// RTT is the smoothed time of pings by the table that a class takes now; 0 while it is
-// unknown.
+// RTT returns the smoothed ping round-trip time in the table that a class currently uses, or 0 if
+// it is unknown.
 func (m *Machine) RTT(class foci.Class, now time.Duration) time.Duration {
 	table, _ := m.Table(class, now)
 	return m.addrs.RTT(table)
 }
 
-// Paths describes the paths to the peer, and the table that each class takes.
+// Paths describes the paths to the peer, and the table that each class uses.
 func (m *Machine) Paths(now time.Duration) ([]path.TableStatus, []path.ClassStatus) {
 	var classes []path.ClassStatus
 	for c := range foci.NumClasses {

@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// Submit reports whether a request must wait for a channel. If not, the shell sends
-// it on an open channel of its class; else a Send or Fail effect follows. Errors are
-// Busy, Unreachable or Closed.
+// Submit reports whether a request must wait for a channel. If the request need not wait, the shell
+// sends it on an open channel of its class. Otherwise a Send or Fail effect follows later. The
+// possible errors are Busy, Unreachable or Closed.
 func (m *Machine) Submit(out []Effect, now time.Duration, r Request) (_ []Effect, waits bool, err error) {
 	switch {
 	case m.removed:
@@ -23,9 +23,9 @@ func (m *Machine) Submit(out []Effect, now time.Duration, r Request) (_ []Effect
 	return m.wait(out, now, r)
 }
 
-// Move places a request whose channel was lost before the response arrived. The argument of is
-// the peer's incarnation on that channel. Call Move after Lost. Its results are those of
-// Submit. The caller increments r.Moves when it sends the request.
+// Move finds a new channel for a request whose channel was lost before the response arrived. The
+// parameter "of" is the peer's incarnation on the lost channel. Call Move after Lost. The results
+// mean the same as for Submit. The caller increments r.Moves when it sends the request.
 func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incarnation, why error) (_ []Effect, waits bool, err error) {
 	lost := &foci.Error{
 		Kind: foci.Unreachable, Where: "node " + m.cfg.Node.Short(), Msg: "the channel was lost", Err: why,
@@ -49,7 +49,7 @@ func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incar
 	return m.wait(out, now, r)
 }
 
-// Again lets a moved request wait because no open channel had room for it.
+// Again queues a moved request when no open channel had room for it.
 func (m *Machine) Again(out []Effect, now time.Duration, r Request) (_ []Effect, waits bool, err error) {
 	switch {
 	case m.removed:
@@ -62,7 +62,7 @@ func (m *Machine) Again(out []Effect, now time.Duration, r Request) (_ []Effect,
 
 // wait queues a request for a channel of its class.
 func (m *Machine) wait(out []Effect, now time.Duration, r Request) ([]Effect, bool, error) {
-	if len(m.waiting[r.Class]) >= m.cfg.Waiting { // by class, so that bulk never excludes ping and state
+	if len(m.waiting[r.Class]) >= m.cfg.Waiting { // the limit is per class, so bulk requests cannot crowd out ping and state requests
 		return out, false, &foci.Error{
 			Kind: foci.Busy, Where: "node " + m.cfg.Node.Short(), Msg: "too many requests are waiting for a channel",
 			Fix: "send fewer requests at a time, or try again later", RetryAfter: 10 * time.Millisecond,

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// slot is the place of one channel.
+// slot holds the state of one channel position in a link.
 type slot struct {
 	conn        Conn   // the open channel; 0: none
 	dialing     uint64 // the attempt in progress; 0: none
@@ -21,10 +21,10 @@ type slot struct {
 	doomed      bool // doomed means that the channel was closed, and a call to Lost will follow.
 	incarnation foci.Incarnation
 	born        time.Duration
-	pings       path.Pings // at the last beat
+	pings       path.Pings // ping statistics as of the last beat
 	heard       int64      // bytes received, at the last beat
 	moved       int64      // bytes received and sent, at the last beat
-	busy        bool       // a request was on it, at the last beat
+	busy        bool       // the channel had a request at the last beat
 	quiet       int        // beats without a byte while a ping is unanswered
 	still       int        // beats without a byte
 	idle        int        // beats without a request
@@ -88,15 +88,15 @@ func (m *Machine) wants(where Slot, s *slot) bool {
 		}
 	}
 	if where.Index > 0 && m.slots[where.Class][0].wanted && where.Index < m.addrs.Spread(where.Class) {
-		return true // one in each of the tables that the class uses together
+		return true // keep one channel in each table that the class uses
 	}
 	return s.wanted || m.member && (m.cfg.Eager || where.Class == foci.State)
 }
 
-// pings is how many ping slots there should be.
+// pings returns the required number of ping slots.
 func (m *Machine) pings() int { return max(1, m.addrs.Tables()) * m.cfg.Channels[foci.Ping] }
 
-// tableOf is the place of a ping slot's table.
+// tableOf returns the index of the route table that a ping slot belongs to.
 func (m *Machine) tableOf(where Slot) int { return where.Index / m.cfg.Channels[foci.Ping] }
 
 // PingSlot returns the first ping slot for the table of an address that was dialled outside the
@@ -153,7 +153,7 @@ func (m *Machine) SlotState(where Slot) string {
 	return "idle"
 }
 
-// Slots is how many slots a class has.
+// Slots returns the number of slots that a class has.
 func (m *Machine) Slots(class foci.Class) int { return len(m.slots[class]) }
 
 // Widen dials one more channel of a class, unless one is being dialled.

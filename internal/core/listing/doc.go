@@ -1,4 +1,4 @@
-// Package listing lists the keys of a bucket from the pages of a quorum of groups.
+// Package listing lists the keys of a bucket by merging the pages that a quorum of groups return.
 //
 // A [Walk] is one listing. The caller does the following, in order:
 //
@@ -12,12 +12,12 @@
 // A page reflects every write that completed before the page was requested, because the write's
 // quorum and the page's quorum share a group.
 //
-// With a delimiter, a backend returns one key for each common prefix: the first key that it
-// does not know to be removed, called the witness. A witness alone proves little. Another
-// backend may have a newer removal of it, and the backend may have skipped live keys after it.
-// A Walk therefore returns a prefix only after a quorum has confirmed a witness, by equal
-// replica states or by a read. If all witnesses turn out to be removed, the Walk lists the keys
-// under the prefix, starting at the first witness.
+// With a delimiter, a backend returns one key for each common prefix: the first key that it does
+// not know to be removed, called the witness. A witness alone does not prove that the prefix
+// exists. Another backend may have a newer record that removes the witness, and the first backend
+// may have skipped live keys after the witness. A Walk therefore returns a prefix only after a
+// quorum has confirmed a witness, by equal replica states or by a read. If all witnesses turn out
+// to be removed, the Walk lists the keys under the prefix, starting at the first witness.
 //
 // The package has no goroutines or locks.
 package listing

@@ -20,7 +20,7 @@ type entry struct {
 	*wire.Listed        // Listed comes from the backend with the newest state.
 	settled      bool   // all groups agree, or a quorum read has decided
 	prefix       string // prefix is the key's common prefix, or empty if the key is listed by itself.
-	skips        bool   // a backend has skipped the rest of the prefix after this key
+	skips        bool   // a backend skipped the prefix's remaining keys after this key
 }
 
 // mention is one occurrence of a key in one backend's page.
@@ -29,9 +29,9 @@ type mention struct {
 	group foci.Group
 }
 
-// merge combines the pages that all backends of the given number of groups returned for the
-// same request. If any backend has more keys, more is set and the entries stop at until, the
-// earliest end of such a page, so that no key is skipped.
+// merge combines the pages returned for one request. The pages come from all backends of the given
+// number of groups. If any backend has more keys, merge sets more and stops at until, the earliest
+// end of such a backend's page, so that no key is skipped.
 func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry, until string, more bool) {
 	var runs [][]mention
 	total := 0
@@ -96,8 +96,8 @@ func fold(same []mention, groups int) entry {
 		if !slices.ContainsFunc(same[:i], func(o mention) bool { return o.group == m.group }) {
 			replicas++
 		}
-		// Among equal states, prefer the one with metadata, which only one replica sends, and
-		// then one with a tag, which older builds omit.
+		// Among equal replica states, prefer the entry with metadata, which only one replica sends.
+		// Next, prefer an entry with a tag, which older builds omit.
 		if e.ReplicaState.Newest.Less(m.ReplicaState.Newest) || e.ReplicaState.Newest == m.ReplicaState.Newest && (m.Described || !e.Described && e.Tag.Content == wire.Untagged) {
 			e.Listed = m.Listed
 		}

@@ -50,7 +50,7 @@ const (
 type Walk struct {
 	o     Options
 	outer level
-	inner *level // searches for a key of outer's first common prefix; nil = none
+	inner *level // nested walk that looks for a live key under outer's first common prefix; nil = none
 	items []Item
 	count int // count is the number of items produced.
 	asked int // asked is the number of pages requested.
@@ -62,8 +62,9 @@ type level struct {
 	at                string  // at is the key after which the next page starts.
 	last              bool    // there is no next page
 	queue             []entry // entries of the page that are still to be processed
-	// first is the current common prefix's first witness that was removed and after which its
-	// backend skipped keys. It is empty if there is none.
+	// first is the first witness of the current common prefix that meets two conditions: the
+	// witness turned out to be removed, and its backend skipped the keys after it. first is empty
+	// if there is no such witness.
 	first string
 }
 

@@ -23,7 +23,7 @@ func CheckTTL(ttl time.Duration) error {
 // Lease is the owner's view of a session. Times are on the owner's monotonic clock.
 type Lease struct {
 	TTL  time.Duration
-	good time.Duration // good is when the last successful renewal was sent.
+	good time.Duration // good is the send time of the last successful renewal.
 }
 
 // Begin returns the lease of a new session. sent is when the request that stored it was sent.
@@ -49,9 +49,9 @@ type seen struct {
 	since   time.Duration // since is when this renewal was first seen.
 }
 
-// Saw records a session's newest renewal, which was read between before and after. It reports
-// whether the session has ended, which means that it was not renewed for ttl. A zero renewal
-// means that the session was deleted.
+// Saw records a session's newest renewal, which was read between the times before and after. It
+// reports whether the session has ended, which means that it was not renewed for ttl. A zero
+// renewal means that the session was deleted.
 func (o *Lookout) Saw(session string, renewal foci.Version, ttl, before, after time.Duration) (ended bool) {
 	s, known := o.sessions[session]
 	switch {

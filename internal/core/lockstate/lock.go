@@ -36,7 +36,8 @@ type Entry struct {
 	Token   uint64 `json:"token,omitempty"` // Token is the holder's fencing token, or 0 for a waiter.
 }
 
-// New returns a lock with no holders. token is the highest fencing token that its object has seen.
+// New returns a lock with no holders. token is the highest fencing token recorded so far on the
+// lock's object.
 func New(size int, token uint64) *Lock { return &Lock{Size: size, Token: token} }
 
 // Decode reads the content of a lock's object.
@@ -98,7 +99,8 @@ func (l *Lock) drop(gone func(*Entry) bool) bool {
 	return len(l.Holders)+len(l.Waiters) < before
 }
 
-// serve grants the lock to the waiters that are next. Each gets a new token.
+// serve grants the lock to the waiters at the front of the queue. Each new holder gets a new
+// fencing token.
 func (l *Lock) serve() {
 	for len(l.Waiters) > 0 && l.admits(&l.Waiters[0]) {
 		l.Token++
@@ -128,7 +130,7 @@ func (l *Lock) Waits(id string) bool {
 	return slices.ContainsFunc(l.Waiters, func(e Entry) bool { return e.ID == id })
 }
 
-// watched is how many entries a waiter watches.
+// watched is the number of entries whose sessions a waiter watches.
 const watched = 4
 
 // Ahead returns the entries whose sessions a waiter watches: the few directly before it. When

@@ -12,9 +12,9 @@ const (
 	VoidsUndelivered Name = "voids-undelivered"
 	// NewestMissed delivers only the first of two records that a group missed.
 	NewestMissed Name = "newest-missed"
-	// VoidByClock takes the version of a voided version's replacement from the clock.
+	// VoidByClock uses the clock to pick the version of the record that replaces a voided version.
 	VoidByClock Name = "void-by-clock"
-	// NamelessReplicas omits from a quorum error which replicas failed, and why.
+	// NamelessReplicas leaves the failed replicas and their errors out of a quorum error.
 	NamelessReplicas Name = "nameless-replicas"
 	// ProtocolAsUnreachable makes a client report nodes as unreachable when they all reject its
 	// protocol version.
@@ -52,7 +52,8 @@ const (
 	GhostsStay Name = "ghosts-stay"
 	// EmptyVotes lets a directory that was wiped or restored from an older copy join quorums.
 	EmptyVotes Name = "empty-votes"
-	// SilenceIsNo treats an unreachable owner as an owner without evidence.
+	// SilenceIsNo treats an unreachable owner as if it had responded that it holds no evidence for
+	// a timestamp.
 	SilenceIsNo Name = "silence-is-no"
 	// ArrivingIsLate treats a group as late while its response is still arriving.
 	ArrivingIsLate Name = "arriving-is-late"

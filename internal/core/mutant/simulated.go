@@ -24,8 +24,7 @@ const (
 	// StrictUnseen makes a plain change skip the check whether the object accepts only
 	// compare-and-set.
 	StrictUnseen Name = "strict-unseen"
-	// HeldByFewer lowers by one the number of holders that proves that every quorum has seen a
-	// record.
+	// HeldByFewer requires one holder too few as proof that every quorum has seen a record.
 	HeldByFewer Name = "held-by-fewer"
 	// JudgedAfresh retries a preempted change as if it had never been sent.
 	JudgedAfresh Name = "judged-afresh"
@@ -45,7 +44,8 @@ const (
 	RemovesUnfence Name = "removes-unfence"
 	// FollowsPlain skips the prepare phase for an object that also accepts plain changes.
 	FollowsPlain Name = "follows-plain"
-	// RefusedLate refuses a change based on a change that began before it was requested.
+	// RefusedLate refuses a change based on the result of another change that began before the
+	// refused change was requested.
 	RefusedLate Name = "refused-late"
 	// PromiseForgotten forgets a Paxos promise that is evicted from the table.
 	PromiseForgotten Name = "promise-forgotten"

@@ -13,17 +13,18 @@ type AsOf struct {
 	found *record.ReplicaState // replica state from an earlier read; nil if unknown
 	state record.ReplicaState
 	known bool
-	void  foci.Version // the record that covers the content; zero: none
-	named foci.Version // the record that names the version itself; zero: none
+	void  foci.Version // the void record that covers the content, or zero
+	named foci.Version // the void record that names the requested version itself, or zero
 
-	base, newest bool // the log contains found's base and newest version (or any, if found has none)
+	base, newest bool // whether the log contains found's base and found's newest version; if found has none, any counts
 }
 
 // NewAsOf returns an AsOf for version at. found is the state that a read resolved before the
 // log was listed, or nil if there was no such read.
 func NewAsOf(at foci.Version, found *record.ReplicaState) *AsOf { return &AsOf{at: at, found: found} }
 
-// Add takes the next newer transaction. meta is as in [Voids.Add].
+// Add processes the next transaction, in ascending order. meta has the same meaning as in
+// [Voids.Add].
 func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 	if f := a.found; f != nil {
 		a.base = a.base || e.Op.IsBase() && (f.Base.IsZero() || e.Version == f.Base)
@@ -79,8 +80,8 @@ func (a *AsOf) Result() (record.ReplicaState, error) {
 	return a.state, nil
 }
 
-// Void reports whether a void record names the version. This holds even after the version and
-// everything older has been reclaimed.
+// Void reports whether a void record names the version. The result stays true even after the
+// version and all older versions have been reclaimed.
 func (a *AsOf) Void() bool { return !a.named.IsZero() }
 
 func (a *AsOf) complete() bool {

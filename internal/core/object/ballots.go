@@ -43,8 +43,8 @@ func (b ballots) counted(e *record.Entry) bool {
 	return true
 }
 
-// of returns the newest transaction of the content that ballot v confirmed. It returns zero if
-// v is a change in its own right.
+// of returns the newest transaction of the content that ballot v confirmed. It returns zero if v is
+// a real change rather than a confirmation.
 func (b ballots) of(v foci.Version) foci.Version {
 	i, found := slices.BinarySearchFunc(b, v, func(b ballot, v foci.Version) int { return b.version.Compare(v) })
 	if !found {
@@ -54,8 +54,8 @@ func (b ballots) of(v foci.Version) foci.Version {
 }
 
 // confirmed handles a current base, at index i, that stores earlier content again under a newer
-// ballot. It returns the indexes of that content's first and newest transactions. It returns i
-// for both if the base is no such copy, or if the earlier content has been reclaimed.
+// ballot. It returns the indexes of that content's first and newest transactions. It returns i for
+// both if the base is not such a copy, or if the earlier content has been reclaimed.
 func (h *History) confirmed(i int) (first, last int) {
 	if i < 0 {
 		return i, i

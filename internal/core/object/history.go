@@ -23,9 +23,10 @@ type voiding struct {
 
 // takes reports whether w removes transaction v. See [record.Void.Covers] for base.
 //
-// If w replaced the current content, it also removes all appends between the voided version and
-// w. A base in that interval arrived later, and does not change this. A transaction newer than
-// w is never removed: it belongs to another base, even if that base has since been destroyed.
+// If w replaced the current content, it also removes all appends between the voided version and w.
+// Any base in that interval arrived after w was written, and does not protect those appends. A
+// transaction newer than w is never removed: it belongs to another base, even if that base has
+// since been destroyed.
 func (w *voiding) takes(v, base foci.Version) bool {
 	if w.by.Less(v) {
 		return false
@@ -34,9 +35,9 @@ func (w *voiding) takes(v, base foci.Version) bool {
 	return late || w.Covers(v, base)
 }
 
-// Add takes the log's next transaction, in ascending order, and keeps it if it removes a
-// version. meta is the record's metadata or a prefix of it, and is read only if
-// [record.Op.Voids] is true.
+// Add processes the log's next transaction, in ascending order, and keeps it if it removes a
+// version. meta is the record's metadata or a prefix of it, and is read only if [record.Op.Voids]
+// is true.
 func (s *Voids) Add(e *record.Entry, meta []byte) error {
 	if !e.Op.Voids() {
 		return nil
@@ -71,7 +72,7 @@ func (s *Voids) By(v, base foci.Version) (by foci.Version) {
 
 // History is the log of an object: the union of what a quorum holds.
 type History struct {
-	all     []record.Entry // oldest first
+	all     []record.Entry // the transactions, oldest first
 	voids   Voids
 	ballots ballots
 }
@@ -119,12 +120,12 @@ func (h *History) ReplicaState(to foci.Version) (v record.ReplicaState) {
 	return v
 }
 
-// find is the index of v, or where it would be.
+// find returns the index of v, or the index at which v would be inserted.
 func (h *History) find(v foci.Version) (int, bool) {
 	return slices.BinarySearchFunc(h.all, v, func(e record.Entry, v foci.Version) int { return e.Version.Compare(v) })
 }
 
-// base is the newest base at or below index i; zero: there is none.
+// base returns the newest base at or below index i, or zero if there is none.
 func (h *History) base(i int) foci.Version {
 	for i = min(i, len(h.all)-1); i >= 0; i-- {
 		if h.all[i].Op.IsBase() {
@@ -138,8 +139,8 @@ func (h *History) base(i int) foci.Version {
 type Voiding struct {
 	Done  foci.Version   // the record that already voids the version, or zero
 	Op    record.Op      // the operation of the record to write, if Done is zero
-	Void  record.Void    // the void data of that record
-	Parts []record.Entry // the content that a restore stores again, the oldest first
+	Void  record.Void    // the description of the voided version, stored in that record
+	Parts []record.Entry // the records whose content a restore stores again, oldest first
 	Taken []foci.Version // Taken lists the versions that a restore or retract undoes.
 }
 
@@ -160,7 +161,7 @@ func (h *History) Plan(v foci.Version) (p Voiding, err error) {
 		return p, foci.Errorf(foci.NotFound, "no quorum has version %v of the object, see foci history", v)
 	}
 	p.Void = record.Void{Version: v, Above: h.all[at].Op.IsBase()}
-	before := at // the replacement is older than this index
+	before := at // the replacement content comes from before this index
 	if now, found := h.find(current); found {
 		switch first, last := h.confirmed(now); at {
 		case now, first:
@@ -214,7 +215,7 @@ func Joinable(parts []record.Entry) error {
 	return nil
 }
 
-// newest is the newest transaction that is content.
+// newest returns the newest transaction that is part of the content.
 func (h *History) newest() foci.Version {
 	for i := len(h.all) - 1; i >= 0; i-- {
 		if h.all[i].Op != record.OpVoid {
@@ -224,7 +225,7 @@ func (h *History) newest() foci.Version {
 	return foci.Version{}
 }
 
-// parts are the transactions that make up the content as of index i.
+// parts returns the transactions that make up the content as of index i.
 func (h *History) parts(i int) (all []record.Entry) {
 	for k := i; k >= 0; k-- {
 		e := h.all[k]
@@ -239,8 +240,9 @@ func (h *History) parts(i int) (all []record.Entry) {
 	return all
 }
 
-// Record builds the record that removes the version, leaving its own version unset. recs are
-// the records of Parts. Record fails with TooLarge if they do not fit in one record.
+// Record builds the record that removes the version, and leaves the new record's Version unset.
+// recs are the records that p.Parts lists. Record fails with TooLarge if they do not fit in one
+// record.
 func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.Record, error) {
 	rec := record.Record{Entry: record.Entry{Op: p.Op}, ID: id, Name: n, Meta: p.Void.Append(nil)}
 	if len(recs) > 0 {

@@ -12,10 +12,10 @@ import (
 // version that the replica holds. The replica queries the object's other owners, and accepts
 // the record if any of them holds an equally high timestamp.
 type Inquiry struct {
-	at     int64 // time of the record's version
+	at     int64 // timestamp of the record's version
 	owners int   // number of owners asked
 	open   int   // owners without a response
-	silent int   // owners that could not be asked
+	silent int   // owners that could not be reached
 	held   int64 // held is the highest reported timestamp that justifies the record.
 	found  bool
 }
@@ -37,8 +37,8 @@ func (q *Inquiry) Answer(seen *foci.Version) {
 	}
 }
 
-// Done reports whether the inquiry has ended: with the first evidence, or with
-// the last response.
+// Done reports whether the inquiry has ended. It ends when an owner reports evidence, or when all
+// owners have responded.
 func (q *Inquiry) Done() bool { return q.found || q.open <= 0 }
 
 // Result returns the timestamp that justifies the record. Call it once Done reports true. If

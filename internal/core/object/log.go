@@ -13,8 +13,8 @@ type Log struct {
 	state   record.ReplicaState
 }
 
-// Add adds a record. It reports dup if the log has the same transaction already, and
-// fails with Conflict if it has the version with other content.
+// Add adds a record. It returns dup = true if the log already has the same transaction. It fails
+// with Conflict if the log has the same version with different content.
 func (l *Log) Add(r record.Record) (dup bool, err error) {
 	i, found := l.find(r.Version)
 	if found {

@@ -5,9 +5,9 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// Missed records the oldest version of an object that a replica may be missing. It saves hint
-// delivery from comparing the whole history, which can have thousands of versions. The zero
-// value means that nothing is missing.
+// Missed records the oldest version of an object that a replica may be missing. With it, hint
+// delivery does not need to compare the whole history, which can have thousands of versions. The
+// zero value means that nothing is missing.
 type Missed struct {
 	Any  bool
 	From foci.Version // zero: any version may be missing

@@ -29,8 +29,8 @@ import (
 // newest version in the replica's log, and now is the replica's clock. The caller must keep
 // newest and watermark unchanged until the record is in the log.
 //
-// A timestamp ahead of the clock needs evidence (see [version.Accept]). newest, watermark and
-// the request's Evidence count as evidence. The sender's Seen does not.
+// A timestamp ahead of the clock needs evidence (see [version.Accept]). newest, watermark and the
+// request's Evidence count as evidence. The request's Seen field does not count.
 //
 // A repair may be at or below the watermark, because the watermark covers a whole range and the
 // replica may have missed this object. The sender must then have seen the same watermark.
@@ -68,7 +68,7 @@ func Apply(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry])
 // Writers stop well before this limit: see [record.MaxCount].
 func Fits(v *record.ReplicaState, e *record.Entry) error {
 	content := !e.Version.Less(v.Base) && !e.Op.IsBase() && e.Op != record.OpVoid
-	if content && v.Count-baseCount(v) >= record.MaxCount-1 { // a base may arrive later, and must fit
+	if content && v.Count-baseCount(v) >= record.MaxCount-1 { // leave room for a base that may arrive later
 		return foci.Errorf(foci.TooLarge, "the object has %d transactions since its last put: replace it with a put", v.Count)
 	}
 	return nil
@@ -80,7 +80,7 @@ func Fits(v *record.ReplicaState, e *record.Entry) error {
 func Applied(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]) record.ReplicaState {
 	switch {
 	case e.Version.Less(v.Base):
-		// Older than the base: history, not content.
+		// The entry is older than the base, so it is history and does not change the content.
 	case e.Op.IsBase():
 		v = rebase(v, e, newer)
 	default:
@@ -92,7 +92,7 @@ func Applied(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry
 	return v
 }
 
-// baseCount is 1 if one of the counted transactions is a base.
+// baseCount returns 1 if v.Count includes a base, and 0 otherwise.
 func baseCount(v *record.ReplicaState) uint32 {
 	if v.BaseOp != 0 {
 		return 1

@@ -18,11 +18,11 @@ type Attempt struct {
 	Number uint32 // counts from 1
 	Peer   foci.NodeID
 	Relay  foci.NodeID // zero: the path is direct
-	Avoid  txn.Channel // a channel not to use if the class has another; 0 = none
+	Avoid  txn.Channel // a channel to avoid if the class has another channel; 0 = none
 	Method wire.Method
 	Msg    codec.Message
 	Body   []byte
-	Reread bool // the body is the operation's payload, which the shell reads; Body is nil
+	Reread bool // Body is nil, and the shell must read the operation's payload as the body
 	Ref    any  // for the shell's use
 
 	request   *request
@@ -31,13 +31,13 @@ type Attempt struct {
 
 	// The remaining fields track the progress of long attempts: see Look.
 	sent   time.Duration // sent is when the attempt was sent.
-	last   time.Duration // when moved last changed; initially the send time
-	moved  int64         // the own argument of the last Progress call
-	others int64         // the others argument of the last Progress call
-	place  int           // index in watch.all; -1 = not there
+	last   time.Duration // when the moved field last changed; initially the send time
+	moved  int64         // bytes that this attempt had transferred at the last Progress call
+	others int64         // bytes that the attempts ahead of it had transferred at the last Progress call
+	place  int           // index in watch.all, or -1 if the attempt is not watched
 }
 
-// send makes an attempt from an effect of the transaction machine.
+// send creates an attempt for an effect of the transaction machine.
 func (m *Machine) send(l *request, e *txn.Effect) {
 	a := &l.first
 	if a.request != nil { // the first attempt was already used, and may still be in flight
@@ -56,7 +56,7 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 	if n := len(l.open); n > 0 && a.Avoid == 0 && m.cfg.Channel != nil {
 		a.Avoid = m.cfg.Channel(l.open[n-1])
 	}
-	m.txns.Sent(l.id, a.Number, 0, 0) // from here on it may arrive
+	m.txns.Sent(l.id, a.Number, 0, 0) // from this point on, the attempt may reach the replica
 	m.replace(l)
 	l.open = append(l.open, a)
 	l.op.out++
@@ -90,8 +90,9 @@ func (m *Machine) cancel(a *Attempt) {
 	}
 }
 
-// Sent records the channel and route table of an attempt, so that the next attempt can avoid
-// the channel. See Progress for others. The shell may call Sent late or not at all.
+// Sent records the channel and route table of an attempt, so that the next attempt can avoid the
+// channel. The parameter others has the same meaning as in Progress. The shell may call Sent late
+// or not at all.
 func (m *Machine) Sent(a *Attempt, ch txn.Channel, table foci.Table, others int64) {
 	m.txns.Sent(a.request.id, a.Number, ch, table)
 	a.others = others

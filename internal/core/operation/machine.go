@@ -12,17 +12,18 @@ import (
 
 // Config holds a machine's limits, defaults and callbacks.
 type Config struct {
-	Txn txn.Config // how requests find their replicas, and are resent
-	// Linger is how long replica requests continue after the caller has its result, so that a
-	// slow replica also gets the record. A request whose body is making progress gets up to 15
-	// times as long. After that, a hint is stored for the replica. 0 = 2 s.
+	Txn txn.Config // configures how requests are routed to replicas and resent
+	// Linger is how long replica requests continue after the caller has its result, so that a slow
+	// replica also gets the record. A request whose body is making progress gets up to 15 times as
+	// long. After that, a hint is stored for the replica. The default is 2 s.
 	Linger time.Duration
-	// WhyDown returns why no channel to a node is open; nil if one is open or the
-	// reason is unknown. It is called under the shell's lock. It may be nil.
+	// WhyDown returns the reason why no channel to a node is open. It returns nil if a channel is
+	// open or the reason is unknown. WhyDown is called under the shell's lock, and the field may be
+	// nil.
 	WhyDown func(node foci.NodeID) error
-	// Channel returns the channel of an attempt that had to wait for a channel, so that Sent
-	// was not called. It returns 0 if there is none. It is called under the shell's lock, and
-	// may be nil.
+	// Channel returns the channel of an attempt for which Sent was not called because the attempt
+	// had to wait for a channel. It returns 0 if the attempt has no channel. Channel is called
+	// under the shell's lock, and the field may be nil.
 	Channel func(a *Attempt) txn.Channel
 	// Ended is called with the outcome of each request, under the shell's lock. It may
 	// be nil.
@@ -36,7 +37,7 @@ const (
 	// continues. Falling back to a hint would make another replica send the body again, adding
 	// to the load that slowed the request.
 	maxLingerFactor = 15
-	// HintPatience is the deadline of a request that stores a hint.
+	// HintPatience is the timeout of a request that stores a hint.
 	HintPatience = 2 * time.Second
 )
 
@@ -68,7 +69,7 @@ type Machine struct {
 	cfg       Config
 	txns      *txn.Machine
 	now       time.Duration
-	closing   bool // progress does not extend the linger time
+	closing   bool // Closing was called, so progress does not extend the linger time
 	closed    bool
 	lingering int // lingering counts the operations that have returned their result but are not idle.
 	wakes     wakes
@@ -89,12 +90,12 @@ func New(cfg Config) *Machine {
 	return &Machine{cfg: cfg, txns: txn.New(cfg.Txn)}
 }
 
-// enter begins an event.
+// enter prepares the machine to handle an event.
 func (m *Machine) enter(out []Effect, now time.Duration) {
 	m.out, m.now = out, max(m.now, now)
 }
 
-// leave ends an event and returns its effects.
+// leave finishes handling an event and returns the event's effects.
 func (m *Machine) leave() []Effect {
 	m.drain()
 	out := m.out
@@ -117,7 +118,7 @@ func (m *Machine) drain() {
 	m.work, m.next = m.work[:0], 0
 }
 
-// PeerUp records that a channel to a node is open: requests that wait for it are sent.
+// PeerUp records that a channel to a node is open, and sends the requests that wait for that node.
 func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.enter(out, now)
 	m.work = m.txns.PeerUp(m.work, m.now, node)
@@ -131,7 +132,7 @@ func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []
 	return m.leave()
 }
 
-// RouteChanged records that [txn.Config] Route may now return other paths.
+// RouteChanged records that the Route function of [txn.Config] may return different paths.
 func (m *Machine) RouteChanged(out []Effect, now time.Duration) []Effect {
 	m.enter(out, now)
 	m.work = m.txns.RouteChanged(m.work, m.now)
@@ -169,7 +170,7 @@ func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	m.closed = true
 	m.work = m.txns.Close(m.work, m.now)
 	m.drain()
-	for _, o := range m.wakes.due(never) { // an operation that waits for a layout has no request
+	for _, o := range m.wakes.due(never) { // operations that wait for a layout have no request, so they must be ended here
 		m.giveUp(o)
 	}
 	return m.leave()
@@ -190,11 +191,11 @@ func (m *Machine) Lingering() int { return m.lingering }
 // Counters returns the counters of the transaction machine.
 func (m *Machine) Counters() txn.Counters { return m.txns.Counters() }
 
-// Bytes is the number of payload bytes of pending requests that are in memory.
+// Bytes returns the number of payload bytes that pending requests hold in memory.
 func (m *Machine) Bytes() int64 { return m.txns.Bytes() }
 
-// Pending yields the pending requests with the traces of their operations, in any
-// order. The machine must not be used meanwhile.
+// Pending yields the pending requests with the traces of their operations, in any order. The
+// machine must not be used during the iteration.
 func (m *Machine) Pending(now time.Duration) iter.Seq2[txn.Status, foci.TraceID] {
 	return func(yield func(txn.Status, foci.TraceID) bool) {
 		for s := range m.txns.Pending(now) {

@@ -17,12 +17,12 @@ type Op struct {
 	Quorum   quorum.Machine
 	Scope    wire.Scope // the names that the ID is derived from; empty if the requests carry them or need none
 	Class    foci.Class
-	Deadline time.Duration // on the clock of the events
+	Deadline time.Duration // on the same clock as the now arguments
 	Trace    foci.TraceID
-	Stall    time.Duration // a request without a response for this long is stalled; 0 = the machine's
+	Stall    time.Duration // a request with no response for this long is stalled; 0 = the machine's default
 	Resends  int           // maximum resends after stalls; 0 = the machine's default, < 0 = none
-	// Reread is the length of a payload that is not in the record: the shell reads
-	// it for each attempt. 0: the payload is in the record.
+	// Reread is the length of a payload that is kept outside the record and that the shell reads
+	// again for each attempt. It is 0 if the payload is in the record.
 	Reread int64
 	// Timeout ends the operation before its deadline when it makes no progress.
 	Timeout ProgressTimeout
@@ -34,16 +34,16 @@ type Operation struct {
 	Op
 	requests []*request             // open requests
 	few      [legsPerAlloc]*request // few is the initial backing array of requests.
-	out      int                    // attempts that were sent and not delivered
+	out      int                    // number of attempts that were sent and have no outcome yet
 	answered bool                   // the Answer effect was emitted
 	idle     bool
 	progress bool          // an attempt made progress since the last wake of the quorum machine
-	arrives  bool          // part of a response has arrived since that wake
+	arrives  bool          // part of a response has arrived since the quorum machine was last woken
 	wake     time.Duration // time of the next wake; 0 = none
 	wanted   time.Duration // wanted is when the quorum machine wants to be woken; 0 = never
 	acks     int           // acks counts the replicas that have acknowledged the long payload that was sent last
-	lingers  time.Duration // lingers is the latest time to which progress can extend lingering. It is set with the result.
-	place    int           // index in the heap of wakes; -1 = not in it
+	lingers  time.Duration // lingers is the latest time until which requests that make progress may continue. It is set when the result is returned.
+	place    int           // index in the wakes heap, or -1 if the operation is not in it
 }
 
 // Start begins an operation.
@@ -60,8 +60,8 @@ func (m *Machine) Begin(out []Effect, now time.Duration, o *Operation) []Effect 
 	return m.leave()
 }
 
-// GiveUp ends an operation for its caller, as if the deadline had come. It does
-// nothing if the operation has returned its result.
+// GiveUp ends an operation for its caller, as if the deadline had passed. It does nothing if the
+// operation has returned its result.
 func (m *Machine) GiveUp(out []Effect, now time.Duration, o *Operation) []Effect {
 	m.enter(out, now)
 	m.giveUp(o)
@@ -101,7 +101,7 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 	switch {
 	case q.Layout == 0:
 	case m.closed:
-		m.giveUp(o) // Replan is not called any more
+		m.giveUp(o) // Replan will not be called after this point
 	default:
 		m.out = append(m.out, Effect{Do: NeedLayout, Op: o, Epoch: q.Layout, Until: o.end()})
 	}
@@ -125,8 +125,8 @@ func (m *Machine) expire(o *Operation) {
 	m.drain()
 }
 
-// woken wakes the quorum machine of an operation, or ends the requests of an answered
-// operation.
+// woken wakes the quorum machine of an operation, or ends the requests of an operation that has
+// already returned its result.
 func (m *Machine) woken(o *Operation) {
 	if o.answered {
 		if (o.progress || m.Queued(o)) && m.now < o.lingers && !m.closing && !mutant.On(mutant.SlowIsMissed) {

@@ -14,7 +14,7 @@ type watch struct {
 	all    []*Attempt
 	due    []*Attempt    // reused for the result of Look
 	looked time.Duration // time of the last Look that returned all attempts
-	stall  time.Duration // the least Op.Stall of their operations; 0 = none is set
+	stall  time.Duration // the smallest Op.Stall of the attempts' operations; 0 if none sets it
 }
 
 func (w *watch) add(a *Attempt) {
@@ -80,11 +80,12 @@ func (w *watch) woken(now time.Duration) []*Attempt {
 // attempt alive. The limit is needed because the peer may never serve that attempt.
 const queueStalls = 8
 
-// Progress records transferred bytes. own counts the attempt's request and response bodies.
-// others counts the attempts ahead of it on its channel, and is 0 if it is not queued.
+// Progress records transferred bytes. own counts the attempt's request and response bodies. others
+// counts the bytes of the attempts ahead of this attempt on its channel, and is 0 if this attempt
+// is not queued.
 //
-// Growth of own shows that the attempt is alive. Growth of others does so for a limited time,
-// and never for a version query, whose response is usually small.
+// Growth of own shows that the attempt is alive. Growth of others counts as a sign of life only for
+// a limited time, and never for a version query, whose response is usually small.
 func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
 	stall := cmp.Or(a.Op.Stall, m.cfg.Txn.Stall)
 	if own != a.moved {

@@ -21,7 +21,7 @@ type request struct {
 	long     bool       // transferring the request or response may take longer than the stall time
 	hint     bool       // hint marks a request that stores a hint. It continues after the caller has its result.
 	mutation bool       // mutation reports whether the request stores a record.
-	open     []*Attempt // attempts that are not delivered
+	open     []*Attempt // attempts that have no outcome yet
 
 	// Most requests need only one attempt, so its storage is inline.
 	first Attempt     // the first attempt
@@ -65,7 +65,8 @@ func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 	}
 }
 
-// init sets up l from a, adds the trace and scope to the message, and returns the target.
+// init initializes the request l from the Ask a, adds the trace and scope to the message, and
+// returns the target.
 func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 	q := a.Msg.(wire.Aimed)
 	to := q.Aim()

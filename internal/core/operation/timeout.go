@@ -7,10 +7,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// ProgressTimeout ends an operation that stores a long payload when too few of its replicas
-// make progress. It starts over whenever Need replicas have each acknowledged the payload or
-// made progress, as [txn.Machine.LastProgress] defines it. A slow or queued write therefore does
-// not time out. A write without a quorum does, even if the remaining replicas make progress.
+// ProgressTimeout ends an operation that stores a long payload when too few of its replicas make
+// progress. It starts over whenever Need replicas have each acknowledged the payload or made
+// progress, as [txn.Machine.LastProgress] defines it. A slow or queued write therefore does not
+// time out. A write that lacks a quorum times out even if the remaining replicas make progress.
 //
 // The zero value is no timeout.
 type ProgressTimeout struct {
@@ -19,7 +19,7 @@ type ProgressTimeout struct {
 	Need   int           // Need is the number of replicas that must store the payload.
 }
 
-// LongPayload is the length in bytes above which the progress of a payload is observed.
+// LongPayload is the length in bytes above which the transfer progress of a payload is tracked.
 const LongPayload = short
 
 const (

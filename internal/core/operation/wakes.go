@@ -31,7 +31,7 @@ func (w *wakes) set(o *Operation, at time.Duration) {
 	}
 }
 
-// next is the earliest wake time.
+// next returns the earliest wake time.
 func (w *wakes) next() time.Duration {
 	if len(w.heap) == 0 {
 		return never

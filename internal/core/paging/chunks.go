@@ -30,7 +30,7 @@ func (c *Chunk) Check(reply *wire.FetchReply, body []byte, err error) error {
 	return err
 }
 
-// chunks is a position in the chunks that a head names.
+// chunks is a read position within the chunks that a record's head lists.
 type chunks struct {
 	// head holds the manifests that have unread chunks.
 	head record.Head

@@ -26,8 +26,8 @@ const (
 // Step is the result of [Reader.Next].
 type Step struct {
 	Do Action
-	// Data is part of the body that was last passed to [Reader.Add], or, before the
-	// first call of Add, of the body that the snapshot refers to.
+	// Data is a slice of the body that was last passed to [Reader.Add]. Before the first call of
+	// Add, it is a slice of the body that the snapshot refers to.
 	Data  []byte
 	Chunk Chunk
 }
@@ -44,13 +44,13 @@ type Reader struct {
 
 	// nextSpan is the index of the span that follows records.
 	nextSpan int
-	// listed is the span that was listed last, by this reader or an earlier one.
+	// listed is the most recently listed span. An earlier reader may have listed it.
 	listed *Listed
 	// records are the unread records of the current span.
 	records []record.Entry
 	// page is the last reply with payload.
 	page page
-	// chunks are the unread chunks of the last record, which had a head.
+	// chunks holds the unread chunks of the previous record, if that record had a head.
 	chunks chunks
 
 	// request is the pending request.
@@ -59,7 +59,8 @@ type Reader struct {
 	listing *listing
 	// single reports that the next record must be requested alone.
 	single bool
-	// passed counts the groups that are asked last because their replies were wrong.
+	// passed counts the groups that were moved to the end of the request order because their
+	// replies were wrong.
 	passed int
 }
 
@@ -72,10 +73,10 @@ type listing struct {
 	tries int
 }
 
-// Reader returns a reader for length bytes from offset, or fewer if the content ends
-// before. groups is the number of the bucket's groups. cached may be nil, or the
-// result of [Reader.Listed] of an earlier reader of the same snapshot; it saves a
-// request when this reader begins in the same span.
+// Reader returns a reader for length bytes from offset, or fewer if the content ends earlier.
+// groups is the number of the bucket's groups. cached may be nil, or the result of [Reader.Listed]
+// of an earlier reader of the same snapshot; passing it saves a request when this reader begins in
+// the same span.
 func (s *Snapshot) Reader(offset, length int64, groups int, cached *Listed) Reader {
 	at := s.spanAt(offset)
 	return Reader{
@@ -125,7 +126,7 @@ func (r *Reader) Next() (Step, error) {
 // enterSpan moves on to the next span if its records are known. Otherwise it prepares
 // the request that lists them.
 func (r *Reader) enterSpan() bool {
-	s := &r.snapshot.spans[r.nextSpan] // left > 0, so the content goes on
+	s := &r.snapshot.spans[r.nextSpan] // r.left > 0, so there is another span
 	known := s.listed
 	if known == nil && r.listed != nil && r.listed.span == r.nextSpan {
 		known = r.listed
@@ -145,7 +146,7 @@ func (r *Reader) enterSpan() bool {
 	return false
 }
 
-// enterHead moves on to the chunks of the next record if the page has its head.
+// enterHead moves on to the chunks of the next record if the page contains that record's head.
 // Otherwise it prepares the request for the head.
 func (r *Reader) enterHead() (bool, error) {
 	e := &r.records[0]
@@ -165,7 +166,8 @@ func (r *Reader) enterHead() (bool, error) {
 	return true, nil
 }
 
-// deliver returns the bytes of the next record that the page has, or else asks for them.
+// deliver returns the next record's bytes if the current page contains any. Otherwise it prepares a
+// request for them.
 func (r *Reader) deliver() Step {
 	data := r.page.payload(&r.records[0], uint32(r.skip))
 	if len(data) == 0 {
@@ -183,7 +185,7 @@ func (r *Reader) budget() uint32 { return Prefetch(r.snapshot.cfg, r.left) }
 
 // Prefetch returns how much payload to ask for when length bytes of content are wanted.
 func Prefetch(cfg Config, length int64) uint32 {
-	const mostHeads = 1 << 10 // enough for most heads, which are needed in full even for a short range
+	const mostHeads = 1 << 10 // enough for most heads; even a short range needs the entire head
 	return uint32(min(max(length, mostHeads), int64(cfg.Bytes)))
 }
 
@@ -201,9 +203,8 @@ func (r *Reader) requestPayload(offset, maxBytes uint32) {
 	}
 }
 
-// Add takes the reply to a [Fetch] step. It reports whether the reader keeps body in
-// place of the previous body. It fails with Gone if no group has the records of the
-// snapshot any more.
+// Add processes the reply to a [Fetch] step. It reports whether the reader keeps body in place of
+// the previous body. It fails with Gone if no group has the records of the snapshot any more.
 func (r *Reader) Add(reply *wire.FetchReply, body []byte) (kept bool, err error) {
 	p, err := newPage(&r.request, reply, body)
 	if err != nil {
@@ -231,7 +232,7 @@ func (r *Reader) Add(reply *wire.FetchReply, body []byte) (kept bool, err error)
 	return kept, nil
 }
 
-// addListing takes a part of the span that is being listed again.
+// addListing processes one part of the listing of a span that is being listed again.
 func (r *Reader) addListing(entries []wire.FetchedEntry, more bool) error {
 	l, s := r.listing, &r.snapshot.spans[r.nextSpan]
 	l.add(&r.snapshot.object, &l.state, entries)

@@ -54,7 +54,7 @@ type Request struct {
 	// anyGroup reports that a wrong reply is detected at once, so that groups other
 	// than the holders may be asked.
 	anyGroup bool
-	// passed is the number of groups that go last because they gave a wrong reply.
+	// passed is the number of groups that are asked last because they returned a wrong reply.
 	passed int
 }
 

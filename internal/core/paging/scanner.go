@@ -35,9 +35,9 @@ func (s *Scanner) Request() Request {
 	return Request{Fetch: s.next, holders: s.snapshot.object.Holders, anyGroup: s.next.From == s.next.To}
 }
 
-// Add takes the reply to the request. It returns the snapshot when the listing is
-// complete, and nil while more requests are needed. The snapshot refers to the last
-// non-empty body, which must stay valid for as long as a reader may use it.
+// Add processes the reply to the request. It returns the snapshot when the listing is complete, and
+// nil while more requests are needed. The snapshot refers to the last non-empty body, which must
+// stay valid for as long as a reader may use it.
 //
 // Add fails with [ErrChanged] if the listing is not the resolved set of records, and
 // with Gone if the base has been destroyed.

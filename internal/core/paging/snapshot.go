@@ -31,7 +31,7 @@ type span struct {
 // Listed holds the verified records of one page of a snapshot. It is immutable.
 type Listed struct {
 	span int
-	// records leaves out the records without content.
+	// records holds the page's records, except those without content.
 	records []record.Entry
 }
 

@@ -14,7 +14,7 @@ import (
 // decides whether an open channel should be replaced.
 type Addresses struct {
 	classes Classes
-	back    time.Duration // how long a failure counts
+	back    time.Duration // how long a failure counts against a table or address
 	list    []address
 	tables  []table       // a table's index never changes
 	proven  route.Address // proven is the address of the last successful dial, or zero.
@@ -26,13 +26,13 @@ type address struct {
 	failed   bool // the last dial failed
 	failedAt time.Duration
 
-	stall   time.Duration // length of the last stall penalty; 0 if there was none
-	stalled time.Duration // when that penalty ends
+	stall   time.Duration // duration for which the address was avoided after its last stall; 0 if it never stalled
+	stalled time.Duration // time until which the address is avoided
 }
 
-// NewAddresses returns an empty address list. classes gives each class's table preferences.
-// back is how long a failed table must be healthy before classes return to it, and how long a
-// failed dial counts against an address. Zero selects [DefaultReturn].
+// NewAddresses returns an empty address list. classes gives each class's table preferences. The
+// parameter back is how long a failed table must be healthy before classes return to it, and how
+// long a failed dial counts against an address. Zero selects [DefaultReturn].
 func NewAddresses(classes Classes, back time.Duration) *Addresses {
 	if back == 0 {
 		back = DefaultReturn
@@ -43,10 +43,10 @@ func NewAddresses(classes Classes, back time.Duration) *Addresses {
 // Prefer replaces the tables that each class prefers.
 func (a *Addresses) Prefer(classes Classes) { a.classes = classes }
 
-// Set replaces the addresses, in the order in which to dial them, and reports whether
-// any is new. It keeps the dial results of addresses that stay. The address of the last
-// successful dial always stays, because addrs may be old: it comes first while the peer
-// is connected, else last.
+// Set replaces the addresses, in the order in which to dial them, and reports whether any is new.
+// It keeps the dial results of addresses that stay. The address of the last successful dial is
+// always kept, because addrs may be out of date. That address comes first while the peer is
+// connected, and last otherwise.
 func (a *Addresses) Set(addrs []route.Address, connected bool) (added bool) {
 	addrs = addrs[:min(len(addrs), foci.MaxAddrs)]
 	next := make([]address, 0, len(addrs)+1)
@@ -94,7 +94,7 @@ func (a *Addresses) Opened(addr route.Address) {
 		return
 	}
 	if addr.Host == "" {
-		return // the channel was not dialled here
+		return // this process did not dial the channel
 	}
 	a.list = slices.Insert(a.list, 0, address{Address: addr, old: true})
 	a.list = a.list[:min(len(a.list), foci.MaxAddrs)]
@@ -119,10 +119,10 @@ func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 // maxStall is the longest time for which a stalled channel counts against an address.
 const maxStall = 5 * time.Minute
 
-// Stalled records that a channel opened at born went silent while pings in its table still
-// succeed. If the channel is young, the path probably drops large packets, so the address is
-// avoided for a while. The penalty doubles each time the stall recurs soon after the previous
-// penalty ended.
+// Stalled records that a channel, opened at the time born, went silent while pings in its table
+// still succeed. If the channel was opened recently, the path probably drops large packets, so the
+// address is avoided for a while. The penalty doubles each time the stall recurs soon after the
+// previous penalty ended.
 func (a *Addresses) Stalled(addr route.Address, born, now time.Duration) {
 	v := a.find(addr)
 	if v == nil || now-born >= a.back || now < v.stalled {
@@ -158,12 +158,12 @@ func (a *Addresses) List() []route.Address {
 
 // Choose returns the address to dial for the n-th channel of a class. Among the healthiest
 // addresses it picks the one in the class's preferred table. If the last dial of every address
-// failed, it picks the oldest failure. Tables in backoff are skipped.
+// failed, it picks the address whose failure is oldest. Tables in backoff are skipped.
 func (a *Addresses) Choose(class foci.Class, n int, now time.Duration) (route.Address, bool) {
 	return a.pick(class, n, now, func(t *table) bool { return t.RetryAt <= now })
 }
 
-// Next is the address that Choose would pick if no backoff forbade it.
+// Next returns the address that Choose would pick if no table were in backoff.
 func (a *Addresses) Next(class foci.Class, now time.Duration) (route.Address, bool) {
 	return a.pick(class, 0, now, func(*table) bool { return true })
 }
@@ -199,8 +199,8 @@ func (a *Addresses) Better(class foci.Class, n int, present foci.Table, now time
 	return best.Address, true
 }
 
-// Hangs reports whether a dial in progress for a class should be given up, because its
-// table is silent and the class has a healthy one.
+// Hangs reports whether a dial in progress for a class should be given up, because its table is
+// silent and the class has another table that is healthy.
 func (a *Addresses) Hangs(class foci.Class, dialled route.Address, now time.Duration) bool {
 	v := a.find(dialled)
 	if v == nil || a.health(v, now) == healthy {

@@ -17,7 +17,7 @@ type Path struct {
 	Relay foci.NodeID // zero: the path is direct
 }
 
-// First is the node that the path begins with.
+// First returns the first hop of the path.
 func (p Path) First() foci.NodeID {
 	if p.Relay.IsZero() {
 		return p.Node
@@ -50,13 +50,13 @@ func (m *Machine) Find(node foci.NodeID, now time.Duration) (Path, error) {
 		}
 	}
 	if p := m.peers[node]; p != nil && p.linked {
-		return direct, nil // the request waits there for the link
+		return direct, nil // the request waits in the link's queue until a channel opens
 	}
 	return Path{}, m.noRoute(node)
 }
 
-// Relay returns the relay that requests to a node would take now; zero: the path is
-// direct, or there is none.
+// Relay returns the relay that requests to a node would currently use. It returns zero if the path
+// is direct or there is no path.
 func (m *Machine) Relay(node foci.NodeID, now time.Duration) foci.NodeID {
 	if m.IsUp(node) {
 		return foci.NodeID{}
@@ -67,7 +67,7 @@ func (m *Machine) Relay(node foci.NodeID, now time.Duration) foci.NodeID {
 	return foci.NodeID{}
 }
 
-// noRoute is the error for a node without an address in our tables, and that no
+// noRoute returns the error for a node that has no address in this process's tables and that no
 // known node can relay to.
 func (m *Machine) noRoute(node foci.NodeID) error {
 	return &foci.Error{
@@ -78,7 +78,7 @@ func (m *Machine) noRoute(node foci.NodeID) error {
 	}
 }
 
-// tablesText names tables in an error.
+// tablesText formats a list of tables for an error message.
 func tablesText(tables []foci.Table) string {
 	texts := make([]string, len(tables))
 	for i, t := range slices.Sorted(slices.Values(tables)) {

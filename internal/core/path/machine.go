@@ -12,16 +12,16 @@ type Network interface {
 	Tables(node foci.NodeID) []foci.Table
 	// OwnTables lists the tables that this process uses.
 	OwnTables() []foci.Table
-	// Load is the bytes in flight to a linked node.
+	// Load returns the number of bytes in flight to a linked node.
 	Load(node foci.NodeID) int64
-	// RTT is the smoothed time of pings to a linked node, by the table that queries take;
-	// 0 while it is unknown.
+	// RTT returns the smoothed ping round-trip time to a linked node, in the table that queries
+	// use. It returns 0 if the time is unknown.
 	RTT(node foci.NodeID) time.Duration
 }
 
-// Config is what a machine needs. Network and Rand are required.
+// Config configures a [Machine]. Network and Rand are required.
 type Config struct {
-	Self    foci.NodeID // this process, to which a path is always open; zero: a transport client
+	Self    foci.NodeID // this process's ID, which is always reachable; zero for a transport client
 	Network Network
 	Rand    func() uint64
 }
@@ -34,9 +34,9 @@ type Machine struct {
 	changes uint64                  // counts the events that invalidate cached relay choices
 }
 
-// peer is a node that this process has, or had, a link to, or that has responded.
+// peer is the state of a node that has responded, or to which this process has or had a link.
 type peer struct {
-	linked bool // a link is kept
+	linked bool // this process maintains a link to the node
 	up     bool // up reports whether a channel is open in any route table.
 	timing
 }
@@ -49,8 +49,8 @@ func New(cfg Config) *Machine {
 	}
 }
 
-// peer returns the state of a node, which it creates if needed. It forgets nodes
-// without a link when there are too many.
+// peer returns the state of a node, and creates the state if needed. If too many nodes are known,
+// it forgets those without a link.
 func (m *Machine) peer(node foci.NodeID) *peer {
 	p := m.peers[node]
 	if p != nil {
@@ -68,7 +68,8 @@ func (m *Machine) peer(node foci.NodeID) *peer {
 	return p
 }
 
-// Linked records that a link to a node is kept from now on. It is not up yet.
+// Linked records that this process has started to maintain a link to a node. The link is not up
+// yet.
 func (m *Machine) Linked(node foci.NodeID) { m.peer(node).linked = true }
 
 // Unlinked records that the link to a node was removed.
@@ -78,8 +79,8 @@ func (m *Machine) Unlinked(node foci.NodeID) {
 	m.changes++
 }
 
-// Up records that a link has an open channel. The peer may be a new incarnation: its
-// refusals as a relay are forgotten.
+// Up records that a link has an open channel. The peer may have restarted, so its earlier refusals
+// to relay are forgotten.
 func (m *Machine) Up(node foci.NodeID) {
 	m.peer(node).up = true
 	m.changes++
@@ -88,7 +89,7 @@ func (m *Machine) Up(node foci.NodeID) {
 	}
 }
 
-// Down records that a link has no open channel left, by any table.
+// Down records that a link has no open channel left in any route table.
 func (m *Machine) Down(node foci.NodeID) {
 	m.peer(node).up = false
 	m.changes++
@@ -97,7 +98,7 @@ func (m *Machine) Down(node foci.NodeID) {
 // Changed records that routes or the layout changed.
 func (m *Machine) Changed() { m.changes++ }
 
-// IsUp reports whether requests to a node leave at once, without a relay.
+// IsUp reports whether requests to a node can be sent immediately, without a relay.
 func (m *Machine) IsUp(node foci.NodeID) bool {
 	if node == m.cfg.Self && !node.IsZero() {
 		return true

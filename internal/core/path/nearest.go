@@ -20,7 +20,7 @@ const (
 )
 
 const (
-	// halfLife is the half-life of the measured slowness of a node.
+	// halfLife is the time in which a node's measured excess response time decays by half.
 	halfLife = 2 * time.Second
 	// nearness is the width of the first distance step: all nodes that respond faster count as
 	// equally near. Each further step is twice as wide. The value exceeds the delay that a
@@ -28,7 +28,7 @@ const (
 	nearness = 8 * time.Millisecond
 )
 
-// Distance penalties, in the same steps as the doublings of [nearness].
+// These penalties are added to a node's distance. Their unit is the distance step: see [nearness].
 const (
 	behindRelay = 32 // added for a node behind a relay
 	noPath      = 64 // distance of a node that has no path
@@ -37,7 +37,7 @@ const (
 // timing measures a node's response time.
 type timing struct {
 	mean     time.Duration // mean is the smoothed response time, or 0 before the first response.
-	p95      time.Duration // the 95th percentile
+	p95      time.Duration // estimated 95th percentile of the response time
 	answered time.Duration // time of the last response
 }
 
@@ -62,9 +62,9 @@ func (t *timing) observe(took, now time.Duration) {
 	}
 }
 
-// estimate predicts the mean and the 95th percentile of the response time of a node
-// whose pings take rtt. The excess over rtt decays with time, so that a node that was
-// slow is tried again.
+// estimate predicts the mean and the 95th percentile of the response time of a node whose ping
+// round-trip time is rtt. The excess over rtt decays with time, so that a node that was slow is
+// tried again.
 func (t *timing) estimate(rtt, now time.Duration) (mean, p95 time.Duration) {
 	if t.mean == 0 {
 		return rtt, 2 * rtt
@@ -84,7 +84,7 @@ type Replica struct {
 type ranked struct {
 	Replica
 	step     int           // distance, in steps
-	late     time.Duration // the 95th percentile
+	late     time.Duration // estimated 95th percentile of the response time
 	affinity uint64        // affinity is the node's affinity for the object. See [Machine.affinity].
 }
 

@@ -32,21 +32,21 @@ const (
 	relayed                             // a relay can be used
 )
 
-// target is a node without a direct path, and the choice of its relay.
+// target holds the relay choice for a node that has no direct path.
 type target struct {
 	relay   foci.NodeID
 	state   relayState
 	changes uint64        // Machine.changes when the choice was made
-	until   time.Duration // the choice holds until then
+	until   time.Duration // when the choice expires
 	uses    int
-	resting map[foci.NodeID]*resting // relays that refused
+	resting map[foci.NodeID]*resting // relays that refused a request and are in backoff
 }
 
 // resting is the backoff state of a relay that refused a request. When the backoff ends, a
 // single request probes the relay.
 type resting struct {
 	until   time.Duration
-	next    time.Duration // the length of the next rest
+	next    time.Duration // duration of the next backoff
 	probing bool          // the probe is in flight
 }
 
@@ -65,7 +65,7 @@ func (m *Machine) target(node foci.NodeID, now time.Duration) *target {
 		t.relay, t.state = m.choose(node, t, now)
 		t.changes, t.until, t.uses = m.changes, now+choiceTime, 0
 		if after := t.retryAfter(now); after > 0 && !mutant.On(mutant.LongChoice) {
-			t.until = min(t.until, now+after) // a rest ends then: the next request is the probe
+			t.until = min(t.until, now+after) // choose again when a backoff ends, so that the next request probes that relay
 		}
 	}
 	return t
@@ -131,7 +131,8 @@ func (t *target) use(now time.Duration) {
 	}
 }
 
-// retryAfter is the time until the first resting relay may be probed; 0 if none rests.
+// retryAfter returns the time until the first relay in backoff may be probed, or 0 if no relay is
+// in backoff.
 func (t *target) retryAfter(now time.Duration) time.Duration {
 	var after time.Duration
 	for _, r := range t.resting {
@@ -154,7 +155,7 @@ func (t *target) refused(relay foci.NodeID, now time.Duration) {
 	}
 	t.until = now
 	if r.until > now && !r.probing {
-		return // one of several requests in flight
+		return // another request that was in flight has already started the backoff
 	}
 	r.probing = false
 	if mutant.On(mutant.RestlessRelays) {
@@ -164,8 +165,8 @@ func (t *target) refused(relay foci.NodeID, now time.Duration) {
 	r.next = min(2*r.next, MaxRest)
 }
 
-// Reachable records a report that a node is reachable again: relays that refused
-// requests for it may be used again. It reports whether there were any.
+// Reachable records a report that a node is reachable again: relays that refused requests for it
+// may be used again. It reports whether there were any such relays.
 func (m *Machine) Reachable(node foci.NodeID) bool {
 	t := m.targets[node]
 	if t == nil || len(t.resting) == 0 {

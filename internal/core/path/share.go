@@ -16,8 +16,8 @@ const rateSpan = 10 * time.Second
 // rate is a table's throughput while busy, in bytes per second. It is the maximum of the recent
 // samples, because a low sample may only mean that requests finished or waited for a disk.
 type rate struct {
-	now, before float64       // the highest in this span, and in the one before it
-	since       time.Duration // the beginning of this span; 0: nothing was measured
+	now, before float64       // the highest sample in the current window and in the previous window
+	since       time.Duration // start of the current window; 0 if nothing was measured
 }
 
 func (r *rate) add(sample float64, now time.Duration) {
@@ -27,7 +27,7 @@ func (r *rate) add(sample float64, now time.Duration) {
 	r.now = max(r.now, sample)
 }
 
-// at returns the rate; 0: it is unknown.
+// at returns the rate, or 0 if it is unknown.
 func (r *rate) at(now time.Duration) float64 {
 	switch age := now - r.since; {
 	case r.since == 0 || age >= 2*rateSpan:
@@ -38,8 +38,8 @@ func (r *rate) at(now time.Duration) float64 {
 	return max(r.now, r.before)
 }
 
-// Carried records that a table transferred bytes, counting both directions, during an interval
-// of length in while large requests were in flight.
+// Carried records how many bytes a table transferred, in both directions, while large requests were
+// in flight. The parameter "in" is the length of the measured interval.
 func (a *Addresses) Carried(id foci.Table, bytes int64, in, now time.Duration) {
 	if t := a.table(id); t != nil && in > 0 {
 		t.rate.add(float64(bytes)/in.Seconds(), now)
@@ -127,7 +127,7 @@ func (a *Addresses) home(class foci.Class, n int, best *address, now time.Durati
 	return healthyOnes[n%len(healthyOnes)]
 }
 
-// healthyIn is the first healthy address in a table; nil if there is none.
+// healthyIn returns the first healthy address in a table, or nil if there is none.
 func (a *Addresses) healthyIn(id foci.Table, now time.Duration, may func(*table) bool) *address {
 	t := a.table(id)
 	if t == nil || !may(t) {
@@ -141,8 +141,8 @@ func (a *Addresses) healthyIn(id foci.Table, now time.Duration, may func(*table)
 	return nil
 }
 
-// Spread is how many channels a class needs, so that each of the tables that it uses
-// together has one; 1 if it uses one.
+// Spread returns how many channels a class needs to have one channel in each table that it uses
+// together. It returns 1 if the class uses a single table.
 func (a *Addresses) Spread(class foci.Class) int {
 	most := 1
 	if !shares(class) {

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// TableStatus is the health of the path to a peer by one route table.
+// TableStatus is the health of the path to a peer in one route table.
 type TableStatus struct {
 	Table foci.Table    `json:"table"`
 	State string        `json:"state"`         // State is healthy, returning, failed, or unknown (no ping response yet).
@@ -19,7 +19,7 @@ type TableStatus struct {
 	Heard time.Duration `json:"heard_ns"`      // Heard is the time since the last response, or 0 if there was none.
 }
 
-// Status is the health of the peer's tables.
+// Status returns the health of the path to the peer in each route table.
 func (a *Addresses) Status(now time.Duration) []TableStatus {
 	var all []TableStatus
 	for i := range a.tables {
@@ -46,14 +46,14 @@ func (a *Addresses) Status(now time.Duration) []TableStatus {
 	return all
 }
 
-// ClassStatus is the table that a class takes now, and why.
+// ClassStatus describes which table a class currently uses, and why.
 type ClassStatus struct {
 	Class foci.Class `json:"class"`
 	Table foci.Table `json:"table"`
 	Why   string     `json:"why"`
 }
 
-// Explain says why a class takes a table.
+// Explain returns the reason why a class uses a table.
 func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duration) ClassStatus {
 	s := ClassStatus{Class: class, Table: taken, Why: "the only table that both ends share"}
 	rank := a.classes[class].Rank(taken)
@@ -90,7 +90,7 @@ func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duratio
 	return s
 }
 
-// lanesText names tables and their rates.
+// lanesText formats the tables and their throughput for output.
 func lanesText(lanes []Lane) string {
 	var b strings.Builder
 	for i, l := range lanes {
@@ -105,7 +105,7 @@ func lanesText(lanes []Lane) string {
 	return b.String()
 }
 
-// RTT is the smoothed time of pings by a table; 0 while it is unknown.
+// RTT returns the smoothed ping round-trip time in a table, or 0 if it is unknown.
 func (a *Addresses) RTT(id foci.Table) time.Duration {
 	if t := a.table(id); t != nil {
 		return t.rtt

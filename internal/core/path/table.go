@@ -22,13 +22,13 @@ const (
 	dropping = 0.15
 )
 
-// table is the path to one peer by one route table. Its health is that of the table's
-// ping channel, so that a broken path demotes the path and not the peer.
+// table is the path to one peer in one route table. Its health is that of the table's ping channel,
+// so that a broken path demotes the path and not the peer.
 type table struct {
 	id      foci.Table
-	present bool          // the peer has an address in it
+	present bool          // the peer has an address in this table
 	up      bool          // a ping channel is open
-	since   time.Duration // when up last changed, or loss was last too high
+	since   time.Duration // when the up field last changed, or when the loss rate was last too high
 	failed  bool          // the table failed and has not been healthy for long enough since
 	why     string        // the reason for the failure
 	rtt     time.Duration // rtt is the smoothed round-trip time of pings, or 0 before the first response.
@@ -47,10 +47,10 @@ type Pings struct {
 	Slow int64 // Slow counts the pings whose response time indicates a retransmitted packet.
 }
 
-// Backoff counts the failed dials of one table in a row.
+// Backoff counts the consecutive failed dials in one table.
 type Backoff struct {
 	Failures int
-	RetryAt  time.Duration // no dial before that
+	RetryAt  time.Duration // earliest time of the next dial
 }
 
 // table returns the state of a table, or nil.
@@ -61,7 +61,7 @@ func (a *Addresses) table(id foci.Table) *table {
 	return nil
 }
 
-// place is the index of a table, or -1.
+// place returns the index of a table, or -1 if the table is unknown.
 func (a *Addresses) place(id foci.Table) int {
 	return slices.IndexFunc(a.tables, func(t table) bool { return t.id == id })
 }
@@ -193,7 +193,8 @@ const pingGrace = time.Second
 // broken reports whether channels should leave a table.
 func (t *table) broken(now time.Duration) bool { return t.failed || !t.up && now-t.since >= pingGrace }
 
-// returned reports whether a table that has failed is healthy for long enough again.
+// returned reports whether a table that failed has since been healthy for long enough to be used
+// again.
 func (a *Addresses) returned(t *table, now time.Duration) bool {
 	return t.up && (now-t.since >= a.back || mutant.On(mutant.HastyReturn))
 }

@@ -9,11 +9,11 @@ import (
 // Verdict interprets the response to a relayed request.
 type Verdict struct {
 	Err     error // the error as the requester should see it; nil on success
-	ByRelay bool  // Err is the relay's own, not of the node behind it
+	ByRelay bool  // Err comes from the relay, not from the destination node
 	NotSent bool  // the relay did not forward the request
 	Lost    bool  // the relay does not know the outcome of the request
-	// Again reports that a resting relay works again: requests that wait for a relay
-	// can be sent.
+	// Again reports that a relay in backoff works again, so requests that wait for a relay can be
+	// sent.
 	Again bool
 }
 
@@ -35,7 +35,7 @@ func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.D
 	return v
 }
 
-// works is what a response shows about the state of the relay.
+// works describes the state of a relay, as inferred from a response.
 type works uint8
 
 const (

@@ -12,11 +12,11 @@ import (
 type Condition struct {
 	Absent bool          // Absent requires that the object has no content.
 	Is     *record.State // Is requires that the object has this content.
-	// Version is the version, as a read returned it, of the put that makes up the entire
-	// content. Content with appends cannot be identified by a version, because the older of
-	// two concurrent appends may arrive later.
+	// Version requires that the entire content is the put with this version, as a read returned it.
+	// A version cannot identify content with appends, because the older of two concurrent appends
+	// may arrive later.
 	Version foci.Version
-	// Fence holds unless the object has seen a greater token for the same lock. It can be
+	// Fence requires that the object has not seen a greater token for the same lock. Fence can be
 	// combined with any other condition.
 	Fence record.Fence
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// decide decides the change, given everything that can take effect below the ballot.
+// decide determines the result of the change, based on all records that can take effect below the
+// ballot.
 func (p *Proposer) decide(now time.Duration) quorum.Out {
 	c := &p.change
 	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
@@ -27,7 +28,7 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 	case !p.holds():
 		p.err = p.refusal()
 		if len(p.sent) == 0 && !p.union.admits(&c.If.Fence) {
-			return p.End() // a lock that is lost stays lost, whatever becomes of the content
+			return p.End() // no confirmation is needed: a lost lock stays lost regardless of the content
 		}
 		return p.confirm(now)
 	case c.Record.Op == 0:
@@ -89,7 +90,7 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 	if changes {
 		p.last = Last{Promises: w.Promises(), Ballot: p.ballot.Next(), Began: p.began}
 	}
-	if w.Untaken() { // as if it had not been sent
+	if w.Untaken() { // no group stored the record, so treat it as never sent
 		p.sent = slices.DeleteFunc(p.sent, func(v foci.Version) bool { return v == p.ballot })
 	}
 	switch {

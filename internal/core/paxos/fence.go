@@ -36,13 +36,14 @@ func (u *union) fence(p *quorum.Promise) error {
 	return nil
 }
 
-// admits reports whether a change with a fence, or without one, may be made.
+// admits reports whether the object's fencing tokens allow a change with fence f. The change may
+// have no fence.
 func (u *union) admits(f *record.Fence) bool {
 	seen := u.fences.Of(f.Lock)
 	return f.IsZero() || f.Token >= seen && (seen > 0 || len(u.fences) < record.MaxFences)
 }
 
-// refusal says why a change with a fence is not made.
+// refusal returns the error for a change that the fencing tokens do not allow.
 func (u *union) refusal(f *record.Fence) error {
 	if seen := u.fences.Of(f.Lock); seen > 0 {
 		why := foci.Fenced{Token: seen}

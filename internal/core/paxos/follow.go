@@ -17,16 +17,16 @@ const maxAge = 5 * time.Second
 type Last struct {
 	// Promises describe what a quorum is known to hold below Ballot, or are nil.
 	Promises []quorum.Promise
-	Began    time.Duration // when the change was sent, or a later one that was refused
+	Began    time.Duration // when the change was sent, or when a later, refused change was sent
 	Lost     bool          // the change was refused, so other clients are changing the object too
-	// Ballot is available to the next change. It is either the version immediately after the
-	// last change, or the ballot that a quorum promised to a change whose condition failed.
+	// Ballot is a ballot that the next change may use. It is either the version immediately after
+	// the last change, or the ballot that a quorum promised to a change whose condition failed.
 	Ballot foci.Version
 }
 
 // Last returns the state for the caller's next change, once the machine is done. The version
-// immediately after this change belongs to the caller, because no version lies between the two
-// and other clients draw theirs at random. If the object is strict and nobody else changes it,
+// immediately after this change belongs to the caller, because no version lies between the two and
+// other clients pick their versions at random. If the object is strict and nobody else changes it,
 // the next change therefore needs no prepare phase.
 func (p *Proposer) Last() Last { return p.last }
 
@@ -59,7 +59,7 @@ func (p *Proposer) begin(now time.Duration) quorum.Out {
 		p.union, p.last = u, l
 		p.err = p.refusal()
 		return p.End()
-	case !holds: // a new ballot would prevent following the previous change
+	case !holds: // taking a new ballot would stop the next change from skipping the prepare phase
 		return p.look(now)
 	}
 	return p.propose(now)
@@ -86,7 +86,8 @@ func (p *Proposer) lost() Last {
 	return Last{Promises: p.promises, Ballot: p.ballot, Began: p.began, Lost: true}
 }
 
-// follows reports whether the next version after that of the caller's last change can be stored.
+// follows reports whether the change can skip the prepare phase and be stored under the version
+// immediately after the caller's last change.
 func (p *Proposer) follows(u *union) bool {
 	c := &p.change.Record
 	return (u.replicaState.BaseOp.IsStrict() || mutant.On(mutant.FollowsPlain)) && p.change.Last.Promises[0].Epoch == p.cfg.Plan.Epoch &&

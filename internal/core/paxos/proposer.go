@@ -28,7 +28,7 @@ type Change struct {
 	Asked time.Duration
 }
 
-// Proposer is the machine of one change or read by compare-and-set.
+// Proposer is the state machine that performs one change or read by compare-and-set.
 type Proposer struct {
 	quorum.Stages
 	cfg    quorum.Config
@@ -37,23 +37,23 @@ type Proposer struct {
 	began     time.Duration
 	ballot    foci.Version
 	seen      foci.Version     // seen is the version that the next ballot must exceed.
-	clock     int64            // the replicas' time, if they refused the caller's; else 0
+	clock     int64            // the replicas' time if they rejected the caller's clock as too far ahead; otherwise 0
 	limit     uint32           // limit is the maximum number of entries in a promise.
 	outbid    int              // number of times the proposer was outbid
 	rests     int              // rests counts the pauses that let other proposers go first.
 	promises  []quorum.Promise // the promises for the current ballot
 	sent      []foci.Version
 	last      Last
-	following bool                            // the next record needs no promises
+	following bool                            // the next record is stored without a prepare phase
 	known     map[foci.Group]record.Watermark // watermarks reported with earlier promises
 
 	union   *union
-	version foci.Version // the response
+	version foci.Version // the version that Result returns
 	err     error
 }
 
 const (
-	firstLimit  = 16 // entries in a promise: enough where few appends are not folded yet
+	firstLimit  = 16 // initial limit on entries in a promise; enough unless the object has many appends that are not folded yet
 	maxAttempts = 64 // limit on attempts to store a change
 )
 
@@ -67,7 +67,8 @@ func Level(l foci.Level) foci.Level {
 	return foci.Quorum
 }
 
-// New returns the machine. Its phases need the groups that [Level] says.
+// New returns a proposer for one change. Each phase needs responses from as many groups as [Level]
+// requires.
 func New(cfg quorum.Config, c Change) *Proposer {
 	cfg.Level = Level(cfg.Level)
 	p := &Proposer{cfg: cfg, change: c, limit: firstLimit, known: map[foci.Group]record.Watermark{}}
@@ -99,7 +100,7 @@ func (p *Proposer) Replan(now time.Duration, plan quorum.Plan) quorum.Out {
 }
 
 // Result returns the version of the change after Out.Done. It fails with PreconditionFailed if the
-// object was not as the condition says; [Proposer.Found] says what it was.
+// object did not meet the condition. [Proposer.Found] then returns the object's actual state.
 func (p *Proposer) Result() (foci.Version, error) { return p.version, p.err }
 
 // Found returns the identity of the content that failed the condition, and whether the object
@@ -111,7 +112,7 @@ func (p *Proposer) Found() (s record.State, exists bool) {
 // Untouched reports whether no replica has the change, even in its history.
 func (p *Proposer) Untouched() bool { return len(p.sent) == 0 }
 
-// propose begins with a new ballot.
+// propose starts an attempt with a new ballot.
 func (p *Proposer) propose(now time.Duration) quorum.Out {
 	own := p.cfg.Clock()
 	if p.clock != 0 {
@@ -128,7 +129,7 @@ func (p *Proposer) propose(now time.Duration) quorum.Out {
 	return p.prepare(now)
 }
 
-// prepare asks for promises of the ballot, or for the same promises once more.
+// prepare requests promises for the current ballot. It may be called again for the same ballot.
 func (p *Proposer) prepare(now time.Duration) quorum.Out {
 	m := quorum.NewPrepare(p.cfg, wire.Prepare{ID: p.change.Record.ID, Ballot: p.ballot, Limit: p.limit})
 	return p.Begin(now, m, func(now time.Duration) quorum.Out {
@@ -170,8 +171,8 @@ func (p *Proposer) askClocks(now time.Duration) quorum.Out {
 	})
 }
 
-// again retries with a ballot higher than above. After repeated conflicts it backs off first,
-// because proposers that retry at once keep outbidding each other.
+// again retries with a ballot higher than the version in above. After repeated conflicts it backs
+// off first, because proposers that retry at once keep outbidding each other.
 func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
 	if p.seen.Less(above) {
 		p.seen = above
@@ -187,7 +188,7 @@ func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
 // maxBackoff is the longest backoff when replicas are near.
 const maxBackoff = 200 * time.Millisecond
 
-// rest waits for a random time below most, and then calls look.
+// rest waits for a random time shorter than the limit most, and then calls look.
 func (p *Proposer) rest(now, most time.Duration) quorum.Out {
 	rest := time.Duration(p.cfg.Nonce() % uint64(most))
 	return p.Begin(now, &pause{until: min(now+rest, p.cfg.Deadline)}, p.look)
@@ -230,7 +231,8 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 	})
 }
 
-// courtesy is how long look leaves another proposer's fresh promise alone.
+// courtesy is how long look waits before outbidding another proposer that has just obtained a
+// promise.
 const courtesy = 40 * time.Millisecond
 
 // isUnderWay reports whether another proposer has just obtained a promise and has not stored
@@ -282,7 +284,7 @@ func (p *Proposer) fail(err error) quorum.Out {
 	return p.End()
 }
 
-// pause is a stage that waits.
+// pause is a stage that only waits until a given time.
 type pause struct{ until time.Duration }
 
 func (s *pause) Start(time.Duration) quorum.Out { return quorum.Out{Wake: max(s.until, 1)} }

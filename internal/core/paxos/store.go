@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// fold fetches the current content so that it can be stored as one record, together with the
-// append with, if any. It calls then with the content's records and its base's metadata.
+// fold fetches the current content so that it can be stored as one record. The parameter "with" is
+// an optional append to include. fold passes the content's records and the base's metadata to the
+// callback "then".
 func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Duration, []record.Record, []byte) quorum.Out) quorum.Out {
 	var parts []record.Entry
 	for _, e := range p.union.entries {
@@ -42,7 +43,7 @@ func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Dur
 	})
 }
 
-// keep stores the content as it is.
+// keep stores the unchanged content under the ballot, to confirm it.
 func (p *Proposer) keep(now time.Duration, recs []record.Record, meta []byte) quorum.Out {
 	l := p.union.next(mutant.On(mutant.AppendsUnnamed))
 	l.Of = *p.union.state()

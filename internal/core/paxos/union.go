@@ -18,7 +18,7 @@ type union struct {
 	holders      map[foci.Version][]foci.Group
 	meta         []byte // meta is the base's metadata, which holds its lineage.
 	lineage      record.Lineage
-	agreed       bool         // all replicas have the same state, and enough did not just inherit it
+	agreed       bool         // all replicas have the same state, and enough of them did not merely inherit it in a range transfer
 	gone         foci.Version // the highest watermark: records up to it may have been destroyed
 	fenced       foci.Version // the newest base that has fencing tokens
 	fences       record.Fences
@@ -95,7 +95,7 @@ func (u *union) count(first *record.ReplicaState, base foci.Version) (err error)
 	return err
 }
 
-// base is the base; nil: there is none.
+// base returns the union's base, or nil if there is none.
 func (u *union) base() *record.Entry {
 	if len(u.entries) == 0 || !u.entries[0].Op.IsBase() {
 		return nil
@@ -103,10 +103,10 @@ func (u *union) base() *record.Entry {
 	return &u.entries[0]
 }
 
-// settled reports whether the union is safe from a race with garbage collection. A replica may
-// lack a record because it destroyed it, after a tombstone that reached the other replicas only
-// after they promised. known holds the watermarks that were reported before these promises were
-// requested.
+// settled reports whether the union is safe from a race with garbage collection. A replica may lack
+// a record because the replica destroyed the record in response to a tombstone, while the other
+// replicas received that tombstone only after they had promised. known holds the watermarks that
+// were reported before these promises were requested.
 func (u *union) settled(promises []quorum.Promise, known map[foci.Group]record.Watermark) bool {
 	for i := range promises {
 		p := &promises[i]
@@ -123,16 +123,16 @@ func (u *union) settled(promises []quorum.Promise, known map[foci.Group]record.W
 	return true
 }
 
-// state identifies the content.
+// state returns the identity of the content.
 func (u *union) state() *record.State {
-	s, _ := StateOf(&u.replicaState, u.base(), u.meta) // the lineage was read before
+	s, _ := StateOf(&u.replicaState, u.base(), u.meta) // cannot fail, because the lineage was already decoded
 	return &s
 }
 
 // has reports whether the union has a transaction.
 func (u *union) has(v foci.Version) bool { return u.holders[v] != nil }
 
-// next is the lineage of a record that takes the place of the union.
+// next returns the lineage for a record that replaces the union's content.
 func (u *union) next(unlisted bool) record.Lineage {
 	l := record.Lineage{Since: u.gone}
 	switch b := u.base(); {

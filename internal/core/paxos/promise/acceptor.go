@@ -53,10 +53,10 @@ func (t *Table) Store(m *wire.Store, now int64) (note Note, err error) {
 	if !r.Op.IsBallot() {
 		return note, nil
 	}
-	return t.remember(r.ID, r.Version, share.Who{Member: true}, now) // no per-principal limit: sending a record costs more
+	return t.remember(r.ID, r.Version, share.Who{Member: true}, now) // no per-principal limit applies, because sending a record costs the sender more than a prepare request
 }
 
-// Outbid is the refusal of a record that is older than what was promised.
+// Outbid returns the error for a record that is older than the promised ballot.
 func Outbid(v, promised foci.Version) error {
 	return foci.Errorf(foci.Outbid, "version %v is older than %v, which is promised to a compare-and-set", v, promised)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// doubtOf returns the version up to which an object's records are in doubt, or zero.
+// doubtOf returns the version up to which an object's records are in doubt (see [Heir]), or zero.
 func doubtOf(all []wire.Doubt, id foci.ID) foci.Version {
 	p := id.Prefix()
 	i, _ := slices.BinarySearchFunc(all, p, func(d wire.Doubt, p uint64) int { return cmp.Compare(d.Last, p) })
@@ -21,9 +21,9 @@ func doubtOf(all []wire.Doubt, id foci.ID) foci.Version {
 	return all[i].Until
 }
 
-// join sorts doubts in place and merges overlapping ones, keeping the later version. If more
-// than most remain, it also merges the closest neighbours. That bounds memory, at the cost of
-// confirming some content unnecessarily.
+// join sorts doubts in place and merges overlapping ones, keeping the later version. If the number
+// of remaining doubts exceeds the limit most, it also merges the closest neighbours. That bounds
+// memory, at the cost of confirming some content unnecessarily.
 func join(all []wire.Doubt, most int) []wire.Doubt {
 	slices.SortFunc(all, func(a, b wire.Doubt) int { return cmp.Compare(a.First, b.First) })
 	all = joinWithin(all, 0)
@@ -52,10 +52,10 @@ func joinWithin(all []wire.Doubt, gap uint64) []wire.Doubt {
 	return joined
 }
 
-// Heir tracks, during a range transfer, the objects for which the new owner has a record that
-// an old owner lacks. If that old owner promised a newer ballot, a compare-and-set may have
-// assumed that the record can never take effect. The new owner's copy is one more than that
-// compare-and-set knew about, so the record is in doubt.
+// Heir tracks, during a range transfer, the objects for which the new owner has a record that an
+// old owner lacks. If that old owner promised a newer ballot, a compare-and-set may have assumed
+// that the record can never take effect. That compare-and-set did not know about the new owner's
+// copy, so the record is in doubt.
 //
 // Records that an old owner accepts after its transfer is complete do not matter here.
 type Heir struct {
@@ -65,7 +65,8 @@ type Heir struct {
 	found    []wire.Doubt
 }
 
-// Given records that an old owner has transferred everything in ranges, and what it had promised.
+// Given records that an old owner has transferred everything in ranges, and records the ballot that
+// this owner had promised.
 func (h *Heir) Given(ranges []wire.TokenRange, promised foci.Version) {
 	if promised.IsZero() {
 		return
@@ -102,8 +103,8 @@ func doubtAbout(id foci.ID, until foci.Version) wire.Doubt {
 	return wire.Doubt{TokenRange: wire.TokenRange{First: id.Prefix(), Last: id.Prefix()}, Until: until}
 }
 
-// reached deletes the individual promises in ahead that low, the promise for all objects, has
-// caught up with. It returns doubts extended by the inherited versions of those objects.
+// reached deletes from ahead the individual promises that are not above low, the promise that
+// covers all objects. It returns doubts with the inherited versions of the affected objects added.
 func reached(ahead map[foci.ID]Ahead, low foci.Version, doubts []wire.Doubt) []wire.Doubt {
 	doubts = slices.Clone(doubts)
 	maps.DeleteFunc(ahead, func(id foci.ID, a Ahead) bool {
@@ -116,7 +117,7 @@ func reached(ahead map[foci.ID]Ahead, low foci.Version, doubts []wire.Doubt) []w
 	return join(doubts, wire.MaxDoubts)
 }
 
-// contains reports whether an id is in the given ranges, which ascend.
+// contains reports whether an ID is in the given ranges, which must be in ascending order.
 func contains(ranges []wire.TokenRange, id foci.ID) bool {
 	i, found := slices.BinarySearchFunc(ranges, id.Prefix(), func(a wire.TokenRange, p uint64) int { return cmp.Compare(a.Last, p) })
 	return found || i < len(ranges) && ranges[i].First <= id.Prefix()

@@ -12,9 +12,9 @@ import (
 //
 // A record with tokens is likewise refused below a plain base, unless it is a repair marked
 // [wire.Store.Held]. So a replica has both a fenced change and a newer plain one only if it got
-// them from other replicas, and a quorum can hold only one of the two. A record marked
-// [wire.Store.Inherited] is always accepted, because it may be either one. Compaction then
-// keeps the tokens below the plain base.
+// them from other replicas, and only one of the two changes can be on a quorum. A record marked
+// [wire.Store.Inherited] is always accepted, because it may be either of the two changes.
+// Compaction then keeps the tokens below the plain base.
 func Fenced(m *wire.Store, state *record.ReplicaState) error {
 	r := &m.Record
 	switch {

@@ -14,7 +14,7 @@ import (
 
 // Config configures a [Table].
 type Config struct {
-	Limit int           // promises in memory, divided among principals as package share does; 0: 64 Ki
+	Limit int           // maximum promises in memory, divided among principals by package share; 0 = 65,536
 	Keep  time.Duration // minimum age of a promise before it may be evicted; 0: 2 s
 	Step  time.Duration // headroom added when the mark is raised; 0: 2 s
 }
@@ -23,7 +23,7 @@ const (
 	usualLimit = 64 << 10
 	usualKeep  = 2 * time.Second
 	usualStep  = 2 * time.Second
-	mostAhead  = 1 << 10 // promises far ahead of the clock
+	mostAhead  = 1 << 10 // maximum number of promises that are far ahead of the clock
 )
 
 // Durable is the part of a table that survives a restart.
@@ -73,10 +73,10 @@ func (d *Durable) Apply(n *Note) {
 	}
 }
 
-// Table has the promises of one backend.
+// Table holds the promises of one backend.
 type Table struct {
 	cfg   Config
-	mark  int64        // mark is the value in the last Note.
+	mark  int64        // mark is the upper bound on promises that was last returned in a Note.
 	low   foci.Version // low is the ballot that counts as promised for every object.
 	young *list.List   // young lists the promises, newest first.
 	byID  map[foci.ID]*list.Element
@@ -136,7 +136,8 @@ func (t *Table) raise(to, now int64) (n Note) {
 	return n
 }
 
-// remember promises a ballot that a peer has asked for. Nothing changes if it fails.
+// remember records the promise of a ballot that a peer requested. If remember fails, the table is
+// unchanged.
 func (t *Table) remember(id foci.ID, b foci.Version, by share.Who, now int64) (n Note, err error) {
 	if mutant.On(mutant.OnePhase) || b == t.Of(id) {
 		return n, nil
@@ -193,8 +194,8 @@ func (t *Table) rememberAhead(id foci.ID, b foci.Version, now int64) (n Note, er
 	return t.noteAhead(map[foci.ID]Ahead{id: {b, t.ahead[id].Taken}}), nil
 }
 
-// hasRoomAhead reports whether there is room for one more promise far ahead of the clock. It
-// forgets those that the clock has reached.
+// hasRoomAhead reports whether there is room for one more promise far ahead of the clock. It first
+// forgets the promises whose timestamps the clock has reached.
 func (t *Table) hasRoomAhead(most int) bool {
 	if len(t.ahead) >= most {
 		t.Doubts = reached(t.ahead, t.low, t.Doubts)
