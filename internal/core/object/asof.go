@@ -16,7 +16,7 @@ type AsOf struct {
 	void  foci.Version // the void record that covers the content, or zero
 	named foci.Version // the void record that names the requested version itself, or zero
 
-	base, newest bool // whether the log contains found's base and found's newest version; if found has none, any counts
+	base, newest bool // whether the log contains found's base and found's newest version; where found has none, any base or version sets the flag
 }
 
 // NewAsOf returns an AsOf for version at. found is the state that a read resolved before the

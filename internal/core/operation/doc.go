@@ -23,7 +23,8 @@
 //	Start            an operation begins
 //	Sent, Delivered  the channel of an attempt, and its outcome
 //	Progress         the bytes of a long attempt that were transferred
-//	PeerUp, PeerDown, RouteChanged
+//	PeerUp, PeerDown a node became reachable or unreachable
+//	RouteChanged     the paths to nodes may have changed
 //	Replan           the layout that an operation needed
 //	Tick             the time of NextWake has come
 //	GiveUp, Close    the caller gives up, or the process ends
@@ -32,8 +33,8 @@
 //
 //	Send        send a request; exactly one Delivered follows, after which its body is not read
 //	Cancel      the response to an attempt is not needed; its Delivered may say Canceled
-//	Answer      call the caller of an operation back; exactly one for each operation
-//	Idle        an operation has no open attempt and request: its payload may be freed; its last effect
+//	Answer      return an operation's result to its caller; exactly one for each operation
+//	Idle        an operation has no open attempt or request, so its payload may be freed; always the last effect
 //	NeedLayout  an operation waits until Replan gives it a layout of at least this epoch
 //
 // # Timeouts

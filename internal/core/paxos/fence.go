@@ -36,8 +36,8 @@ func (u *union) fence(p *quorum.Promise) error {
 	return nil
 }
 
-// admits reports whether the object's fencing tokens allow a change with fence f. The change may
-// have no fence.
+// admits reports whether the object's fencing tokens allow a change with fence f. A zero fence is
+// always allowed.
 func (u *union) admits(f *record.Fence) bool {
 	seen := u.fences.Of(f.Lock)
 	return f.IsZero() || f.Token >= seen && (seen > 0 || len(u.fences) < record.MaxFences)

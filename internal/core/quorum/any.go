@@ -18,7 +18,7 @@ type Any struct {
 	open   int
 	lack   int
 	hedge  time.Duration
-	spared int // times the hedge was postponed since the last request
+	spared int // how often hedging was postponed since the last request
 	answer Answer
 }
 

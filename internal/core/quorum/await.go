@@ -20,7 +20,8 @@ type Await struct {
 	news  foci.Version
 }
 
-// NewAwait returns the machine. Each replica waits for at most wait.
+// NewAwait returns a machine that waits for a version of object id that is newer than after. The
+// parameter wait limits how long each replica waits.
 func NewAwait(cfg Config, id foci.ID, after foci.Version, wait time.Duration) *Await {
 	return &Await{op: op{cfg: cfg}, id: id, after: after, wait: wait}
 }
@@ -75,7 +76,7 @@ func (w *Await) Answer(_ time.Duration, request RequestID, a Answer) Out {
 // Wake must be called at the time in Out.Wake.
 func (w *Await) Wake(now time.Duration) Out {
 	if !w.done && w.expired(now) {
-		w.finish(nil) // nothing has changed
+		w.finish(nil) // no newer version appeared in time
 	}
 	return w.output()
 }

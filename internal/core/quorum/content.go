@@ -13,7 +13,7 @@ import (
 // first group sends along with its version response.
 type awaited struct {
 	waits  bool
-	until  time.Duration // when the content is fetched from a holder instead
+	until  time.Duration // time at which the read stops waiting, so that the content is fetched from a holder instead
 	spared int           // times the timeout was extended
 }
 

@@ -21,7 +21,8 @@ type Gather struct {
 	err     error
 }
 
-// NewGather returns the machine. The parts are in order.
+// NewGather returns a machine that fetches the records listed in parts, which must be in version
+// order.
 func NewGather(cfg Config, id foci.ID, parts []record.Entry, holders map[foci.Version][]foci.Group) *Gather {
 	return &Gather{cfg: cfg, id: id, parts: parts, holders: holders}
 }
@@ -41,7 +42,7 @@ func (g *Gather) Replan(now time.Duration, p Plan) Out {
 // before the one that failed. The error is NotFound if no group has that record any more.
 func (g *Gather) Result() ([]record.Record, error) { return g.recs, g.err }
 
-// fetch fetches the next parts, as many as one response has.
+// fetch requests as many of the remaining parts as fit in one response.
 func (g *Gather) fetch(now time.Duration) Out {
 	if len(g.recs) == len(g.parts) {
 		return g.End()
@@ -70,9 +71,9 @@ func (g *Gather) fetch(now time.Duration) Out {
 	})
 }
 
-// take consumes the wanted records at the start of a response. A group may lack an old record
-// and respond with later ones instead. Gather then switches to fetching one record at a time,
-// so that a group without the record is passed over.
+// take consumes the wanted records at the start of a response. A group may lack an old record and
+// respond with later ones instead. Gather then switches to fetching one record at a time, so that a
+// group without the record is skipped.
 func (g *Gather) take(m *wire.FetchReply, body []byte) error {
 	had := len(g.recs)
 	for i := range m.Entries {
@@ -88,7 +89,7 @@ func (g *Gather) take(m *wire.FetchReply, body []byte) error {
 			if len(g.recs) == had {
 				return err
 			}
-			break // its metadata is not in this response
+			break // this record's metadata is not in the response
 		}
 		g.recs, body = append(g.recs, rec), body[e.Bytes:]
 	}

@@ -12,14 +12,15 @@ type hints struct {
 	lost  int // number of groups for which no replica stored a hint
 }
 
-// hinting is the search for a replica that keeps the hint for one group.
+// hinting is the search for a replica that will store the hint for one group.
 type hinting struct {
 	missed foci.Group
-	rec    foci.Version // the record
+	rec    foci.Version // version of the missed record
 	left   []foci.Group // holders of the record that have not been tried
 }
 
-// ask asks the first of the holders of the record of version v.
+// ask asks the first of holders to store a hint that the group missed lacks the record with version
+// v.
 func (h *hints) ask(o *op, id foci.ID, v foci.Version, missed foci.Group, holders []foci.Group) {
 	h.next(o, id, &hinting{missed: missed, rec: v, left: holders})
 }
@@ -38,8 +39,8 @@ func (h *hints) next(o *op, id foci.ID, k *hinting) {
 	h.asked[request] = k
 }
 
-// answer ends a request and reports whether the hint is kept; if not, it asks the next
-// holder.
+// answer handles the response to a hint request and reports whether the hint was stored. If it was
+// not, answer asks the next holder.
 func (h *hints) answer(o *op, id foci.ID, request RequestID, a *Answer) (kept bool) {
 	k := h.asked[request]
 	delete(h.asked, request)

@@ -16,7 +16,7 @@ type Pager struct {
 	reading bool    // the first page is being read again
 }
 
-// Next returns the machine for the next page. cfg is as for a survey of one page.
+// Next returns the machine for the next page. cfg has the same meaning as in [NewSurvey].
 func (p *Pager) Next(cfg Config, id foci.ID) *Survey {
 	if p.firsts != nil {
 		cfg.Plan.Groups, cfg.Level = p.Groups(), foci.All
@@ -24,7 +24,7 @@ func (p *Pager) Next(cfg Config, id foci.ID) *Survey {
 	return NewSurvey(cfg, id, p.from)
 }
 
-// Groups returns the groups that must serve the next page, or nil if any may.
+// Groups returns the groups that must serve the next page, or nil if any group may serve it.
 func (p *Pager) Groups() (all []foci.Group) {
 	for _, f := range p.firsts {
 		all = append(all, f.group)
@@ -32,9 +32,9 @@ func (p *Pager) Groups() (all []foci.Group) {
 	return all
 }
 
-// Add takes a page and returns its entries, unless they were returned before. more says
-// that there is another page to be read. It fails with Gone if the object was destroyed
-// meanwhile.
+// Add processes a page and returns its entries, unless they were already returned. more reports
+// whether another page must be read. Add fails with Gone if the object was destroyed while its log
+// was being read.
 func (p *Pager) Add(page *Surveyed) (entries []SurveyedEntry, more bool, err error) {
 	switch {
 	case p.reading:

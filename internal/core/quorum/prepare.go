@@ -19,7 +19,7 @@ type Prepare struct {
 	msg      wire.Prepare
 	asked    int
 	open     int
-	hedge    time.Duration // when one more group is asked
+	hedge    time.Duration // time at which the next group is asked (hedging)
 	promises []Promise
 	outbid   foci.Version
 	patience time.Duration // after a refusal, when to stop waiting for the other groups
@@ -28,13 +28,14 @@ type Prepare struct {
 // refusedPatience is the minimum time to wait for the other groups after a refusal.
 const refusedPatience = 10 * time.Millisecond
 
-// Promise is the promise of one group.
+// Promise is one group's response to a prepare request.
 type Promise struct {
 	Group foci.Group
 	*wire.PrepareReply
 }
 
-// NewPrepare returns the machine; m is without its target.
+// NewPrepare returns a machine that sends the prepare request m. The caller leaves the target of m
+// unset.
 func NewPrepare(cfg Config, m wire.Prepare) *Prepare { return &Prepare{op: op{cfg: cfg}, msg: m} }
 
 // Start implements [Machine].
@@ -73,7 +74,7 @@ func (p *Prepare) Answer(now time.Duration, request RequestID, a Answer) Out {
 		p.fail(g, &a, a.Err)
 	case !ok || r.Epoch != p.cfg.Plan.Epoch:
 		p.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: the response is not a promise of epoch %d", g, p.cfg.Plan.Epoch))
-	case r.Outbid: // others may promise all the same, unless they are down
+	case r.Outbid: // the other groups may still promise, unless they are down
 		if p.outbid.IsZero() {
 			p.patience = now + max(2*p.cfg.Hedge, refusedPatience)
 		}
@@ -154,18 +155,18 @@ func (p *Prepare) output() Out {
 	return p.take()
 }
 
-// NewFollow returns a machine that stores a ballot without a [Prepare] phase. The
-// [Write.Promises] of the caller's previous ballot stand in for that phase. If a newer version
-// has arrived since, the machine waits briefly for all groups, because a ballot that every
-// group refused has certainly not taken effect.
+// NewFollow returns a machine that stores a ballot without a [Prepare] phase. The [Write.Promises]
+// of the caller's previous ballot replace that phase. If a newer version has arrived since, the
+// machine waits briefly for all groups, because a ballot that every group refused has certainly not
+// taken effect.
 func NewFollow(cfg Config, rec record.Record) *Write {
 	w := NewRepeat(cfg, rec)
 	w.follows = true
 	return w
 }
 
-// Promises returns what a quorum would respond to a Prepare for the version immediately after
-// this ballot, or nil if the ballot was not stored.
+// Promises returns the responses that a quorum would give to a Prepare for the version immediately
+// after this ballot, or nil if the ballot was not stored.
 //
 // No version lies between the two, and a replica that holds a ballot accepts nothing older. By
 // storing this record the replica has therefore promised the next version, and this record is

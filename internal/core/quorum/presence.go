@@ -89,8 +89,8 @@ func (p *Presence) Replan(now time.Duration, plan Plan) Out {
 	return p.output()
 }
 
-// Result is nil if the chunk is stored, once Done. The error has the kind Gone if the chunk
-// was freed or no group has it.
+// Result returns nil if the chunk is stored. Call it after Out.Done. The error has the kind Gone if
+// the chunk was freed or no group has it.
 func (p *Presence) Result() error { return p.err }
 
 func (p *Presence) output() Out {

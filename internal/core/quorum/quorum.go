@@ -50,7 +50,7 @@ type Answer struct {
 	Body  []byte
 	Err   error
 	Node  foci.NodeID // the node that responded or was tried last; zero if none
-	Epoch foci.Epoch  // the replica's, with an error of kind StaleLayout
+	Epoch foci.Epoch  // the replica's layout epoch, set with a StaleLayout error
 	Stray bool        // an earlier attempt got no response and may still reach the replica
 }
 
@@ -60,7 +60,7 @@ type Machine interface {
 	Answer(now time.Duration, request RequestID, a Answer) Out
 	// Wake must be called at the time in Out.Wake.
 	Wake(now time.Duration) Out
-	// Replan takes the newer layout that Out.Layout asked for.
+	// Replan switches to the newer layout that Out.Layout requested.
 	Replan(now time.Duration, p Plan) Out
 	// Idle reports whether the caller has its result and no request is open.
 	Idle() bool
@@ -89,15 +89,15 @@ func (p *Plan) Ask(first []foci.Group) {
 type Config struct {
 	Plan     Plan
 	Level    foci.Level    // how many responses and acknowledgements are required
-	Hedge    time.Duration // wait for a group before trying one more; 0 = try all at once
-	Deadline time.Duration // on the clock of the events; the operation ends then at the latest
+	Hedge    time.Duration // how long to wait for a group before also trying the next; 0 = try all at once
+	Deadline time.Duration // latest time at which the operation ends, on the same clock as the now arguments
 	Restarts int           // limit on a read's restarts after a failed write-back; 0 = 64
 	Clock    func() int64  // the caller's wall clock, nanoseconds since 1970
-	Nonce    func() uint64 // fresh randomness for versions, never 0
+	Nonce    func() uint64 // returns a new random number for a version, never 0
 	Owners   int           // number of the bucket's groups if Plan omits some; else 0
 
-	// LeastAwaited is the smallest content, in bytes, that a read keeps waiting for when it
-	// has its quorum but the group sending the content is slow. 0 = 16 KiB.
+	// LeastAwaited is a minimum content size in bytes. A read that has its quorum waits for a slow
+	// group to send the content only if the content is at least this large. The default is 16 KiB.
 	LeastAwaited uint64
 
 	Name func(foci.NodeID) string // Name returns a node's name in the layout, for errors. It may be nil.
@@ -111,7 +111,7 @@ type Out struct {
 	Layout foci.Epoch
 	// Done is set exactly once, when the result is ready.
 	Done bool
-	// Wake is when to call Wake; 0: never.
+	// Wake is the time at which to call Wake, or 0 if no call is needed.
 	Wake time.Duration
 }
 
@@ -124,9 +124,9 @@ func (c *Config) Holders() int {
 	return n - n/2
 }
 
-// heldBy returns how many owners must hold a record before a replica accepts it regardless of
-// its promises. A record with fencing tokens needs a full quorum, so that no newer put without
-// tokens can also have one.
+// heldBy returns how many owners must hold a record before a replica accepts it regardless of its
+// promises. A record with fencing tokens needs a full quorum, so that no newer put without tokens
+// can also reach a quorum.
 func (c *Config) heldBy(op record.Op) int {
 	if op.IsFenced() {
 		return max(c.Owners, len(c.Plan.Groups))/2 + 1

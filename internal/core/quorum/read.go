@@ -21,8 +21,8 @@ type Read struct {
 	whole        bool         // whole selects comparison of the logs, not only of the current content.
 	from         foci.Version // from is the version at which the log comparison starts, if whole is set.
 	reconcile    *reconcile
-	remoteRepair *remoteRepair // instead of reconcile, when this caller may not write
-	patience     time.Duration // when a stalled write-back restarts without the silent replicas
+	remoteRepair *remoteRepair // replaces reconcile when this caller may not write
+	patience     time.Duration // time at which a stalled write-back restarts without the silent replicas
 	content      awaited
 	restarts     int
 	watermarks   map[foci.Group]record.Watermark // watermarks reported before the current version query
@@ -35,18 +35,18 @@ type Read struct {
 // A write-back has a longer timeout than a version query, because it transfers and syncs
 // bodies. Each restart of a read doubles the timeout, so that slow replicas eventually succeed.
 const (
-	patienceHedges = 16 // patience, as a multiple of Config.Hedge
+	patienceHedges = 16 // write-back timeout, as a multiple of Config.Hedge
 	leastPatience  = 500 * time.Millisecond
-	maxRestarts    = 64 // far above what faults cause; each costs a round trip
+	maxRestarts    = 64 // far more restarts than faults cause; each restart costs a round trip
 )
 
 // Found is the result of a read.
 type Found struct {
 	ReplicaState record.ReplicaState // state of the union of the quorum's logs
-	Holders      []foci.Group        // groups that certainly hold all of it, nearest first
+	Holders      []foci.Group        // groups that certainly hold the entire content, nearest first
 	Past         bool                // the result is for an earlier version, and ReplicaState excludes voids
 	Inline       bool                // Entry, Meta and Payload are the whole content
-	Stat         bool                // Entry and Meta are those of the base
+	Stat         bool                // Entry and Meta describe the base
 	Entry        record.Entry
 	Meta         []byte
 	Payload      []byte
@@ -58,20 +58,20 @@ type Effort struct {
 	Copied   int // Copied is how many of them were copied to a replica that lacked them.
 }
 
-// Add adds other work.
+// Add adds the counts in more to e.
 func (e *Effort) Add(more Effort) {
 	e.Compared += more.Compared
 	e.Copied += more.Copied
 }
 
-// NewRead returns the machine for one read of one object. Content of at most
-// inline bytes comes with the response when that costs no further round trip.
+// NewRead returns a machine that reads one object. Content of at most inline bytes is included in
+// the result if that needs no extra round trip.
 func NewRead(cfg Config, id foci.ID, inline uint32) *Read {
 	return newRead(cfg, versionQuery{id: id, inline: inline, intent: wire.ForRead})
 }
 
-// NewStat is NewRead for the metadata, which comes with the response when that costs no
-// further round trip.
+// NewStat is like NewRead, but reads the object's metadata. The metadata is included in the result
+// if that needs no extra round trip.
 func NewStat(cfg Config, id foci.ID) *Read {
 	// An older replica that ignores the purpose field treats this as a read.
 	return newRead(cfg, versionQuery{id: id, inline: 1, intent: wire.ForStat})
@@ -136,7 +136,7 @@ func (r *Read) querying() bool { return r.remoteRepair == nil && r.reconcile == 
 // Replan switches to a newer layout and starts the read again.
 func (r *Read) Replan(now time.Duration, p Plan) Out {
 	if r.replan(p) {
-		r.remoteRepair, r.reconcile, r.watermarks = nil, nil, nil // a group may be another backend now
+		r.remoteRepair, r.reconcile, r.watermarks = nil, nil, nil // in the new layout, a different backend may serve a group
 		r.content = awaited{}
 		r.query.start(&r.op, now, p.Groups)
 	}
@@ -212,9 +212,9 @@ func (r *Read) doubted() bool {
 	return sure < len(r.query.states) && !mutant.On(mutant.InheritedCounts) && (sure < r.cfg.Holders() || !r.agreed())
 }
 
-// outbid returns the error for a repair whose records a replica refused because of a promise.
-// The content must then be confirmed by a compare-and-set: see package paxos. A read delegates
-// that to a replica, like a read whose caller may not write.
+// outbid returns the error for a repair whose records a replica refused because of a promise. The
+// content must then be confirmed by a compare-and-set: see package paxos. A read delegates the
+// confirmation to a replica, as it does when its caller may not write.
 func outbid() error {
 	return foci.Errorf(foci.Outbid, "a compare-and-set has started, and the groups disagree about the object's previous state")
 }
@@ -274,7 +274,7 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestI
 	case foci.KindOf(err) == foci.Outbid:
 		r.finish(outbid())
 	case foci.KindOf(err) == foci.BelowWatermark:
-		r.restart(now, nil) // no group failed: something was destroyed
+		r.restart(now, nil) // no group failed, but a record was destroyed during the read
 	case err != nil:
 		r.restart(now, []foci.Group{g})
 	case done && r.whole && r.reconcile.lagging && r.from.Less(r.reconcile.base):
@@ -298,9 +298,9 @@ func (r *Read) impatient() bool {
 	return r.remoteRepair != nil || len(r.reconcile.responders) < len(r.cfg.Plan.Groups)
 }
 
-// restart repeats the version query, with the groups in last tried last. Records that were
-// already written back stay. A replica whose watermark rose, or that went away meanwhile, is
-// simply queried again.
+// restart repeats the version query, and queries the groups listed in last after all others.
+// Records that were already written back stay. A replica whose watermark rose, or that became
+// unreachable in the meantime, is simply queried again.
 func (r *Read) restart(now time.Duration, last []foci.Group) {
 	if r.restarts++; r.restarts > cmp.Or(r.cfg.Restarts, maxRestarts) {
 		r.finish(r.noQuorum(0))
@@ -321,7 +321,7 @@ func (r *Read) restart(now time.Duration, last []foci.Group) {
 	r.query.start(&r.op, now, order)
 }
 
-// inOrder sorts groups as they stand in the plan.
+// inOrder sorts groups into the order that they have in the plan.
 func inOrder(groups, plan []foci.Group) []foci.Group {
 	slices.SortFunc(groups, func(a, b foci.Group) int { return slices.Index(plan, a) - slices.Index(plan, b) })
 	return groups

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// maxCopies bounds the records, and so the payloads in memory, that one read copies at
-// the same time.
+// maxCopies limits how many records one read copies at the same time. It thereby bounds the
+// payloads held in memory.
 const maxCopies = 4
 
 // reconcile performs read repair: it brings each replica of a read's quorum up to the
@@ -33,13 +33,13 @@ type reconcile struct {
 	least      uint32  // the highest transaction count reported for the base
 }
 
-// responder is one group's log as it is read.
+// responder tracks the progress of reading one group's log.
 type responder struct {
 	group     foci.Group
 	watermark record.Watermark
 	current   bool // the replica reported the newest base
-	settled   bool // its watermark was known before this version query was sent
-	inherited bool // see [wire.Promises]
+	settled   bool // the replica's watermark was known before this version query was sent
+	inherited bool // the replica inherited the records in a range transfer; see [wire.Promises]
 	page      []wire.FetchedEntry
 	more      bool         // the log continues after page
 	next      foci.Version // where the next page begins
@@ -50,9 +50,9 @@ type responder struct {
 type transfer struct {
 	entry record.Entry
 	from  foci.Group
-	held  bool  // see [wire.Store]
-	to    []int // responders that lack it
-	open  int   // stores in progress
+	held  bool  // the value of the Held flag to send; see [wire.Store]
+	to    []int // indexes of the responders that lack the record
+	open  int   // number of store requests in flight
 }
 
 // repairTask is the purpose of a request: fetching a page of a log, fetching a record to copy, or
@@ -91,14 +91,15 @@ func newReconcile(o *op, by *Read) *reconcile {
 		r.responders[i].next = from
 	}
 	if r.base.Less(from) {
-		r.least = 0 // the union lacks what is skipped
+		r.least = 0 // the union will not include the skipped appends, so its count cannot be checked
 	}
 	r.filled(o)
 	return r
 }
 
-// start returns the version from which the logs are compared. If all replicas have the base, a repair
-// skips the appends before the first record that was missed: a log may have millions.
+// start returns the version from which the logs are compared. If all replicas have the base, a
+// repair skips the appends before the first record that was missed: a log may have millions of
+// appends.
 func (r *reconcile) start(by *Read) foci.Version {
 	switch {
 	case !by.whole, r.base.Less(by.from) && (r.lagging || mutant.On(mutant.LogsComparedWhole)):
@@ -141,8 +142,8 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 	return false, nil
 }
 
-// filled asks for the next page of every log whose page is used up, and reports whether
-// no page is awaited.
+// filled requests the next page of every log whose current page has been consumed. It returns true
+// if no page request is outstanding.
 func (r *reconcile) filled(o *op) bool {
 	all := true
 	for i := range r.responders {
@@ -179,7 +180,7 @@ func (r *reconcile) smallest() (e record.Entry, holders []int) {
 	return e, holders
 }
 
-// count adds an entry, which is newer than all before it, to the union.
+// count adds an entry to the union. The entry must be newer than all entries added before.
 func (r *reconcile) count(e *record.Entry) {
 	if e.Op.IsBase() {
 		r.union = record.ReplicaState{Base: e.Version, BaseOp: e.Op}
@@ -225,8 +226,8 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	return nil
 }
 
-// holders counts the given replicas, leaving out those that inherited the record and that an
-// earlier quorum may therefore not have counted.
+// holders counts the given replicas, except those that inherited the record. An earlier quorum may
+// not have counted an inherited copy.
 func (r *reconcile) holders(of []int) (n int) {
 	for _, i := range of {
 		if !r.responders[i].inherited {
@@ -278,8 +279,8 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	return r.storeCopies(o, e.transfer, fetched, a.Body)
 }
 
-// takePage validates and takes the next page of a replica's log. Versions must ascend, or
-// a faulty replica could make the merge loop.
+// takePage validates and accepts the next page of a replica's log. Versions must ascend, or a
+// faulty replica could make the merge loop.
 func (r *reconcile) takePage(i int, m *wire.FetchReply) error {
 	v := &r.responders[i]
 	v.waiting = false
@@ -320,7 +321,7 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 	return nil
 }
 
-// refusal returns the group that holds a record being written back, and the error kind of the
+// refusal returns the group that holds the record being written back, and the error kind of the
 // response. The kind is Internal if the request was not a write-back or did not fail.
 func (r *reconcile) refusal(request RequestID, a *Answer) (holder foci.Group, why foci.Kind) {
 	e, ok := r.pending[request]

@@ -31,7 +31,7 @@ func (r *Read) answerRemoteRepair(now time.Duration, g foci.Group, a *Answer) {
 	m, ok := a.Msg.(*wire.HintReply)
 	switch {
 	case isDenied(a.Err):
-		r.finish(a.Err) // the caller lacks the right to read, too
+		r.finish(a.Err) // the caller does not have the right to read either
 	case a.Err != nil:
 		r.fail(g, a, a.Err)
 		r.restart(now, []foci.Group{r.remoteRepair.missed, g})
@@ -40,7 +40,7 @@ func (r *Read) answerRemoteRepair(now time.Duration, g foci.Group, a *Answer) {
 		r.restart(now, []foci.Group{g})
 	case mutant.On(mutant.BroughtUnasked):
 		r.resolve()
-	case r.remoteRepair.outbid: // the others may agree by now, while this group may still refuse records this old
+	case r.remoteRepair.outbid: // the other groups may agree by now, but this group may still refuse records this old
 		r.restart(now, []foci.Group{r.remoteRepair.missed})
 	default:
 		r.restart(now, nil)

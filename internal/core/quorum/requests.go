@@ -94,7 +94,7 @@ func (o *op) stale(a *Answer) bool {
 	return true
 }
 
-// replan takes a newer layout and reports whether the phase must start again.
+// replan switches to a newer layout and reports whether the phase must start again.
 func (o *op) replan(p Plan) bool {
 	if o.done || p.Epoch <= o.cfg.Plan.Epoch {
 		return false
@@ -104,7 +104,7 @@ func (o *op) replan(p Plan) bool {
 	return true
 }
 
-// finish ends the operation for its caller, once.
+// finish sets the operation's result. Later calls have no effect.
 func (o *op) finish(err error) {
 	if !o.done {
 		invariant.Check(o.phase > 0 || err != nil, "an operation that asked nothing cannot succeed")
@@ -146,8 +146,9 @@ func (o *op) fail(g foci.Group, a *Answer, err error) {
 	o.failed = append(o.failed, foci.Replica{Group: g, Node: a.Node, Err: err})
 }
 
-// why builds the operation's error, with the outcome at each replica. If the quorum failed and
-// a replica returned Denied, why returns that error, because the others would deny too.
+// why builds the operation's error, with the outcome at each replica. If the quorum failed and a
+// replica returned Denied, why returns that error, because the other replicas would deny the
+// request too.
 func (o *op) why(k foci.Kind, msg, fix string) error {
 	if at := slices.IndexFunc(o.failed, func(r foci.Replica) bool { return isDenied(r.Err) }); at >= 0 && k == foci.NoQuorum {
 		return o.failed[at].Err
@@ -161,7 +162,7 @@ func (o *op) why(k foci.Kind, msg, fix string) error {
 
 func isDenied(err error) bool { return err != nil && foci.KindOf(err) == foci.Denied }
 
-// replicas are the outcomes of the current phase at the groups of the plan.
+// replicas returns the outcome of the current phase for each group in the plan.
 func (o *op) replicas() foci.Replicas {
 	var all foci.Replicas
 	for _, g := range o.cfg.Plan.Groups {

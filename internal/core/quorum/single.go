@@ -16,7 +16,8 @@ type Single struct {
 	done   bool
 }
 
-// NewSingle returns the machine. The request already has its target.
+// NewSingle returns a machine that sends m to group g. The caller must already have set the target
+// of m.
 func NewSingle(g foci.Group, m codec.Message) *Single { return &Single{msg: m, group: g} }
 
 // Start implements [Machine].
@@ -33,10 +34,10 @@ func (s *Single) Answer(_ time.Duration, _ RequestID, a Answer) Out {
 	return Out{Done: true}
 }
 
-// Wake does nothing: the request has its own deadline.
+// Wake does nothing, because the request has its own deadline.
 func (s *Single) Wake(time.Duration) Out { return Out{} }
 
-// Replan does nothing: the request names its layout.
+// Replan does nothing, because the request itself specifies its layout.
 func (s *Single) Replan(time.Duration, Plan) Out { return Out{} }
 
 // Idle reports whether the response has arrived.

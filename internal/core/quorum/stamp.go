@@ -17,7 +17,7 @@ type Stamp struct {
 	version foci.Version
 }
 
-// NewStamp returns the machine; the owners of id are asked.
+// NewStamp returns a machine that reads the clocks of the owners of id.
 func NewStamp(cfg Config, id foci.ID) *Stamp {
 	return &Stamp{op: op{cfg: cfg}, query: versionQuery{id: id, intent: wire.ForWrite}}
 }

@@ -16,7 +16,7 @@ type Survey struct {
 	from  foci.Version
 	asked int
 	open  int
-	hedge time.Duration // when one more group is asked
+	hedge time.Duration // time at which the next group is asked (hedging)
 	pages []surveyPage
 	found Surveyed
 }
@@ -24,20 +24,20 @@ type Survey struct {
 // surveyPage is one group's page of its log.
 type surveyPage struct {
 	group foci.Group
-	rest  []wire.FetchedEntry // not merged yet
+	rest  []wire.FetchedEntry // entries that have not been merged yet
 	more  bool
 }
 
 // Surveyed is a page of the union of logs.
 type Surveyed struct {
-	Entries []SurveyedEntry // the oldest first
+	Entries []SurveyedEntry // oldest first
 	More    bool
-	Next    foci.Version // where the next page begins, if More
+	Next    foci.Version // where the next page begins; valid only if More is set
 	Since   foci.Version // older transactions may be missing, because some group reclaimed them
 	firsts  []first
 }
 
-// first is the oldest transaction of a group's page; zero: it is empty.
+// first identifies the oldest transaction in a group's page. It is zero if the page is empty.
 type first struct {
 	group   foci.Group
 	version foci.Version
@@ -150,8 +150,8 @@ func (s *Survey) add(g foci.Group, a *Answer) error {
 	return nil
 }
 
-// merge builds the union of the pages. It stops at the end of the first page that has a
-// continuation.
+// merge builds the union of the pages. It stops at the end of the earliest-ending page whose log
+// continues.
 func (s *Survey) merge() {
 	for {
 		var first *wire.FetchedEntry

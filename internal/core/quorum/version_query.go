@@ -26,8 +26,8 @@ func (v *state) whole(object *record.ReplicaState) bool {
 		e.Hash == record.ContentHash(e.Op, e.Manifest, v.reply.Meta, v.body)
 }
 
-// describes reports whether the response carries the metadata of the object: that of its
-// base.
+// describes reports whether the response carries the object's metadata, which is the metadata of
+// its base.
 func (v *state) describes(object *record.ReplicaState) bool {
 	e := &v.reply.Entry
 	return v.reply.Stat && !e.Version.IsZero() && e.Version == object.Base && (object.Count > 1 || e.Sum() == object.Sum)
@@ -37,13 +37,13 @@ func (v *state) describes(object *record.ReplicaState) bool {
 // groups first, and one more whenever a group is slow or fails.
 type versionQuery struct {
 	id     foci.ID
-	inline uint32 // content wanted from the first group asked
+	inline uint32 // maximum content bytes to request inline from the first group
 	intent wire.Purpose
 	order  []foci.Group
 	asked  int
 	open   int
 	states []state
-	hedge  time.Duration // when one more group is asked
+	hedge  time.Duration // time at which the next group is asked (hedging)
 	unused []wire.Query  // preallocated requests; never reused, as an earlier one may still be in flight
 }
 
@@ -56,7 +56,7 @@ type room struct {
 // in makes the phase use r as its storage.
 func (q *versionQuery) in(r *room) { q.unused, q.states = r.queries[:], r.states[:0] }
 
-// start asks the first groups, in a new phase.
+// start begins a new phase and queries the first groups.
 func (q *versionQuery) start(o *op, now time.Duration, order []foci.Group) {
 	o.begin()
 	kept := q.states
@@ -78,13 +78,13 @@ func (q *versionQuery) askNext(o *op) {
 	q.unused = q.unused[1:]
 	m.ID, m.Epoch, m.Group, m.For = q.id, o.cfg.Plan.Epoch, q.order[q.asked], q.intent
 	if m.For == wire.ForStat && q.asked > 0 {
-		m.For = wire.ForRead // one response with the metadata is enough
+		m.For = wire.ForRead // only one response needs to carry the metadata
 	}
 	switch {
 	case q.asked == 0:
 		m.Inline = q.inline
 	case q.inline > 0 && !mutant.On(mutant.WriterStats):
-		m.Inline = 1 // makes replicas that ignore the purpose field require the right to read
+		m.Inline = 1 // a replica that ignores the purpose field then requires the right to read
 	}
 	o.ask(q.order[q.asked], m)
 	q.asked++
@@ -170,7 +170,8 @@ func (q *versionQuery) count() uint32 {
 	return n
 }
 
-// refuses reports whether a replica has a base that forbids an unconditional op above it.
+// refuses reports whether a replica has a base on top of which op may not be stored
+// unconditionally.
 func (q *versionQuery) refuses(op record.Op) bool {
 	return slices.ContainsFunc(q.states, func(v state) bool {
 		base := v.reply.ReplicaState.BaseOp

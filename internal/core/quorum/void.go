@@ -37,7 +37,7 @@ type Void struct {
 	err     error
 }
 
-// maxVoidTries is how often the current content may change while it is surveyed.
+// maxVoidTries limits how often the current content may change while the log is being read.
 const maxVoidTries = 16
 
 // NewVoid returns a machine that removes version target of an object. cfg.Level applies to the
@@ -52,14 +52,14 @@ func (v *Void) Start(now time.Duration) Out {
 	return v.Begin(now, v.read, v.resolved)
 }
 
-// reading is the configuration of stages that read.
+// reading returns the configuration for the stages that only read.
 func (v *Void) reading() Config {
 	cfg := v.cfg
 	cfg.Level = foci.Quorum
 	return cfg
 }
 
-// finish ends the operation without a record.
+// finish ends the operation without storing a record.
 func (v *Void) finish(err error) Out {
 	v.err = err
 	return v.End()
@@ -101,7 +101,7 @@ func (v *Void) resolved(now time.Duration) Out {
 	return v.survey(now, foci.Version{})
 }
 
-// survey reads the log from a version on.
+// survey reads the log, starting at version from.
 func (v *Void) survey(now time.Duration, from foci.Version) Out {
 	s := NewSurvey(v.reading(), v.id, from)
 	return v.Begin(now, s, func(now time.Duration) Out {
@@ -126,7 +126,7 @@ func (v *Void) survey(now time.Duration, from foci.Version) Out {
 	})
 }
 
-// decide plans what is stored, unless the content has changed since it was resolved.
+// decide plans which record to store, unless the content has changed since it was resolved.
 func (v *Void) decide(now time.Duration) (out Out) {
 	found, _ := v.read.Result()
 	if state := v.history.ReplicaState(foci.Version{Time: foci.MaxTime}); !state.Same(&found.ReplicaState) {
@@ -137,7 +137,7 @@ func (v *Void) decide(now time.Duration) (out Out) {
 	}
 	how, err := v.history.Plan(v.target)
 	switch {
-	case err == nil && !how.Done.IsZero(): // even if it is reclaimed by now
+	case err == nil && !how.Done.IsZero(): // the version is already voided; succeed even if it has since been reclaimed
 		v.how.Done = how.Done
 		return v.finish(nil)
 	case v.target.Less(v.since):
@@ -152,7 +152,7 @@ func (v *Void) decide(now time.Duration) (out Out) {
 	return v.fetch(now)
 }
 
-// fetch fetches what becomes current, and then stores the record.
+// fetch fetches the content that will become current, and then stores the record.
 func (v *Void) fetch(now time.Duration) Out {
 	parts := v.how.Parts
 	if len(parts) == 0 {
@@ -163,7 +163,7 @@ func (v *Void) fetch(now time.Duration) Out {
 		recs, err := g.Result()
 		switch {
 		case err != nil && foci.KindOf(err) == foci.NotFound:
-			return v.finish(lost(parts[len(recs)].Version)) // reclaimed after the log was read
+			return v.finish(lost(parts[len(recs)].Version)) // the part was reclaimed after the log was read
 		case err != nil:
 			return v.finish(err)
 		}

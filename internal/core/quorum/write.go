@@ -25,11 +25,11 @@ type Write struct {
 	hints hints
 	// chosen reports whether the version has been picked.
 	chosen  bool
-	repair  bool          // see [wire.Store]
-	follows bool          // see [NewFollow]
+	repair  bool          // the record is sent as a repair; see [wire.Store]
+	follows bool          // the record is a ballot stored without a prepare phase; see [NewFollow]
 	seen    int64         // the newest timestamp from the version query
 	sent    int           // number of store phases; a layout change adds one
-	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the others; else 0
+	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the other groups; otherwise 0
 	room    room
 
 	// Inline storage for the first store phase.
@@ -68,8 +68,8 @@ func NewChunk(cfg Config, rec record.Record) *Write {
 // may still have been applied.
 func NewRepeat(cfg Config, rec record.Record) *Write { return NewChunk(cfg, rec) }
 
-// NewRestore returns a machine that stores a record from another cluster as a repair. The
-// record keeps its version, and the age of the upload that it refers to is not checked.
+// NewRestore returns a machine that stores a record from another cluster as a repair. The record
+// keeps its version, and the age of the upload that the record refers to is not checked.
 func NewRestore(cfg Config, rec record.Record) *Write {
 	w := NewChunk(cfg, rec)
 	w.repair = true
@@ -122,8 +122,8 @@ func (w *Write) Wake(now time.Duration) Out {
 	return w.output()
 }
 
-// Replan switches to a newer layout: the phase starts again, with the same version and without
-// the earlier responses.
+// Replan switches to a newer layout. The current phase starts again with the same version, and
+// earlier responses are discarded.
 func (w *Write) Replan(now time.Duration, p Plan) Out {
 	if w.replan(p) {
 		switch {
@@ -139,9 +139,9 @@ func (w *Write) Replan(now time.Duration, p Plan) Out {
 // Result returns the version of the transaction after Out.Done.
 func (w *Write) Result() (foci.Version, error) { return w.rec.Version, w.err }
 
-// Outbid reports whether the write failed and a replica refused the record because it had
-// promised a newer ballot. The record may still have taken effect. Package paxos finds out, and
-// stores the record again if necessary.
+// Outbid reports whether the write failed and a replica refused the record because it had promised
+// a newer ballot. The record may still have taken effect. Package paxos determines whether it did,
+// and stores the record again if necessary.
 func (w *Write) Outbid() bool { return w.outbid != 0 && w.err != nil }
 
 // Version returns the transaction's version, or zero if it has not been chosen yet.
@@ -166,7 +166,7 @@ func (w *Write) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	}
 }
 
-// choose fixes the version and sends the record.
+// choose picks the version and sends the record.
 func (w *Write) choose() {
 	if w.rec.Op == record.OpAppend && w.query.count() > foci.MaxAppends {
 		w.finish(foci.Errorf(foci.TooLarge, "the object has reached the limit of %d appends after one put: replace it with a put", foci.MaxAppends))
@@ -284,9 +284,9 @@ func (w *Write) hint() {
 	w.store.missed = nil
 }
 
-// failStore ends a failed store. The transaction is known not to be applied only if every
-// group that was sent the record, in this phase and in those before a change of layout,
-// has responded that it did not store it. Otherwise the outcome is unknown.
+// failStore ends a store phase that failed. The transaction is known not to be applied only if
+// every group that was sent the record, in this phase and in those before a change of layout, has
+// responded that it did not store the record. Otherwise the outcome is unknown.
 func (w *Write) failStore() {
 	left := len(w.cfg.Plan.Groups) - w.store.answered
 	if w.store.acks == 0 && w.store.unknown == 0 && left == 0 && w.sent == 1 {
@@ -303,7 +303,8 @@ func (w *Write) unknown() {
 		"read the object to check"))
 }
 
-// expire ends a transaction at its deadline, and asks its holders to keep hints.
+// expire ends a transaction at its deadline, and asks the replicas that stored the record to keep
+// hints for the others.
 func (w *Write) expire() {
 	w.unknown()
 	if len(w.store.acked) > 0 {

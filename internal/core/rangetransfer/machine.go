@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// The limits of a move.
+// These limits decide when copying is complete.
 const (
 	little     = 1000 // a pass that copies at most this many objects is the last
 	share      = 100  // a pass that copies at most 1/share of the total so far is also the last
@@ -23,13 +23,13 @@ const (
 // Config describes one range transfer.
 type Config struct {
 	Group foci.Group // Group is the group of the backend that takes over.
-	// Fragments are the ranges to take over, split wherever their owners differ. Each lists
-	// its owners before the move, at most one per group. The owner in Group is absent if its
-	// content is lost.
+	// Fragments are the ranges to take over, split wherever their owners differ. Each fragment
+	// lists the owners that it had before the move, at most one per group. The old owner in Group
+	// is omitted if its content is lost.
 	Fragments []ring.Fragment
 	Sets      [][]foci.Group // Sets lists each set of groups that stores buckets and includes Group.
 	Switched  bool           // Switched means that the backend already owns the fragments, so it merges instead of copying.
-	Accepted  bool           // the loss of data held only by lost owners is accepted
+	Accepted  bool           // an operator has accepted the loss of data that only lost owners held
 	// Parts is the approximate number of parts to cut the fragments into. An interrupted pull
 	// loses its progress on the parts that it covers. If Parts is 0, fragments are not cut and
 	// one pull takes everything that an owner has.
@@ -56,7 +56,7 @@ type Step struct {
 	After       time.Duration     // After is the duration of a Wait.
 }
 
-// Machine is the state of a move at the backend that takes over.
+// Machine is the state of a range transfer on the backend that takes over the ranges.
 type Machine struct {
 	cfg          Config
 	fragments    []fragment
@@ -88,7 +88,7 @@ type source struct {
 	err      error
 }
 
-// New returns the machine for a move. It begins at once, at time 0.
+// New returns the machine for a range transfer. The transfer begins immediately, at time 0.
 func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg, partsPerPull: 1}
 	index := map[ring.Member]int{}
@@ -117,7 +117,7 @@ func (m *Machine) Next(now time.Duration) Step {
 	if m.pulling.Do == Pull {
 		return m.pulling
 	}
-	if m.ready && now-m.passed > fresh { // the switch waits for another move
+	if m.ready && now-m.passed > fresh { // the switch has been waiting for another move, so copy the newer writes
 		m.begin()
 	}
 	for !m.ready {
@@ -171,12 +171,12 @@ func (m *Machine) begin() {
 	}
 }
 
-// endPass ends a copying pass. Copying is complete if a pass after the first copied little. It
-// is also complete if a pass copied about as much as the previous one, because objects are then
-// written as fast as they are copied.
+// endPass ends a copying pass. Copying is complete if a pass after the first copied only a few
+// objects. It is also complete if a pass copied about as much as the previous one, because objects
+// are then written as fast as they are copied.
 //
-// If the first pass was small and quick, the second pass keeps its progress: the backend had
-// copied the data before, and its node may restart again soon.
+// If the first pass was small and quick, the second pass keeps the progress of the first. In that
+// case the backend had already copied the data, and its node may restart again soon.
 func (m *Machine) endPass(now time.Duration) {
 	quiet, soon := m.inPass <= max(little, m.moved/share), now-m.passed <= fresh
 	m.passes++
@@ -190,9 +190,9 @@ func (m *Machine) endPass(now time.Duration) {
 	}
 }
 
-// choose returns the source to pull from, or -1 if none is available now. open reports whether
-// any fragment needs another source. The old owner in the backend's own group is preferred,
-// because it has the objects of all buckets. Next comes the owner with the most needed
+// choose returns the source to pull from, or -1 if none is available now. open reports whether any
+// fragment needs another source. The old owner in the backend's own group is preferred, because it
+// has the objects of all buckets. Next comes the owner that has the largest number of needed
 // fragments.
 func (m *Machine) choose(now time.Duration) (best int, open bool) {
 	gives := make([]int, len(m.sources))
@@ -238,7 +238,7 @@ func (m *Machine) pull(now time.Duration, from int) Step {
 	return m.pulling
 }
 
-// join sorts ranges and joins neighbours.
+// join sorts ranges and merges adjacent ranges.
 func join(ranges []ring.TokenRange) []ring.TokenRange {
 	slices.SortFunc(ranges, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
 	joined := ranges[:0]

@@ -47,12 +47,12 @@ func (m *Machine) lacks(p *fragment, set []foci.Group) int {
 	}
 	n := m.needed(set)
 	if m.cfg.Accepted {
-		n = min(n, max(left, 1), owners) // require at least one if any exists: all may be down only briefly
+		n = min(n, max(left, 1), owners) // require at least one owner if any exists, because all owners may be down only briefly
 	}
 	return n - pulled
 }
 
-// helps reports whether a fragment needs its source k.
+// helps reports whether fragment p still needs to be pulled from its k-th source.
 func (m *Machine) helps(p *fragment, k int) bool {
 	g := m.sources[p.sources[k]].Group
 	return !p.pulled[k] && slices.ContainsFunc(m.cfg.Sets, func(set []foci.Group) bool {

@@ -13,13 +13,13 @@ const (
 	slowPull  = time.Second            // after a slower pull, the next pull takes half as many parts
 )
 
-// cut splits fragments into parts of equal size, so that there are roughly parts in total. It
-// never joins fragments.
+// cut splits fragments into parts of equal size, so that the total number is roughly the argument
+// parts. It never joins fragments.
 func cut(fragments []ring.Fragment, parts int) (all []ring.Fragment) {
 	if parts <= 1 {
 		return fragments
 	}
-	unit := uint64(0) // prefixes in a part
+	unit := uint64(0) // number of ID prefixes in one part
 	for i := range fragments {
 		for _, a := range fragments[i].TokenRanges {
 			unit += (a.Last-a.First)/uint64(parts) + 1

@@ -15,11 +15,11 @@ type Status struct {
 	Owners   []Owner
 }
 
-// Owner is the progress with one old owner.
+// Owner is the progress of pulling from one old owner.
 type Owner struct {
 	ring.Member
 	Fragments int   // Fragments is the number of fragments, or parts of fragments, that the owner has.
-	Through   int   // Through is how many of them were pulled since the switch, or in this copying pass.
+	Through   int   // Through is how many of the owner's fragments were pulled since the switch, or in this copying pass.
 	Err       error // Err is the error of the last pull, or nil if it succeeded or there was none.
 }
 

@@ -9,8 +9,8 @@ import (
 
 // Fragment is a set of token ranges whose IDs all have the same owners.
 type Fragment struct {
-	TokenRanges []TokenRange // ascending
-	Owners      []Member     // by group
+	TokenRanges []TokenRange // in ascending order
+	Owners      []Member     // ordered by group
 }
 
 // Held is a token range in one group's ring, with its previous owner. By is zero if no backend

@@ -7,14 +7,14 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// mark is a point and its owner, an index into the group.
+// mark is a point on the ring and its owner. The owner is an index into the group's backends.
 type mark struct {
 	at    uint64
 	owner int
 }
 
-// marksOf returns the points of a group in ascending order, without those that change
-// nothing because the point before has the same owner.
+// marksOf returns the points of a group in ascending order. It omits a point if the preceding point
+// has the same owner.
 func marksOf(group []Backend) ([]mark, error) {
 	var marks []mark
 	for i := range group {
@@ -28,8 +28,8 @@ func marksOf(group []Backend) ([]mark, error) {
 	return joined(marks), nil
 }
 
-// joined sorts marks and drops those that change nothing. The first of the ring is kept if
-// one backend owns everything.
+// joined sorts marks and drops each mark that has the same owner as the preceding mark. If one
+// backend owns the whole ring, the first mark is kept.
 func joined(marks []mark) []mark {
 	slices.SortFunc(marks, func(a, b mark) int { return cmp.Compare(a.at, b.at) })
 	last := marks[len(marks)-1].owner
@@ -45,7 +45,7 @@ func joined(marks []mark) []mark {
 	return marks
 }
 
-// setPoints gives the backends of a group their points, in ascending order.
+// setPoints assigns each backend of a group its points from marks, in ascending order.
 func setPoints(group []Backend, marks []mark) {
 	for i := range group {
 		group[i].Points = nil
@@ -67,7 +67,7 @@ func ownerAt(marks []mark, prefix uint64) int {
 // Transfer is a token range whose owner changes.
 type Transfer struct {
 	Range
-	Old, New int // indexes into the group
+	Old, New int // indexes of the old and the new owner among the group's backends
 }
 
 // Transfers returns the token ranges whose owner differs between before and after, in ascending

@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// usualPoints is the number of points for a backend of average weight. It is high enough that a
-// new backend takes a little from many others. Very large clusters use fewer points, to keep
-// the total near maxTotalPoints, because a layout is always sent in full.
+// usualPoints is the number of points for a backend of average weight. It is high enough that a new
+// backend takes a small range from each of many other backends. Very large clusters use fewer
+// points, to keep the total near maxTotalPoints, because a layout is always sent in full.
 const (
 	usualPoints    = 64
 	maxTotalPoints = 1 << 18
@@ -31,7 +31,7 @@ func Place(group []Backend, all int) error {
 	placed := false
 	for i := range group {
 		b := group[i]
-		b.Weight = max(b.Weight, 1) // 0 is allowed here
+		b.Weight = max(b.Weight, 1) // check rejects weight 0, but Place allows it
 		if err := b.check(); err != nil {
 			return err
 		}
@@ -54,7 +54,8 @@ func Place(group []Backend, all int) error {
 }
 
 // Redraw moves backend i of a group to new points. The other backends take over its ranges, and
-// it then takes its share back at other positions. where is a random number.
+// backend i then takes its share back at other positions. The parameter "where" is a random number
+// that selects those positions.
 func Redraw(group []Backend, i, all int, where uint64) error {
 	b := &group[i]
 	weight := b.Weight
@@ -67,7 +68,8 @@ func Redraw(group []Backend, i, all int, where uint64) error {
 	return rebalance(group, pointCount(1, 1, 1, all), float64(where>>11)/(1<<53))
 }
 
-// pointCount is the number of points for a weight among n backends of a group.
+// pointCount returns the number of points for a backend of the given weight in a group of n
+// backends.
 func pointCount(weight uint32, weights uint64, n, all int) int {
 	base := min(usualPoints, maxTotalPoints/float64(all))
 	k := math.Round(base * float64(weight) * float64(n) / float64(weights))

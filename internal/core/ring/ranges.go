@@ -28,9 +28,9 @@ func (r Range) TokenRanges() []TokenRange {
 	return []TokenRange{{First: 0, Last: r.To - 1}, {First: r.From, Last: math.MaxUint64}}
 }
 
-// Ranges yields the ranges between neighbouring points of the union of all groups'
-// rings, in ascending order. All ids of a range have the same owners, so replicas move
-// and compare whole ranges. Ranges cover the ring without overlap; the last one wraps.
+// Ranges yields the ranges between neighbouring points of the union of all groups' rings, in
+// ascending order. All IDs in a range have the same owners, so replicas move and compare whole
+// ranges. Ranges cover the ring without overlap; the last one wraps.
 func (r *Ring) Ranges() iter.Seq[Range] {
 	return func(yield func(Range) bool) {
 		var first, last uint64
@@ -50,8 +50,8 @@ func (r *Ring) Ranges() iter.Seq[Range] {
 	}
 }
 
-// points yields the groups' points in ascending order, equal ones once. It merges
-// with one cursor per group: a merged copy could have millions of points.
+// points yields the groups' points in ascending order, without duplicates. It uses one cursor per
+// group, because a merged copy could have millions of points.
 func (r *Ring) points() iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		at := make([]int, len(r.circles))

@@ -16,8 +16,9 @@ type span struct {
 	owner        int
 }
 
-// rebalance evens out the load while moving as little of the ring as possible. Backends give up
-// whole ranges or their ends. skip, in [0, 1), shifts the cuts away from the ends.
+// rebalance evens out the load while moving as little of the ring as possible. A backend gives up
+// either whole ranges or pieces at the ends of ranges. The parameter skip, in [0, 1), shifts the
+// cuts away from the ends.
 //
 // If there are many ranges, rebalance first moves the borders between neighbours. That adds no
 // points, so the number of points does not grow with each change. If there are few ranges,
@@ -33,7 +34,7 @@ func rebalance(group []Backend, maxDonors int, skip float64) error {
 	for i, m := range marks {
 		length := marks[(i+1)%len(marks)].at - m.at
 		if length == 0 {
-			length = math.MaxUint64 // one point owns everything
+			length = math.MaxUint64 // a single point owns the whole ring
 		}
 		spans[i] = span{m.at, length, m.owner}
 		owned[m.owner] += float64(length)
@@ -57,7 +58,7 @@ func rebalance(group []Backend, maxDonors int, skip float64) error {
 // moveBorders shifts the border between two neighbours if one must shrink and the other must
 // grow. It updates want by the amounts moved.
 func moveBorders(spans []span, want []float64) []span {
-	for range 8 { // each round makes new neighbours
+	for range 8 { // repeat, because each round can make other spans adjacent
 		before := len(spans)
 		for i := range spans {
 			a, b := &spans[i], &spans[(i+1)%len(spans)]
@@ -75,7 +76,7 @@ func moveBorders(spans []span, want []float64) []span {
 	return spans
 }
 
-// sum adds two lengths, saturating because the whole ring's length overflows a uint64.
+// sum adds two lengths. The result saturates, because the whole ring's length overflows a uint64.
 func sum(a, b uint64) uint64 {
 	if a+b < a {
 		return math.MaxUint64
@@ -83,7 +84,8 @@ func sum(a, b uint64) uint64 {
 	return a + b
 }
 
-// movable returns how much of a span backend to should take, and updates want accordingly.
+// movable returns how much of span s the backend with index to should take, and updates want
+// accordingly.
 func movable(want []float64, s *span, to int) uint64 {
 	most := min(-want[s.owner], want[to])
 	if most <= negligible || s.length == 0 {
@@ -101,7 +103,7 @@ func movable(want []float64, s *span, to int) uint64 {
 // handOver gives ranges to the backends that still need more. The backend with the largest
 // deficit takes from the one with the largest surplus, so that few ranges are cut.
 func handOver(spans []span, want []float64, skip float64) []span {
-	held := make([][]int, len(want)) // spans by owner
+	held := make([][]int, len(want)) // span indexes for each owner
 	for i, s := range spans {
 		held[s.owner] = append(held[s.owner], i)
 	}

@@ -1,9 +1,9 @@
-// Package ring finds the backend of a group that owns an id (consistent hashing).
+// Package ring finds the backend of a group that owns an ID (consistent hashing).
 //
-// Every backend owns some points, 64-bit prefixes of ids. In a group, the owner
-// of an id is the backend with the greatest point that is not above the id's
-// prefix; below the first point the ring wraps to the last one. A [Ring] is
-// built once from a layout and never changes, so that it is read without a lock.
+// Every backend owns some points, which are 64-bit ID prefixes. In a group, the owner of an ID is
+// the backend with the greatest point that is not above the ID's prefix. A prefix below the first
+// point wraps around to the last point. A [Ring] is built once from a layout and never changes, so
+// it can be read without a lock.
 //
 // The caller does the following, in order:
 //
@@ -23,17 +23,17 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Backend is one directory on one disk, as the ring sees it.
+// Backend describes a backend (one directory on one disk) for placement on the ring.
 type Backend struct {
 	ID     foci.BackendID
 	Node   foci.NodeID
 	Group  foci.Group
-	Weight uint32   // 1..MaxWeight; load is even per weight
+	Weight uint32   // 1..MaxWeight; a backend's load is proportional to its weight
 	Points []uint64 // in any order
 }
 
-// MaxWeight is the highest weight of a backend. With a weight per GiB, that is
-// a disk of 1 PiB.
+// MaxWeight is the highest weight of a backend. At one unit of weight per GiB, it corresponds to a
+// disk of 1 PiB.
 const MaxWeight = 1 << 20
 
 // Owner is a backend and the node that serves it.
@@ -44,23 +44,23 @@ type Owner struct {
 
 // Ring is an immutable snapshot of the points of all groups.
 type Ring struct {
-	circles []circle // by group
+	circles []circle // one circle for each group
 }
 
 // circle is the complete ring of one group.
 type circle struct {
 	group  foci.Group
 	points []uint64 // ascending
-	// first[t] is the number of points whose top bits are below t. Points are spread
-	// evenly, so few have the same t, and a search among them is short.
+	// first[t] is the number of points whose top bits are below t. Points are spread evenly, so few
+	// points share the same top bits, and a search among them is short.
 	first  []uint32
 	shift  uint
-	owner  []uint32 // owner[i] owns from points[i]; index into owners
+	owner  []uint32 // owner[i] is the index in owners of the backend whose range starts at points[i]
 	owners []Owner
 }
 
-// New builds a ring. It refuses group 0, a backend without weight or with more than
-// [foci.MaxPoints] points, two equal points in one group, and a group without points.
+// New builds a ring. It rejects group 0, a backend with weight 0 or with more than [foci.MaxPoints]
+// points, two equal points in one group, and a group without points.
 func New(backends []Backend) (*Ring, error) {
 	if len(backends) > foci.MaxBackends {
 		return nil, foci.Errorf(foci.TooLarge, "the ring has %d backends, want at most %d", len(backends), foci.MaxBackends)
@@ -127,13 +127,13 @@ func newCircle(g foci.Group, members []*Backend) (circle, error) {
 	return c, nil
 }
 
-// Owner returns the owner of an id in a group; false if there is no such group.
-// It neither locks nor allocates.
+// Owner returns the owner of an ID in a group, or false if there is no such group. It neither locks
+// nor allocates.
 func (r *Ring) Owner(g foci.Group, id foci.ID) (Owner, bool) {
 	return r.OwnerAt(g, id.Prefix())
 }
 
-// OwnerAt returns the owner of all ids with a prefix.
+// OwnerAt returns the owner of all IDs that have the given prefix.
 func (r *Ring) OwnerAt(g foci.Group, prefix uint64) (Owner, bool) {
 	c := r.circle(g)
 	if c == nil {
@@ -142,7 +142,7 @@ func (r *Ring) OwnerAt(g foci.Group, prefix uint64) (Owner, bool) {
 	return c.owners[c.owner[c.at(prefix)]], true
 }
 
-// at is the index of the greatest point that is not above a prefix.
+// at returns the index of the greatest point that is not above prefix.
 func (c *circle) at(prefix uint64) int {
 	top := prefix >> c.shift
 	low := int(c.first[top])
@@ -157,7 +157,7 @@ func (c *circle) at(prefix uint64) int {
 	return i
 }
 
-// index fills first, with about one point for each value of the top bits.
+// index builds the lookup table c.first, sized so that each entry covers about one point.
 func (c *circle) index() {
 	width := max(bits.Len(uint(len(c.points)-1)), 1)
 	c.shift = uint(64 - width)

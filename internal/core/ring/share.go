@@ -10,13 +10,13 @@ import (
 // this tolerance, every change to a group would move a little data on every backend.
 const shareTolerance = 0.05
 
-// ringSize is the number of prefixes.
+// ringSize is the number of ID prefixes on the ring.
 const ringSize = 1 << 64
 
-// share returns how many prefixes each backend should gain (positive) or lose (negative). A
-// backend that is out of tolerance, joining or leaving gets exactly its fair share. The
-// resulting deficit or surplus is split among the other backends that are furthest from their
-// fair share. At most maxDonors of them take part, if that keeps them within tolerance.
+// share returns how many prefixes each backend should gain (positive) or lose (negative). A backend
+// that is out of tolerance, joining or leaving gets exactly its fair share. The resulting deficit
+// or surplus is split among the other backends that are furthest from their fair share. At most
+// maxDonors of those backends take part, unless more are needed to keep them within tolerance.
 func share(group []Backend, owned []float64, maxDonors int) []float64 {
 	total := 0.0
 	for i := range group {
@@ -35,8 +35,8 @@ func share(group []Backend, owned []float64, maxDonors int) []float64 {
 			others = append(others, i)
 		}
 	}
-	// load is positive for a backend that should shrink, or that should grow if there is a
-	// surplus.
+	// load is positive for a backend that can absorb the difference: one that is too large if there
+	// is a deficit, or too small if there is a surplus.
 	sign := math.Copysign(1, missing)
 	load := func(i int) float64 { return sign * (owned[i]/due[i] - 1) }
 	slices.SortStableFunc(others, func(a, b int) int { return cmp.Compare(load(b), load(a)) })

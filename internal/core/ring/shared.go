@@ -18,7 +18,7 @@ type Member struct {
 	Backend foci.BackendID
 }
 
-// Shared returns the IDs that both backends own, each in its group, as a minimal ascending list
+// Shared returns the IDs that both backends own, each in its own group, as a minimal ascending list
 // of token ranges. The two backends can compare these ranges.
 func (r *Ring) Shared(one, other Member) []TokenRange {
 	theirs := r.circle(other.Group)
@@ -61,7 +61,7 @@ func (r *Ring) Alike(first uint64) TokenRange {
 	return a
 }
 
-// Owns reports whether a backend owns all of a range in its group.
+// Owns reports whether a backend owns an entire range in the backend's group.
 func (r *Ring) Owns(m Member, of Range) bool {
 	c := r.circle(m.Group)
 	if c == nil {

@@ -10,14 +10,14 @@ import (
 // Dialling resumes after a newer entry, a beacon, or a connection from that node.
 const MaxAbsence = 10 * time.Minute
 
-// Absences records since when nodes have been out of reach. The zero value is
-// ready; it is not safe for concurrent use.
+// Absences records when each node became unreachable. The zero value is ready to use. Absences is
+// not safe for concurrent use.
 type Absences struct {
 	since map[foci.NodeID]time.Duration
 }
 
-// Observe records whether a node is out of reach now. It reports true once, when
-// that has lasted for [MaxAbsence].
+// Observe records whether a node is currently unreachable. It returns true once, when the node has
+// been unreachable for [MaxAbsence].
 func (a *Absences) Observe(id foci.NodeID, absent bool, now time.Duration) (expired bool) {
 	if !absent {
 		delete(a.since, id)

@@ -8,10 +8,11 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Family is an address family, numbered as Linux numbers them.
+// Family is an address family, with the same numeric values as on Linux.
 type Family uint8
 
-// The families. AnyFamily is for remotes only: any family that the name resolves to.
+// The address families. AnyFamily is valid only for remotes, and means any family that the host
+// name resolves to.
 const (
 	AnyFamily Family = 0
 	IPv4      Family = 2
@@ -30,11 +31,12 @@ func (f Family) Network() string {
 	}
 }
 
-// MaxAddressText is the length limit of an address in bytes: a DNS name of 253, a
+// MaxAddressText is the maximum length of an address in bytes. It allows for a 253-byte DNS name, a
 // port, a family and a table, with room to spare.
 const MaxAddressText = 300
 
-// Address is where a node can be reached by every process that uses its table.
+// Address is a network address of a node. Every process that uses the address's route table can
+// reach the node there.
 type Address struct {
 	Host   string // an IP without brackets, or a DNS name in lower case
 	Port   uint16
@@ -42,7 +44,7 @@ type Address struct {
 	Table  foci.Table
 }
 
-// String is the form host:port:family-table, with IPv6 hosts in brackets.
+// String returns the address as host:port:family-table, with IPv6 hosts in brackets.
 func (a Address) String() string {
 	return a.HostPort() + ":" + strconv.Itoa(int(a.Family)) + "-" + strconv.Itoa(int(a.Table))
 }
@@ -50,7 +52,7 @@ func (a Address) String() string {
 // HostPort returns the host:port string for dialling with package net.
 func (a Address) HostPort() string { return joinHostPort(a.Host, a.Port) }
 
-// AddressOf is the address of an IP and port in table 0.
+// AddressOf returns the address in table 0 for an IP and port.
 func AddressOf(at netip.AddrPort) Address {
 	a := Address{Host: at.Addr().Unmap().String(), Port: at.Port(), Family: IPv4}
 	if at.Addr().Unmap().Is6() {
@@ -59,22 +61,21 @@ func AddressOf(at netip.AddrPort) Address {
 	return a
 }
 
-// Remote is the address without its table.
+// Remote returns the address without its route table.
 func (a Address) Remote() Remote { return Remote{Host: a.Host, Port: a.Port, Family: a.Family} }
 
-// MarshalText is the form of an address in JSON and TOML.
+// MarshalText encodes the address as text, for JSON and TOML.
 func (a Address) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
 
-// UnmarshalText parses what MarshalText gives.
+// UnmarshalText parses the output of MarshalText.
 func (a *Address) UnmarshalText(t []byte) (err error) {
 	*a, err = ParseAddress(string(t))
 	return err
 }
 
-// ParseAddress parses host:port:family-table, like 10.0.0.17:1025:2-0 or
-// [fd00::17]:1025:10-2. The host is an IP of the family, or a DNS name that
-// resolves in it. Other processes dial the address, so the host may be neither
-// unspecified nor have a zone.
+// ParseAddress parses host:port:family-table, like 10.0.0.17:1025:2-0 or [fd00::17]:1025:10-2. The
+// host is an IP address of that family, or a DNS name that resolves to such an address. Other
+// processes dial the address, so the host must not be the unspecified address or have a zone.
 func ParseAddress(s string) (Address, error) {
 	refuse := parseError("address", s, "host:port:family-table, like 10.0.0.17:1025:2-0")
 	if len(s) > MaxAddressText {
@@ -122,15 +123,15 @@ func parseError(what, text, want string) func(format string, args ...any) error 
 	}
 }
 
-// Bind is an address that a node advertises, and the one that it listens on. They
-// differ behind NAT, with virtual IPs and in containers.
+// Bind pairs the address that a node advertises with the address that it listens on. The two differ
+// behind NAT, with virtual IPs and in containers.
 type Bind struct {
 	Addr   Address
 	Listen netip.AddrPort // Listen is the local address. If it is zero, the node listens on Addr.
 }
 
-// ParseBind parses an address and, unless it is empty, the IP:port to listen on in
-// its place. With port 0 the system chooses the port.
+// ParseBind parses the advertised address addr. If listen is not empty, it is the IP:port to listen
+// on instead of addr. With port 0, the system chooses the port.
 func ParseBind(addr, listen string) (Bind, error) {
 	a, err := ParseAddress(addr)
 	if err != nil {
@@ -168,7 +169,7 @@ func (b Bind) ListenOn() string {
 	return b.Addr.HostPort()
 }
 
-// CheckAddrs fails when a node has too many addresses, or one twice.
+// CheckAddrs fails if a node has too many addresses or a duplicate address.
 func CheckAddrs(addrs []Address) error {
 	if len(addrs) > foci.MaxAddrs {
 		return foci.Errorf(foci.TooLarge, "%d addresses, a node has at most %d", len(addrs), foci.MaxAddrs)

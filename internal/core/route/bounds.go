@@ -14,8 +14,8 @@ import (
 // forged incarnation to one day.
 const MaxAhead = 24 * time.Hour
 
-// MaxCounter is the highest counter of an entry. A node that changes its entry a
-// thousand times a second reaches it after 34 years; each start counts from 1.
+// MaxCounter is the highest counter of an entry. A node that changes its entry a thousand times a
+// second reaches it after 34 years. The counter restarts at 1 each time the node starts.
 const MaxCounter = 1 << 40
 
 // Latest returns the highest incarnation that a process accepts at time now. now is in
@@ -29,7 +29,8 @@ func Latest(now int64) foci.Incarnation {
 // take over a node's ID permanently.
 func Plausible(inc foci.Incarnation, now int64) bool { return inc <= Latest(now) }
 
-// inBounds reports whether a node may have an entry of a version.
+// inBounds reports whether the incarnation and the counter of an entry's version are within their
+// bounds.
 func inBounds(v wire.RouteVersion, now int64) bool {
 	return (Plausible(v.Incarnation, now) || mutant.On(mutant.AnyRouteIncarnation)) &&
 		(v.Counter <= MaxCounter || mutant.On(mutant.AnyRouteCounter))
@@ -40,8 +41,8 @@ const MaxStarts = 8
 
 // NextIncarnation returns the incarnation for a node's next start. It is above every past
 // incarnation that is within bounds, and not below the clock. reset reports that the last
-// incarnation was out of bounds and ignored, which means that the clock was far ahead at that
-// start or is far behind now.
+// incarnation was out of bounds and ignored, which means that the clock was far ahead at the
+// previous start or is far behind now.
 func NextIncarnation(past []foci.Incarnation, now int64) (next foci.Incarnation, reset bool) {
 	next = foci.Incarnation(max(now, 0) / int64(time.Millisecond))
 	for _, p := range past {

@@ -8,8 +8,8 @@ import (
 )
 
 // perSum is roughly how many entries one checksum of a digest covers. A small value keeps the
-// version list for one change short, but too small a value makes the digest larger than the
-// versions.
+// version list for one change short, but too small a value makes the digest larger than the version
+// list that it replaces.
 const perSum = 16
 
 // Digest returns checksums over the versions of all entries. A larger table has more checksums.
@@ -22,7 +22,7 @@ func (r *Routes) Digest() []uint64 {
 	return r.fold(n)
 }
 
-// fold is the digest with n sums, a power of two.
+// fold returns the digest reduced to n checksums. n must be a power of two.
 func (r *Routes) fold(n int) []uint64 {
 	sums := make([]uint64, n)
 	for i, s := range r.sums {
@@ -31,12 +31,13 @@ func (r *Routes) fold(n int) []uint64 {
 	return sums
 }
 
-// Differs reports whether a digest is not that of this table.
+// Differs reports whether the given digest differs from this table's digest.
 func (r *Routes) Differs(sums []uint64) bool {
 	return len(sums) == 0 || len(r.differing(sums, r.fold(len(sums)))) > 0
 }
 
-// differing marks the sums that are not equal; nil when all are.
+// differing returns a flag for each checksum, set if the two digests differ there. It returns nil
+// if all checksums are equal.
 func (r *Routes) differing(theirs, ours []uint64) []bool {
 	var out []bool
 	for i, s := range ours {
@@ -50,7 +51,7 @@ func (r *Routes) differing(theirs, ours []uint64) []bool {
 	return out
 }
 
-// under lists the nodes that the marked sums cover.
+// under returns the nodes whose entries are covered by the marked checksums.
 func (r *Routes) under(marked []bool) []*node {
 	if marked == nil {
 		return nil
@@ -65,12 +66,12 @@ func (r *Routes) under(marked []bool) []*node {
 	return out
 }
 
-// Versions builds the response to a digest: the same number of checksums for this table, and
-// the versions of the entries under the checksums that differ.
+// Versions builds the response to a digest: the same number of checksums for this table, and the
+// versions of the entries covered by the checksums that differ.
 func (r *Routes) Versions(theirs []uint64) wire.Versions {
 	if len(theirs) == 0 {
 		theirs = r.fold(1)
-		theirs[0]++ // an empty digest differs from any
+		theirs[0]++ // an empty digest must differ from every other digest
 	}
 	v := wire.Versions{Sums: r.fold(len(theirs))}
 	for _, n := range r.under(r.differing(theirs, v.Sums)) {
@@ -130,8 +131,8 @@ func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
 	return wire.FitRoutes(out)
 }
 
-// Since lists the entries covered by the sums of a digest that differ, without
-// proofs.
+// Since returns the entries, without proofs, that are covered by the checksums in which sums
+// differs from this table's digest.
 func (r *Routes) Since(sums []uint64) []wire.Route {
 	if len(sums) == 0 {
 		return wire.FitRoutes(withoutProofs(r.Entries()))

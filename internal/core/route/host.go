@@ -8,12 +8,12 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// splitHostPort cuts host:port:rest or [host]:port:rest.
+// splitHostPort splits host:port:rest or [host]:port:rest into its parts.
 func splitHostPort(s string) (host, port, rest string, ok bool) {
 	if inner, found := strings.CutPrefix(s, "["); found {
 		host, s, ok = strings.Cut(inner, "]:")
 		if !ok || strings.IndexByte(host, ':') < 0 {
-			return "", "", "", false // brackets are for IPv6 alone
+			return "", "", "", false // only IPv6 addresses may be in brackets
 		}
 	} else if host, s, ok = strings.Cut(s, ":"); !ok {
 		return "", "", "", false
@@ -29,8 +29,8 @@ func joinHostPort(host string, port uint16) string {
 	return host + ":" + strconv.Itoa(int(port))
 }
 
-// parseNumber parses a decimal number without sign or leading zeros, so that each
-// number has one form.
+// parseNumber parses a decimal number without sign or leading zeros, so that each number has
+// exactly one text form.
 func parseNumber(s string, most int) (int, error) {
 	if s == "" || len(s) > 6 || s[0] == '0' && s != "0" {
 		return 0, foci.Errorf(foci.Invalid, "%q is not a number from 0 to %d", foci.Clip(s), most)
@@ -71,7 +71,7 @@ func parseFamily(s string) (Family, error) {
 	return 0, foci.Errorf(foci.Invalid, "family %q: want 2 for IPv4 or 10 for IPv6", foci.Clip(s))
 }
 
-// parseHost gives the canonical form of an IP or a DNS name.
+// parseHost returns the canonical form of an IP address or DNS name.
 func parseHost(s string, f Family) (string, error) {
 	ip, err := netip.ParseAddr(s)
 	if err != nil {
@@ -88,14 +88,14 @@ func parseHost(s string, f Family) (string, error) {
 	return ip.String(), nil
 }
 
-// plainZone reports whether a zone is a name that Linux allows for an interface,
-// without characters of the grammar.
+// plainZone reports whether an IPv6 zone is a valid Linux interface name and contains no characters
+// that are special in the address syntax.
 func plainZone(z string) bool {
 	return len(z) <= 15 && strings.Trim(strings.ToLower(z), "abcdefghijklmnopqrstuvwxyz0123456789._-") == ""
 }
 
-// parseName gives the canonical form of a DNS name: lower case. Underscores are
-// allowed, as SRV records and many private networks have them.
+// parseName returns the canonical, lower-case form of a DNS name. Underscores are allowed, because
+// SRV records and many private networks use them.
 func parseName(s string) (string, error) {
 	bad := func(why string) (string, error) {
 		return "", foci.Errorf(foci.Invalid, "host %q %s", foci.Clip(s), why)
@@ -118,7 +118,7 @@ func parseName(s string) (string, error) {
 		last = label
 	}
 	if strings.Trim(last, "0123456789") == "" {
-		return bad("is neither an IP nor a DNS name") // 10.0.0.256
+		return bad("is neither an IP nor a DNS name") // for example, 10.0.0.256
 	}
 	return s, nil
 }

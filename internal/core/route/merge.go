@@ -23,12 +23,12 @@ type Changes struct {
 	NRefused int
 }
 
-// MaxRefused is how many errors one merge reports at most.
+// MaxRefused is the maximum number of errors that one merge reports.
 const MaxRefused = 8
 
-// Merge adds the entries that a peer sent, replacing older ones. It rejects entries that exceed
-// a limit, do not parse or have a role that is never dialled, and new nodes beyond
-// [foci.MaxNodes]. now is the wall clock in nanoseconds since 1970, and bounds the
+// Merge adds the entries that a peer sent, replacing older ones. It rejects entries that exceed a
+// limit, do not parse or have a role that is never dialled. It also rejects new nodes beyond
+// [foci.MaxNodes]. now is the wall clock in nanoseconds since 1970, and is used to bound the
 // incarnations.
 func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Changes {
 	var c Changes
@@ -59,9 +59,9 @@ func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Change
 	return c
 }
 
-// news reports whether an entry would replace the known one of its node. A known
-// entry that is out of bounds, because it was added while the clock was far ahead,
-// is older than any other.
+// news reports whether an entry would replace the known entry for the same node. A known entry that
+// is out of bounds, because it was added while the clock was far ahead, counts as older than any
+// other entry.
 func (r *Routes) news(v wire.RouteVersion, now int64) bool {
 	known := r.nodes[v.Node]
 	return known == nil || v.Newer(known.entry.Version()) || !inBounds(known.entry.Version(), now) && inBounds(v, now)
@@ -94,10 +94,10 @@ func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 	return addrs, CheckAddrs(addrs)
 }
 
-// defend raises this node's entry above an entry with its ID that it did not write. It ignores
-// out-of-bounds versions, which no process accepts. If the raised entry would be out of bounds,
-// the entry stays unchanged. The next digest comparison tries again, because the bound advances
-// with the clock.
+// defend handles an entry that has this node's ID but that this node did not write, by raising the
+// version of the node's own entry above it. defend ignores out-of-bounds versions, which no process
+// accepts. If the raised entry would be out of bounds, the entry stays unchanged. The next digest
+// comparison tries again, because the bound advances with the clock.
 func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	if !inBounds(e.Version(), now) || !r.counts(e, now) {
 		return
@@ -135,15 +135,15 @@ func sameEntry(a, b *wire.Route) bool {
 	return a.Incarnation == b.Incarnation && a.Counter == b.Counter && a.Role == b.Role && slices.Equal(a.Addrs, b.Addrs)
 }
 
-// Forget drops a node that left the cluster, unless it is this one.
+// Forget drops a node that left the cluster, unless that node is this node.
 func (r *Routes) Forget(id foci.NodeID) {
 	if id != r.self.Node {
 		r.drop(id)
 	}
 }
 
-// evict makes room by forgetting a node that is not present. It reports whether
-// there was one.
+// evict makes room by forgetting a node that is not present. It reports whether it found such a
+// node.
 func (r *Routes) evict() bool {
 	for id, n := range r.nodes {
 		if !n.present() && id != r.self.Node {

@@ -7,8 +7,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// SignBy signs this node's own entry, now and at each change. sign must be quick;
-// it returns no proof when it cannot sign. With nil, entries have no proofs.
+// SignBy sets the function that signs this node's own entry, both immediately and after each
+// change. sign must be fast, and returns an empty proof if it cannot sign. If sign is nil, entries
+// have no proofs.
 func (r *Routes) SignBy(sign func(*wire.Route) wire.RouteProof) {
 	r.sign = sign
 	if me := r.nodes[r.self.Node]; me != nil {
@@ -59,8 +60,8 @@ func (r *Routes) counts(e *wire.Route, now int64) bool {
 	return r.news(e.Version(), now)
 }
 
-// Tellable reports whether members that verify proofs would accept an entry from this process.
-// In a cluster with proofs, only the entry's own node may send it without one.
+// Tellable reports whether members that verify proofs would accept an entry from this process. In a
+// cluster with proofs, only the entry's own node may send the entry without a proof.
 func (r *Routes) Tellable(e *wire.Route) bool { return r.sign == nil || !e.Proof.IsZero() }
 
 // cloneProof copies a proof out of its message.

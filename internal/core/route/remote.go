@@ -11,13 +11,13 @@ import (
 type Remote struct {
 	Host    string // an IP without brackets, or a DNS name in lower case
 	Port    uint16
-	Family  Family // AnyFamily: whatever the name resolves to
+	Family  Family // AnyFamily means any family that the name resolves to
 	Service string // a DNS name that has SRV records
 }
 
 const servicePrefix = "srv:"
 
-// String is the form host:port:family or srv:name.
+// String returns the remote as host:port:family or srv:name.
 func (r Remote) String() string {
 	if r.Service != "" {
 		return servicePrefix + r.Service
@@ -28,27 +28,27 @@ func (r Remote) String() string {
 // HostPort returns the host:port string for dialling with package net.
 func (r Remote) HostPort() string { return joinHostPort(r.Host, r.Port) }
 
-// MarshalText is the form of a remote in JSON and TOML.
+// MarshalText encodes the remote as text, for JSON and TOML.
 func (r Remote) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText parses what MarshalText gives.
+// UnmarshalText parses the output of MarshalText.
 func (r *Remote) UnmarshalText(t []byte) (err error) {
 	*r, err = ParseRemote(string(t))
 	return err
 }
 
-// DefaultPort is the port of a remote that names none.
+// DefaultPort is the port that is used if a remote does not specify one.
 const DefaultPort = 1025
 
-// ParseRemote parses host, host:port or host:port:family, like node1, [fd00::17]:1025 or
-// 127.0.0.1:1025:2, or srv:name for the SRV records of a name. Without a family it is that of the
-// IP, or whatever the name resolves to.
+// ParseRemote parses host, host:port or host:port:family, for example node1, [fd00::17]:1025 or
+// 127.0.0.1:1025:2. It also parses srv:name, which refers to the SRV records of a name. The family
+// defaults to the family of the IP address, or to [AnyFamily] for a host name.
 func ParseRemote(s string) (Remote, error) {
 	refuse := parseError("remote", s, "host, host:port or host:port:family, like 10.0.0.17:1025, or srv:name")
 	if len(s) > MaxAddressText {
 		return Remote{}, refuse("%d bytes long, at most %d", len(s), MaxAddressText)
 	}
-	// A host may be called srv: only a remote without a port is a service.
+	// A host may be named "srv", so the prefix denotes a service only if no port follows.
 	if name, ok := strings.CutPrefix(s, servicePrefix); ok && !strings.Contains(name, ":") {
 		name, err := parseName(name)
 		if err != nil {
@@ -77,7 +77,7 @@ func ParseRemote(s string) (Remote, error) {
 	return r, nil
 }
 
-// complete adds the port and the family to a remote that has none.
+// complete adds the default port and family to a remote's text if they are missing.
 func complete(s string) string {
 	host, rest := s, ""
 	if end := strings.LastIndexByte(s, ']'); end >= 0 {
@@ -94,7 +94,7 @@ func complete(s string) string {
 	return host + rest
 }
 
-// familyOf is the family of an IP; any for a name.
+// familyOf returns the family of an IP address, or AnyFamily for a host name.
 func familyOf(host string) Family {
 	ip, err := netip.ParseAddr(host)
 	switch {

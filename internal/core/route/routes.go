@@ -13,8 +13,8 @@ import (
 // Routes is a process's route table. It holds the entries of up to [foci.MaxNodes] nodes, and
 // is not safe for concurrent use.
 type Routes struct {
-	self  wire.Route                        // zero Node: a transport client, which no node dials
-	sign  func(*wire.Route) wire.RouteProof // nil: entries have no proofs
+	self  wire.Route                        // this node's entry; Node is zero in a transport client, which no node dials
+	sign  func(*wire.Route) wire.RouteProof // signs this node's entry; nil if entries have no proofs
 	nodes map[foci.NodeID]*node
 	sums  [wire.MaxSums]uint64 // sums are checksums of the entries' versions, indexed by the first byte of the node ID.
 }
@@ -41,8 +41,8 @@ func (r *Routes) drop(id foci.NodeID) {
 	}
 }
 
-// New makes the route table of a node with some addresses. A transport client
-// passes the zero NodeID and has no entry.
+// New returns the route table for a node with the given addresses. A transport client passes the
+// zero NodeID and has no entry.
 func New(self foci.NodeID, inc foci.Incarnation, role foci.Role, addrs []Address) (*Routes, error) {
 	r := &Routes{nodes: make(map[foci.NodeID]*node)}
 	if self.IsZero() {
@@ -55,8 +55,8 @@ func New(self foci.NodeID, inc foci.Incarnation, role foci.Role, addrs []Address
 	return r, r.Move(addrs, 0)
 }
 
-// Move replaces this node's own addresses; its entry is newer afterwards. It
-// fails with Busy when that would need an incarnation that is out of bounds.
+// Move replaces this node's own addresses and raises the version of its entry. It fails with Busy
+// if the new version would need an incarnation that is out of bounds.
 func (r *Routes) Move(addrs []Address, now int64) error {
 	if r.self.Node.IsZero() {
 		return foci.Errorf(foci.Invalid, "a transport client has no addresses")
@@ -94,14 +94,15 @@ func (r *Routes) raise(above wire.RouteVersion, addrs []Address, now int64) bool
 	return true
 }
 
-// Self returns this node's own entry. The entry's incarnation only versions the entry. It
-// exceeds the process's incarnation if another process spread a newer entry with this ID.
+// Self returns this node's own entry. The entry's incarnation serves only as part of the entry's
+// version. It exceeds the process's incarnation if another process spread a newer entry with this
+// ID.
 func (r *Routes) Self() wire.Route { return r.self }
 
-// Len is the number of known nodes, this one included.
+// Len returns the number of known nodes, including this node.
 func (r *Routes) Len() int { return len(r.nodes) }
 
-// Entry is the entry of a node.
+// Entry returns the entry of a node, and whether the node is known.
 func (r *Routes) Entry(id foci.NodeID) (wire.Route, bool) {
 	n := r.nodes[id]
 	if n == nil {
@@ -110,12 +111,13 @@ func (r *Routes) Entry(id foci.NodeID) (wire.Route, bool) {
 	return n.entry, true
 }
 
-// Entries lists all entries, by node.
+// Entries returns all entries, sorted by node ID.
 func (r *Routes) Entries() []wire.Route {
 	return r.entries(func(*node) bool { return true })
 }
 
-// Present lists the entries of nodes that neither left nor were given up.
+// Present lists the entries of nodes that have not left and were not marked absent by
+// [Routes.GiveUp].
 func (r *Routes) Present() []wire.Route {
 	return r.entries(func(n *node) bool { return n.present() })
 }
@@ -142,8 +144,9 @@ func (r *Routes) ToldBy(id foci.NodeID) foci.NodeID {
 	return foci.NodeID{}
 }
 
-// GiveUp marks a node as absent after a long time unreachable, until a newer entry arrives. The
-// entry stays in the table, so that gossip about it is not mistaken for an update.
+// GiveUp marks a node as absent after it has been unreachable for a long time. The mark stays until
+// a newer entry arrives. The entry stays in the table, so that gossip about it is not mistaken for
+// an update.
 func (r *Routes) GiveUp(id foci.NodeID) {
 	if n := r.nodes[id]; n != nil && id != r.self.Node {
 		n.gone = true
@@ -158,8 +161,8 @@ func (r *Routes) Addrs(id foci.NodeID) []Address {
 	return nil
 }
 
-// Reach lists the addresses of a node in the given tables, in the order of the tables.
-// It fails with NoRoute when there is none.
+// Reach lists the addresses of a node in the given tables, in the order of the tables. It fails
+// with NoRoute if the node has no such address.
 func (r *Routes) Reach(id foci.NodeID, tables []foci.Table) ([]Address, error) {
 	n := r.nodes[id]
 	if n == nil {
@@ -188,7 +191,7 @@ func (r *Routes) Has(id foci.NodeID, t foci.Table) bool {
 	return n != nil && slices.ContainsFunc(n.addrs, func(a Address) bool { return a.Table == t })
 }
 
-// Tables lists a node's tables, ascending.
+// Tables returns the route tables in which a node has addresses, in ascending order.
 func (r *Routes) Tables(id foci.NodeID) []foci.Table {
 	if n := r.nodes[id]; n != nil {
 		return tablesOf(n.addrs)
@@ -196,7 +199,7 @@ func (r *Routes) Tables(id foci.NodeID) []foci.Table {
 	return nil
 }
 
-// TablesOf lists the tables of some addresses, ascending.
+// TablesOf returns the route tables of the given addresses, in ascending order.
 func TablesOf(addrs []Address) []foci.Table { return tablesOf(addrs) }
 
 func tablesOf(addrs []Address) []foci.Table {

@@ -11,7 +11,7 @@ import (
 
 // Delays between dials of a seed.
 const (
-	minSeedPause  = 100 * time.Millisecond // after the first failure; doubled by each further one
+	minSeedPause  = 100 * time.Millisecond // delay after the first failure; doubles with each further failure
 	maxSeedPause  = 10 * time.Second
 	seedLookEvery = 2 * time.Second // interval for checking whether a seed that responded is needed again
 )
@@ -28,14 +28,14 @@ type Seeds struct {
 type seed struct {
 	remote  Remote
 	spare   bool
-	reached bool // reached reports whether the seed has responded, through table.
+	reached bool // reached reports whether the seed has responded. The table field holds the route table used.
 	table   foci.Table
 	err     error         // err is the error of the last dial.
 	pause   time.Duration // average delay after the next failure
 }
 
-// Add adds a seed and returns its index. A spare seed is one remembered from the previous run.
-// After its first dial, it is dialled only while no link is up.
+// Add adds a seed and returns its index. A spare seed is a seed that was saved in the previous run.
+// After the first dial, a spare seed is dialled only while no link is up.
 func (s *Seeds) Add(r Remote, spare bool) int {
 	s.all = append(s.all, seed{remote: r, spare: spare, pause: minSeedPause})
 	return len(s.all) - 1

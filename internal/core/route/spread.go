@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Fanout is the number of random peers to which a process forwards an update. The origin sends
-// the update to all its peers, so forwarding serves only those it cannot reach.
+// Fanout is the number of random peers to which a process forwards an update. The origin sends the
+// update to all its peers, so forwarding is needed only for nodes that the origin cannot reach.
 const Fanout = 3
 
 // MaxTells limits the gossip messages in flight to one peer. A slow peer catches up on skipped
@@ -77,14 +77,14 @@ func (s *Spread) Learned(from foci.NodeID, c *Changes) bool {
 	return s.Waiting()
 }
 
-// Moved records that our own entry has changed.
+// Moved records that this node's own entry has changed.
 func (s *Spread) Moved() { s.self = true }
 
-// Leave records that this node's entry announces its departure, which is its last message.
+// Leave records that this node's entry announces the node's departure. That entry is the last
+// gossip that the node sends.
 func (s *Spread) Leave() { s.self, s.leaving = true, true }
 
-// Finished records that a message of Flush got a response, was lost or could not be
-// sent.
+// Finished records that a message returned by Flush got a response, was lost or could not be sent.
 func (s *Spread) Finished(to foci.NodeID) {
 	if s.underway[to]--; s.underway[to] <= 0 {
 		delete(s.underway, to)
@@ -137,7 +137,7 @@ func (s *Spread) start(to foci.NodeID) {
 	s.underway[to]++
 }
 
-// some returns up to Fanout random peers, excluding about and from.
+// some returns up to Fanout random peers, excluding the two nodes given as arguments.
 func (s *Spread) some(about, from foci.NodeID, random func(n int) int) []foci.NodeID {
 	var out []foci.NodeID
 	for range 4 * Fanout { // allow for draws that hit an excluded peer
@@ -152,7 +152,7 @@ func (s *Spread) some(about, from foci.NodeID, random func(n int) int) []foci.No
 	return out
 }
 
-// Partner is a random peer to compare digests with; false when none is up.
+// Partner returns a random peer to compare digests with, or false if no peer is up.
 func (s *Spread) Partner(random func(n int) int) (foci.NodeID, bool) {
 	if len(s.up) == 0 {
 		return foci.NodeID{}, false

@@ -18,7 +18,7 @@ func (u *UpLog) Add(id foci.NodeID) {
 	u.count++
 }
 
-// Count is how many links came up so far.
+// Count returns the number of link-up events so far.
 func (u *UpLog) Count() uint64 { return u.count }
 
 // Since returns the nodes of the retained events after the first count events. It returns nil

@@ -7,19 +7,20 @@ type Want uint8
 
 // The desired states of a link.
 const (
-	Ignore Want = iota // the link stays as it is, if there is one
-	Dial               // a link is kept at the node's addresses
-	HangUp             // no link is kept: the node has left
+	Ignore Want = iota // leave any existing link unchanged
+	Dial               // maintain a link to the node's addresses
+	HangUp             // close the link, because the node has left
 )
 
-// Placed describes a node's entry in the layout. The zero value means that it has none.
+// Placed describes a node's entry in the layout. The zero value means that the node is not in the
+// layout.
 type Placed struct {
 	Is    bool
 	Addrs []Address
 }
 
-// Want returns the desired state of the link to a node for a process that uses tables, and the
-// addresses to dial: see [Routes.Usable].
+// Want returns the desired state of the link to a node, and the addresses to dial (see
+// [Routes.Usable]). tables lists the route tables that this process uses.
 func (r *Routes) Want(id foci.NodeID, layout Placed, tables []foci.Table) (Want, []Address) {
 	n := r.nodes[id]
 	switch {

@@ -3,7 +3,7 @@
 //
 // A pass covers the log as it was when the pass began. It runs as slowly as it can while still
 // finishing within the period, and never faster than its limit. By default the limit is a fixed
-// share of the disk's measured read rate and of its time. If period and limit conflict, the
+// share of the disk's measured read rate and of the disk's time. If period and limit conflict, the
 // limit wins and [Machine.Late] reports true. Steps yield to regular work for a bounded time.
 //
 // The package has no I/O, goroutines, locks or clock. The caller (the shell) does the

@@ -48,16 +48,16 @@ type Machine struct {
 	cfg      Config
 	state    State
 	measured int64         // measured is the disk's rate in bytes per second, or 0 if unknown.
-	rest     time.Duration // no step before this time
+	rest     time.Duration // earliest time of the next step
 	rested   time.Duration // length of the pause after the last step
 	waited   time.Duration // time spent yielding to regular work since that step
-	wanted   bool          // a pass was asked for
+	wanted   bool          // a pass was requested
 	saved    time.Duration // when the state was last saved
 	changed  bool          // changed reports whether the state has changed since it was saved.
 	urgent   bool          // urgent reports whether the state must be saved immediately.
 }
 
-// New resumes a scrub from its saved state. The first step runs no earlier than first.
+// New resumes a scrub from its saved state. The first step runs no earlier than the time first.
 func New(cfg Config, s State, first time.Duration) *Machine {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
@@ -81,7 +81,7 @@ func (m *Machine) Ask() {
 	}
 }
 
-// Asked reports whether a pass was asked for and has not ended.
+// Asked reports whether a pass was requested and has not finished yet.
 func (m *Machine) Asked() bool { return m.wanted || m.state.Phase != Idle && m.state.Asked }
 
 // Limit returns the maximum read rate in bytes per second.
@@ -161,7 +161,8 @@ func (m *Machine) mostWait(now time.Duration) time.Duration {
 	return min(m.rested, patience)
 }
 
-// Begun starts a pass over a log of total bytes that ends at end.
+// Begun starts a pass. end is the position at which the log ends, and total is the log's size in
+// bytes.
 func (m *Machine) Begun(now time.Duration, end Place, total int64) {
 	m.state = State{
 		Pass: m.state.Pass + 1, Phase: Log, Asked: m.wanted, Began: now, Ended: m.state.Ended,
@@ -218,7 +219,7 @@ func (m *Machine) stepped(now time.Duration, o *Outcome) {
 	m.rest = now + m.rested
 }
 
-// Unsaved reports whether the state is to be saved now.
+// Unsaved reports whether the state should be saved now.
 func (m *Machine) Unsaved(now time.Duration) bool {
 	return m.changed && (m.urgent || now-m.saved >= saveEach)
 }

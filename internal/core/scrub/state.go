@@ -24,7 +24,7 @@ const (
 	numPhases
 )
 
-// String is the name used in output.
+// String returns the phase's name as shown in output.
 func (p Phase) String() string {
 	return [...]string{"idle", "log", "index", ""}[min(p, numPhases)]
 }
@@ -40,7 +40,7 @@ type State struct {
 	Pass    uint64 // Pass is the number of the current or most recent pass, or 0 if there has been none.
 	Phase   Phase
 	Asked   bool          // the pass was requested, and runs at the rate limit
-	Began   time.Duration // since 1970; when the pass began
+	Began   time.Duration // when the pass began, as time since 1970
 	Ended   time.Duration // when the last complete pass ended; 0 if none has
 	At      Place         // At is the next log position to read.
 	End     Place         // End is the end of the log when the pass began.
@@ -63,7 +63,7 @@ func (s *State) Append(b []byte) []byte {
 	return codec.AppendU64(codec.AppendU64(b, s.Records), s.Bad)
 }
 
-// Decode reads a state from r, and fails r if the state is impossible.
+// Decode reads a state from r, and sets an error on r if the state is invalid.
 func (s *State) Decode(r *codec.Reader) {
 	s.Pass, s.Phase, s.Asked = r.U64(), Phase(r.U8()), r.Bool()
 	s.Began, s.Ended = time.Duration(r.I64()), time.Duration(r.I64())

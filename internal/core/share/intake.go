@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Intake is the admission control of a node for long request bodies. It admits a few bodies
-// for each backend, and queues the others until an admitted body has been stored. The sender
-// of a queued body gets no credit, so the rest of the body waits at the sender.
+// Intake is the admission control of a node for long request bodies. It admits a few bodies for
+// each backend, and queues the others until an admitted body has been stored. The sender of a
+// queued body gets no flow-control credit, so the rest of the body waits at the sender.
 //
 // The caller must:
 //
@@ -35,20 +35,20 @@ type Intake struct {
 	admitted   *Pool // announced bytes of admitted bodies
 	queued     *Pool // bytes that queued bodies may send without credit
 	lanes      map[foci.BackendID]*lane
-	queue      []*Ticket      // oldest first
-	open       []*Ticket      // admitted
-	waiters    map[uint64]int // queued tickets by sender
+	queue      []*Ticket      // queued tickets, oldest first
+	open       []*Ticket      // admitted tickets
+	waiters    map[uint64]int // number of queued tickets for each sender
 }
 
 const (
 	// slowSender is how long an admitted body that is still arriving counts against its backend.
-	// Afterwards it counts against its principal only, so a slow link does not keep a disk idle. If
-	// no bytes arrive for this long, the body counts against neither until more bytes arrive. A
-	// vanished sender therefore does not block other senders of the same principal.
+	// After that time, the body counts against its principal only, so a slow link does not keep a
+	// disk idle. If no bytes arrive for this long, the body counts against neither until more bytes
+	// arrive. A vanished sender therefore does not block other senders of the same principal.
 	slowSender = 2 * time.Second
 
-	// stuckAfter is how long a backend may hold complete bodies without finishing one.
-	// Afterwards no body is queued for the backend.
+	// stuckAfter is how long a backend may hold complete bodies without finishing one. After that
+	// time, no body is queued for the backend.
 	stuckAfter = 8 * time.Second
 )
 
@@ -66,7 +66,7 @@ type Ticket struct {
 	part     *Part         // part is the principal's share of Intake.admitted.
 	waiting  *Part         // waiting is the principal's share of Intake.queued.
 	since    time.Duration // since is when the body was admitted.
-	heard    time.Duration // heard is when received last changed.
+	heard    time.Duration // heard is when the number of received bytes last changed.
 	received int64
 	counted  bool // counted reports whether Size is included in lane.used.
 	reserved bool // reserved reports whether Size is taken from part.
@@ -99,8 +99,8 @@ type Verdict uint8
 // The verdicts. After QueueFull and Stuck the ticket has left the intake.
 const (
 	Admit     Verdict = iota + 1 // Grant credit for the rest of the body.
-	Wait                         // Grant no credit. From Tick: show the sender that the queue is alive.
-	QueueFull                    // Refuse the request. The queue moves, but has no place for it.
+	Wait                         // Grant no credit. If Tick returned this verdict, tell the sender that the body is still queued.
+	QueueFull                    // Refuse the request. The backend makes progress, but the queue is full.
 	Stuck                        // Refuse the request. Its backend makes no progress.
 )
 
@@ -110,10 +110,10 @@ type Decision struct {
 	Verdict Verdict
 }
 
-// NewIntake returns an intake for a process that holds at most memory bytes of requests, and
-// admits perBackend bytes for each backend. Admitted bodies get five eighths of the memory
-// and queued ones a quarter, both divided among principals as in a [Pool]. The last admitted
-// body may exceed a limit, so that short bodies cannot starve a long one.
+// NewIntake returns an intake for a process that holds at most memory bytes of requests, and admits
+// perBackend bytes for each backend. Admitted bodies get five eighths of the memory and queued
+// bodies get a quarter. Both amounts are divided among principals as in a [Pool]. The last admitted
+// body may exceed a limit, so that short bodies cannot starve a long body.
 func NewIntake(memory, perBackend int64) *Intake {
 	return &Intake{
 		perBackend: perBackend, admitted: New(memory / 8 * 5), queued: New(memory / 4),
@@ -121,7 +121,7 @@ func NewIntake(memory, perBackend int64) *Intake {
 	}
 }
 
-// Enter decides on a body whose head has arrived.
+// Enter returns the verdict for a body when the head of its request has arrived.
 func (n *Intake) Enter(now time.Duration, t *Ticket) Verdict {
 	if t.lane = n.lanes[t.Backend]; t.lane == nil {
 		t.lane = &lane{byPrincipal: map[Who]int64{}, bySender: map[uint64]int64{}}
@@ -159,8 +159,8 @@ func (n *Intake) Arrived(now time.Duration, t *Ticket) {
 	}
 }
 
-// Leave reports that a request has finished, and appends the bodies that are admitted in its
-// place. It does nothing for a ticket that has left.
+// Leave reports that a request has finished, and appends the bodies that are admitted in its place.
+// It does nothing for a ticket that has already left the intake.
 func (n *Intake) Leave(out []Decision, now time.Duration, t *Ticket) []Decision {
 	switch t.stage {
 	case outside:
@@ -213,8 +213,9 @@ func (n *Intake) hasRoom(t *Ticket) bool {
 	return t.lane.used < n.perBackend && !n.admitted.Over(t.part)
 }
 
-// admits reports whether t may begin now. If bodies on stuck backends hold all the room that t
-// needs, that room may never become free. Then t begins anyway, and the next body waits for t.
+// admits reports whether t may be admitted now. If bodies on stuck backends hold all the room that
+// t needs, that room may never become free. In that case t is admitted anyway, and the next body
+// waits for t.
 func (n *Intake) admits(now time.Duration, t *Ticket) bool {
 	if n.hasRoom(t) {
 		return true
@@ -308,7 +309,7 @@ func (n *Intake) charge(t *Ticket, backend, principal bool) {
 	t.counted, t.reserved = backend, principal
 }
 
-// add changes a counter, and deletes it at zero.
+// add adds to a counter in a map, and deletes the entry when it reaches zero.
 func add[K comparable, V int | int64](counters map[K]V, key K, n V) {
 	if counters[key] += n; counters[key] == 0 {
 		delete(counters, key)

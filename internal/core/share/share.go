@@ -71,7 +71,7 @@ func (p *Pool) Join(w Who) *Part {
 	return h
 }
 
-// Leave ends a Join.
+// Leave undoes one call of Join.
 func (p *Pool) Leave(h *Part) {
 	h.pins--
 	p.drop(h)

@@ -12,7 +12,7 @@ import (
 // Attempt is one entry of a [History].
 type Attempt struct {
 	Number uint32
-	At     time.Duration // after the request was submitted
+	At     time.Duration // time since the request was submitted
 	Peer   foci.NodeID
 	Relay  foci.NodeID
 	Table  foci.Table // route table used, if Sent
@@ -61,7 +61,7 @@ func (h *History) Detail() string {
 // Unwrap returns Last.
 func (h *History) Unwrap() error { return h.Last }
 
-// String names the time, the peer, the table and the result.
+// String formats the attempt's time, peer, table and result.
 func (a Attempt) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "attempt %d after %v to %s", a.Number, a.At.Round(time.Millisecond), a.Peer.Short())
@@ -90,7 +90,7 @@ const (
 	lastKept  = 13
 )
 
-// attemptLog keeps the first and the last attempts in 196 bytes.
+// attemptLog keeps the first few and the last few attempts of a request in 196 bytes.
 type attemptLog struct {
 	entries [firstKept + lastKept]attemptEntry
 	n       uint32 // total number of attempts
@@ -112,7 +112,7 @@ const (
 	answered
 )
 
-// entry is the entry of attempt n; nil if it is no longer kept.
+// entry returns the entry for attempt n, or nil if that entry has been dropped.
 func (l *attemptLog) entry(n uint32) *attemptEntry {
 	switch {
 	case n == 0 || n > l.n || n > firstKept && l.n-n >= lastKept:
@@ -132,7 +132,7 @@ func (l *attemptLog) begin(after time.Duration, peer, relay uint16, ask bool) {
 	}
 }
 
-// end records the result of an attempt; only the first one counts.
+// end records the result of an attempt. Later results for the same attempt are ignored.
 func (l *attemptLog) end(n uint32, result foci.Kind) {
 	if e := l.entry(n); e != nil && e.flags&answered == 0 {
 		e.result = result
@@ -140,7 +140,7 @@ func (l *attemptLog) end(n uint32, result foci.Kind) {
 	}
 }
 
-// history makes the History of a log.
+// history builds a History from an attempt log.
 func (m *Machine) history(l *attemptLog, last error) *History {
 	h := &History{Last: last, Omitted: max(0, int(l.n)-firstKept-lastKept)}
 	for n := uint32(1); n <= l.n; n++ {

@@ -11,13 +11,13 @@ type AttemptOutcome uint8
 
 // The outcomes of an attempt.
 const (
-	// NotSent: no channel took the attempt. The replica will never receive it.
+	// NotSent means that no channel accepted the attempt. The replica will never receive it.
 	NotSent AttemptOutcome = iota + 1
-	// Refused: the replica responded with an error. [foci.Kind.NotApplied] reports whether the
-	// error rules out that the mutation was applied.
+	// Refused means that the replica responded with an error. [foci.Kind.NotApplied] reports
+	// whether the error rules out that the mutation was applied.
 	Refused
-	// Lost: the channel failed after accepting the attempt, or the relay lost its channel to
-	// the replica. The replica may have applied the mutation, or may apply it later.
+	// Lost means that the channel failed after accepting the attempt, or that the relay lost its
+	// channel to the replica. The replica may have applied the mutation, or may apply it later.
 	Lost
 	// Answered means that the replica responded without an error.
 	Answered
@@ -37,14 +37,14 @@ type Delivery struct {
 	Epoch          foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
 	// Overload is the kind of overload that the replica reported with Busy, or zero.
 	Overload wire.Overload
-	// Relayed: the relay itself failed, not the replica behind it.
+	// Relayed reports that the relay itself failed, not the replica behind it.
 	Relayed bool
-	// Moved: the attempt was sent twice, because its first channel was lost. The
+	// Moved reports that the attempt was sent twice, because its first channel was lost. The
 	// refusal of one copy does not show whether the other was applied.
 	Moved bool
 }
 
-// kind is the kind of the failure, which decides what is done next.
+// kind returns the error kind of the failure, which determines the next action.
 func (d *Delivery) kind() foci.Kind {
 	k := foci.KindOf(d.Err)
 	switch {

@@ -31,13 +31,17 @@
 //
 // # How a request ends
 //
-//	answer, or Have says stored     success
-//	the replica refuses             its error: StaleLayout, NotReady, Conflict, …
-//	counter at zero                 Stalled
-//	no path to the owner            NoRoute, at once, unless a mutation may already be there
-//	deadline, cancel or close       OutcomeUnknown for a mutation that may have been applied; else
-//	                                Canceled or Closed as told; else the last obstacle: Unreachable, NoRoute,
-//	                                Busy, or Stalled when the peer was silent
+//   - It succeeds if the replica responds without an error, or if a Have response says that the
+//     record is stored.
+//   - It fails with the replica's error, such as StaleLayout, NotReady or Conflict, if the replica
+//     refuses the request.
+//   - It fails with Stalled if the resend counter reaches zero.
+//   - It fails with NoRoute at once if there is no path to the owner, unless the request is a
+//     mutation that may already have reached the replica.
+//   - At its deadline, or on Cancel or Close, a mutation that may have been applied fails with
+//     OutcomeUnknown. Any other request fails with Canceled after Cancel, and with Closed after
+//     Close. At the deadline it fails with the most recent cause of delay: Unreachable, NoRoute,
+//     Busy, or Stalled if the peer was silent.
 //
 // After each failure Outcome.MayApply reports whether the mutation may have been
 // applied, or may still be.

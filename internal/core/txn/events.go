@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Sent records that an attempt may reach the replica from now on. Resends avoid the channel ch,
-// if it is not zero. The table is used only in status output.
+// Sent records that an attempt was handed to a channel and may reach the replica. Resends avoid the
+// channel ch, if it is not zero. The table is used only in status output.
 func (m *Machine) Sent(id ReplicaRequestID, attempt uint32, ch Channel, table foci.Table) {
 	p := m.find(id)
 	if p == nil || attempt == 0 || attempt > p.attempt {
@@ -90,7 +90,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 		p.state = storing
 		if (p.refunds < maxRefunds || mutant.On(mutant.EndlessWork)) && !mutant.On(mutant.WorkIsSilence) {
 			p.refunds++
-			p.left = min(p.left+1, maxResends) // the replica is working, so refund the resend
+			p.left = min(p.left+1, maxResends) // the replica is still storing the record, so this resend does not count against the limit
 		}
 		m.schedule(p, m.now+p.stallTimeout())
 		return out
@@ -122,7 +122,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	case foci.Busy:
 		if d.Overload != 0 && p.room == hasRoom {
 			m.overloaded(p, d.Overload)
-			m.backOff(p, retryAfter(d.Err)) // keep the window space: a request sent instead would be refused too
+			m.backOff(p, retryAfter(d.Err)) // keep the window space, because another request sent in its place would be refused too
 			return out
 		}
 		return m.retryLater(out, p, retryAfter(d.Err))
@@ -160,7 +160,7 @@ func (m *Machine) Expire(out []Effect, now time.Duration, id ReplicaRequestID) [
 	return out
 }
 
-// Close ends every request, in the order of submission; Submit fails from now on.
+// Close ends every request, in the order of submission. Later calls of Submit fail.
 func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	m.advance(now)
 	m.closed = true
@@ -172,7 +172,8 @@ func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// Tick runs the timers that are due: stalls, delays after Busy, turns in send windows, and deadlines.
+// Tick runs the timers that are due: stalls, delays after Busy, queued requests that got space in a
+// send window, and deadlines.
 func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	m.advance(now)
 	for len(m.timers) > 0 && m.timers[0].due <= m.now {

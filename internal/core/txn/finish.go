@@ -26,7 +26,8 @@ func (m *Machine) finish(out []Effect, p *pending, o Outcome) []Effect {
 	return out
 }
 
-// fail ends a request with an error of a kind; last is the last error reported, or nil.
+// fail ends a request with an error of the given kind. last is the most recently reported error, or
+// nil.
 func (m *Machine) fail(out []Effect, p *pending, kind foci.Kind, last error) []Effect {
 	e := &foci.Error{Kind: kind, Err: m.history(&p.log, last)}
 	if p.peer != noPeer {
@@ -76,7 +77,7 @@ func (m *Machine) expire(out []Effect, p *pending) []Effect {
 	}
 	switch {
 	case p.waiting() || p.state == storing:
-		// A query that got no response, or a mutation that no channel took.
+		// The request is a query that got no response, or a mutation that no channel accepted.
 		if p.mutation {
 			return m.fail(out, p, foci.Busy, nil)
 		}

@@ -13,12 +13,13 @@ import (
 // for [LinePatience], every waiting chunk is sent and is bounded only by its own timeout. Chunks
 // without a quorum therefore delay the others only briefly.
 //
-// A Line is pure. The caller calls Join before it sends a chunk, Leave when the chunk has ended
-// or stops waiting, and Tick at the time of Due. The zero value is an empty line.
+// A Line does no I/O and has no clock. The caller calls Join before it sends a chunk, Leave when
+// the chunk has ended or stops waiting, and Tick at the time that Due returns. The zero value is an
+// empty line.
 type Line struct {
 	limit   int
 	running int
-	round   uint64        // round counts how often Tick has stopped counting the running chunks.
+	round   uint64        // round counts how often Tick has exempted the running chunks from the limit.
 	moved   time.Duration // moved is when a chunk was last stored, or the line was last empty.
 	waiting []*Place      // waiting is sorted by Since.
 }
@@ -28,15 +29,15 @@ const LinePatience = 5 * time.Second
 
 // Place is one chunk in a [Line].
 type Place struct {
-	Since time.Duration // Since is when the chunk's upload last joined the end of the line. Earlier goes first.
+	Since time.Duration // Since is when the chunk's upload last joined the end of the line. Chunks with an earlier time are sent first.
 	Ref   any           // Ref is for the caller's use.
 
 	round   uint64
 	counted bool
 }
 
-// Join reports whether a chunk may go at once. If not, a later Leave or Tick returns it.
-// limit is the number of chunks that may run at a time.
+// Join reports whether a chunk may be sent immediately. If not, a later call of Leave or Tick
+// returns the chunk. limit is the number of chunks that may run at a time.
 func (l *Line) Join(now time.Duration, p *Place, limit int) bool {
 	l.limit = limit
 	if l.running == 0 {
@@ -54,7 +55,7 @@ func (l *Line) Join(now time.Duration, p *Place, limit int) bool {
 	return false
 }
 
-// Leave removes a chunk, and returns the chunks that may go in its place.
+// Leave removes a chunk, and returns the chunks that may be sent in its place.
 func (l *Line) Leave(now time.Duration, p *Place, stored bool) (next []*Place) {
 	if stored {
 		l.moved = now
@@ -73,7 +74,7 @@ func (l *Line) Leave(now time.Duration, p *Place, stored bool) (next []*Place) {
 	return next
 }
 
-// Due returns when Tick must be called, if chunks wait.
+// Due returns when Tick must be called. The result applies only while chunks are waiting.
 func (l *Line) Due() time.Duration { return l.moved + LinePatience }
 
 // Tick returns all waiting chunks if none has been stored for LinePatience. Neither they nor

@@ -24,10 +24,10 @@ type Machine struct {
 	generation uint64
 	vacant     []uint32   // indices of free slots
 	spare      []*pending // finished requests, kept for reuse
-	timers     []*pending // heap by due; holds every pending request
+	timers     []*pending // heap of all pending requests, ordered by due time
 	peers      []*peer    // peers[noPeer] is where requests without a path wait
 	index      map[foci.NodeID]uint16
-	down       int        // peers that are not up
+	down       int        // number of peers that are not up
 	scratch    []*pending // temporary storage within one call
 	stats      Counters
 }
@@ -93,7 +93,7 @@ func (m *Machine) admit(request *ReplicaRequest) error {
 	return nil
 }
 
-// accept gives the request its slot, counter and timer.
+// accept assigns a slot, a resend counter and a timer to the request.
 func (m *Machine) accept(request *ReplicaRequest) *pending {
 	var p *pending
 	if n := len(m.spare); n > 0 {
@@ -133,7 +133,7 @@ func (m *Machine) accept(request *ReplicaRequest) *pending {
 	return p
 }
 
-// find is the pending request of an id, or nil.
+// find returns the pending request with the given ID, or nil.
 func (m *Machine) find(id ReplicaRequestID) *pending {
 	at := id & slotMask
 	if uint64(at) >= uint64(len(m.slots)) || m.slots[at].generation != uint64(id>>slotBits) {
@@ -175,7 +175,7 @@ func (m *Machine) idle() {
 	m.forgetPeers()
 }
 
-// advance sets the time, which never goes back.
+// advance updates the machine's current time, which never decreases.
 func (m *Machine) advance(now time.Duration) { m.now = max(m.now, now) }
 
 // Parked reports whether a request waits for its peer, or for a path.
@@ -187,5 +187,5 @@ func (m *Machine) Parked(id ReplicaRequestID) bool {
 // Len is the number of pending requests.
 func (m *Machine) Len() int { return m.count }
 
-// Bytes is the payload of the pending requests that is held in memory.
+// Bytes returns the number of payload bytes that pending requests hold in memory.
 func (m *Machine) Bytes() int64 { return m.bytes }

@@ -21,7 +21,7 @@ type line[T comparable] struct {
 	head int
 }
 
-// NewOrder makes an order in which at most limit operations wait.
+// NewOrder returns an Order in which at most limit operations may wait.
 func NewOrder[K, T comparable](limit int) *Order[K, T] {
 	return &Order[K, T]{limit: limit, lines: make(map[K]*line[T])}
 }
@@ -79,5 +79,5 @@ func (o *Order[K, T]) Withdraw(key K, op T) bool {
 	return true
 }
 
-// Len is the number of keys in use and of operations that wait.
+// Len returns the number of keys in use and the number of waiting operations.
 func (o *Order[K, T]) Len() (keys, waiting int) { return len(o.lines), o.waiting }

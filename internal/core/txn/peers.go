@@ -16,7 +16,7 @@ const (
 	idlePeers = 64 // unreachable peers that may be remembered while the machine is idle
 )
 
-// peer is the first node of the paths of requests: a replica or a relay.
+// peer is the first hop of the path of some requests: either a replica's node or a relay.
 type peer struct {
 	id       foci.NodeID
 	up       bool
@@ -100,7 +100,7 @@ func (m *Machine) scouts(p *pending, at uint16) bool {
 	return q.scout == p
 }
 
-// relieve makes another request the scout when the current scout ends or is routed.
+// relieve makes another request the scout when the current scout finishes or finds a path.
 func (m *Machine) relieve(p *pending) {
 	q := m.peers[p.first]
 	if q.scout != p {
@@ -131,7 +131,7 @@ func sortBySubmission(requests []*pending) {
 	slices.SortFunc(requests, func(a, b *pending) int { return cmp.Compare(a.seq, b.seq) })
 }
 
-// PeerUp reports that a peer is reachable. All requests that wait for it are sent at once, in
+// PeerUp reports that a peer is reachable. All requests that wait for the peer are sent at once, in
 // the order of submission.
 func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.advance(now)
@@ -151,8 +151,8 @@ func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Ef
 	return out
 }
 
-// PeerDown reports that no channel to a peer is left. Its requests are routed again: they
-// take another path, or wait for the peer, which costs no resends.
+// PeerDown reports that no channel to a peer is left. Its requests are routed again: they take
+// another path, or wait for the peer. Neither counts against the resend limit.
 func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.advance(now)
 	at, ok := m.index[node]

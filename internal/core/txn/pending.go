@@ -10,11 +10,11 @@ import (
 type state uint8
 
 const (
-	parked   state = iota // no path now: waits for its peer, for routes or for its deadline
+	parked   state = iota // has no path; waits for its peer, for new routes or for its deadline
 	inFlight              // transmitted, no response yet
 	asking                // Have was sent, no response yet
-	storing               // Have said that the replica is storing it
-	backoff               // will be sent again when its timer says so
+	storing               // the Have response said that the replica is still storing the record
+	backoff               // will be resent when its timer fires
 	queued                // waits for its turn in a send window
 )
 
@@ -35,34 +35,34 @@ type pending struct {
 	size       int64
 	channel    Channel  // the channel of the last attempt that was sent
 	prev, next *pending // links in the request list of peers[first]
-	sent       uint64   // bit n-1: attempt n was sent with the full request
-	undone     uint64   // bit n-1: attempt n certainly changed nothing
+	sent       uint64   // bit n-1 is set if attempt n was sent with the full request
+	undone     uint64   // bit n-1 is set if attempt n certainly changed nothing
 	attempt    uint32
 	heapAt     int32
 	left       int16  // resends remaining
 	peer       uint16 // index of the node that serves the target
 	first      uint16 // index of the first hop: peer, or the relay
-	bodyAt     uint16 // the peer that was last sent the request
+	bodyAt     uint16 // index of the peer to which the full request was last sent
 	class      foci.Class
 	state      state
 	room       room
-	cause      foci.Kind // the most recent obstacle
+	cause      foci.Kind // the most recent reason why the request could not complete
 	backoffs   uint8
-	losses     uint8 // channels lost
+	losses     uint8 // number of channels lost under this request
 	grown      uint8 // how often its stall time has doubled
-	refunds    uint8 // resends refunded because the replica was storing
+	refunds    uint8 // resends that were not counted because the replica was still storing the record
 	setbacks   uint8 // failed attempts: see maxSetbacks
 	shrinks    uint8 // shrinks is the value of window.shrinks when the request was last sent.
-	advanced   bool  // bytes of the current attempt have moved
+	advanced   bool  // bytes of the current attempt have been transferred
 	mutation   bool
 	reread     bool // its payload is not in memory
 	canAsk     bool
 	asked      bool // the latest attempt was a Have request
-	beyond     bool // an attempt that sent and undone do not track may have been applied
+	beyond     bool // an attempt beyond the range of the sent and undone bitmaps may have been applied
 	log        attemptLog
 }
 
-// bit is an attempt's bit in sent and undone; 0 if it has none.
+// bit returns an attempt's bit in the sent and undone bitmaps, or 0 if the attempt has no bit.
 func bit(attempt uint32) uint64 {
 	if attempt < 1 || attempt > 64 {
 		return 0

@@ -17,8 +17,8 @@ const (
 	regrowth = 8
 )
 
-// Advanced reports that the replica has taken more bytes of a request's long payload. The
-// requests that are queued behind it make progress, too.
+// Advanced reports that the replica has received more bytes of a request's long payload. This also
+// counts as progress for the requests that are queued behind that request.
 func (m *Machine) Advanced(now time.Duration, id ReplicaRequestID) {
 	m.advance(now)
 	if p := m.find(id); p != nil && p.setbacks <= maxSetbacks {
@@ -27,9 +27,9 @@ func (m *Machine) Advanced(now time.Duration, id ReplicaRequestID) {
 	}
 }
 
-// LastProgress returns when a request with a long payload last made progress, or 0 if it has made none.
-// A request makes progress when the replica takes its bytes. While the request waits for its turn at a
-// reachable peer, the progress of other requests in its window counts too.
+// LastProgress returns when a request with a long payload last made progress, or 0 if it has made
+// none. A request makes progress when the replica receives its bytes. While the request waits for
+// its turn at a reachable peer, the progress of other requests in its window counts too.
 func (m *Machine) LastProgress(id ReplicaRequestID) time.Duration {
 	p := m.find(id)
 	if p == nil {
@@ -51,8 +51,9 @@ func (m *Machine) acknowledged(p *pending) {
 }
 
 // setBack records a failed attempt. An attempt does not count as failed if an overloaded peer
-// refused it before taking any bytes. A full queue never counts: the peer refuses the head, but
-// the first bytes of the body may have moved by the time the refusal arrives.
+// refused it before receiving any bytes. A refusal because of a full queue never counts as a
+// failure. The peer refuses such a request based on its head, although the first bytes of the body
+// may have been transferred by the time the refusal arrives.
 func (p *pending) setBack(overload wire.Overload) {
 	if overload == 0 || overload != wire.QueueFull && p.advanced {
 		p.setbacks = min(p.setbacks+1, maxSetbacks+1)
@@ -60,8 +61,8 @@ func (p *pending) setBack(overload wire.Overload) {
 	p.advanced = false
 }
 
-// overloaded halves the window of a request that an overloaded peer has refused. If several requests that
-// were in flight together are refused, the window is halved only once.
+// overloaded halves the send window after an overloaded peer has refused a request. If several
+// requests that were in flight together are refused, the window is halved only once.
 func (m *Machine) overloaded(p *pending, overload wire.Overload) {
 	w := m.windowOf(p)
 	if p.shrinks == w.shrinks {

@@ -20,7 +20,7 @@ type Path struct {
 	Relay foci.NodeID // the node that forwards requests to Peer; zero for a direct path
 }
 
-// first is the first node of the path: the relay, if any, else the peer.
+// first returns the first hop of the path: the relay if there is one, and otherwise the peer.
 func (h Path) first() foci.NodeID {
 	if h.Relay.IsZero() {
 		return h.Peer
@@ -70,7 +70,7 @@ type Action uint8
 const (
 	Transmit Action = iota + 1 // send the request to Peer, through Relay
 	Ask                        // send Have to Peer, through Relay; the response is a *wire.HaveReply
-	Finish                     // call the request's caller back; exactly one for each request
+	Finish                     // return the outcome to the requester; emitted exactly once for each request
 )
 
 // Effect is an action for the shell to carry out. Effects of different requests are
@@ -92,9 +92,9 @@ type Outcome struct {
 	Msg      codec.Message // the response; nil if Stored
 	Body     []byte        // the response body
 	Stored   bool          // a Have response confirmed the record, which counts as an acknowledgement
-	Err      error         // nil: success; else a *foci.Error whose cause is a *History
+	Err      error         // nil on success; otherwise a *foci.Error whose cause is a *History
 	Epoch    foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
-	MayApply bool          // with Err: the mutation may have been, or may still be, applied
+	MayApply bool          // set only with Err: the mutation may have been applied, or may still be
 	Peer     foci.NodeID
 	Attempts int
 	Took     time.Duration
@@ -104,15 +104,15 @@ type Outcome struct {
 type Config struct {
 	Route       Router
 	MaxRequests int           // limit on pending requests; 0 = 65,536
-	MaxBytes    int64         // limit on their payload bytes in memory; 0 = 256 MiB
-	Stall       time.Duration // 0 = 2 s; at least 1 ms
-	Resends     int           // 0 = 5; < 0 = none
+	MaxBytes    int64         // limit on the payload bytes that pending requests hold in memory; 0 = 256 MiB
+	Stall       time.Duration // default response timeout, at least 1 ms; 0 = 2 s
+	Resends     int           // maximum resends after stalls; 0 = 5; < 0 = none
 	Growth      int           // maximum doublings of a request's stall time; 0 = 3; < 0 = none
 	AskAbove    int           // payload bytes above which a resend starts with Have; 0 = 16 KiB
 	Window      int64         // limit on unacknowledged large-payload bytes per peer and class; 0 = 32 MiB
 }
 
-// The defaults of [Config], and the bounds of waiting after Busy.
+// The defaults of [Config], and the limits on the delay after a Busy error.
 const (
 	DefaultMaxRequests = 1 << 16
 	DefaultMaxBytes    = 256 << 20
@@ -127,7 +127,7 @@ const (
 	maxBackoff    = time.Second
 	maxRetryAfter = 5 * time.Second // caps the delay that a replica can request
 	maxResends    = 1 << 12
-	maxRefunds    = 3 // resends refunded while a replica reports "storing"; bounded because its disk may hang
+	maxRefunds    = 3 // maximum resends not counted while a replica reports "storing"; bounded because its disk may hang
 	maxGrowth     = 6
 	quickResends  = 3 // immediate resends after lost channels, before backoff starts
 )

@@ -53,8 +53,8 @@ func (m *Machine) noPath(out []Effect, p *pending, path Path, err error) []Effec
 	return m.fail(out, p, p.cause, err)
 }
 
-// awaitRoute parks a request whose peer is unreachable. If the router gave a time after which
-// there may be another path, one waiting request asks the router again then.
+// awaitRoute parks a request whose peer is unreachable. If the router reported a time after which
+// another path may exist, one of the waiting requests calls the router again at that time.
 func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, after time.Duration) []Effect {
 	p.cause = foci.Unreachable
 	to, ok := m.intern(path.Peer)
@@ -70,7 +70,8 @@ func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, after time.Dur
 		m.park(p, next)
 		return out
 	}
-	// The router knows of the loss before the machine, or named no peer.
+	// Either the router learned that the peer is down before this machine did, or the router
+	// returned no peer.
 	return m.retryLater(out, p, 0)
 }
 
@@ -139,8 +140,8 @@ func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Ef
 	return out
 }
 
-// backOff delays a request by an exponential backoff with jitter. The delay is at least after, which is
-// capped at maxRetryAfter.
+// backOff delays a request by an exponential backoff with jitter. The delay is at least the
+// parameter after, which is capped at maxRetryAfter.
 func (m *Machine) backOff(p *pending, after time.Duration) {
 	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)
 	wait = max(wait, min(after, maxRetryAfter))
@@ -152,7 +153,7 @@ func (m *Machine) backOff(p *pending, after time.Duration) {
 	m.schedule(p, m.now+wait)
 }
 
-// retryAfter is the RetryAfter of an error.
+// retryAfter returns the RetryAfter value of an error.
 func retryAfter(err error) time.Duration {
 	var e *foci.Error
 	if errors.As(err, &e) {

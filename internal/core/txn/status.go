@@ -7,17 +7,17 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Counters count what happened since the machine was made.
+// Counters holds event counts since the machine was created.
 type Counters struct {
 	Submitted   uint64 `json:"submitted"`
 	Refused     uint64 `json:"refused"`     // rejected by Submit
-	Transmitted uint64 `json:"transmitted"` // requests, the resent ones included
+	Transmitted uint64 `json:"transmitted"` // requests sent, including resends
 	Asked       uint64 `json:"asked"`       // Have requests sent before resending a body
 	Resent      uint64 `json:"resent"`      // attempts after the first
 	Stalls      uint64 `json:"stalls"`
-	Backoffs    uint64 `json:"backoffs"` // waits after Busy and the like
+	Backoffs    uint64 `json:"backoffs"` // delays after Busy and similar errors
 	Parked      uint64 `json:"parked"`
-	Unparked    uint64 `json:"unparked"` // sent because the peer came back
+	Unparked    uint64 `json:"unparked"` // requests sent because their peer became reachable again
 	Done        uint64 `json:"done"`
 	Failed      uint64 `json:"failed"`
 	Expired     uint64 `json:"expired"` // failures caused by the deadline
@@ -43,8 +43,8 @@ type Status struct {
 	Ref      any              `json:"-"`
 }
 
-// Pending yields the pending requests, in no order. The machine must not be used
-// meanwhile.
+// Pending yields the pending requests, in any order. The machine must not be used during the
+// iteration.
 func (m *Machine) Pending(now time.Duration) iter.Seq[Status] {
 	return func(yield func(Status) bool) {
 		for _, p := range m.timers {
@@ -53,7 +53,7 @@ func (m *Machine) Pending(now time.Duration) iter.Seq[Status] {
 				Size: p.size, Age: max(now, m.now) - p.submitted, Attempts: int(p.attempt), Left: int(p.left), Ref: p.ref,
 			}
 			if p.lacksPath() {
-				s.State = stateNames[parked] // the difference does not matter to an operator
+				s.State = stateNames[parked] // report any request without a path as parked; the exact state does not matter to an operator
 			}
 			if p.first != p.peer {
 				s.Relay = m.peers[p.first].id

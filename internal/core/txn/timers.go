@@ -15,7 +15,7 @@ func (m *Machine) NextWake() (time.Duration, bool) {
 	return m.timers[0].due, true
 }
 
-// push gives a request its timer.
+// push adds a request to the timer heap.
 func (m *Machine) push(p *pending, due time.Duration) {
 	p.due = due
 	p.heapAt = int32(len(m.timers))
@@ -29,7 +29,7 @@ func (m *Machine) schedule(p *pending, due time.Duration) {
 	m.fix(int(p.heapAt))
 }
 
-// remove takes a request's timer away.
+// remove removes a request from the timer heap.
 func (m *Machine) remove(p *pending) {
 	at, end := int(p.heapAt), len(m.timers)-1
 	last := m.timers[end]

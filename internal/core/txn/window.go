@@ -14,16 +14,16 @@ import (
 // sender, where they cost the peer nothing. The window shrinks when the peer reports overload:
 // see progress.go.
 type window struct {
-	used    int64         // bytes of the requests that have room
+	used    int64         // bytes of the requests that hold window space
 	queue   []*pending    // requests that wait for room, oldest first
 	cut     int64         // bytes by which the window is smaller than Config.Window
 	shrinks uint8         // how often it has shrunk, modulo 256
 	moved   time.Duration // when a request last made progress
 }
 
-// room records whether a request holds, or waits for, space in the window of its replica's
-// node. The path to the node does not matter. Space is held for one attempt only, so that a
-// stalled or refused request does not block requests to the node's other backends.
+// room records whether a request holds, or waits for, space in the window of its replica's node.
+// The path to the node does not matter. Space is held for one attempt only, so that a stalled or
+// refused request does not block requests to the node's other backends.
 type room uint8
 
 const (
@@ -48,9 +48,9 @@ func (m *Machine) fits(w *window, p *pending) bool {
 	return w.used == 0 || w.used+p.size <= m.cfg.Window-w.cut
 }
 
-// keepsRoom reports whether a request may keep the window space that it holds. A queued request
-// always may. A request that an overloaded peer refused may only if it still fits the shrunken
-// window.
+// keepsRoom reports whether a request may keep the window space that it holds. A queued request may
+// always keep it. A request that an overloaded peer refused may keep it only if it still fits the
+// shrunken window.
 func (m *Machine) keepsRoom(p *pending) bool {
 	if p.state != backoff {
 		return p.state == queued
@@ -60,7 +60,7 @@ func (m *Machine) keepsRoom(p *pending) bool {
 }
 
 // enterWindow reports whether a request may be sent now. If not, the request is queued, and only
-// its deadline runs.
+// its deadline timer runs.
 func (m *Machine) enterWindow(p *pending) bool {
 	invariant.Check(p.room != awaitsRoom, "a leg is not routed while it is queued")
 	if p.size <= longPayload || p.room == hasRoom || mutant.On(mutant.NoSendWindow) {
