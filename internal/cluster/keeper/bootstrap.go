@@ -41,8 +41,8 @@ func (k *Keeper) bootstrap(s *server, now *layout.Snapshot) (wait string, err er
 	keepers := now.KeeperIDs()
 	asked := slices.Clone(keepers)
 	if !now.Begins() {
-		// A Raft cluster has existed. Its servers may be on nodes that are not keepers
-		// any more, but never on nodes outside the layout (see Keeper.check).
+		// A Raft cluster has existed. Its servers may be on former keepers, but never on nodes outside the
+		// layout (see Keeper.check).
 		for i := range now.Nodes {
 			if id := now.Nodes[i].ID; !slices.Contains(keepers, id) {
 				asked = append(asked, id)

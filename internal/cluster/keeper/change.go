@@ -13,7 +13,7 @@ import (
 type change struct {
 	proposal [16]byte // random ID; distinguishes a retry from another proposal with the same base
 	base     foci.Epoch
-	epoch    foci.Epoch // of the layout
+	epoch    foci.Epoch // the epoch of the new layout
 	cluster  string
 	text     []byte // the layout, as [layout.Layout.Marshal] prints it
 }

@@ -22,12 +22,12 @@ const (
 // verdict is a leader's response to a proposal.
 type verdict struct {
 	outcome  byte
-	kind     foci.Kind // with msg and fix, the error of outcomeRefused
+	kind     foci.Kind // kind, msg and fix describe the error if the outcome is outcomeRefused
 	msg, fix string
 	present  []byte // the current layout, if the proposal was based on an older one
 }
 
-const maxText = 512 // bytes of an error's text
+const maxText = 512 // maximum length of an error text, in bytes
 
 // Append implements [codec.Message].
 func (v *verdict) Append(b []byte) []byte {
@@ -54,7 +54,7 @@ func refused(err error) *verdict {
 	return v
 }
 
-// decide is the leader's part of Propose.
+// decide handles a proposal on the leader. It is the leader's side of Propose.
 func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 	s := k.server.Load()
 	if s == nil || !s.leads() {
@@ -101,8 +101,7 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 // other than its epoch.
 func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layout.Layout) error {
 	if now := k.c.Host.Layout(); now != nil && s.epoch() < now.Epoch {
-		// Either this server has not applied all that is committed, or the keepers have
-		// lost layouts.
+		// Either this server has not applied all committed entries, or the keepers have lost layouts.
 		if err := finish(ctx, r.Barrier(k.c.Heartbeat)); err != nil {
 			return foci.Errorf(foci.Busy, "the keepers are electing a leader: %w", err)
 		}

@@ -12,15 +12,15 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// DefaultHeartbeat is Config.Heartbeat if that is zero.
+// DefaultHeartbeat is the value used when Config.Heartbeat is zero.
 const DefaultHeartbeat = 1500 * time.Millisecond
 
 // Host is the node that a Keeper runs on.
 type Host interface {
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
-	// Worked returns the highest epoch that a backend has used but that the node's
-	// layout does not account for, or 0 if there is none.
+	// Worked returns the highest epoch that a backend has used but that the node's layout does not account
+	// for, which means that the node has lost a layout. It returns 0 if there is no such epoch.
 	Worked() foci.Epoch
 	// Doubt returns the reason why the node distrusts its layout and is out of
 	// quorum, or nil.
@@ -48,26 +48,26 @@ type Config struct {
 	// messages per interval.
 	Heartbeat time.Duration
 
-	// Idle is how long a keeper without a directory waits after startup before it
-	// creates one. A message or proposal ends the wait early. A cluster that lives
-	// for only seconds thus never starts Raft.
+	// Idle is how long a keeper without a directory waits after startup before it creates the directory. A
+	// message or proposal ends the wait early. A cluster that lives for only seconds thus never starts
+	// Raft.
 	Idle time.Duration
 }
 
 // MaxMessage is the maximum size of a message or response, in bytes.
 const MaxMessage = maxChange + 1024
 
-// Keeper is a node's part in changing the layout. All methods are safe for concurrent use.
+// Keeper handles layout changes on one node. All methods are safe for concurrent use.
 type Keeper struct {
 	c      Config
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run has returned
 
 	server  atomic.Pointer[server] // written only by run; nil if this node is not a keeper
 	trouble atomic.Pointer[string] // why the server is not running; nil if there is no problem
 	wake    chan struct{}          // capacity 1; wakes run
-	wanted  atomic.Bool            // a message or a proposal has come
+	wanted  atomic.Bool            // set once a message or a proposal has arrived; ends the Config.Idle delay
 	began   time.Time
 	news    atomic.Bool   // recheck the Raft membership even if the layout is unchanged
 	slots   chan struct{} // semaphore for the proposals that this leader is processing
@@ -114,8 +114,8 @@ func (k *Keeper) want() {
 	}
 }
 
-// Serve handles a message that the node from sent with Host.Call. Errors are
-// meant to be returned to that node.
+// Serve handles a message that another node sent with Host.Call. The argument from identifies the
+// sender. The caller should return any error to the sender.
 func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte, error) {
 	if k.ctx.Err() != nil {
 		return nil, foci.Errorf(foci.Closed, "the node is shutting down")

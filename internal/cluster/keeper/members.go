@@ -54,7 +54,7 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 		k.c.Log.Debug("the servers of the keepers stay as they are for now", "err", err)
 		return k.c.Heartbeat
 	}
-	k.news.Store(true) // look again at once
+	k.news.Store(true) // recheck the membership immediately
 	return k.c.Heartbeat / 10
 }
 
@@ -76,13 +76,13 @@ func settled(have raft.Configuration, want []foci.NodeID) bool {
 	return len(have.Servers) == len(want) && !slices.ContainsFunc(want, func(n foci.NodeID) bool { return !votes(have, n) })
 }
 
-// votes reports whether a node has exactly one server, which is a voter.
+// votes reports whether the node has exactly one Raft server and that server is a voter.
 func votes(c raft.Configuration, node foci.NodeID) bool {
 	own := serversOf(c, node)
 	return len(own) == 1 && own[0].Suffrage == raft.Voter
 }
 
-// The steps that change the servers, one at a time.
+// These are the steps of a Raft membership change. The leader takes one step at a time.
 const (
 	stepNone    = ""
 	stepAdd     = "add"
@@ -103,7 +103,7 @@ func plan(have raft.Configuration, want []foci.NodeID, views []view, committed u
 		own := serversOf(have, v.node)
 		for _, s := range own {
 			if old, _ := parseServerID(s.ID); old != now {
-				return stepRemove, old // its directory is lost, so it only raises the majority
+				return stepRemove, old // the server's directory is lost, so the server only makes the required majority larger
 			}
 		}
 		switch {

@@ -9,18 +9,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// The kinds of messages between the keepers of nodes, each the first byte of its message.
+// These are the kinds of messages between keepers. The kind is the first byte of a message.
 const (
 	kindView     = 1 + iota // requests the node's view
 	kindPropose             // to the leader: change the layout
-	kindAppend              // raft's AppendEntries; the others are raft's, too
+	kindAppend              // Raft's AppendEntries; the kinds below are also Raft messages
 	kindVote                // RequestVote
 	kindPreVote             // RequestPreVote
 	kindSnapshot            // InstallSnapshot
 	kindElection            // TimeoutNow
 )
 
-// maxIndex bounds terms and indexes, so that raft's sums do not overflow.
+// maxIndex bounds terms and indexes, so that Raft's arithmetic on them cannot overflow.
 const maxIndex = 1 << 60
 
 // rpc is a message from one raft server to another. Each kind uses some of the fields.
@@ -28,11 +28,11 @@ type rpc struct {
 	from, to foci.Birth
 	term     uint64
 	index    uint64 // last index of the sender's log or snapshot, or the index before entry
-	logTerm  uint64 // of the entry at index
+	logTerm  uint64 // the term of the entry at index
 	commit   uint64
 	transfer bool      // the election is a leadership transfer
-	entry    *raft.Log // of kindAppend; nil: none
-	snapshot *snapshot // of kindSnapshot
+	entry    *raft.Log // the entry of a kindAppend message, or nil
+	snapshot *snapshot // the snapshot of a kindSnapshot message
 }
 
 // Append implements [codec.Message].
@@ -108,8 +108,8 @@ func readEntry(r *codec.Reader, index uint64) *raft.Log {
 // answer is a Raft server's response to an rpc.
 type answer struct {
 	term      uint64
-	last      uint64 // the last index of its log
-	yes       bool   // success, or a vote
+	last      uint64 // the last index of the responding server's log
+	yes       bool   // the request succeeded, or the vote was granted
 	noBackoff bool   // the leader may retry without backoff
 }
 

@@ -16,7 +16,7 @@ func (s *store) FirstIndex() (uint64, error) { return s.end((*pebble.Iterator).F
 // LastIndex implements [raft.LogStore].
 func (s *store) LastIndex() (uint64, error) { return s.end((*pebble.Iterator).Last) }
 
-// end is the index of the entry that seek finds; 0 if there is none.
+// end returns the index of the entry that seek finds, or 0 if there is none.
 func (s *store) end(seek func(*pebble.Iterator) bool) (uint64, error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: keyLog, UpperBound: []byte("log0")})
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *store) DeleteRange(first, last uint64) error {
 	return s.write(func(b *pebble.Batch) error { return b.DeleteRange(logKey(first), logKey(last+1), nil) })
 }
 
-// currentTerm is raft's key of the term; [raft.BootstrapCluster] sets it, too.
+// currentTerm is the key under which Raft stores the term. [raft.BootstrapCluster] also sets this key.
 const currentTerm = "CurrentTerm"
 
 func valueKey(key []byte) []byte { return append(keyValue[:len(keyValue):len(keyValue)], key...) }

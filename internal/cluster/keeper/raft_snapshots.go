@@ -13,12 +13,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// snapshot is the content of the state machine after an entry, and the servers of that
-// time. The store keeps the one with the highest term and index.
+// snapshot holds the state machine's content and the Raft membership as of one log entry. The store
+// keeps the snapshot with the highest term and index.
 type snapshot struct {
 	index, term  uint64
 	servers      raft.Configuration
-	serversIndex uint64 // of the entry that set them
+	serversIndex uint64 // the index of the log entry that set the membership
 	data         []byte
 }
 

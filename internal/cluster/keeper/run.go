@@ -77,7 +77,7 @@ func (k *Keeper) step() time.Duration {
 	case r == nil:
 		return k.begin(s, now)
 	case s.leads() && k.leadsStrayCluster(s, r, now):
-		return max(k.leave(s), time.Millisecond) // the node then joins the real Raft cluster
+		return max(k.leave(s), time.Millisecond) // afterwards the node joins the Raft cluster that committed the layout
 	case s.leads():
 		return k.reconcileMembers(s, r)
 	default:
@@ -85,7 +85,7 @@ func (k *Keeper) step() time.Duration {
 	}
 }
 
-// stuck records why the server does not run, and returns wait.
+// stuck records why the Raft server is not running. It returns wait unchanged.
 func (k *Keeper) stuck(level slog.Level, wait time.Duration, why string) time.Duration {
 	if old := k.trouble.Swap(&why); old == nil || *old != why {
 		k.c.Log.Log(k.ctx, level, "this node's keeper is not running", "reason", why)
@@ -95,7 +95,7 @@ func (k *Keeper) stuck(level slog.Level, wait time.Duration, why string) time.Du
 
 func (k *Keeper) dir() string { return k.c.FS.PathJoin(k.c.Dir, "keeper") }
 
-// leaving returns the name that the directory gets before it is deleted, so
+// leaving returns the path to which the directory is renamed before it is deleted. The rename ensures
 // that a partly deleted directory is never opened.
 func (k *Keeper) leaving() string { return k.dir() + ".removed" }
 
@@ -158,8 +158,7 @@ func (k *Keeper) leave(s *server) time.Duration {
 	return 0
 }
 
-// adopt passes each latest committed layout to Host.Adopt until the server
-// stops.
+// adopt passes the latest committed layout to Host.Adopt after each change, until the server stops.
 func (k *Keeper) adopt(s *server) {
 	for {
 		select {

@@ -32,7 +32,7 @@ type durable interface {
 	close() error
 }
 
-// server is this node's raft server, from the opening of its directory to its close.
+// server is this node's Raft server. It exists for as long as the keeper directory is open.
 type server struct {
 	self    serverID
 	lineage foci.Birth // lineage of the layouts in its log
@@ -48,7 +48,7 @@ type server struct {
 	failure atomic.Pointer[error] // the storage error, or nil
 	failed  func()                // is called after failure was set
 	halted  sync.Once
-	end     raft.Future   // set by halted
+	end     raft.Future   // completes when Raft has shut down; set once by halt
 	done    chan struct{} // closed by stop
 	adopter sync.WaitGroup
 }
@@ -74,7 +74,7 @@ func (s *server) lost(err error) {
 	}
 }
 
-// start starts raft on what the store has.
+// start starts Raft with the state in the store.
 func (s *server) start(heartbeat time.Duration) error {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(s.self.String())
@@ -124,7 +124,7 @@ func (s *server) halt() raft.Future {
 func (s *server) stop() error {
 	s.trans.cut()
 	if end := s.halt(); end != nil {
-		_ = end.Error() // waits, and is always nil
+		_ = end.Error() // waits for the shutdown; the error is always nil
 	}
 	close(s.done)
 	s.adopter.Wait()
@@ -147,7 +147,7 @@ func (s *server) leads() bool {
 	return r != nil && s.trans.ctx.Err() == nil && r.State() == raft.Leader
 }
 
-// applied is the index of the last entry that the state has.
+// applied returns the index of the last entry that was applied to the state machine.
 func (s *server) applied() uint64 {
 	if r := s.raft.Load(); r != nil {
 		return r.AppliedIndex()

@@ -21,7 +21,7 @@ type serverID struct {
 	birth foci.Birth // disk generation of the directory
 }
 
-// String is the server's id and its address in raft.
+// String returns the text that Raft uses as both the ID and the address of the server.
 func (s serverID) String() string { return s.node.String() + "/" + s.birth.String() }
 
 func parseServerID[T ~string](text T) (serverID, error) {
@@ -53,14 +53,14 @@ func serversOf(c raft.Configuration, node foci.NodeID) []raft.Server {
 func appendServers(b []byte, c raft.Configuration) []byte {
 	b = codec.AppendU32(b, uint32(len(c.Servers)))
 	for _, s := range c.Servers {
-		id, _ := parseServerID(s.ID) // all are made by serverID.String
+		id, _ := parseServerID(s.ID) // cannot fail: every ID comes from serverID.String
 		b = append(append(b, id.node[:]...), id.birth[:]...)
 		b = codec.AppendBool(b, s.Suffrage == raft.Voter)
 	}
 	return b
 }
 
-// readServers decodes a configuration. One without a voter is malformed.
+// readServers decodes a Raft configuration. It treats a configuration without a voter as malformed.
 func readServers(r *codec.Reader) raft.Configuration {
 	var c raft.Configuration
 	voters := 0

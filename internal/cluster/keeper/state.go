@@ -17,7 +17,7 @@ import (
 // layout before appending it to the log.
 type state struct {
 	mu      sync.Mutex
-	last    *change       // guarded by mu; nil: none yet
+	last    *change       // the last applied change, or nil; guarded by mu
 	changed chan struct{} // capacity 1; signals that last has changed
 }
 
@@ -51,7 +51,7 @@ func (s *state) Apply(entry *raft.Log) any {
 	if now != nil {
 		switch {
 		case next.proposal == now.proposal:
-			return nil // sent again, because the first response was lost
+			return nil // a resent proposal whose first response was lost
 		case next.cluster != now.cluster:
 			return foci.Errorf(foci.Invalid, "the layout belongs to cluster %s, want %s", next.cluster, now.cluster)
 		case next.base != now.epoch:

@@ -10,13 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// Status is what a node knows of the keepers.
+// Status describes the keepers as one node sees them.
 type Status struct {
 	Role    string          `json:"role"`              // "leader", "follower", "candidate", or "none" if the node is not a keeper
-	Leader  foci.NodeID     `json:"leader,omitzero"`   // zero: there is none, or it is not known
-	Term    uint64          `json:"term,omitempty"`    // of the leader
-	Index   uint64          `json:"index,omitempty"`   // of the last entry of the log
-	Keepers []status.Keeper `json:"keepers,omitempty"` // by the layout's order
+	Leader  foci.NodeID     `json:"leader,omitzero"`   // zero if there is no leader or the leader is unknown
+	Term    uint64          `json:"term,omitempty"`    // the leader's Raft term
+	Index   uint64          `json:"index,omitempty"`   // the index of the last log entry
+	Keepers []status.Keeper `json:"keepers,omitempty"` // in the order of the layout
 	Trouble string          `json:"trouble,omitempty"` // why this node's keeper does not run
 }
 
@@ -49,12 +49,12 @@ type Outlook struct {
 	Apart  []Apart
 }
 
-// Apart is a node that would reject this node's layout, because it has seen a
-// newer or diverged layout.
+// Apart describes a node that would reject the local layout, because that node has seen a newer or
+// diverged layout.
 type Apart struct {
 	Node foci.NodeID
 	layout.Ended
-	Lost bool // a backend has used that layout, but the node has lost it
+	Lost bool // a backend of the node has used the other layout, but the node has lost that layout
 }
 
 // Outlook queries all nodes of the layout. It takes about as long as Status.

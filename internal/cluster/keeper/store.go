@@ -18,8 +18,8 @@ import (
 
 // Database keys. keyLog and keyValue are prefixes.
 var (
-	keyIdentity = []byte("identity") // of the server: node and birth
-	keyLineage  = []byte("lineage")  // of the layouts that it decides on
+	keyIdentity = []byte("identity") // the server's node ID and disk generation
+	keyLineage  = []byte("lineage")  // the lineage of the layouts in the log
 	keySnapshot = []byte("snapshot")
 	keyLog      = []byte("log/")   // followed by the index as 8 big-endian bytes
 	keyValue    = []byte("value/") // followed by Raft's key
@@ -41,7 +41,7 @@ type store struct {
 	lineage foci.Birth
 
 	saving     sync.Mutex               // saving is held while a snapshot is compared and written.
-	superseded atomic.Pointer[snapshot] // superseded is the earlier snapshot of the last comparison.
+	superseded atomic.Pointer[snapshot] // superseded is the earlier of the two snapshots that save last compared.
 
 	closing <-chan struct{} // once closed, writes fail instead of waiting for disk space
 
@@ -108,7 +108,7 @@ func (s *store) identify(node foci.NodeID, lineage foci.Birth) error {
 	return nil
 }
 
-// get returns a copy of a value; nil: there is none.
+// get returns a copy of the value of key, or nil if the key does not exist.
 func (s *store) get(key []byte) ([]byte, error) {
 	v, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -171,7 +171,7 @@ func (s *store) Fatalf(format string, args ...any) {
 	select {}
 }
 
-// Infof implements Pebble's logger; its chatter is dropped.
+// Infof implements Pebble's logger. It discards the message.
 func (s *store) Infof(string, ...any) {}
 
 // Errorf implements Pebble's logger.

@@ -13,8 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// transport carries raft's messages, each on its own, over Host.Call. It implements
-// [raft.Transport].
+// transport sends each Raft message in a separate Host.Call. It implements [raft.Transport].
 type transport struct {
 	self     serverID
 	call     func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
@@ -91,7 +90,7 @@ func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raf
 	return nil
 }
 
-// recent copies the follower's last response to a and returns true, if that
+// recent copies the follower's last response into the argument a and returns true, provided that the
 // response was successful and recent.
 func (t *transport) recent(to raft.ServerID, term uint64, a *raft.AppendEntriesResponse) bool {
 	t.mu.Lock()

@@ -15,15 +15,15 @@ import (
 // view is a node's report on its layout and its Raft server.
 type view struct {
 	birth   foci.Birth // disk generation of its keeper directory; zero if it has none
-	joined  bool       // it has a log, or a snapshot
+	joined  bool       // the node's Raft server has a log or a snapshot
 	removed bool       // the node is the leader, and the requester is not a Raft member
 	leader  foci.NodeID
 	term    uint64
-	last    uint64 // the last index of its log
+	last    uint64 // the last index of the Raft log
 	applied uint64
 	epoch   foci.Epoch // epoch of the node's current layout
-	lineage foci.Birth // lineage of that layout
-	sum     uint64     // checksum of that layout; 0 if unknown
+	lineage foci.Birth // lineage of the current layout
+	sum     uint64     // checksum of the current layout; 0 if unknown
 	decided foci.Epoch // epoch of the last layout that its Raft server applied
 	votes   bool       // the node is a voter according to its own log
 	worked  foci.Epoch // see Host.Worked
@@ -86,7 +86,7 @@ func (k *Keeper) localView(requester serverID) *view {
 	v.joined, v.decided = v.last > 0, s.epoch()
 	v.votes = slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter())
 	if _, id := r.LeaderWithID(); id != "" {
-		leader, _ := parseServerID(id) // all are made by serverID.String
+		leader, _ := parseServerID(id) // cannot fail: every ID comes from serverID.String
 		v.leader = leader.node
 	}
 	if s.leads() && !requester.birth.IsZero() {
@@ -100,7 +100,7 @@ func (k *Keeper) localView(requester serverID) *view {
 	return v
 }
 
-const maxConcurrentQueries = 64 // nodes queried concurrently
+const maxConcurrentQueries = 64 // maximum number of nodes queried at once
 
 // survey queries nodes concurrently for their views.
 func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
@@ -126,7 +126,7 @@ func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
 			return nil
 		})
 	}
-	_ = all.Wait() // is always nil
+	_ = all.Wait() // the error is always nil
 	return views
 }
 

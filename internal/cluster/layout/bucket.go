@@ -162,10 +162,10 @@ func (l *Layout) CreatingBuckets() (names []string) {
 	return names
 }
 
-// PlannedBy returns the epoch with which to plan an operation on a bucket. This
-// is normally the layout's epoch. While the bucket is being created, it is the
-// epoch before creation began, and created is false. Owners with this layout
-// then reject the operation as stale, which makes it wait for a newer layout.
+// PlannedBy returns the epoch with which to plan an operation on a bucket. This is normally the
+// layout's epoch. While the bucket is being created, PlannedBy returns the epoch before creation
+// began, and created is false. Owners that have this layout then reject the operation as stale, so the
+// operation waits for a newer layout.
 func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 	if c := l.Buckets[bucket].Creating; c != nil {
 		return c.Epoch - 1, false
@@ -173,7 +173,7 @@ func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 	return l.Epoch, true
 }
 
-// AsOf is the layout's epoch.
+// AsOf returns the layout's epoch.
 func (s *Snapshot) AsOf() foci.Epoch { return s.Epoch }
 
 // Retentions returns the retention of each bucket that sets one. The caller
@@ -193,7 +193,7 @@ func (l *Layout) retentions() (all map[string]compaction.Retention) {
 	return all
 }
 
-// uploadMark is the length of the mark in the id of an upload.
+// uploadMark is the number of bytes of an upload ID that MarkUpload sets.
 const uploadMark = 4
 
 // MarkUpload stamps a new upload ID with the bucket's Since epoch. The upload's
@@ -205,7 +205,7 @@ func (l *Layout) MarkUpload(bucket string, u *foci.UploadID) {
 	}
 }
 
-// HasUpload reports whether the chunks of an upload are on the groups of its bucket.
+// HasUpload reports whether the upload's chunks are stored in the bucket's current groups.
 func (l *Layout) HasUpload(bucket string, u foci.UploadID) bool {
 	since := l.Buckets[bucket].Since
 	return since == 0 || binary.BigEndian.Uint32(u[:uploadMark]) == uint32(since)

@@ -8,12 +8,11 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Claim assigns a backend whose directory was lost to a new, empty directory
-// with the disk generation birth. All token ranges of the backend enter a
-// switched move, so the backend refills from the other groups and stays out of
-// quorum until it is done. A running move to the backend restarts. Claim fails
-// if the backend's group is the only group of some bucket, unless accept is
-// set. accept also has the effect of [Layout.AcceptLoss].
+// Claim assigns a backend whose directory was lost to a new, empty directory with the disk generation
+// birth. All token ranges of the backend enter a switched move, so the backend refills from the other
+// groups and stays out of quorum until it is done. A running move to the backend restarts. Claim fails
+// if the backend's group is the only group of some bucket, unless accept is set. Setting accept also
+// has the effect of [Layout.AcceptLoss].
 //
 // Unlike a switch, a claim may overlap a switched move of another group. Both
 // backends are then out of quorum, and each must be in sync before it counts as
@@ -161,7 +160,7 @@ func without(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
 			out = append(out, r)
 			continue
 		}
-		if r.From == r.To { // the whole ring may begin at any range
+		if r.From == r.To { // the range is the whole ring, so it can start at any of the token ranges
 			r = ring.Range{From: in[0].From, To: in[0].From}
 		}
 		slices.SortFunc(in, func(a, b ring.Range) int { return cmp.Compare(a.From-r.From, b.From-r.From) })
@@ -179,8 +178,8 @@ func without(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
 	return out
 }
 
-// alone reports whether g is the only group of the default groups or of some
-// bucket, and names that set for an error message.
+// alone reports whether g is the only default group or the only group of some bucket. It also returns
+// a description of the affected buckets for an error message.
 func (l *Layout) alone(g foci.Group) (string, bool) {
 	if len(l.DefaultGroups) == 1 && l.DefaultGroups[0] == g {
 		return "default_groups", true

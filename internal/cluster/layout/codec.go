@@ -16,12 +16,12 @@ import (
 const (
 	MaxSize    = 16 << 20 // bytes of JSON
 	MaxBuckets = 100_000  // explicitly created buckets, including removed ones
-	MaxNameLen = 63       // of clusters and nodes
+	MaxNameLen = 63       // maximum length of a cluster or node name
 	MaxDirLen  = 1024
 )
 
-// Marshal prints the layout as JSON for files and for the wire. It fails with
-// TooLarge above [MaxSize].
+// Marshal encodes the layout as JSON for files and for the wire. It fails with TooLarge if the result
+// exceeds [MaxSize].
 func (l *Layout) Marshal() ([]byte, error) {
 	b, err := json.MarshalIndent(l, "", " ")
 	if err != nil {
@@ -36,8 +36,8 @@ func (l *Layout) Marshal() ([]byte, error) {
 	return append(b, '\n'), nil
 }
 
-// Parse reads what Marshal prints and validates it. Unknown fields, trailing
-// text and lists over their limits are refused.
+// Parse decodes and validates the output of Marshal. It rejects unknown fields, trailing text and
+// lists that exceed their limits.
 func Parse(b []byte) (*Layout, error) {
 	if len(b) > MaxSize {
 		return nil, foci.Errorf(foci.TooLarge, "layout of %d bytes, want at most %d", len(b), MaxSize)
@@ -64,9 +64,8 @@ func Parse(b []byte) (*Layout, error) {
 	return l, nil
 }
 
-// file mirrors Layout with length-limited lists, so that a small malicious
-// input cannot allocate much memory. For example, "{}," takes three bytes but
-// decodes to a node of about a hundred.
+// file mirrors Layout with length-limited lists, so that a small malicious input cannot allocate much
+// memory. For example, "{}," takes three bytes but decodes to a Node of about a hundred bytes.
 type file struct {
 	Cluster       string      `json:"cluster"`
 	Epoch         foci.Epoch  `json:"epoch"`
@@ -167,7 +166,7 @@ func decodeList[T any](b []byte, out *[]T, limit int, what string) error {
 	return decodeInto(b, out, limit, what, func(v T) (T, error) { return v, nil })
 }
 
-// decodeInto is decodeList for elements that are written in another form.
+// decodeInto is like decodeList, but for elements whose JSON form F differs from their type T.
 func decodeInto[F, T any](b []byte, out *[]T, limit int, what string, convert func(F) (T, error)) error {
 	d := strict(b)
 	t, err := d.Token()

@@ -17,8 +17,8 @@ type fileSwitch struct {
 	TokenRanges arcList    `json:"arcs"`
 }
 
-// fileRange requires both points to be present, so that an encoded range is never
-// smaller than a decoded one.
+// fileRange is the JSON form of a token range. Both ring points must be present, so that a short input
+// cannot decode to a much larger value in memory.
 type fileRange struct {
 	From  *Point         `json:"from"`
 	End   *Point         `json:"end"`

@@ -22,8 +22,7 @@ func divergedAt(one, other *Layout) foci.Epoch {
 	return switches
 }
 
-// forgotten returns the epoch up to which, inclusive, the history may be
-// missing events.
+// forgotten returns the highest epoch whose events may be missing from the history.
 func (l *Layout) forgotten() foci.Epoch {
 	if len(l.History) < MaxHistory {
 		return 0

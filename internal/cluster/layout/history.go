@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// The limits of a layout's history: older events are forgotten.
+// These constants limit the size of a layout's history. The oldest events are dropped first.
 const (
 	MaxHistory   = 50
 	maxEventText = 200 // bytes
@@ -16,8 +16,8 @@ const (
 // Event records a change that an administrator requested or that a node had to
 // make. The individual steps of a move are not events.
 type Event struct {
-	Epoch foci.Epoch `json:"epoch"` // of the layout with the change
-	Time  time.Time  `json:"time"`  // by the clock of the node that made it
+	Epoch foci.Epoch `json:"epoch"` // the epoch of the layout that contains the change
+	Time  time.Time  `json:"time"`  // according to the clock of the node that made the change
 	Why   string     `json:"why"`   // the command or the cause
 }
 

@@ -13,7 +13,7 @@ import (
 // change produces a new Layout with a higher epoch.
 type Layout struct {
 	Cluster       string            `json:"cluster"`
-	Epoch         foci.Epoch        `json:"epoch"` // from 1
+	Epoch         foci.Epoch        `json:"epoch"` // starts at 1
 	DefaultGroups []foci.Group      `json:"default_groups"`
 	Nodes         []Node            `json:"nodes"`
 	Backends      []Backend         `json:"backends"`
@@ -51,7 +51,7 @@ type Backend struct {
 	Node   foci.NodeID    `json:"node"`
 	Group  foci.Group     `json:"group"`
 	Weight uint32         `json:"weight"`        // the backend's share of the load is proportional to its weight
-	Dir    string         `json:"dir,omitempty"` // the directory that gets this identity if it is empty at first start
+	Dir    string         `json:"dir,omitempty"` // an empty directory at this path becomes this backend when the node first starts
 	Points []Point        `json:"points"`
 	// Birth is the disk generation of the directory that holds this backend. Claim
 	// and FinishMove set it; zero means the original directory.
@@ -62,7 +62,7 @@ type Backend struct {
 // because some JSON parsers cannot represent 64-bit integers.
 type Point uint64
 
-// MarshalText prints 16 digits.
+// MarshalText encodes the point as 16 hexadecimal digits.
 func (p Point) MarshalText() ([]byte, error) {
 	var b [8]byte
 	for i := range b {
@@ -71,7 +71,7 @@ func (p Point) MarshalText() ([]byte, error) {
 	return hex.AppendEncode(nil, b[:]), nil
 }
 
-// UnmarshalText reads 16 digits.
+// UnmarshalText decodes 16 hexadecimal digits.
 func (p *Point) UnmarshalText(t []byte) error {
 	var b [8]byte
 	if len(t) != 16 {
@@ -127,7 +127,7 @@ func (l *Layout) Clone() *Layout {
 	return &c
 }
 
-// ringBackends is the layout's backends as the ring sees them.
+// ringBackends converts the layout's backends to the type that package ring uses.
 func (l *Layout) ringBackends() []ring.Backend {
 	out := make([]ring.Backend, len(l.Backends))
 	for i := range l.Backends {
@@ -144,7 +144,8 @@ func (b *Backend) onRing() ring.Backend {
 	return out
 }
 
-// members returns the backends of a group as the ring sees them, and their indexes.
+// members returns the backends of a group in the type that package ring uses, and their indexes in the
+// layout.
 func (l *Layout) members(g foci.Group) (group []ring.Backend, index []int) {
 	for i := range l.Backends {
 		if l.Backends[i].Group == g {
@@ -155,7 +156,7 @@ func (l *Layout) members(g foci.Group) (group []ring.Backend, index []int) {
 	return group, index
 }
 
-// setPoints gives the backends of a group the points that the ring has computed.
+// setPoints copies the points that package ring has computed to the backends of a group.
 func (l *Layout) setPoints(group []ring.Backend, index []int) {
 	for j, b := range group {
 		points := make([]Point, len(b.Points))
@@ -167,7 +168,7 @@ func (l *Layout) setPoints(group []ring.Backend, index []int) {
 	}
 }
 
-// place gives points to the backends of groups that have none yet.
+// place assigns ring points to the backends of every group that has no points yet.
 func (l *Layout) place() error {
 	groups := make(map[foci.Group]bool)
 	for i := range l.Backends {

@@ -37,10 +37,9 @@ func (l *Layout) Ends(lineage foci.Birth) foci.Epoch {
 	return 0
 }
 
-// Follows checks that a node whose current layout is now may adopt l, a
-// different layout with an equal or higher epoch. It returns an error if l
-// would undo changes that the node has seen. The error has kind Denied if the
-// layouts are unrelated, and NotReady otherwise.
+// Follows checks that a node may replace its current layout, the argument now, with l. l is a
+// different layout with an equal or higher epoch. It returns an error if l would undo changes that the
+// node has seen. The error has kind Denied if the layouts are unrelated, and NotReady otherwise.
 func (l *Layout) Follows(now *Layout) error {
 	end := l.Ends(now.Lineage)
 	branched := foci.Epoch(0)
@@ -73,10 +72,9 @@ func (l *Layout) hasNodeOf(other *Layout) bool {
 	return slices.ContainsFunc(other.Nodes, func(n Node) bool { return known[n.ID] })
 }
 
-// Forgets checks that a directory that has used the layout of epoch e may
-// continue with l. It returns an error if the recoveries that led to l did not
-// know that layout, which may have moved objects to places where l does not
-// look.
+// Forgets checks that a directory that has used the layout of epoch e may continue with l. It returns
+// an error if the recoveries that led to l did not know the layout of epoch e. That layout may have
+// moved objects to backends on which l does not expect them.
 func (l *Layout) Forgets(e foci.Epoch) error {
 	last := l.lastBefore(e).Epoch
 	if e/Span >= l.Epoch/Span || e <= last {

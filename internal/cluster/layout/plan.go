@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Plan is what an operator writes to make a cluster: the nodes file.
+// Plan is the content of the nodes file, which an operator writes to create a cluster.
 //
 //	cluster = "home"
 //	default_groups = [1, 2, 3]     # optional: all groups
@@ -30,14 +30,14 @@ type Plan struct {
 	Nodes         []PlanNode   `toml:"node"`
 }
 
-// PlanNode is one [[node]] of the file.
+// PlanNode is one [[node]] table of the nodes file.
 type PlanNode struct {
 	Name     string          `toml:"name"`
 	Addrs    []route.Address `toml:"addr"`
 	Backends []PlanBackend   `toml:"backend"`
 }
 
-// PlanBackend is one [[node.backend]] of the file.
+// PlanBackend is one [[node.backend]] table of the nodes file.
 type PlanBackend struct {
 	Group  foci.Group `toml:"group"`
 	Weight uint32     `toml:"weight"` // 0 = DefaultWeight
@@ -47,7 +47,7 @@ type PlanBackend struct {
 // DefaultWeight is the weight of a backend that has none in the plan.
 const DefaultWeight = 100
 
-// ParsePlan reads a nodes file, as TOML. Errors name the line.
+// ParsePlan parses a nodes file, which is TOML. Errors include the line number.
 func ParsePlan(b []byte) (*Plan, error) {
 	if len(b) > MaxSize {
 		return nil, foci.Errorf(foci.TooLarge, "nodes file of %d bytes, want at most %d", len(b), MaxSize)
@@ -72,8 +72,8 @@ func ParsePlan(b []byte) (*Plan, error) {
 	}
 }
 
-// Init makes the first layout of a cluster, epoch 1: it draws identities from
-// random (crypto/rand.Reader, outside of tests) and computes the points.
+// Init returns the first layout of a cluster, which has epoch 1. It generates IDs from random
+// (crypto/rand.Reader outside tests) and computes the ring points.
 func Init(p *Plan, random io.Reader) (*Layout, error) {
 	l := &Layout{Cluster: p.Cluster, Epoch: 1, DefaultGroups: slices.Clone(p.DefaultGroups)}
 	groups := make(map[foci.Group]bool)

@@ -16,7 +16,7 @@ const MaxSets = 16
 // sets indexes the non-default group sets that buckets use. Each set has a
 // number that is the same in every layout.
 type sets struct {
-	of     map[string]uint32 // by bucket; nil: all are on the default groups
+	of     map[string]uint32 // set number by bucket name; nil if all buckets use the default groups
 	groups map[uint32][]foci.Group
 	all    []uint32
 }

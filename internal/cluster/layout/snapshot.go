@@ -18,12 +18,12 @@ type Snapshot struct {
 	Ring     *ring.Ring
 	nodes    map[foci.NodeID]*Node
 	backends map[foci.BackendID]*Backend
-	moves    map[foci.BackendID]*Move // nil: none
+	moves    map[foci.BackendID]*Move // keyed by the backend that takes over; nil if there are no moves
 	since    epochs
 	merging  map[foci.Group]epochs // switch epochs of unfinished switched moves; nil if there are none
 	sum      func() uint64
 
-	retentions map[string]compaction.Retention // of buckets that have their own; nil: none
+	retentions map[string]compaction.Retention // by bucket name; nil if no bucket sets its own retention
 	sets       sets
 }
 
@@ -75,10 +75,10 @@ func (s *Snapshot) Owner(g foci.Group, id foci.ID) (foci.BackendID, foci.NodeID,
 	return o.Backend, o.Node, ok
 }
 
-// Node finds a node; nil when the layout has none of this id.
+// Node returns the node with the given ID, or nil if the layout has no such node.
 func (s *Snapshot) Node(id foci.NodeID) *Node { return s.nodes[id] }
 
-// NodeName is the name of a node; "" when it is not in the layout.
+// NodeName returns the name of a node, or "" if the node is not in the layout.
 func (s *Snapshot) NodeName(id foci.NodeID) string {
 	if n := s.nodes[id]; n != nil {
 		return n.Name
@@ -86,7 +86,7 @@ func (s *Snapshot) NodeName(id foci.NodeID) string {
 	return ""
 }
 
-// NodeNamed finds a node by its name; nil when there is none.
+// NodeNamed returns the node with the given name, or nil if there is none.
 func (s *Snapshot) NodeNamed(name string) *Node {
 	for i := range s.Nodes {
 		if s.Nodes[i].Name == name {
@@ -96,7 +96,7 @@ func (s *Snapshot) NodeNamed(name string) *Node {
 	return nil
 }
 
-// Backend finds a backend; nil when the layout has none of this id.
+// Backend returns the backend with the given ID, or nil if the layout has no such backend.
 func (s *Snapshot) Backend(id foci.BackendID) *Backend { return s.backends[id] }
 
 // BackendsOf lists a node's backends in the layout's order.
@@ -114,10 +114,10 @@ func (s *Snapshot) BackendsOf(node foci.NodeID) []*Backend {
 // safe for concurrent use.
 type Holder struct{ current atomic.Pointer[Snapshot] }
 
-// Load is the current layout; nil when there is none yet.
+// Load returns the current layout, or nil if there is none yet.
 func (h *Holder) Load() *Snapshot { return h.current.Load() }
 
-// Epoch is the current layout's epoch; 0 when there is none.
+// Epoch returns the epoch of the current layout, or 0 if there is no layout.
 func (h *Holder) Epoch() foci.Epoch {
 	if s := h.current.Load(); s != nil {
 		return s.Epoch
@@ -125,8 +125,8 @@ func (h *Holder) Epoch() foci.Epoch {
 	return 0
 }
 
-// Adopt makes a layout the current one if its epoch is higher, and reports
-// whether it did. Epochs never go back.
+// Adopt makes s the current layout if its epoch is higher than the current epoch, and reports whether
+// it did. The epoch therefore never decreases.
 func (h *Holder) Adopt(s *Snapshot) bool {
 	for {
 		old := h.current.Load()

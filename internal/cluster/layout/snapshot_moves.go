@@ -104,7 +104,8 @@ func (s *Snapshot) IsWhole(b foci.BackendID, tokenRanges []ring.TokenRange) bool
 	return m == nil || m.Switched == 0 || !overlap(ringRanges(m.TokenRanges), tokenRanges)
 }
 
-// IsMoving reports whether a backend of any group takes over the objects with a prefix.
+// IsMoving reports whether a backend of any group is taking over the objects that have the given ID
+// prefix.
 func (s *Snapshot) IsMoving(prefix uint64) bool {
 	for i := range s.Moves {
 		if slices.ContainsFunc(s.Moves[i].TokenRanges, func(a TokenRange) bool { return a.onRing().Contains(prefix) }) {
@@ -159,11 +160,10 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	return sets
 }
 
-// Fragments splits the token ranges of a move at every ownership boundary
-// in any group. The owners of a fragment are its sources: the old owner in the
-// move's group, unless its copy is lost, and the current owners in the other
-// groups. A move with accepted loss leaves out owners that are refilling with
-// accepted loss themselves.
+// Fragments splits the token ranges of a move at every ownership boundary in any group. The owners of
+// a fragment are its sources: the old owner in the move's group, unless its copy is lost, and the
+// current owners in the other groups. If the move has accepted data loss (Move.Accepted), the sources
+// exclude owners whose own refill has also accepted data loss.
 func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 	held := make([]ring.Held, len(m.TokenRanges))
 	for i, a := range m.TokenRanges {

@@ -46,8 +46,8 @@ func (l *Layout) switchOwners(m *Move) error {
 		return err
 	}
 	for i := range group {
-		// Taking the middle of a range splits it in two and adds a point. If several
-		// backends divide a range, those that take its ends must switch first.
+		// Taking the middle of a range splits it in two and adds a point. If several backends divide a range,
+		// the backends that take its ends must switch first.
 		if len(group[i].Points) > foci.MaxPoints {
 			return refuse(foci.Busy, l.name(m.To), l.name(group[i].ID)+" would have too many points", "switch the other moves of the group first")
 		}
@@ -119,7 +119,7 @@ func (l *Layout) CancelMove(to foci.BackendID) (*Layout, error) {
 	return next.valid()
 }
 
-// cancelCopies ends the moves of a group that still copy.
+// cancelCopies cancels the moves of a group that are still in their copy phase.
 func (l *Layout) cancelCopies(g foci.Group) {
 	l.Moves = slices.DeleteFunc(l.Moves, func(m Move) bool { return m.Group == g && m.Switched == 0 })
 }

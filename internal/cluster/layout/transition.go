@@ -91,8 +91,7 @@ func (l *Layout) leave(n *Node) {
 	}
 }
 
-// DropNodes removes leaving nodes that have no backends. It fails if there are
-// none.
+// DropNodes removes leaving nodes that have no backends. It fails if there is no such node.
 func (l *Layout) DropNodes() (*Layout, error) {
 	next := l.next()
 	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool {

@@ -10,7 +10,7 @@ import (
 // Limits on keepers and moves.
 const (
 	MaxKeepers     = 5
-	MaxTokenRanges = 1 << 16 // of one move or switch
+	MaxTokenRanges = 1 << 16 // maximum number of token ranges in one move or switch
 )
 
 // checkKeepers checks that the keepers are distinct nodes of the layout.

@@ -9,14 +9,14 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// dialer has the mesh keep links to other processes.
+// dialer tells the mesh which links to other processes to maintain.
 type dialer struct {
 	*env
 	hints   chan struct{}       // semaphore for hints that are being dialed
 	observe func(mesh.Identity) // called for each peer that was dialled by address
 }
 
-// keepLinks has the mesh keep a link to every node that is known.
+// keepLinks tells the mesh to maintain a link to every known node.
 func (d *dialer) keepLinks() {
 	var ids []foci.NodeID
 	l := d.Layout()
@@ -55,7 +55,7 @@ func (d *dialer) keepLink(id foci.NodeID) {
 	}
 }
 
-// dial has the mesh keep a link to a node at some addresses.
+// dial tells the mesh to maintain a link to a node at the given addresses.
 func (d *dialer) dial(id foci.NodeID, at []route.Address) {
 	l, err := d.mesh.AddPeer(mesh.Peer{Node: id, Addrs: at, Eager: true})
 	if err != nil {

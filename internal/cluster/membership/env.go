@@ -61,7 +61,7 @@ func (e *env) linksUp() []*mesh.Link {
 	return up
 }
 
-// peersUp returns up to most random peers whose links are up.
+// peersUp returns randomly chosen peers whose links are up. The argument most limits their number.
 func (e *env) peersUp(most int) []foci.NodeID {
 	up := e.linksUp()
 	ids := make([]foci.NodeID, min(most, len(up)))

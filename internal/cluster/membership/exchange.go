@@ -28,7 +28,7 @@ type exchanger struct {
 
 	// Guarded by mu.
 	waiting []foci.NodeID // peers to exchange routes with
-	workers int           // goroutines that take from waiting
+	workers int           // number of goroutines that process waiting
 }
 
 // add queues an exchange of routes with a peer.

@@ -21,7 +21,7 @@ const (
 // gossip sends changed routes to other members.
 type gossip struct {
 	*env
-	kick             chan struct{}                                            // holds a token while there is something to send
+	kick             chan struct{}                                            // capacity 1; signals that there are changes to send
 	acceptableRoutes func(to mesh.Identity, routes []wire.Route) []wire.Route // filters routes to those that the peer would accept
 	exchange         func(foci.NodeID)                                        // queues an exchange of routes with a peer
 }
@@ -49,8 +49,8 @@ func (g *gossip) run() {
 	}
 }
 
-// tell sends the pending changes, and returns the number of messages. done is called
-// for each message that is answered or lost; it may be nil.
+// tell sends the pending changes and returns the number of messages. If done is not nil, it is called
+// once per message, when the response arrives or the message is lost.
 func (g *gossip) tell(done func()) (sent int) {
 	tells, msgs := g.view.flush(g.cfg.Node, g.epoch())
 	for i := range tells {
@@ -104,7 +104,7 @@ func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
 // responses.
 func (g *gossip) Leave() {
 	if g.view.leave(g.cfg.Host.Wall()) != nil {
-		return // a transport client, which nodes do not track, or a route out of bounds; peers expire the route eventually
+		return // this is a transport client, which nodes do not track, or our route is invalid; peers expire the route eventually
 	}
 	heard := make(chan struct{}, foci.MaxNodes)
 	end := time.NewTimer(leaveTimeout)

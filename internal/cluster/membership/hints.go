@@ -21,7 +21,7 @@ func (m *Members) Hint(r wire.Route) {
 	m.dialer.hint(r)
 }
 
-// hint dials the addresses of an unproved route, unless a link to its node is up.
+// hint dials the addresses of an unsigned route, unless a link to the route's node is already up.
 func (d *dialer) hint(r wire.Route) {
 	if r.Node == d.cfg.Node || d.At(r.Node) != "" || d.ctx.Err() != nil {
 		return
@@ -32,11 +32,11 @@ func (d *dialer) hint(r wire.Route) {
 			defer func() { <-d.hints }()
 			d.dialHint(&r)
 		})
-	default: // the next beacon comes soon
+	default: // too many dials are running; the next beacon repeats the hint soon
 	}
 }
 
-// dialHint dials the addresses of a route in our tables until a node answers.
+// dialHint dials those addresses of a route that are in our route tables, until a node responds.
 func (d *dialer) dialHint(r *wire.Route) {
 	var places []route.Address
 	for _, text := range r.Addrs {

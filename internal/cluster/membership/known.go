@@ -66,8 +66,8 @@ func (e *env) At(id foci.NodeID) string {
 	return ""
 }
 
-// MayLink reports whether this process may keep a link to a node. With
-// Config.Stay, it links only to the nodes that it was given.
+// MayLink reports whether this process may keep a link to a node. With Config.Stay, it links only to
+// its seeds.
 func (e *env) MayLink(id foci.NodeID) bool {
 	return !e.cfg.Stay || e.mesh.Peer(id) != nil
 }
@@ -75,7 +75,7 @@ func (e *env) MayLink(id foci.NodeID) bool {
 // RouteCounters counts the route messages of a process.
 type RouteCounters struct {
 	Told     uint64 `json:"told"`     // gossip messages sent
-	Compared uint64 `json:"compared"` // comparisons with a peer
+	Compared uint64 `json:"compared"` // digest comparisons with a peer
 	Watched  uint64 `json:"watched"`  // responses to watches
 }
 

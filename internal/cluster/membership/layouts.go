@@ -16,8 +16,8 @@ import (
 const (
 	layoutTimeout  = 2 * time.Second // timeout for fetching a layout from a peer
 	minSearchPause = 100 * time.Millisecond
-	maxSearchPause = 10 * time.Second // between two rounds of a search
-	maxSearched    = 32               // random peers that are asked in a round
+	maxSearchPause = 10 * time.Second // longest pause between two rounds of a layout search
+	maxSearched    = 32               // maximum number of random peers asked in one round
 	// claimEvery is the minimum interval between searches triggered by requests
 	// that name a newer epoch.
 	claimEvery = 5 * time.Second
@@ -29,7 +29,7 @@ type layouts struct {
 	keepLinks func()            // links to the nodes of a newly adopted layout
 	exchange  func(foci.NodeID) // queues an exchange of routes and layout with a peer
 
-	fetching chan struct{} // holds a token while a peer's layout is fetched
+	fetching chan struct{} // capacity 1; acts as a lock while a peer's layout is fetched
 	needed   chan struct{} // capacity 1; signals a new waiter
 
 	// adopting serializes adoption, so that an older layout is never persisted
@@ -39,16 +39,16 @@ type layouts struct {
 	mu lockorder.Mutex[lockorder.Leaf]
 
 	// Guarded by mu.
-	waiting   []layoutWaiter // for a newer layout
-	searching bool           // a goroutine asks peers for their layout
+	waiting   []layoutWaiter // callers that wait for a newer layout
+	searching bool           // a goroutine is asking peers for their layouts
 	claimed   time.Duration  // when a request last caused a search; 0 = never
 }
 
-// layoutWaiter waits for a layout of at least epoch. tell is called once, or never if
-// until passes first.
+// layoutWaiter is a caller that waits for a layout with at least the given epoch. Its tell function is
+// called once with that layout, or never if the deadline until passes first.
 type layoutWaiter struct {
 	epoch foci.Epoch
-	until time.Duration // on Host.Clock
+	until time.Duration // deadline, measured on Host.Clock
 	tell  func(*layout.Snapshot)
 }
 
@@ -126,9 +126,8 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	return l.Adopt(parsed)
 }
 
-// NeedLayout searches for a layout of at least the given epoch and calls tell
-// once with it. It does not call tell if until, a time on Host.Clock, passes
-// first.
+// NeedLayout searches for a layout of at least the given epoch and calls tell once with it. The
+// argument until is a deadline on Host.Clock. If the deadline passes first, tell is not called.
 func (l *layouts) NeedLayout(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot)) {
 	l.add(layoutWaiter{epoch, until, tell})
 	select {
@@ -141,8 +140,8 @@ func (l *layouts) NeedLayout(epoch foci.Epoch, until time.Duration, tell func(*l
 	l.SearchLayout()
 }
 
-// AwaitLayout waits for a layout of at least an epoch, until a deadline on
-// Host.Clock. It fails with StaleLayout when none has come.
+// AwaitLayout waits for a layout with at least the given epoch. It fails with StaleLayout if no such
+// layout arrives before the deadline, which is a time on Host.Clock.
 func (l *layouts) AwaitLayout(ctx context.Context, epoch foci.Epoch, deadline time.Duration) error {
 	adopted := make(chan struct{})
 	l.NeedLayout(epoch, deadline, func(*layout.Snapshot) { close(adopted) })
@@ -202,7 +201,7 @@ func (l *layouts) add(w layoutWaiter) {
 	l.waiting = append(l.waiting, w)
 }
 
-// tell gives a layout to the waiters that it satisfies.
+// tell passes s to every waiter whose required epoch s has reached.
 func (l *layouts) tell(s *layout.Snapshot) {
 	var ready []layoutWaiter
 	l.mu.Lock()

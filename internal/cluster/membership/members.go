@@ -22,15 +22,15 @@ type Links interface {
 
 // Paths chooses the path of each request.
 type Paths interface {
-	// RoutesChanged observes that addresses or the layout have changed.
+	// RoutesChanged is called when addresses or the layout have changed.
 	RoutesChanged()
-	// ReachableAgain observes that a node is linked to others again, or has restarted.
+	// ReachableAgain is called when a node has regained its links to other nodes or has restarted.
 	ReachableAgain(node foci.NodeID)
 }
 
 // Renewal renews the certificate of this process.
 type Renewal interface {
-	// Authorities is the digest of the authorities that this process trusts.
+	// Authorities returns the digest of the certificate authorities that this process trusts.
 	Authorities() []byte
 	// Observe records the authorities that a node trusts.
 	Observe(authorities []byte)
@@ -54,7 +54,7 @@ type Host interface {
 
 // Config describes a process to the other members.
 type Config struct {
-	Node        foci.NodeID // zero: a transport client
+	Node        foci.NodeID // zero for a transport client
 	Incarnation foci.Incarnation
 	Role        foci.Role
 	Auth        *auth.Credentials
@@ -62,8 +62,8 @@ type Config struct {
 	Addresses  []route.Address // advertised addresses
 	Seeds      []route.Remote  // peers to contact first
 	Remembered []route.Remote  // peers known from the last run, dialled while no link is up
-	// Remember is called from time to time with the known peers, if they have changed;
-	// never concurrently. It may be nil.
+	// Remember is called periodically with the known peers if they have changed. Calls are never
+	// concurrent. Remember may be nil.
 	Remember func([]route.Remote)
 	Stay     bool         // keep links to the seeds only
 	Tables   []foci.Table // route tables in order of preference; default: the tables of Addresses, or else those in which the seeds respond, in seed order
@@ -92,7 +92,7 @@ type Members struct {
 	quota
 }
 
-// New makes the membership of a process.
+// New returns the Members of a process. Call Start to begin discovery.
 func New(cfg Config) (*Members, error) {
 	routes, err := route.New(cfg.Node, cfg.Incarnation, cfg.Role, cfg.Addresses)
 	if err != nil {

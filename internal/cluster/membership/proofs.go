@@ -34,14 +34,14 @@ func verifies(peer mesh.Identity) bool {
 // message is ignored.
 const maxBadProofs = 16
 
-// proofs signs our own route and checks those of others.
+// proofs signs our own route and verifies the routes of other nodes.
 type proofs struct {
 	*env
-	prover prover // nil: routes have no proofs
+	prover prover // nil if the cluster does not sign routes
 	told   func() // called after our own route is signed again
 }
 
-// init has our own route signed, if this process is a member with certificates.
+// init signs our own route if this process is a member and has certificates.
 func (p *proofs) init() {
 	if c := p.cfg.Auth.Certificates(); c != nil && p.isMember() {
 		p.prover = c
@@ -49,7 +49,7 @@ func (p *proofs) init() {
 	}
 }
 
-// sign signs our own route; view.mu is held.
+// sign signs our own route. The caller holds view.mu.
 func (p *proofs) sign(e *wire.Route) wire.RouteProof {
 	cert, sig, err := p.prover.Sign(e.Signed())
 	if err == nil && (len(cert) > wire.MaxProofCert || len(sig) > wire.MaxProofSig) {
@@ -161,7 +161,8 @@ func (v *view) renew(cert []byte, now int64) bool {
 	return true
 }
 
-// unproved lists those entries that would change our table.
+// unproved returns the entries that would change our table, and whose proofs must therefore be
+// checked.
 func (v *view) unproved(entries []wire.Route, now int64) []wire.Route {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -26,7 +26,7 @@ type quota struct {
 	clock func() time.Duration
 
 	mu lockorder.Mutex[lockorder.Leaf]
-	by share.Budget // guarded by mu
+	by share.Budget // the remaining quota of each requester; guarded by mu
 }
 
 func (q *quota) init(clock func() time.Duration) {

@@ -67,9 +67,8 @@ func (m *Members) linked() (up, tried bool) {
 	return up, tried
 }
 
-// inTables returns NoRoute if no other node has an address in our route tables.
-// Having a layout does not rule this out, because a seed is dialed regardless
-// of its table.
+// inTables returns NoRoute if no other node has an address in our route tables. This can happen even
+// after the process has fetched a layout, because seeds are dialed regardless of their route table.
 func (m *Members) inTables() error {
 	l := m.Layout()
 	others := 0

@@ -130,8 +130,8 @@ func (d *dialer) dialAddress(ctx context.Context, at route.Address, reached func
 	return nil
 }
 
-// seedReached records the table in which a seed has answered, and returns the tables that
-// this process uses if these have changed.
+// seedReached records the route table in which a seed has responded. If that changes the tables that
+// this process uses, seedReached returns the new tables.
 func (v *view) seedReached(n int, table foci.Table) (tables []foci.Table, news bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	exchangeEvery = 10 * time.Second // with one random peer
+	exchangeEvery = 10 * time.Second // interval between route exchanges with a random peer
 	upkeepEvery   = 5 * time.Second
 )
 

@@ -44,7 +44,8 @@ func (v *view) change() <-chan struct{} {
 	return v.changed
 }
 
-// enter makes the table of a link the only table in use, if none is.
+// enter makes t, the route table of a link, the only table in use. It does nothing if a table is
+// already in use.
 func (v *view) enter(t foci.Table) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -53,14 +54,14 @@ func (v *view) enter(t foci.Table) {
 	}
 }
 
-// uses reports whether a table is among ours.
+// uses reports whether this process uses the route table t.
 func (v *view) uses(t foci.Table) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.Contains(v.tables, t)
 }
 
-// ownTables are the tables that this process uses, the best first.
+// ownTables returns the route tables that this process uses, best first.
 func (v *view) ownTables() []foci.Table {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -93,25 +94,25 @@ func (v *view) empty() bool {
 	return v.routes.Len() == 0
 }
 
-// self is this node's own route.
+// self returns this node's own route.
 func (v *view) self() wire.Route {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.routes.Self()
 }
 
-// entries are all routes that are known.
+// entries returns all known routes.
 func (v *view) entries() []wire.Route {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.routes.Entries()
 }
 
-// merged is what a merge has changed.
+// merged describes the changes that a merge made.
 type merged struct {
 	route.Changes
 	restarted []foci.NodeID // the subset of Nodes whose incarnation changed
-	tell      bool          // there is something to gossip
+	tell      bool          // the merge produced changes to gossip
 }
 
 // merge merges entries that a node has sent; now is the wall clock.

@@ -80,7 +80,7 @@ func (w *watch) node(id foci.NodeID) error {
 		if err := w.fetch(l, a.Epoch, 0); err != nil {
 			return err
 		}
-		// Echo the node's digest; ours may be ahead of it.
+		// Send the node's own digest back to it, because our digest may be newer.
 		q = wire.Watch{Epoch: a.Epoch, Sums: a.Sums, Ups: a.Ups, Authorities: a.Authorities}
 	}
 }

@@ -22,7 +22,7 @@ const (
 type watchers struct {
 	*env
 	quota *quota
-	kick  chan struct{} // holds a token while something has changed
+	kick  chan struct{} // capacity 1; signals that something has changed
 
 	mu lockorder.Mutex[lockorder.Watches]
 
@@ -64,8 +64,8 @@ func (w *watchers) serve(in *mesh.Incoming, q *wire.Watch) {
 	}
 }
 
-// park keeps a watch until there is news, if its principal has a slot left; mu is
-// held.
+// park holds a watch until something changes, provided that the watch's principal has a free slot. The
+// caller holds mu.
 func (w *watchers) park(n *watcher) {
 	who := n.in.From.Who()
 	n.slot = w.slots.Join(who)
@@ -98,7 +98,7 @@ func (w *watchers) news(q *wire.Watch) bool {
 	return w.view.differs(q.Sums)
 }
 
-// answer ends a watch; mu is held.
+// answer responds to a watch, which ends the watch. The caller holds mu.
 func (w *watchers) answer(n *watcher) {
 	a := wire.Watched{
 		Epoch: w.epoch(), Ups: w.ups.Count(), Up: w.ups.Since(n.query.Ups), Authorities: w.cfg.Renewal.Authorities(),
@@ -183,7 +183,7 @@ func (v *view) differs(sums []uint64) bool {
 	return v.routes.Differs(sums)
 }
 
-// since returns our digest and the routes in which it differs from sums.
+// since returns our digest, and the routes in the parts of the digest that differ from sums.
 func (v *view) since(sums []uint64) (ours []uint64, routes []wire.Route) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -30,7 +30,7 @@ type sending struct {
 	reader     codec.Reader
 	stored     wire.StoreReply       // space for a store response
 	queryReply *wire.QueryReply      // space for a query response
-	room       [typicalHeadSize]byte // memory for the head
+	room       [typicalHeadSize]byte // inline buffer for the encoded request head
 }
 
 // querySending is a sending for a version query, with space for the response.
@@ -80,7 +80,7 @@ func (r *Runner) prepare(out []core.Effect) {
 	}
 }
 
-// sends counts the attempts that are to be sent, up to together.
+// sends counts the attempts in out that are to be sent, up to maxPerAllocation.
 func sends(out []core.Effect) (n int) {
 	for i := range out {
 		if out[i].Do == core.Send {

@@ -53,7 +53,7 @@ func (b *Bodies) Release() {
 	}
 }
 
-// keep takes over the buffer of a reply; the caller holds a reference.
+// keep takes ownership of a response buffer. The caller must hold a reference.
 func (b *Bodies) keep(v *buffer.Buffer) {
 	if v == nil {
 		return

@@ -13,8 +13,9 @@ const (
 	defaultMaxHeld = 256 << 20
 )
 
-// limits bound the running operations and the payload that they hold. An operation
-// beyond them is refused before anything is sent or a version chosen (backpressure).
+// limits bounds the number of running operations and the payload bytes that they hold. An operation
+// that would exceed the limits is rejected before anything is sent or a version is chosen. This
+// provides backpressure.
 type limits struct {
 	ops  *semaphore.Weighted
 	held *semaphore.Weighted

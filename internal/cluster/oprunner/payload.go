@@ -27,7 +27,7 @@ type Payload struct {
 	limits   *limits        // the limits that admitted the operation; may be nil
 	admitted int64          // bytes reserved in limits
 	memory   *buffer.Buffer // backs the record's bytes; nil if they are garbage collected
-	summed   []byte         // the bytes in the record, if sums is set
+	summed   []byte         // the record's bytes that sums covers, if sums is set
 	sums     []uint32
 
 	mu    sync.RWMutex // held for reading while r is read
@@ -35,7 +35,7 @@ type Payload struct {
 	freed []func()     // guarded by mu; called by the last release
 }
 
-// NewPayload makes the payload of a record that contains its bytes. The caller holds a
+// NewPayload returns the payload for a record that holds its bytes in memory. The caller holds a
 // reference. The last release calls free.
 func NewPayload(free func()) *Payload {
 	p := &Payload{freed: []func(){free}}
@@ -43,8 +43,8 @@ func NewPayload(free func()) *Payload {
 	return p
 }
 
-// RereadPayload makes a payload of the first size bytes of r, which must not change
-// until Detach: a replica refuses content that does not match the record's hash.
+// RereadPayload returns a payload that consists of the first size bytes of r. Those bytes must not
+// change until Detach, because a replica rejects content that does not match the record's hash.
 func RereadPayload(r io.ReaderAt, size int64, free func()) *Payload {
 	p := NewPayload(free)
 	p.Reread(r, size)
@@ -57,7 +57,8 @@ func (p *Payload) Reread(r io.ReaderAt, size int64) { p.r, p.size, p.again = r, 
 
 func (p *Payload) hold() { p.holders.Add(1) }
 
-// expect announces an attempt that has not begun, so that Detach keeps a copy for it.
+// expect registers an attempt that has not started yet, so that Detach keeps a copy of the payload for
+// that attempt.
 func (p *Payload) expect() { p.reads.Add(1) }
 
 // Own makes the last release free the buffer that holds the record's bytes. The
@@ -69,7 +70,8 @@ func (p *Payload) Own(memory *buffer.Buffer) { p.memory = memory }
 // payload is sent.
 func (p *Payload) Summed(b []byte, sums []uint32) { p.summed, p.sums = b, sums }
 
-// sumsOf returns the checksums of a request's body, if it is the payload and they are known.
+// sumsOf returns the block checksums of body if body is this payload and the checksums are known.
+// Otherwise it returns nil.
 func (p *Payload) sumsOf(body []byte) []uint32 {
 	if p == nil || len(body) == 0 || len(body) != len(p.summed) || &body[0] != &p.summed[0] {
 		return nil
@@ -128,7 +130,7 @@ func (p *Payload) reread() int64 {
 	return p.size
 }
 
-// reading is the payload as one attempt reads it: a [mesh.Source].
+// reading gives one attempt access to the payload. It implements [mesh.Source].
 type reading struct {
 	of       *Payload
 	complete atomic.Bool // the payload was read to the end
@@ -141,10 +143,10 @@ func (p *Payload) read() *reading {
 	return &reading{of: p}
 }
 
-// Size is the number of bytes.
+// Size returns the length of the payload in bytes.
 func (g *reading) Size() int64 { return g.of.size }
 
-// ReadAt reads the payload. It fails after Detach, unless that kept a copy.
+// ReadAt reads the payload. It fails after Detach, unless Detach kept a copy.
 func (g *reading) ReadAt(b []byte, off int64) (int, error) {
 	p := g.of
 	p.mu.RLock()
@@ -172,7 +174,7 @@ func (g *reading) fail(err error) error {
 	return err
 }
 
-// end releases the reading, once.
+// end marks the attempt as finished with the payload. Only the first call has an effect.
 func (g *reading) end() {
 	if g.ended.CompareAndSwap(false, true) {
 		g.of.reads.Add(-1)

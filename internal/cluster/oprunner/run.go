@@ -22,7 +22,7 @@ type Op struct {
 	Object   foci.Name  // an alternative to Scope for objects
 	Class    foci.Class
 	Deadline time.Duration // on the clock of Config.Now
-	Trace    foci.TraceID  // 0 = a new one
+	Trace    foci.TraceID  // 0 = generate a new trace ID
 	Among    []foci.Group  // the only groups to contact; nil = all groups of the bucket
 	Stall    time.Duration // time without a response after which a replica request stalls; 0 = Config.Stall
 	Resends  int           // maximum resends of a stalled replica request; 0 = Config.Resends, < 0 = none
@@ -41,7 +41,7 @@ type Op struct {
 	// Owner is called instead of Done, if it is not nil.
 	Owner Owner
 
-	ended chan struct{} // gets a signal instead of Done: see Runner.Wait
+	ended chan struct{} // if set, receives a signal instead of Done being called; see Runner.Wait
 }
 
 // Owner is an alternative to [Op.Done] that avoids allocating a closure.
@@ -52,8 +52,8 @@ type Running struct {
 	Op
 	runner *Runner
 	core   core.Operation
-	held   atomic.Int32 // references to Payload and Bodies: one until idle, one until Done has returned
-	room   [64]byte     // memory for the scope of an object
+	held   atomic.Int32 // references to Payload and Bodies: one is held until the operation is idle, another until Done has returned
+	room   [64]byte     // inline buffer for the scope of an object
 }
 
 // GiveUp ends the operation for its caller now, as if the deadline had come.
@@ -62,7 +62,8 @@ func (o *Running) GiveUp() {
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect { return r.machine.GiveUp(out, now, &o.core) })
 }
 
-// Run starts an operation. It returns at once; giveUp is [Running.GiveUp].
+// Run starts an operation and returns immediately. The returned function is the operation's
+// [Running.GiveUp].
 func (r *Runner) Run(m quorum.Machine, op Op) (giveUp func()) { return r.Start(m, op).GiveUp }
 
 // Start starts an operation and returns at once.
@@ -88,7 +89,7 @@ func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 	return o
 }
 
-// waits pools the channels of Wait, because every get needs one. Each channel
+// waits is a pool of the channels that Wait uses, because every get needs a channel. Each channel
 // carries one signal to one waiter.
 var waits = sync.Pool{New: func() any { return make(chan struct{}, 1) }}
 

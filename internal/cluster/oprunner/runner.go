@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Paths carries attempts.
+// Paths sends the attempts of replica requests to nodes.
 type Paths interface {
 	// Send passes a request to the first link on the attempt's path, or serves it
 	// locally. It returns the same errors as [mesh.Link.Send].
@@ -31,25 +31,24 @@ type Paths interface {
 	Observe(node foci.NodeID, took time.Duration)
 }
 
-// Layouts plans operations by the layout.
+// Layouts uses the layout to decide where the requests of an operation go.
 type Layouts interface {
 	// Route finds the node of a target, and the path to it. It is called under the
 	// runner's lock.
 	Route(t txn.Target, class foci.Class) (txn.Path, error)
 	// Nearest returns the groups of an object, nearest owner first.
 	Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group
-	// Need calls tell once with a layout of at least the given epoch. It does not
-	// call tell if no such layout is adopted before until, a time on the clock of
-	// Config.Now.
+	// Need calls tell once with a layout of at least the given epoch. The argument until is a deadline on
+	// the clock of Config.Now. If the deadline passes first, tell is not called.
 	Need(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot))
 }
 
-// Config is what a runner needs.
+// Config configures a Runner.
 type Config struct {
 	Paths   Paths
 	Layouts Layouts
 	Traces  *status.Traces
-	Now     func() time.Duration // the clock of deadlines
+	Now     func() time.Duration // the clock on which deadlines are measured
 
 	Stall   time.Duration // time without a response after which a replica request stalls; 0 = 2 s
 	Resends int           // maximum resends of a stalled replica request; 0 = 5
@@ -63,7 +62,7 @@ type Runner struct {
 	cfg    Config
 	alarm  *alarm
 	limits limits
-	quiet  chan struct{} // signals during shutdown that no operation lingers
+	quiet  chan struct{} // signals during shutdown that finished operations have no replica requests left
 
 	mu lockorder.Mutex[lockorder.Operations]
 
@@ -77,8 +76,8 @@ func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, quiet: make(chan struct{}, 1)}
 	r.limits.init(cfg.MaxOps, cfg.MaxHeld)
 	r.machine = core.New(core.Config{
-		// Admit limits operations before they start, so the limits on replica requests
-		// are set out of reach.
+		// Admit limits operations before they start, so the limits on replica requests are set too high to be
+		// reached.
 		Txn:    txn.Config{Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, MaxRequests: 1 << 20, MaxBytes: 1 << 40},
 		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.observeLatency,
 	})
@@ -97,11 +96,11 @@ func (r *Runner) observeLatency(asked codec.Message, o txn.Outcome) {
 	}
 }
 
-// effectBuffers are pooled because every message takes a step.
+// effectBuffers is a pool of effect slices, because every message causes a call to step.
 var effectBuffers = sync.Pool{New: func() any { b := make([]core.Effect, 0, 16); return &b }}
 
-// step runs an event of the machine under the lock, and carries out its effects after
-// releasing it.
+// step applies an event to the state machine under the lock, and executes the resulting effects after
+// releasing the lock.
 func (r *Runner) step(event func(out []core.Effect, now time.Duration) []core.Effect) {
 	buf := effectBuffers.Get().(*[]core.Effect)
 	r.mu.Lock()
@@ -162,7 +161,7 @@ func (r *Runner) replan(o *core.Operation, until time.Duration, s *layout.Snapsh
 	})
 }
 
-// tick runs what is due.
+// tick handles the timeouts of the state machine that have expired.
 func (r *Runner) tick() {
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
 		for _, a := range r.machine.Look(now) {

@@ -25,7 +25,7 @@ func (r *Runner) noteAttempt(a *core.Attempt) {
 	r.cfg.Traces.Note(a.Op.Trace, "attempt %d of %v for group %d to node %s%s, class %v", a.Number, a.Method, a.Group(), a.Peer.Short(), by, a.Op.Class)
 }
 
-// noteDelivery notes the end of an attempt.
+// noteDelivery records the outcome of an attempt in the operation's trace.
 func (r *Runner) noteDelivery(a *core.Attempt, err error) {
 	switch {
 	case !noted(a):

@@ -42,7 +42,7 @@ func (p *Paths) Remove(node foci.NodeID) {
 	p.machine.Unlinked(node)
 }
 
-// change replaces the map of links; mu is held.
+// change replaces the link map with a copy that f has modified. The caller holds mu.
 func (p *Paths) change(f func(map[foci.NodeID]*mesh.Link)) {
 	all := maps.Clone(*p.links.Load())
 	f(all)

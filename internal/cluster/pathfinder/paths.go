@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Membership knows where nodes are.
+// Membership provides the route tables of nodes.
 type Membership interface {
 	// Tables lists the route tables in which a node has addresses. It uses the
 	// node's route, or the layout if no route is known.
@@ -26,7 +26,7 @@ type Membership interface {
 type Host interface {
 	// Now returns the time since the process started.
 	Now() time.Duration
-	// Local serves a request of this process to itself.
+	// Local serves a request that this process sends to itself.
 	Local(*mesh.Request) error
 	// Rerouted is called when requests without a path should retry path selection.
 	Rerouted()
@@ -36,7 +36,7 @@ type Host interface {
 
 // Config configures Paths. All fields except Self are required.
 type Config struct {
-	Self foci.NodeID // zero: a transport client
+	Self foci.NodeID // zero for a transport client
 
 	Membership Membership
 	Host       Host
@@ -52,7 +52,7 @@ type Paths struct {
 	machine *core.Machine // guarded by mu
 }
 
-// New makes paths without any link.
+// New returns a Paths that has no links yet.
 func New(cfg Config) *Paths {
 	p := &Paths{cfg: cfg}
 	p.links.Store(&map[foci.NodeID]*mesh.Link{})
@@ -121,7 +121,7 @@ func (p *Paths) Relay(node foci.NodeID) foci.NodeID {
 	return p.machine.Relay(node, p.cfg.Host.Now())
 }
 
-// Up observes that a link came up.
+// Up records that a link came up.
 func (p *Paths) Up(node foci.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

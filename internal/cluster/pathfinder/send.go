@@ -48,7 +48,7 @@ func (p *Paths) Call(ctx context.Context, node foci.NodeID, class foci.Class, me
 	}
 	l := p.Link(to.Relay)
 	if l == nil {
-		return nil, ErrNoLink // it was removed a moment ago
+		return nil, ErrNoLink // the link was removed after the path was chosen
 	}
 	f := wire.Forward{Node: node, Method: method, Class: class, Head: head}
 	r, err := l.Call(ctx, class, wire.MethodForward, f.Append(nil), nil)

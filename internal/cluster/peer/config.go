@@ -31,13 +31,13 @@ type Host interface {
 
 // Config describes a process in the mesh.
 type Config struct {
-	Mesh      mesh.Config     // New sets OnPeer, OnListen, Logger and, for a member, a nil Handler
+	Mesh      mesh.Config     // New sets OnPeer, OnListen and Logger; for a member it also sets Handler if Handler is nil
 	Addresses []route.Address // advertised addresses; none for a transport client
 	Seeds     []route.Remote  // peers to contact first
 	// Remembered are peers known from the last run, dialled while no link is up.
 	Remembered []route.Remote
-	// Remember is called from time to time with the known peers, if they have changed;
-	// never concurrently. nil = peers are not remembered.
+	// Remember is called periodically with the known peers if they have changed. Calls are never
+	// concurrent. If Remember is nil, peers are not remembered.
 	Remember func([]route.Remote)
 	Stay     bool        // link only to the seeds, not to every known node
 	Tables   foci.Tables // ranked route tables; default: the tables of Addresses, or else those in which Seeds respond, in seed order
@@ -48,8 +48,8 @@ type Config struct {
 	Adopted func(*layout.Snapshot) error
 	// Host is the node that this peer belongs to. It is nil for a client.
 	Host Host
-	// Handlers serve the methods of a replica; nil = the process stores nothing.
-	// Requests may arrive before New returns.
+	// Handlers serve the methods of a replica. They are nil if the process stores nothing. Requests may
+	// arrive before New returns.
 	Handlers []serve.Handler
 	// Traces records trace steps. If it is nil, New creates a recorder.
 	Traces *status.Traces

@@ -30,7 +30,8 @@ func (p *Peer) handlers() (*serve.Handlers, error) {
 	})...)
 }
 
-// ready fails a request that arrives before New returns.
+// ready reports whether the peer can serve requests. It fails a request that arrives before New
+// returns.
 func (p *Peer) ready(in *mesh.Incoming) bool {
 	if p.started.Load() {
 		return true

@@ -45,11 +45,10 @@ func (p *Peer) Start(m quorum.Machine, op Op) *Running { return p.ops.Start(m, o
 // RunAndWait runs an operation and waits for its end: see [oprunner.Runner.Wait].
 func (p *Peer) RunAndWait(ctx context.Context, m quorum.Machine, op Op) { p.ops.Wait(ctx, m, op) }
 
-// AdmitPayload makes room for an operation with a payload: see
-// [oprunner.Runner.AdmitPayload].
+// AdmitPayload reserves capacity for an operation with a payload. See [oprunner.Runner.AdmitPayload].
 func (p *Peer) AdmitPayload(of *Payload, bytes int64) error { return p.ops.AdmitPayload(of, bytes) }
 
-// Admit makes room for an operation: see [oprunner.Runner.Admit].
+// Admit reserves capacity for an operation. See [oprunner.Runner.Admit].
 func (p *Peer) Admit(bytes int64) (release func(), err error) { return p.ops.Admit(bytes) }
 
 // Inquire sends a version query to the owner of an ID and returns without

@@ -33,7 +33,7 @@ type Peer struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup
-	started atomic.Bool // New is about to return
+	started atomic.Bool // set just before New returns
 
 	mesh    *mesh.Mesh
 	ops     *oprunner.Runner
@@ -82,7 +82,7 @@ func New(cfg Config) (*Peer, error) {
 	return p, nil
 }
 
-// wire makes the parts and connects them.
+// wire creates the components of the peer and connects them.
 func (p *Peer) wire() (err error) {
 	p.paths = pathfinder.New(pathfinder.Config{Self: p.cfg.Mesh.Node, Membership: p, Host: pathsHost{p}})
 	p.ops = oprunner.New(oprunner.Config{
@@ -103,7 +103,7 @@ func (p *Peer) wire() (err error) {
 	return err
 }
 
-// meshConfig is the configuration of the mesh, with onPeer and the handlers.
+// meshConfig returns the configuration of the mesh, including onPeer and the handlers.
 func (p *Peer) meshConfig() (mc mesh.Config, err error) {
 	mc = p.cfg.Mesh
 	mc.OnPeer, mc.Logger = p.onPeer, event.Of(p.cfg.Logger, event.Mesh)
@@ -156,7 +156,7 @@ func (p *Peer) Close() error {
 	return err
 }
 
-// Now is the clock of deadlines: time since the process began.
+// Now returns the time since the process started. Deadlines are measured on this clock.
 func (p *Peer) Now() time.Duration { return time.Since(p.began) }
 
 // Holder returns the holder of the current layout.
@@ -165,8 +165,8 @@ func (p *Peer) Holder() *layout.Holder { return p.cfg.Layout }
 // Paths returns the path finder, which also owns the set of links.
 func (p *Peer) Paths() *pathfinder.Paths { return p.paths }
 
-// onPeer passes the start or loss of a link to the parts. The mesh calls it, one call
-// at a time.
+// onPeer notifies the peer's components that a link came up or was lost. The mesh never calls it
+// concurrently.
 func (p *Peer) onPeer(e mesh.PeerEvent) {
 	p.reachable.observe(&e, cmp.Or(p.nodeName(e.Peer.Node), e.Peer.Node.String()))
 	if e.Up {

@@ -51,8 +51,8 @@ func (p *Peer) nodeName(id foci.NodeID) string {
 	return ""
 }
 
-// nearest returns the groups of an object, nearest owner first, and the hedging delay.
-// affinity chooses the first among equally near owners: see [path.Machine.Order].
+// nearest returns the groups of an object, nearest owner first, and the hedging delay. The argument
+// affinity decides which of several equally near owners comes first: see [path.Machine.Order].
 func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity uint64) ([]foci.Group, time.Duration) {
 	groups := slices.Clone(l.GroupsOf(bucket))
 	replicas := make([]path.Replica, len(groups), foci.MaxGroups)
@@ -64,9 +64,8 @@ func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity u
 	return inQuorumFirst(l, id, replicas, groups[:0]), hedge
 }
 
-// inQuorumFirst appends the groups of the replicas to groups. Replicas that are
-// out of quorum come last, because an operation that queried one would have to
-// wait for the hedging delay.
+// inQuorumFirst appends the groups of the replicas to groups. Replicas that are out of quorum come
+// last, because an operation that queried such a replica would have to wait for the hedging delay.
 func inQuorumFirst(l *layout.Snapshot, id foci.ID, replicas []path.Replica, groups []foci.Group) []foci.Group {
 	for _, merging := range [...]bool{false, true} {
 		for i := range replicas {
@@ -78,7 +77,7 @@ func inQuorumFirst(l *layout.Snapshot, id foci.ID, replicas []path.Replica, grou
 	return groups
 }
 
-// nonce draws from the runtime's generator, which is seeded by the system and is
+// nonce returns a random number from the runtime's generator, which is seeded by the system and is
 // unpredictable.
 func nonce() uint64 {
 	for {
@@ -88,7 +87,7 @@ func nonce() uint64 {
 	}
 }
 
-// planner plans operations by the layout.
+// planner implements [oprunner.Layouts] for a Peer.
 type planner struct{ *Peer }
 
 // Route finds the node that a replica request targets, and the path to that

@@ -15,15 +15,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// repairRestarts is small: each restart sends the missing records again, and the
-// caller will repeat a failed repair.
+// repairRestarts limits how often the read of a repair restarts. The limit is small because each
+// restart sends the missing records again, and the caller repeats a failed repair anyway.
 const repairRestarts = 2
 
-// Repair makes two groups agree on the current content of an object, and on the
-// voids in its history starting at version from. It runs a read with read
-// repair against just these groups: both report their state, and each receives
-// the records that it lacks. Two groups need not form a quorum, so the result
-// of the read is discarded.
+// Repair makes two groups agree on the current content of an object, and on the voids (transactions
+// that delete one version) in its history starting at version from. It runs a read with read repair
+// against just these groups: both report their state, and each receives the records that it lacks. Two
+// groups need not form a quorum, so the result of the read is discarded.
 //
 // done is called once with the work performed. An Outbid error means that a
 // quorum agrees, but one of the two groups still rejects a record that it
@@ -34,7 +33,7 @@ func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, time
 	switch {
 	case p.Layout() == nil:
 		r.finish(membership.NoLayout())
-	case one == other: // the content that the group took over is in doubt
+	case one == other: // the content that the group received in a range transfer has not been confirmed
 		r.among = r.among[:1]
 		r.confirm()
 	default:
@@ -61,7 +60,7 @@ type repair struct {
 
 func (r *repair) finish(err error) { r.done(r.effort, err) }
 
-// config is the configuration of an operation among the groups of the repair.
+// config returns the configuration for an operation on the groups being repaired.
 func (r *repair) config() quorum.Config {
 	return quorum.Config{
 		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.among}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
@@ -69,12 +68,12 @@ func (r *repair) config() quorum.Config {
 	}
 }
 
-// compare compares the groups of the repair and copies what they lack.
+// compare compares the groups being repaired and copies the missing records to each group.
 func (r *repair) compare(done func(error)) {
 	r.read(r.config(), oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among}, done)
 }
 
-// read runs one comparison of logs and counts its effort.
+// read runs one comparison of the replicas' logs and adds its work to r.effort.
 func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
 	m := quorum.NewRepair(cfg, r.id, r.from)
 	op.Done = func() {
@@ -89,8 +88,8 @@ func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
 // group.
 const copyHedge = 5 * time.Second
 
-// Copy fetches one transaction of an object from any group except own. done is
-// called once.
+// Copy fetches one transaction of an object from any group other than the group own. done is called
+// once.
 func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
 	l := p.Layout()
 	if l == nil {
@@ -123,7 +122,8 @@ func (p *Peer) Reachable(g foci.Group, id foci.ID) bool {
 	return ok && p.paths.IsUp(node)
 }
 
-// GroupReachable reports whether the node of any backend of a group has an open channel.
+// GroupReachable reports whether a channel is open to at least one node that has a backend in the
+// group.
 func (p *Peer) GroupReachable(g foci.Group) bool {
 	l := p.Layout()
 	return l != nil && slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && p.paths.IsUp(b.Node) })

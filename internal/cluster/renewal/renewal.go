@@ -17,7 +17,7 @@ const (
 	every      = time.Minute // mean time between checks of the certificate
 	minPause   = 5 * time.Second
 	maxPause   = 10 * time.Minute
-	askTimeout = 5 * time.Second // for one node's response
+	askTimeout = 5 * time.Second // timeout for one node's response
 	maxAsked   = 8               // maximum number of nodes tried per renewal
 	// settleTimeout is how long Settle waits for a running renewal. The wait lets
 	// even a command that finishes in milliseconds renew its certificate.
@@ -27,19 +27,19 @@ const (
 // Renewal renews the certificate of this process. Without certificates it does
 // nothing.
 type Renewal struct {
-	certs *auth.Certificates // nil: there is nothing to renew
+	certs *auth.Certificates // nil if there is nothing to renew
 	log   *slog.Logger
-	kick  chan struct{} // holds a token to check the certificate now
-	turn  chan struct{} // holds a token while a renewal runs
+	kick  chan struct{} // capacity 1; tells Run to check the certificate now
+	turn  chan struct{} // capacity 1; acts as a lock while a renewal runs
 }
 
-// New makes the renewal of a process's certificates, which may be nil.
+// New returns a Renewal for the certificates of a process. certs may be nil.
 func New(certs *auth.Certificates, log *slog.Logger) *Renewal {
 	return &Renewal{certs: certs, log: log, kick: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 }
 
-// Authorities is the digest of the authorities that this process trusts; nil
-// without certificates.
+// Authorities returns the digest of the certificate authorities that this process trusts, or nil if
+// the process has no certificates.
 func (r *Renewal) Authorities() []byte {
 	if r.certs == nil {
 		return nil
@@ -47,7 +47,7 @@ func (r *Renewal) Authorities() []byte {
 	return r.certs.Digest()
 }
 
-// Observe records the authorities that a node trusts. When they differ from ours
+// Observe records the authorities that a node trusts. If they differ from this process's authorities,
 // the certificate is renewed soon.
 func (r *Renewal) Observe(authorities []byte) {
 	if r.certs == nil {
@@ -82,10 +82,10 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 		return
 	}
 	var pause time.Duration
-	var last time.Time // of the last attempt
+	var last time.Time // time of the last renewal attempt
 	for {
 		wait := every/2 + rand.N(every)
-		if pause > 0 && r.certs.Due() { // the last attempt failed, or the signer was behind in a rotation
+		if pause > 0 && r.certs.Due() { // the last attempt failed, or the signer did not have the new authority of a key rotation yet
 			wait = max(0, pause-time.Since(last)) // an intervening check does not postpone the retry
 		}
 		select {

@@ -12,7 +12,7 @@ import (
 type Handler struct {
 	method wire.Method
 	serve  func(*mesh.Incoming)
-	unwrap func(*mesh.Incoming) bool // instead of serve
+	unwrap func(*mesh.Incoming) bool // if set, called instead of serve
 }
 
 // On returns a handler that decodes a request, checks the requester's rights
@@ -124,7 +124,7 @@ func New(apart func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Han
 	return s, nil
 }
 
-// Only returns a table of the given handlers only, for tests.
+// Only returns a table that contains just the given handlers. It is meant for tests.
 func Only(all ...Handler) *Handlers {
 	s := new(Handlers)
 	for _, h := range all {

@@ -11,8 +11,8 @@ var packageVersion string
 // PackageVersion returns the version of the package that this binary was built for, or "".
 func PackageVersion() string { return packageVersion }
 
-// Build is the version of this binary, like v1.2.3, or "(devel) 0123456789ab" with the
-// revision when it was built from a working tree.
+// Build returns the version of this binary, such as "v1.2.3". For a binary built from a working tree,
+// it returns the revision in the form "(devel) 0123456789ab".
 var Build = sync.OnceValue(func() string {
 	if packageVersion != "" {
 		return packageVersion

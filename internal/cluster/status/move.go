@@ -20,7 +20,7 @@ type Move struct {
 	Why     string         `json:"why,omitempty"`     // what the move is waiting for
 }
 
-// Layout is the layout of a node, and the keepers that decide on the next one.
+// Layout reports a node's layout and the keepers that decide on the next layout.
 type Layout struct {
 	Layout  json.RawMessage `json:"layout"` // a layout.Layout
 	Leader  foci.NodeID     `json:"leader,omitzero"`
@@ -31,8 +31,8 @@ type Layout struct {
 // Keeper is one of the nodes that decide on the next layout.
 type Keeper struct {
 	Node   foci.NodeID `json:"node"`
-	Up     bool        `json:"up"`     // it answered
-	Joined bool        `json:"joined"` // it has a copy of the log of layouts, and votes
+	Up     bool        `json:"up"`     // the keeper responded
+	Joined bool        `json:"joined"` // the keeper has a copy of the layout log and is a Raft voter
 }
 
 // ChangeRequest is an administrator's request to change the layout. It holds
@@ -59,7 +59,7 @@ type BucketRequest struct {
 	Retention *layout.Retention `json:"retention,omitempty"` // nil: each node applies its own setting
 }
 
-// Recover asks a node to begin a new lineage with its layout, as [layout.Layout.Recover] says.
+// Recover asks a node to start a new lineage from its current layout. See [layout.Layout.Recover].
 type Recover struct {
 	Chosen bool `json:"chosen,omitempty"` // use this node's layout even if other nodes know a different one
 }
@@ -74,7 +74,7 @@ type Recovery struct {
 
 // Change describes the actual or planned effect of a layout change.
 type Change struct {
-	Epoch     foci.Epoch        `json:"epoch"` // of the layout with the change
+	Epoch     foci.Epoch        `json:"epoch"` // the epoch of the layout that contains the change
 	Transfers []layout.Transfer `json:"transfers"`
 	Recovery  *Recovery         `json:"recovery,omitempty"`
 }

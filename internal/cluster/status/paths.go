@@ -9,6 +9,6 @@ import (
 // probing each address that it could use.
 type Paths struct {
 	Tables  []foci.Table                `json:"tables"`            // route tables in use
-	Classes map[foci.Class][]foci.Table `json:"classes,omitempty"` // the tables that classes are set to prefer, best first
+	Classes map[foci.Class][]foci.Table `json:"classes,omitempty"` // the preferred route tables configured for each class, best first
 	Probes  []probe.Result              `json:"probes"`
 }

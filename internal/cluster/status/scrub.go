@@ -14,7 +14,7 @@ type Scrub struct {
 	Dir     string         `json:"dir"`
 	Error   string         `json:"error,omitempty"` // why the scrub cannot run; empty if it can
 
-	Pass    uint64    `json:"pass"`              // number of the pass under way, or of the last one; 0: there was none
+	Pass    uint64    `json:"pass"`              // number of the running pass, or of the last pass; 0 if no pass has run
 	Phase   string    `json:"phase"`             // "idle", or the part being read: "log" or "index"
 	Asked   bool      `json:"asked"`             // a requested pass has not finished
 	Began   time.Time `json:"began,omitzero"`    // when the pass began
@@ -22,7 +22,7 @@ type Scrub struct {
 	Next    time.Time `json:"next,omitzero"`     // next scheduled pass; zero if a pass is running or none is scheduled
 	Done    int64     `json:"done_bytes"`        // log bytes read by the pass
 	Total   int64     `json:"total_bytes"`       // log size when the pass began
-	Records uint64    `json:"records"`           // verified by the pass
+	Records uint64    `json:"records"`           // records verified by the pass
 	Found   uint64    `json:"found"`             // bad records found by the pass
 	Limit   int64     `json:"limit_bytes_per_s"` // read rate limit
 	Late    bool      `json:"late"`              // the rate limit is too low to finish within the scrub period
@@ -35,8 +35,8 @@ type Scrub struct {
 // BadRecord is a record whose reads fail with Corrupt.
 type BadRecord struct {
 	Segment uint64    `json:"segment"`
-	Offset  uint32    `json:"offset"`            // 0: the whole segment
-	ID      string    `json:"id,omitempty"`      // of the object or chunk; empty: unknown
-	Version string    `json:"version,omitempty"` // empty: unknown
+	Offset  uint32    `json:"offset"`            // 0 means that the whole segment is bad
+	ID      string    `json:"id,omitempty"`      // ID of the object or chunk; empty if unknown
+	Version string    `json:"version,omitempty"` // empty if unknown
 	Seen    time.Time `json:"seen"`              // when it was first found
 }

@@ -12,13 +12,13 @@ import (
 // Node is a process and what it stores.
 type Node struct {
 	ID          foci.NodeID      `json:"id"`
-	Name        string           `json:"name,omitempty"` // in the layout
+	Name        string           `json:"name,omitempty"` // the node's name in the layout
 	Incarnation foci.Incarnation `json:"incarnation"`
 	Role        foci.Role        `json:"role"`
 	Epoch       foci.Epoch       `json:"epoch"` // epoch of the current layout; 0 if none
 	Uptime      time.Duration    `json:"uptime_ns"`
 	Processor   time.Duration    `json:"processor_ns,omitempty"`    // CPU time used since start; 0 if unknown
-	Resident    uint64           `json:"resident_bytes,omitempty"`  // memory of the process; 0: unknown
+	Resident    uint64           `json:"resident_bytes,omitempty"`  // resident memory of the process; 0 if unknown
 	OpenFiles   uint64           `json:"open_files,omitempty"`      // open files and sockets; 0 if unknown
 	MaxFiles    uint64           `json:"max_files,omitempty"`       // limit on open files; 0 if unknown
 	Protocols   wire.Protocols   `json:"protocols"`                 // supported versions; zero for an old process that supports only protocol 1
@@ -30,7 +30,7 @@ type Node struct {
 	Backends    []Backend        `json:"backends"`
 	Moves       []Move           `json:"moves,omitempty"`        // moves to this node's backends
 	Freed       uint64           `json:"freed,omitempty"`        // unreferenced chunks freed since start; only one node frees each chunk
-	Destroyed   uint64           `json:"destroyed,omitempty"`    // tombstones destroyed since start; only one node destroys each
+	Destroyed   uint64           `json:"destroyed,omitempty"`    // tombstones destroyed since start; only one node destroys each tombstone
 	Served      []Served         `json:"served,omitempty"`       // by class
 	NotVoting   string           `json:"not_voting,omitempty"`   // why the node is out of quorum, refusing version queries and writes; empty if it is not
 	DirHung     string           `json:"dir_hung,omitempty"`     // DirHung says why the disk of the node's directory is hung, or is empty.
@@ -56,7 +56,7 @@ type Txns struct {
 	Pending  []PendingRequest `json:"pending"` // the oldest pending requests
 	More     int              `json:"more"`    // number of pending requests not listed
 	Bytes    int64            `json:"bytes"`   // payload bytes held by pending requests
-	Hints    int              `json:"hints"`   // on a node, objects for which another group may have missed a write
+	Hints    int              `json:"hints"`   // on a node, the number of objects for which another group may have missed a write
 	Served   []Served         `json:"served,omitempty"`
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// maxSteps is the number of steps that a process keeps, of all traces together.
+// maxSteps is the total number of steps that a process keeps across all traces.
 const maxSteps = 4096
 
 // Step is one event of an operation.
@@ -18,7 +18,7 @@ type Step struct {
 	What  string       `json:"what"`
 }
 
-// Traces holds the last steps that a process has recorded. The zero value is ready.
+// Traces holds the last steps that a process has recorded. The zero value is ready for use.
 type Traces struct {
 	mu   sync.Mutex
 	ring []Step // guarded by mu

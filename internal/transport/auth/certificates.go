@@ -11,11 +11,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// maxPEM bounds each file of certificates, in bytes.
+// maxPEM is the maximum size of a certificate file, in bytes.
 const maxPEM = 256 << 10
 
-// loaded is one generation of certificates: the process's certificate and key,
-// and the trusted authorities.
+// loaded is one version of the process's certificate, private key and trusted authorities. A reload
+// creates a new version.
 type loaded struct {
 	name        Name
 	own         tls.Certificate
@@ -26,7 +26,7 @@ type loaded struct {
 	dial        *tls.Config
 }
 
-// parse makes a generation from the contents of three files: PEM.
+// parse parses the PEM contents of the certificate, key and CA files.
 func parse(certPEM, keyPEM, caPEM []byte) (*loaded, error) {
 	own, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
@@ -39,7 +39,7 @@ func parse(certPEM, keyPEM, caPEM []byte) (*loaded, error) {
 	return newLoaded(own, authorities)
 }
 
-// newLoaded makes a generation of the process's own certificate and authorities.
+// newLoaded combines the process's own certificate with the trusted authorities.
 func newLoaded(own tls.Certificate, authorities []*x509.Certificate) (*loaded, error) {
 	l := &loaded{own: own, authorities: authorities, roots: x509.NewCertPool()}
 	switch {
@@ -75,7 +75,7 @@ func (c *Certificates) configure(l *loaded) {
 	// express.
 	l.listen.ClientAuth = tls.RequireAnyClientCert
 	l.dial = both.Clone()
-	l.dial.InsecureSkipVerify = true // VerifyConnection below does it instead: nodes have no host names
+	l.dial.InsecureSkipVerify = true // VerifyConnection below verifies the certificate instead, because nodes have no host names
 	l.dial.ClientSessionCache = tls.NewLRUClientSessionCache(sessions)
 	l.dial.VerifyConnection = func(s tls.ConnectionState) error {
 		_, err := c.check(c.cur.Load(), s.PeerCertificates, x509.ExtKeyUsageServerAuth, c.now())

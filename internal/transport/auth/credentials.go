@@ -64,8 +64,8 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	return &Credentials{keys: c.keys, tls: certs}, nil
 }
 
-// Deny denies the certificates and identities that a file lists. A file that does not exist
-// denies nothing. Deny fails with Invalid if the file exists and cannot be used.
+// Deny loads a deny list, which names the certificates and identities to reject, from a file. A file
+// that does not exist denies nothing. Deny fails with Invalid if the file exists and cannot be used.
 //
 // The file is read again when it changes. If it cannot be used then, the last valid list stays in
 // force, and the error is logged and returned by [Certificates.DenyError].
@@ -73,8 +73,8 @@ func (c *Credentials) Deny(fs files.FS, path string) error {
 	return c.denyBy(denyFile{fs: fs, path: path})
 }
 
-// DenyExpecting is Deny for a file that the operator has named. While the file does not exist,
-// [Certificates.DenyError] says so.
+// DenyExpecting is like Deny, for a file that the operator has named explicitly. While the file does
+// not exist, [Certificates.DenyError] reports it as missing.
 func (c *Credentials) DenyExpecting(fs files.FS, path string) error {
 	return c.denyBy(denyFile{fs: fs, path: path, expected: true})
 }
@@ -89,7 +89,7 @@ func (c *Credentials) denyBy(unread denyFile) error {
 	return err
 }
 
-// Step is how this process proves its identity: StepNone or StepTLS.
+// Step returns the handshake step with which this process authenticates: StepNone or StepTLS.
 func (c *Credentials) Step() uint8 {
 	if c == nil {
 		return StepNone
@@ -97,7 +97,7 @@ func (c *Credentials) Step() uint8 {
 	return StepTLS
 }
 
-// Keys are the cluster keys that this process has, or nil.
+// Keys returns the cluster keys of this process, or nil.
 func (c *Credentials) Keys() *Keys {
 	if c == nil {
 		return nil

@@ -19,19 +19,19 @@ const (
 	maxDenyLines = 4096
 )
 
-// maxSerial is the most bytes of a certificate's serial number.
+// maxSerial is the maximum length of a certificate's serial number, in bytes.
 const maxSerial = 20
 
 // denied is a deny list. It revokes single certificates by serial number, and
 // all certificates of an identity by name.
 type denied struct {
-	serials map[string]bool // bytes without leading zeros
+	serials map[string]bool // keyed by the bytes of the serial number, without leading zeros
 	names   map[rights.Principal]bool
 }
 
-// parseDenied reads the text of a deny list: lines "serial HEX", "name
-// client/NAME" and "name node/UUID", comments from # to the end. It fails with
-// Invalid, or with TooLarge.
+// parseDenied parses a deny list. Each line has the form "serial HEX", "name client/NAME" or "name
+// node/UUID". A # starts a comment that runs to the end of the line. parseDenied fails with Invalid or
+// TooLarge.
 func parseDenied(text []byte) (*denied, error) {
 	if len(text) > maxDenyText {
 		return nil, foci.Errorf(foci.TooLarge, "a deny list has at most %d bytes", maxDenyText)
@@ -109,7 +109,7 @@ func (d *denied) check(leaf *x509.Certificate, n Name) error {
 	}
 }
 
-// watchDenied puts the list of a file in force and watches the file.
+// watchDenied loads the deny list from a file and watches the file for changes.
 func (c *Certificates) watchDenied(w *denyFile) error {
 	if _, err := w.look(); err != nil {
 		return err
@@ -129,7 +129,7 @@ func (c *Certificates) DenyError() string {
 	return text
 }
 
-// setDenied puts a list in force; c.mu is held.
+// setDenied makes d the active deny list. The caller holds c.mu.
 func (c *Certificates) setDenied(d *denied) {
 	c.denied.Store(d)
 	c.changes.Add(1)
@@ -155,12 +155,12 @@ func (c *Certificates) reloadDenied() {
 type denyFile struct {
 	fs   files.FS
 	path string
-	seen string // stamp of the file version in force
+	seen string // modification time, size and mode of the loaded file; see stamps
 	list *denied
 	lastError
 
 	expected bool // expected reports whether the operator named the file, so that it should exist.
-	missing  bool // missing reports whether the list in force is empty for lack of a file.
+	missing  bool // missing reports whether the active list is empty because the file does not exist.
 }
 
 // problem says why the file is not in force, or returns "".

@@ -30,7 +30,7 @@ const (
 
 // Authority signs the certificates of one cluster.
 type Authority struct {
-	cluster string // AnyCluster when it is made from a cluster key
+	cluster string // AnyCluster if the authority is derived from a cluster key
 	cert    *x509.Certificate
 	key     crypto.Signer
 }
@@ -67,8 +67,8 @@ func newAuthority(cluster string, key crypto.Signer, c *x509.Certificate) (*Auth
 	return a, nil
 }
 
-// ParseAuthority reads an authority from its certificate and its private key, as
-// PEM. Of several certificates the one that belongs to the key counts.
+// ParseAuthority parses an authority from its PEM certificate and private key. If certPEM holds
+// several certificates, ParseAuthority uses the certificate that matches the key.
 func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	secret, _ := pem.Decode(keyPEM)
 	if secret == nil {
@@ -94,7 +94,7 @@ func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	return nil, foci.Errorf(foci.Invalid, "the certificate and private key do not belong to an authority that foci created")
 }
 
-// goodPublicKey reports whether certificates are made for a key of this kind.
+// goodPublicKey reports whether certificates may be issued for a key of this type.
 func goodPublicKey(k crypto.PublicKey) bool {
 	switch k.(type) {
 	case ed25519.PublicKey, *ecdsa.PublicKey:
@@ -108,8 +108,7 @@ func samePublicKey(a, b crypto.PublicKey) bool {
 	return is && e.Equal(b)
 }
 
-// parseCertificates reads the certificates of a PEM text; other blocks are left
-// out.
+// parseCertificates parses the certificates in PEM text. It ignores other PEM blocks.
 func parseCertificates(text []byte) (out []*x509.Certificate, err error) {
 	for b, rest := pem.Decode(text); b != nil; b, rest = pem.Decode(rest) {
 		if b.Type != "CERTIFICATE" {
@@ -134,12 +133,12 @@ func (a *Authority) Cert() []byte { return certPEM(a.cert.Raw) }
 // certificates.
 func (a *Authority) Key() ([]byte, error) { return keyPEM(a.key) }
 
-// Node makes the certificate of a node and its private key, as PEM.
+// Node issues a certificate for a node, and returns the certificate and its private key as PEM.
 func (a *Authority) Node(id foci.NodeID, name string, now time.Time) (cert, key []byte, err error) {
 	return a.issue(Name{Cluster: a.cluster, Node: id}, name, now)
 }
 
-// Client makes the credential file of a client with these rights: its
+// Client issues a credential file for a client with the given rights. The file holds the client's
 // certificate, its private key and the authority's certificate.
 func (a *Authority) Client(name string, r rights.Rights, now time.Time) ([]byte, error) {
 	if err := CheckName(name); err != nil {
@@ -152,7 +151,7 @@ func (a *Authority) Client(name string, r rights.Rights, now time.Time) ([]byte,
 	return bundleText(name, r, cert, key, a.Cert()), nil
 }
 
-// bundleText is the content of a client's credential file.
+// bundleText returns the content of a client's credential file.
 func bundleText(name string, r rights.Rights, cert, key, ca []byte) []byte {
 	head := fmt.Sprintf("# Foci client credential of %s, rights %q. Give it with --credential or FOCI_CREDENTIAL; it is not good for a node.\n", name, r)
 	return slices.Concat([]byte(head), cert, key, ca)
@@ -172,7 +171,7 @@ func (a *Authority) issue(who Name, called string, now time.Time) (cert, key []b
 	return certPEM(der), key, err
 }
 
-// sign makes the certificate of an identity for a public key.
+// sign issues a certificate that binds an identity to a public key.
 func (a *Authority) sign(who Name, called string, public crypto.PublicKey, now time.Time) ([]byte, error) {
 	uris, err := who.uris()
 	if err != nil {

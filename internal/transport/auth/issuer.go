@@ -15,7 +15,7 @@ import (
 const (
 	renewalsPerSecond = 5
 	renewalPause      = time.Second
-	maxRenewals       = 1024 // principals that are remembered for the pause
+	maxRenewals       = 1024 // maximum number of principals whose last renewal time is tracked
 )
 
 // Issues reports whether this process can renew certificates.
@@ -62,7 +62,7 @@ type renewals struct {
 	filled time.Time
 }
 
-// admit fails with Busy when a principal has to wait.
+// admit fails with Busy if a renewal for the principal would exceed a rate limit.
 func (r *renewals) admit(who rights.Principal, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

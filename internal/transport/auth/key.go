@@ -14,14 +14,14 @@ import (
 // KeySize is the length of a key, in bytes.
 const KeySize = 32
 
-// MaxKeys is how many cluster keys may be valid at a time: the one in use, and
-// while keys are rotated the one before or after it.
+// MaxKeys is the maximum number of cluster keys that are valid at once: the key in use and, during a
+// rotation, the previous or next key.
 const MaxKeys = 2
 
 // MaxName is the longest name of a client, in bytes.
 const MaxName = 64
 
-// maxText bounds the text of keys, in bytes; its file may have comments.
+// maxText is the maximum size of a key file, in bytes. It leaves room for comments.
 const maxText = 4 << 10
 
 // Prefixes of keys in text form, so that one kind of key file is never mistaken
@@ -45,19 +45,18 @@ func NewKey(random io.Reader) (Key, error) {
 	return k, nil
 }
 
-// Derive makes a key for one purpose, from which neither k nor the key of another
-// purpose can be computed. Labels begin with "foci " and a word for the
-// purpose.
+// Derive derives a key for the purpose that label names. Neither k nor the key for another purpose can
+// be computed from the result. A label starts with "foci ", followed by a word for the purpose.
 func (k Key) Derive(label string) [KeySize]byte {
 	h := hmac.New(sha256.New, k[:])
 	h.Write([]byte(label))
 	return [KeySize]byte(h.Sum(nil))
 }
 
-// Text is the content of a file with the key.
+// Text returns the content of a key file that holds k.
 func (k Key) Text() []byte { return KeysText(k) }
 
-// KeysText is the content of a file with one key or two.
+// KeysText returns the content of a key file that holds one or two keys.
 func KeysText(keys ...Key) []byte {
 	text := "# Foci cluster key: a process that has it is a member. Copy it to every node, mode 0600, and to nothing else.\n" +
 		"# During a rotation there are two keys: the first signs, and both are trusted.\n"
@@ -67,7 +66,7 @@ func KeysText(keys ...Key) []byte {
 	return []byte(text)
 }
 
-// ParseKey is the first key of a file.
+// ParseKey parses a cluster key file and returns its first key.
 func ParseKey(text []byte) (Key, error) {
 	keys, err := ParseKeys(text)
 	if err != nil {
@@ -76,9 +75,8 @@ func ParseKey(text []byte) (Key, error) {
 	return keys[0], nil
 }
 
-// ParseKeys parses a cluster key file. The first key signs, and all keys are
-// trusted. It fails with Invalid, and says so if the text is another kind of
-// credential.
+// ParseKeys parses a cluster key file. The first key signs, and all keys are trusted. Errors have the
+// kind Invalid. If the text is another kind of credential, the error says so.
 func ParseKeys(text []byte) ([]Key, error) {
 	lines, err := secretLines(text)
 	if err != nil {
@@ -112,7 +110,7 @@ func noKey() error {
 	return foci.Errorf(foci.Invalid, "this is not a cluster key: no line begins with %s", keyPrefix)
 }
 
-// secretLines are the lines of a text that are neither empty nor comments.
+// secretLines returns the lines of text that are neither empty nor comments.
 func secretLines(text []byte) (found []string, err error) {
 	if len(text) > maxText {
 		return nil, foci.Errorf(foci.Invalid, "the text is over %d bytes, too long for a key", maxText)
@@ -134,7 +132,8 @@ func secretLines(text []byte) (found []string, err error) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// seal writes a secret as text after a prefix, with a checksum over both.
+// seal encodes a secret as text that starts with prefix and includes a checksum of the prefix and the
+// secret.
 func seal(prefix string, secret []byte) string {
 	b := append([]byte(nil), secret...)
 	sum := crc32.Update(crc32.Checksum([]byte(prefix), castagnoli), castagnoli, secret)
@@ -150,8 +149,8 @@ func unseal(prefix, sealed string) ([KeySize]byte, error) {
 	return [KeySize]byte(b), nil
 }
 
-// CheckName fails with Invalid for a name that a client may not have; the rule is
-// that for names of nodes and clusters.
+// CheckName fails with Invalid if s is not a valid client name. Client names follow the same rules as
+// node and cluster names.
 func CheckName(s string) error {
 	if s == "" || len(s) > MaxName {
 		return foci.Errorf(foci.Invalid, "client name %q: %d bytes long, want 1 to %d", foci.Clip(s), len(s), MaxName)

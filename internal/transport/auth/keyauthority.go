@@ -13,7 +13,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// labelAuthority is the purpose of the key of a cluster key's authority.
+// labelAuthority is the [Key.Derive] label for the private key of the authority that is derived from a
+// cluster key.
 const labelAuthority = "foci authority 1"
 
 // Authority returns the certificate authority derived from the cluster key. Its

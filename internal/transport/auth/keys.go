@@ -19,7 +19,7 @@ type Keys struct {
 	mu     sync.Mutex
 	list   []Key
 	looked time.Time
-	seen   string // stamp of the file version in use
+	seen   string // modification time, size and mode of the loaded file; see stamps
 	lastError
 }
 
@@ -49,7 +49,7 @@ func LoadKeys(fs files.FS, path string, log *slog.Logger) (*Keys, error) {
 	return k, err
 }
 
-// Derive makes a key for one purpose from each of the keys that are valid now.
+// Derive calls [Key.Derive] with label on each key that is currently valid.
 func (k *Keys) Derive(label string, now time.Time) (out [][KeySize]byte) {
 	for _, key := range k.All(now) {
 		out = append(out, key.Derive(label))
@@ -57,8 +57,7 @@ func (k *Keys) Derive(label string, now time.Time) (out [][KeySize]byte) {
 	return out
 }
 
-// All are the keys that are valid now. The file is checked once in a second at
-// most.
+// All returns the keys that are currently valid. It checks the file for changes at most once a second.
 func (k *Keys) All(now time.Time) []Key {
 	k.mu.Lock()
 	defer k.mu.Unlock()

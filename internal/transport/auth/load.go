@@ -21,8 +21,8 @@ func LoadKey(fsys files.FS, path string) (Key, error) {
 	return k.list[0], nil
 }
 
-// LoadAuthority reads a separate authority from the files of its certificate and
-// its private key, which others may not read.
+// LoadAuthority reads a separate authority from its certificate file and its private key file. The key
+// file must not be readable by other users.
 func LoadAuthority(fsys files.FS, cert, key string) (*Authority, error) {
 	certText, err := readFile(fsys, cert, maxPEM, false)
 	if err != nil {
@@ -39,8 +39,8 @@ func LoadAuthority(fsys files.FS, cert, key string) (*Authority, error) {
 	return a, nil
 }
 
-// LoadCredential reads a client's credential: a bundle of its certificate,
-// private key and ca, or the cluster key itself.
+// LoadCredential reads a client's credential. The file holds either the cluster key, or a bundle of
+// the client's certificate, its private key and the CA certificate.
 func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials, error) {
 	text, err := readFile(fsys, path, maxPEM, true)
 	if err != nil {
@@ -68,8 +68,8 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 	return WithKeys(k), nil
 }
 
-// LoadSecret reads a text file of at most limit bytes that other users of the machine
-// cannot reach.
+// LoadSecret reads a text file of at most limit bytes. It fails if all users of the machine have
+// access to the file.
 func LoadSecret(fsys files.FS, path string, limit int64) ([]byte, error) {
 	return readFile(fsys, path, limit, true)
 }
@@ -98,7 +98,7 @@ func readFile(fsys files.FS, path string, limit int64, secret bool) ([]byte, err
 	return text, nil
 }
 
-// checkMode refuses an open file that all users of the machine can reach.
+// checkMode fails if all users of the machine have access to the open file.
 func checkMode(f fs.File, path string) error {
 	exposure, err := files.Exposed(f, path)
 	if err != nil {

@@ -16,14 +16,13 @@ import (
 //	foci:CLUSTER/node/UUID
 //	foci:CLUSTER/client/NAME
 //
-// CLUSTER is [AnyCluster] in certificates that were signed with a cluster key by
-// a process that did not know the cluster's name: the key is the cluster's.
-// Rights are those of a second URI of scheme foci-rights, in the text form of
-// package rights; without that URI a client may read and write, and a node may
-// do everything.
+// CLUSTER is [AnyCluster] if a process signed the certificate with a cluster key without knowing the
+// cluster's name. The key alone identifies the cluster in that case. A second URI, of scheme
+// foci-rights, holds the rights in the text form of package rights. Without that URI, a client may
+// read and write, and a node may do everything.
 type Name struct {
 	Cluster string
-	Node    foci.NodeID // zero: a client
+	Node    foci.NodeID // zero for a client
 	Client  string
 	Rights  rights.Rights
 }
@@ -36,10 +35,10 @@ const (
 // AnyCluster matches every cluster that trusts the certificate's authority.
 const AnyCluster = "*"
 
-// IsZero reports whether it names nothing: no certificate was shown.
+// IsZero reports whether n is empty, which means that the peer presented no certificate.
 func (n Name) IsZero() bool { return n.Cluster == "" && n.Node.IsZero() && n.Client == "" }
 
-// Principal is the identity without its cluster.
+// Principal returns the identity without the cluster name.
 func (n Name) Principal() rights.Principal {
 	switch {
 	case n.IsZero():
@@ -55,10 +54,10 @@ func (n Name) Equal(o Name) bool {
 	return n.Cluster == o.Cluster && n.Node == o.Node && n.Client == o.Client && n.Rights.String() == o.Rights.String()
 }
 
-// String is the URI of the identity.
+// String returns the URI of the identity.
 func (n Name) String() string { return nameScheme + ":" + n.Cluster + "/" + string(n.Principal()) }
 
-// uris are the alternative names of a certificate for n.
+// uris returns the subject alternative names for a certificate that identifies n.
 func (n Name) uris() ([]*url.URL, error) {
 	texts := []string{n.String()}
 	if n.Node.IsZero() {
@@ -107,7 +106,7 @@ func ParseName(s string) (Name, error) {
 	return n, nil
 }
 
-// nameOf is the name in a certificate, with its rights.
+// nameOf returns the identity in a certificate, including its rights.
 func nameOf(c *x509.Certificate) (Name, error) {
 	names, allowed := uriTexts(c, nameScheme), uriTexts(c, rightsScheme)
 	if len(names) != 1 || len(allowed) > 1 {
@@ -124,7 +123,7 @@ func nameOf(c *x509.Certificate) (Name, error) {
 	return n, nil
 }
 
-// uriTexts are a certificate's URIs of one scheme.
+// uriTexts returns the URIs in a certificate that have the given scheme.
 func uriTexts(c *x509.Certificate, scheme string) (out []string) {
 	for _, u := range c.URIs {
 		if u.Scheme == scheme {
@@ -134,13 +133,13 @@ func uriTexts(c *x509.Certificate, scheme string) (out []string) {
 	return out
 }
 
-// Admit compares the identity in a peer's certificate with the cluster, the node
-// and the role that the peer's hello or welcome gives. It fails with Denied.
+// Admit checks that the identity in a peer's certificate matches the cluster, node and role that the
+// peer claims in its hello or welcome. It fails with Denied if they do not match.
 func (n Name) Admit(cluster string, node foci.NodeID, role foci.Role) error {
 	switch {
 	case cluster != "" && n.Cluster != AnyCluster && n.Cluster != cluster:
 		return foci.Errorf(foci.Denied, "the certificate is for cluster %q, not %q", n.Cluster, cluster)
-	case role == foci.RoleTransport: // a member may do what a client may
+	case role == foci.RoleTransport: // a member may also act as a client
 		return nil
 	case n.Node.IsZero():
 		return notForMembers("client " + n.Client)

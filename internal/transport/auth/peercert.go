@@ -13,7 +13,7 @@ type Shown struct {
 	validatedAt uint64 // Certificates.changes at the last validation
 }
 
-// Name is the identity in it; the zero Name for none.
+// Name returns the identity in the certificate, or the zero Name if there is no certificate.
 func (s *Shown) Name() Name {
 	if s == nil {
 		return Name{}

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 )
 
-// reloadEvery is how often files are checked, at most.
+// reloadEvery is the minimum interval between checks of the files for changes.
 const reloadEvery = time.Second
 
 // soon is how long before a certificate's expiry a warning is logged.
@@ -30,7 +30,7 @@ type Certificates struct {
 	// changes counts the updates that could invalidate an accepted certificate.
 	changes atomic.Uint64
 
-	denied    atomic.Pointer[denied] // nil: nothing
+	denied    atomic.Pointer[denied] // the active deny list; nil if nothing is denied
 	denyError atomic.Value           // the string that DenyError returns
 
 	heard    atomic.Uint64 // the latest authority digest received from a node; 0 if none
@@ -38,12 +38,12 @@ type Certificates struct {
 
 	mu        sync.Mutex
 	looked    time.Time
-	seen      string    // stamp of the source version in use
+	seen      string    // result of source.stamp for the certificates in use
 	lastError           // the last reload error
-	denyFile  *denyFile // nil: none
+	denyFile  *denyFile // nil if there is no deny file
 }
 
-// LoadCertificates reads the files and watches them.
+// LoadCertificates loads certificates from the files in f and watches the files for changes.
 func LoadCertificates(fs files.FS, f Files, log *slog.Logger) (*Certificates, error) {
 	if f.Cert == "" || f.Key == "" || f.CA == "" {
 		return nil, foci.Errorf(foci.Invalid, "[tls] needs all three of cert, key and ca")
@@ -76,16 +76,16 @@ func (c *Certificates) load() (*loaded, error) {
 	return l, nil
 }
 
-// adopt makes a generation the current one.
+// adopt makes l the current set of certificates.
 func (c *Certificates) adopt(l *loaded) {
 	c.configure(l)
 	c.cur.Store(l)
 	c.changes.Add(1)
 }
 
-// current is the current generation. It reads the source when that has changed.
+// current returns the current certificates, after reloading them if their source has changed.
 func (c *Certificates) current() *loaded {
-	if c.mu.TryLock() { // one goroutine reads, the others need not wait for the disk
+	if c.mu.TryLock() { // one goroutine reloads, so the others need not wait for the disk
 		defer c.mu.Unlock()
 		if now := c.now(); now.Sub(c.looked) >= reloadEvery {
 			c.looked = now
@@ -121,7 +121,7 @@ func (c *Certificates) reload(now time.Time) {
 // lastError remembers a file's last reload error, so that it is logged once.
 type lastError struct{ last string }
 
-// isNew reports whether there is an error that was not logged yet.
+// isNew reports whether err is an error that has not been logged yet.
 func (c *lastError) isNew(err error) bool {
 	text := ""
 	if err != nil {
@@ -132,7 +132,7 @@ func (c *lastError) isNew(err error) bool {
 	return isNew
 }
 
-// Name is the identity in the process's own certificate.
+// Name returns the identity in the process's own certificate.
 func (c *Certificates) Name() Name { return c.cur.Load().name }
 
 // Ends returns the expiry time of this process's certificate.
@@ -145,8 +145,8 @@ type Conn struct {
 	use x509.ExtKeyUsage
 }
 
-// Dial is the dialling side of TLS on a connection; its handshake fails unless
-// the certificate of the other side is a node's.
+// Dial returns the client side of TLS on conn. Its handshake fails unless the server presents a node's
+// certificate.
 func (c *Certificates) Dial(conn net.Conn) Conn {
 	return Conn{tls.Client(conn, c.current().dial), c, x509.ExtKeyUsageServerAuth}
 }

@@ -22,10 +22,10 @@ func (l *loaded) digest() uint64 {
 	for _, a := range l.authorities {
 		h.Write(a.Raw) // never fails
 	}
-	return binary.LittleEndian.Uint64(h.Sum(nil)) | 1 // 0 is none
+	return binary.LittleEndian.Uint64(h.Sum(nil)) | 1 // never 0, which means no digest
 }
 
-// Heard records the digest in the welcome of a node.
+// Heard records the digest of trusted authorities that a node sent in its welcome.
 func (c *Certificates) Heard(digest []byte) {
 	if len(digest) == 8 {
 		c.heard.Store(binary.LittleEndian.Uint64(digest))
@@ -38,7 +38,7 @@ func (c *Certificates) Heard(digest []byte) {
 func (c *Certificates) Due() bool {
 	from, is := c.source.(renewed)
 	if !is {
-		return false // a holder of the cluster key renews its own
+		return false // a holder of the cluster key signs its own new certificate
 	}
 	l, heard := c.current(), c.heard.Load()
 	return renewable(l.own.Leaf, c.now()) || from.follows() && heard != 0 && heard != l.digest()
@@ -68,11 +68,10 @@ func (c *Certificates) NewRenewal() (*Renewal, error) {
 	return &Renewal{wire.Renew{PublicKey: public}, key}, nil
 }
 
-// Adopt installs and stores a renewed certificate. If storing fails, it logs
-// the error and uses the certificate until the process exits. It fails with
-// Denied if the certificate is for another identity or is not signed by an
-// authority that is already trusted, because only a trusted authority may
-// introduce new ones.
+// Adopt installs and stores a renewed certificate. If storing fails, it logs the error and uses the
+// certificate until the process exits. It fails with Denied if the certificate is for another identity
+// or is not signed by an authority that is already trusted, because only a trusted authority may
+// introduce new authorities.
 func (c *Certificates) Adopt(r *Renewal, a *wire.Renewed) error {
 	l, err := c.answered(r, a)
 	if err != nil {
@@ -99,7 +98,7 @@ func (c *Certificates) RenewOwn(r *Renewal) error {
 	return c.Adopt(r, &wire.Renewed{Certificate: der})
 }
 
-// answered validates a renewal response and builds a generation from it.
+// answered validates a renewal response and returns the new certificate and authorities in it.
 func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 	old := c.cur.Load()
 	leaf, err := x509.ParseCertificate(a.Certificate)
@@ -136,7 +135,7 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 	return l, nil
 }
 
-// Valid fails with Denied when the certificate of a peer is no longer good.
+// Valid fails with Denied if the peer's certificate has become invalid.
 func (c *Certificates) Valid(s *Shown) error {
 	_, err := c.check(c.current(), s.chain, s.use, c.now())
 	return err

@@ -8,16 +8,15 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// labelSealing derives a key pair from the cluster key. Clients without the
-// cluster key use the public key to encrypt secrets for the key's holders.
+// labelSealing is the label for deriving the sealing key pair from the cluster key. Clients without
+// the cluster key use the public key to encrypt secrets for the key's holders.
 const labelSealing = "foci sealing 1"
 
 // SealingKEM returns the key encapsulation mechanism of sealing keys.
 func SealingKEM() hpke.KEM { return hpke.DHKEM(ecdh.X25519()) }
 
-// SealingKeys returns the key pairs derived from the current cluster keys, in
-// the same order. A nil k stands for a cluster without a key, whose pair anyone
-// can derive.
+// SealingKeys returns the key pairs derived from the current cluster keys, in the same order. A nil k
+// stands for a cluster without a key. Anyone can derive the key pair of such a cluster.
 func (k *Keys) SealingKeys(now time.Time) ([]hpke.PrivateKey, error) {
 	if k == nil {
 		k = TheseKeys(Key{})
@@ -43,7 +42,7 @@ func Seal(public []byte, purpose string, text []byte) ([]byte, error) {
 	return hpke.Seal(key, hpke.HKDFSHA256(), hpke.AES256GCM(), []byte(purpose), text)
 }
 
-// Unseal decrypts what [Seal] has made.
+// Unseal decrypts the output of [Seal].
 func Unseal(key hpke.PrivateKey, purpose string, sealed []byte) ([]byte, error) {
 	return hpke.Open(key, hpke.HKDFSHA256(), hpke.AES256GCM(), []byte(purpose), sealed)
 }

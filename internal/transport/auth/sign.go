@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// signedPrefix keeps a signature of a message apart from those of TLS, which are
-// made with the same private key.
+// signedPrefix is prepended to a message before signing. It distinguishes message signatures from TLS
+// signatures, which use the same private key.
 const signedPrefix = "foci signed message 1\x00"
 
 // Sign signs a message with this process's private key. It also returns the

@@ -16,9 +16,9 @@ import (
 
 // source is where certificates come from.
 type source interface {
-	// read loads the generation that is valid at now.
+	// read loads the certificates that are valid at the given time.
 	read(now time.Time) (*loaded, error)
-	// stamp is the same as long as nothing has changed.
+	// stamp returns a string that changes whenever the source changes.
 	stamp(now time.Time) string
 	// remake reports whether the certificate must be reissued even though the
 	// source is unchanged.
@@ -33,22 +33,23 @@ type renewed interface {
 	draw(own crypto.Signer) (crypto.Signer, error)
 	// follows reports whether a renewal also replaces the trusted authorities.
 	follows() bool
-	// store writes a new generation to where the old one was read.
+	// store writes renewed certificates back to the source.
 	store(l *loaded) error
 }
 
 // Files holds the paths of the PEM files for TLS.
 type Files struct {
 	Cert string // this process's certificate and any intermediates
-	Key  string // its private key, which others may not read
+	Key  string // the certificate's private key, which other users must not be able to read
 	CA   string // the trusted authorities
 
-	// IssuingKey is the private key of one of the authorities in CA, with which this
-	// node renews certificates for others and for itself; "" = it does not.
+	// IssuingKey is the private key of one of the authorities in CA. This node uses it to renew
+	// certificates for other processes and for itself. If IssuingKey is empty, this node does not sign
+	// renewals.
 	IssuingKey string
 }
 
-// fileSource are certificates in three files.
+// fileSource loads certificates from the PEM files that [Files] names.
 type fileSource struct {
 	fs    files.FS
 	files Files
@@ -171,7 +172,7 @@ func (s *keySource) read(now time.Time) (*loaded, error) {
 	return l, nil
 }
 
-// stampSeed hides keys in stamps.
+// stampSeed seeds the hash of the keys in a stamp, so that the stamp does not reveal the keys.
 var stampSeed = maphash.MakeSeed()
 
 func (s *keySource) stamp(now time.Time) string {

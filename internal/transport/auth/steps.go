@@ -2,7 +2,7 @@ package auth
 
 // Authentication methods, as sent in a hello.
 const (
-	StepNone = 0 // nothing: for loopback only
-	StepKey  = 1 // protocol 1's proof of a key, which no node accepts any more
-	StepTLS  = 2 // a certificate; hello and all that follows travel inside TLS 1.3
+	StepNone = 0 // no authentication; for loopback only
+	StepKey  = 1 // the key proof of protocol 1, which nodes reject
+	StepTLS  = 2 // certificates; the hello and all later frames are sent over TLS 1.3
 )

@@ -73,8 +73,8 @@ func ParseGroup(s string) (netip.AddrPort, error) {
 	return g, nil
 }
 
-// New joins the group on all interfaces and starts to announce this node. It fails
-// with Invalid when the group cannot be joined on any.
+// New joins the multicast group on all interfaces and starts announcing this node. It fails with
+// Invalid if it cannot join the group on any interface.
 func New(cfg Config) (*Beacon, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

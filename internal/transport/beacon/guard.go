@@ -28,7 +28,7 @@ type Counters struct {
 	Sent     uint64 `json:"sent"`
 	Taken    uint64 `json:"taken"`
 	Strange  uint64 `json:"strange"`  // malformed, or with an invalid MAC
-	Foreign  uint64 `json:"foreign"`  // of another cluster with the same key
+	Foreign  uint64 `json:"foreign"`  // from another cluster that has the same key
 	Untimely uint64 `json:"untimely"` // timestamp outside the window, or incarnation too far ahead
 	Repeated uint64 `json:"repeated"` // this node's own, duplicated by several interfaces, or replayed
 	Over     uint64 `json:"over"`     // above the source's rate limit
@@ -41,8 +41,8 @@ type Counters struct {
 // costs one hash of at most wire.MaxBeacon bytes per valid key.
 type guard struct {
 	cfg     *Config
-	keys    [][32]byte  // cached at time looked
-	macs    []hash.Hash // of keys
+	keys    [][32]byte  // the keys as of the time in looked
+	macs    []hash.Hash // one MAC per element of keys
 	looked  time.Time
 	count   Counters
 	seen    map[foci.NodeID]last

@@ -12,14 +12,14 @@ import (
 
 // A packet consists of a magic string, a wire.Beacon, and an HMAC over both.
 const (
-	mark     = "FOCB\x01" // and the version
+	mark     = "FOCB\x01" // the magic string, ending in the format version
 	codeSize = sha256.Size
 )
 
 // KeyLabel is the label for deriving the beacon key from the cluster key.
 const KeyLabel = "foci beacon 1"
 
-// seal makes the packet of a beacon, of at most wire.MaxBeacon bytes.
+// seal encodes a beacon and its MAC as a packet of at most wire.MaxBeacon bytes.
 func seal(key *[32]byte, b *wire.Beacon) []byte {
 	b.Fit(wire.MaxBeacon - len(mark) - codeSize)
 	p := b.Append([]byte(mark))
@@ -39,7 +39,7 @@ func open(mac hash.Hash, p []byte) (*wire.Beacon, error) {
 	return b, codec.Unmarshal(said[len(mark):], b)
 }
 
-// openAny reads a packet that was made with any of several keys.
+// openAny is like open, but accepts a packet that matches any of the MACs.
 func openAny(macs []hash.Hash, p []byte) (b *wire.Beacon, err error) {
 	for _, mac := range macs {
 		if b, err = open(mac, p); foci.KindOf(err) != foci.Denied {

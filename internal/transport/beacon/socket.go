@@ -24,7 +24,7 @@ type socket interface {
 	Close() error
 }
 
-// listen binds the group's port; several processes of one host may.
+// listen binds the group's port. Several processes on one host may bind the same port.
 func listen(ctx context.Context, group netip.AddrPort) (socket, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error
@@ -96,7 +96,7 @@ func (s *socket4) receive(p []byte) (int, netip.Addr, error) {
 	return n, address(from), err
 }
 
-// address is the source of a packet, without its port.
+// address returns the source address of a packet, without the port.
 func address(from net.Addr) netip.Addr {
 	if u, ok := from.(*net.UDPAddr); ok {
 		return u.AddrPort().Addr().Unmap()

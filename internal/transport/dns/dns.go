@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// MaxAddresses is how many addresses of one remote are used; the rest of a long
-	// answer is left out.
+	// MaxAddresses is the maximum number of addresses used per remote. Further addresses in a DNS response
+	// are ignored.
 	MaxAddresses = 32
 	timeout      = 5 * time.Second // for resolving one remote, including its SRV targets
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/base/buffer"
 )
 
-// most returns the compressed length up to which compressing n bytes pays.
+// most returns the largest compressed length at which compressing n bytes is worthwhile.
 func most(n int) int { return n - n/10 }
 
 var zstdWriter = sync.OnceValue(func() *zstd.Encoder {
@@ -32,8 +32,8 @@ var zstdReader = sync.OnceValue(func() *zstd.Decoder {
 	return d
 })
 
-// Compress compresses src into dst, which is as long as src, and returns the part
-// of dst to send, or nil when compression does not pay.
+// Compress compresses src into dst, which must be as long as src. It returns the part of dst to send,
+// or nil if compression saves too little.
 func Compress(how Packing, dst, src []byte) []byte {
 	limit := most(len(src))
 	switch how {
@@ -49,7 +49,7 @@ func Compress(how Packing, dst, src []byte) []byte {
 	return nil
 }
 
-// decompress fills dst exactly; it fails when src holds more or less than that.
+// decompress decompresses src into dst. It fails unless the result is exactly as long as dst.
 func decompress(how Packing, dst, src []byte) error {
 	n, err := 0, error(nil)
 	switch how {

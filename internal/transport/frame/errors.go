@@ -13,23 +13,24 @@ import (
 // connection.
 type PeerError struct {
 	Node  foci.NodeID // the node that failed
-	Via   foci.NodeID // the relay; zero: none
-	Epoch foci.Epoch  // of the replica's layout, with StaleLayout
+	Via   foci.NodeID // the node that relayed the request; zero if there was no relay
+	Epoch foci.Epoch  // the epoch of the replica's layout, if the kind is StaleLayout
 	// Moved reports whether an earlier copy of the request was sent on another channel,
 	// which was lost. The peer may have treated that copy differently.
 	Moved bool
-	// Overload says which overload made the peer refuse the request, or is zero.
+	// Overload identifies the kind of overload that made the peer reject the request. It is zero for other
+	// errors.
 	Overload wire.Overload
 	err      *foci.Error
 }
 
 func (e *PeerError) Error() string { return e.err.Error() }
 
-// Unwrap gives the [foci.Error] with kind, text and RetryAfter.
+// Unwrap returns the [foci.Error] that holds the kind, text and RetryAfter.
 func (e *PeerError) Unwrap() error { return e.err }
 
-// DecodeError decodes an error sent by node who, which is zero if the node has
-// not identified itself yet.
+// DecodeError decodes an error that a peer sent. The argument who is the peer's node ID, or zero if
+// the peer has not identified itself yet.
 func DecodeError(who foci.NodeID, head []byte) error {
 	var w wire.Error
 	if err := codec.Unmarshal(head, &w); err != nil {
@@ -67,7 +68,7 @@ func EncodeError(err error) wire.Error {
 	var p *PeerError
 	if errors.As(err, &p) {
 		w.Epoch = p.Epoch
-		if e == p.err { // a relay passes it on unchanged
+		if e == p.err { // a relay forwards the peer's error unchanged
 			w.Text, w.From, w.Overload = e.Msg, p.Node, p.Overload
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// The frame, on one page. Everything that travels on a channel (one TCP
+// Frame format. Everything that travels on a channel (one TCP
 // connection) is a frame: a header of HeaderSize bytes and Size bytes after it.
 //
 //	offset size field   meaning
@@ -24,14 +24,13 @@ import (
 //	    24    4 sum     CRC32C of those bytes
 //	    28    4 check   CRC32C of bytes 0 to 27
 //
-// All numbers are little-endian. A message is its head and then its body, as
-// one run of bytes: the first frame (request or reply) says how long both are
-// and carries as much as it likes, data frames carry the rest in order. A
-// message that fits in its first frame needs no credit; every byte of a
-// longer one costs credit of its stream and of its channel.
+// All numbers are little-endian. A message consists of its head followed by its body. The first frame
+// (request or reply) gives both lengths and carries any number of the leading bytes. Data frames carry
+// the rest in order. A message that fits in its first frame needs no credit. Every byte of a longer
+// message consumes credit of both its stream and its channel.
 //
-// A header with a wrong checksum ends the channel, because its lengths cannot be
-// trusted; contents with a wrong checksum end their message alone.
+// A header with a wrong checksum closes the channel, because its lengths cannot be
+// trusted; contents with a wrong checksum fail only their own message.
 //
 // The contents of a data frame, or of a message that fits in its first frame, may
 // be compressed. Sum is of the compressed bytes; credit counts the uncompressed ones.
@@ -40,18 +39,18 @@ const (
 	MaxFrame    = 80 << 10 // maximum payload: 64 KiB of body plus the message's head
 	MaxFragment = 64 << 10 // payload of the data frames that this process sends
 	MaxHello    = 4 << 10  // maximum payload of hello, welcome and refuse, which precede authentication
-	MaxPing     = 16       // contents of a ping
+	MaxPing     = 16       // maximum payload of a ping
 	PongClock   = 8        // bytes of the clock at the end of a pong
 	MaxGrant    = 1 << 30  // maximum credit in one frame, and maximum outstanding credit
 
 	MaxStreams = 1 << 16   // maximum streams per channel; slots are below this value
-	MinWindow  = 64 << 10  // least initial credit of a stream
-	MaxWindow  = 16 << 20  // most initial credit of a stream
-	WindowsPer = 4         // a channel's credit is this many windows of a stream
+	MinWindow  = 64 << 10  // minimum initial credit of a stream
+	MaxWindow  = 16 << 20  // maximum initial credit of a stream
+	WindowsPer = 4         // a channel's credit is this multiple of a stream's window
 	DefWindow  = 256 << 10 // initial credit of a stream unless configured
 )
 
-// Type says what a frame is.
+// Type identifies the kind of a frame.
 type Type uint8
 
 // The frame types. Hello, request and cancel go from the dialling side to the
@@ -62,10 +61,10 @@ const (
 	Welcome Type = 2  // accepts the channel; carries a Welcome
 	Refuse  Type = 3  // rejects the channel; carries an Error
 	Request Type = 4  // begins a request
-	Reply   Type = 5  // begins the one reply to it
-	Data    Type = 6  // more of a message
-	Credit  Type = 7  // the sender of this frame can take Body more bytes
-	Cancel  Type = 8  // the reply is not wanted, but must still end the stream
+	Reply   Type = 5  // begins the single reply to a request
+	Data    Type = 6  // continues a message
+	Credit  Type = 7  // grants credit for Header.Body more bytes
+	Cancel  Type = 8  // cancels a request; the peer must still reply, to end the stream
 	Abort   Type = 9  // ends an incomplete message; carries an Error
 	Ping    Type = 10 // liveness check with up to 16 bytes to echo
 	Pong    Type = 11 // the echoed bytes and, from protocol 2, the responder's clock
@@ -113,16 +112,16 @@ func AppendHeader(b []byte, h *Header) []byte {
 
 func appendU32(b []byte, v uint32) []byte { return binary.LittleEndian.AppendUint32(b, v) }
 
-// Append adds a whole frame to b: the header with Size and Sum filled in,
-// then the contents, which are given in two parts that may both be empty.
+// Append appends a complete frame to b: the header, with Size and Sum filled in, and then the payload.
+// The payload is head followed by body, and both may be empty.
 func Append(b []byte, h *Header, head, body []byte) []byte {
 	h.Size = uint32(len(head) + len(body))
 	h.Sum = Checksum(Checksum(0, head), body)
 	return append(append(AppendHeader(b, h), head...), body...)
 }
 
-// ParseHeader reads a header from the first HeaderSize bytes of b and fails
-// with Protocol when it is not one or breaks a limit.
+// ParseHeader decodes a header from the first HeaderSize bytes of b. It fails with Protocol if the
+// bytes are not a valid header or the header exceeds a limit.
 func ParseHeader(b []byte, h *Header) error {
 	if len(b) < HeaderSize {
 		return foci.Errorf(foci.Protocol, "the frame header has %d bytes, want %d", len(b), HeaderSize)

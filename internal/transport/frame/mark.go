@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// Mark sets the DSCP value of the packets of a connection; 0 leaves them as they
-// are. The first packets of a TCP handshake are sent before it and go unmarked.
+// Mark sets the DSCP value of a connection's packets. A value of 0 leaves the packets unchanged. The
+// packets of the TCP handshake are sent before Mark is called, so they are not marked.
 func Mark(conn net.Conn, dscp uint8) error {
 	tcp := tcpBelow(conn)
 	if dscp == 0 || tcp == nil {
@@ -21,8 +21,8 @@ func Mark(conn net.Conn, dscp uint8) error {
 	var failed error
 	err = raw.Control(func(fd uintptr) {
 		class := int(dscp) << 2
-		// An IPv6 socket may carry IPv4-mapped addresses, so both options are
-		// set; an IPv4 socket has the first alone.
+		// An IPv6 socket may carry IPv4-mapped addresses, so set both the IPv4 and the IPv6 option. An IPv4
+		// socket has only the IPv4 option.
 		failed = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IP, syscall.IP_TOS, class)
 		if six := syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IPV6, syscall.IPV6_TCLASS, class); six == nil {
 			failed = nil

@@ -5,7 +5,7 @@ package frame
 // use. A format is used only if both sides support it.
 type Packing uint8
 
-// The formats. Their values are those of the flags.
+// The compression formats. Each value is also the format's bit in a frame's flags.
 const (
 	Zstd Packing = 2 // one frame of Zstandard (RFC 8878)
 	LZ4  Packing = 4 // one block of LZ4, without a frame
@@ -13,7 +13,8 @@ const (
 	AllPackings = Zstd | LZ4
 )
 
-// Packing is how the contents of a frame are compressed; 0: they are not.
+// Packing returns the compression format of the frame's payload, or 0 if the payload is not
+// compressed.
 func (h *Header) Packing() Packing { return Packing(h.Flags) & AllPackings }
 
 // Raw returns the uncompressed length of the payload.

@@ -18,13 +18,13 @@ type Reader struct {
 	pool *buffer.Buffer // backs buf; nil if buf is few or nil
 	buf  []byte
 	r, w int
-	size int  // of the next buffer: grows while reads fill it
+	size int  // size of the next buffer; grows while reads fill the buffer
 	long bool // the last payload was long, so the next probably is too
 }
 
 const (
-	// peekLong is the read-ahead between long payloads. It balances the copy of
-	// buffered bytes against an extra read.
+	// peekLong is how many bytes are read ahead between long payloads. A larger value would copy more
+	// buffered bytes, and a smaller value would need more reads.
 	peekLong = 1 << 10
 
 	// A reader begins with a small buffer and grows it while reads fill it.
@@ -66,7 +66,7 @@ func (f *Reader) peek(n int) ([]byte, error) {
 	return f.buf[f.r : f.r+n], nil
 }
 
-// more reads once, into a buffer that has room for n bytes in all.
+// more performs one read, after making room in the buffer for a total of n bytes.
 func (f *Reader) more(n int) error {
 	if f.r == f.w {
 		f.r, f.w = 0, 0
@@ -89,7 +89,7 @@ func (f *Reader) more(n int) error {
 	return f.read(most)
 }
 
-// first waits without a buffer until there is something to read.
+// first waits until data is available, without holding a buffer while it waits.
 func (f *Reader) first(n int) error {
 	most := max(n, f.size)
 	if f.long {
@@ -148,7 +148,7 @@ func (f *Reader) room(n int) {
 	f.r, f.w = 0, f.w-f.r
 }
 
-// drop gives the buffer back.
+// drop returns the buffer to its pool.
 func (f *Reader) drop() {
 	f.pool.Free()
 	f.pool, f.buf, f.r, f.w = nil, nil, 0, 0
@@ -164,7 +164,7 @@ func (f *Reader) Small(n int) ([]byte, error) {
 	return b, err
 }
 
-// Full fills dst with contents.
+// Full fills dst with payload bytes.
 func (f *Reader) Full(dst []byte) error {
 	f.long = len(dst) > maxRead/4
 	n := copy(dst, f.buf[f.r:f.w])
@@ -179,7 +179,7 @@ func (f *Reader) Full(dst []byte) error {
 	return err
 }
 
-// Skip throws n bytes of contents away.
+// Skip discards n payload bytes.
 func (f *Reader) Skip(n int) error {
 	for n > 0 {
 		k := min(n, minRead)

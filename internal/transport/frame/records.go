@@ -17,17 +17,17 @@ type recordConn struct {
 	bare *bareReader
 	buf  *buffer.Buffer
 	r, w int
-	size int     // of the next read
+	size int     // size of the next read
 	head [5]byte // header of the current record
 	at   int     // header bytes already returned
 	left int     // payload bytes not returned yet
 
-	mu   sync.Mutex     // guards what follows
+	mu   sync.Mutex     // guards the fields below
 	out  []byte         // records that wait for uncork
 	kept *buffer.Buffer // the memory of out; nil unless the connection is corked
 }
 
-// UnderTLS is the connection to give to package tls in place of conn.
+// UnderTLS wraps conn with buffering for TLS records. Pass the result to package tls instead of conn.
 func UnderTLS(conn net.Conn) net.Conn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
@@ -54,7 +54,7 @@ func below[T net.Conn](conn net.Conn) (found T, ok bool) {
 	}
 }
 
-// tcpBelow is the TCP connection under another; nil when there is none.
+// tcpBelow returns the TCP connection that conn wraps, or nil if there is none.
 func tcpBelow(conn net.Conn) *net.TCPConn {
 	tcp, _ := below[*net.TCPConn](conn)
 	return tcp
@@ -94,7 +94,8 @@ func (c *recordConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Write writes p. While the connection is corked it keeps p until its buffer is full.
+// Write writes p. While the connection is corked, Write buffers p and flushes only when the buffer is
+// full.
 func (c *recordConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +113,7 @@ func (c *recordConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// maxRecord is the most that TLS puts into one record, in bytes.
+// maxRecord is the maximum payload of a TLS record, in bytes.
 const maxRecord = 16 << 10
 
 // maxCorked is the maximum size of a batched write: four fragments and their
@@ -121,14 +122,14 @@ const maxCorked = 272 << 10
 
 // cork buffers writes until uncork. n estimates their total size.
 func (c *recordConn) cork(n int) {
-	const overhead = 1 << 10 // of the records
+	const overhead = 1 << 10 // allowance for TLS record overhead, in bytes
 	c.mu.Lock()
 	c.kept = buffer.New(min(n+overhead, maxCorked))
 	c.out = c.kept.B[:0]
 	c.mu.Unlock()
 }
 
-// uncork writes the kept bytes.
+// uncork writes the buffered bytes.
 func (c *recordConn) uncork() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

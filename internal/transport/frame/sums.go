@@ -2,8 +2,8 @@ package frame
 
 import "io"
 
-// sumStep is the most that is read before checksumming, so that the data is
-// still in the CPU cache.
+// sumStep is the maximum number of bytes read before they are checksummed, so that they are still in
+// the CPU cache.
 const sumStep = 4 * MaxFragment
 
 // ReadSummed fills b[have:] from r. It returns the number of valid bytes in b

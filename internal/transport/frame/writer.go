@@ -65,8 +65,8 @@ func (w *Writer) writeRecords(slices ...[]byte) error {
 	return cmp.Or(err, w.records.uncork())
 }
 
-// join writes the slices as records of full size: TLS would end a record with each slice,
-// however short. It copies only the records that span several slices.
+// join writes the slices as full-size TLS records. Separate writes would end a record after each
+// slice, however short. join copies only the records that span several slices.
 func (w *Writer) join(slices [][]byte) error {
 	if w.joint == nil {
 		w.joint = buffer.New(maxRecord)
@@ -88,7 +88,7 @@ func (w *Writer) join(slices [][]byte) error {
 	return w.write(begun)
 }
 
-// write gives each part that is not empty to the connection.
+// write writes each non-empty part to the connection.
 func (w *Writer) write(parts ...[]byte) error {
 	for _, p := range parts {
 		if len(p) == 0 {

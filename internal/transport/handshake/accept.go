@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// Arrival is an accepted connection whose peer is authenticated. It waits for
-// Welcome or Refuse.
+// Arrival is an accepted connection whose peer is authenticated. The caller must call Welcome or
+// Refuse on it.
 type Arrival struct {
 	Opened
 	welcome Welcome
@@ -73,7 +73,7 @@ func (a *Arrival) Welcome() error {
 	return err
 }
 
-// Refuse sends the reason for the rejection to the peer and returns why.
+// Refuse sends the error why to the peer as the reason for the rejection, and returns the same error.
 func (a *Arrival) Refuse(why error) error { return refuse(a.Conn, why) }
 
 // parseHello decodes a hello and chooses the protocol. It reads the versions first, so
@@ -148,7 +148,7 @@ func (e *Endpoint) wrongStep(theirs uint8) error {
 	return err
 }
 
-// refuse sends the reason for the rejection to the peer and returns why.
+// refuse sends the error why to the peer as the reason for the rejection, and returns the same error.
 func refuse(conn net.Conn, why error) error {
 	w := frame.EncodeError(why)
 	_, _ = conn.Write(frame.Append(nil, &frame.Header{Type: frame.Refuse}, w.Append(nil), nil)) // best effort

@@ -13,7 +13,7 @@ import (
 // Target describes the channel to open.
 type Target struct {
 	Node  foci.NodeID // the expected node; zero = any
-	Table foci.Table  // of the address that was dialled
+	Table foci.Table  // the route table of the dialled address
 	Class foci.Class
 	Index int
 }
@@ -96,8 +96,8 @@ func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, who auth.Name) error {
 	return e.join(w.Cluster)
 }
 
-// ReadFrame reads one frame of a handshake, and not a byte more. Frames of
-// unauthenticated peers are short, which bounds their memory.
+// ReadFrame reads exactly one handshake frame, with no read-ahead. The frame must be short, which
+// bounds the memory that an unauthenticated peer can use.
 func ReadFrame(src io.Reader) (frame.Header, []byte, error) {
 	var h frame.Header
 	var head [frame.HeaderSize]byte

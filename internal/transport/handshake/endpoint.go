@@ -19,20 +19,20 @@ type Config struct {
 	Role        foci.Role
 	Protocols   wire.Protocols
 	Auth        *auth.Credentials // nil disables authentication
-	Window      uint32            // initial credit of a stream that it receives
-	Streams     uint32            // requests in flight on a channel that it accepts
+	Window      uint32            // initial credit of each stream that this process receives
+	Streams     uint32            // maximum requests in flight on a channel that this process accepts
 
 	Unauthenticated int // limit on accepted connections that are not authenticated yet
 	Now             func() int64
-	// Holds reports whether a channel of an incarnation of a node is open.
+	// Holds reports whether a channel to or from the given incarnation of a node is open.
 	Holds func(foci.NodeID, foci.Incarnation) bool
 }
 
-// Endpoint is this process's part of all its handshakes.
+// Endpoint holds the state that all handshakes of this process share.
 type Endpoint struct {
 	cfg     Config
 	waiting connSet       // connections that are not authenticated yet
-	shaking connSet       // those of them that are in the middle of a TLS handshake
+	shaking connSet       // the subset of waiting that is in the middle of a TLS handshake
 	turns   chan struct{} // semaphore for the CPU work of incoming TLS handshakes
 	selves  selves
 	newest  newest
@@ -53,23 +53,24 @@ func New(cfg Config) *Endpoint {
 type Opened struct {
 	Conn        net.Conn // with TLS if configured
 	Peer        Identity
-	Certificate *auth.Shown // of the peer; nil without TLS
+	Certificate *auth.Shown // the peer's certificate; nil without TLS
 	Class       foci.Class
-	Index       int           // of the channel in its class
+	Index       int           // the channel's index within its class
 	Window      uint32        // initial credit of a stream that the peer receives
 	Streams     uint32        // requests that may be in flight
 	Packing     frame.Packing // compression formats that the peer can read
 }
 
-// Cluster is the cluster's name: the configured one, or that of the first peer
-// that welcomed this process; "" until then.
+// Cluster returns the cluster's name. If no name is configured, it returns the name sent by the first
+// peer that welcomed this process, or "" if no peer has yet.
 func (e *Endpoint) Cluster() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.cluster
 }
 
-// join checks the cluster of a peer, or adopts it when this process has none.
+// join checks that a peer's cluster name matches ours. If this process has no cluster name yet, join
+// adopts the peer's name.
 func (e *Endpoint) join(cluster string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -82,14 +83,14 @@ func (e *Endpoint) join(cluster string) error {
 	return nil
 }
 
-// Enter adds an unauthenticated connection; above the limit it closes the oldest. The
-// caller calls leave when the handshake has ended.
+// Enter registers an unauthenticated connection. If that exceeds the limit, Enter closes the oldest
+// such connection. The caller must call leave when the handshake has ended.
 func (e *Endpoint) Enter(conn net.Conn) (leave func()) { return e.waiting.enter(conn) }
 
 // Unauthenticated returns the number of unauthenticated connections.
 func (e *Endpoint) Unauthenticated() int { return e.waiting.count() }
 
-// Close closes the unauthenticated connections, and those that enter later.
+// Close closes the unauthenticated connections, including any that are passed to Enter later.
 func (e *Endpoint) Close() { e.waiting.close() }
 
 // Doubt marks all recorded incarnations as unauthenticated. Call it when the

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// MaxProof is the most bytes of a hello's or welcome's Proof: a nonce or a digest,
-// with room for more.
+// MaxProof is the maximum length in bytes of the Proof in a hello or welcome. A Proof holds a nonce or
+// a digest, and the limit leaves room for extensions.
 const MaxProof = 256
 
 // NonceSize is the length of the nonce in a hello's Proof, in bytes.
@@ -22,11 +22,11 @@ type Hello struct {
 	Node        foci.NodeID
 	Incarnation foci.Incarnation
 	Role        foci.Role
-	Expect      foci.NodeID // the node to be dialled; zero = any
+	Expect      foci.NodeID // the node that the dialler expects to reach; zero = any
 	Class       foci.Class
-	Index       uint16     // of the channel in its class
-	Table       foci.Table // of the address that it dialled
-	Window      uint32     // initial credit of each stream that it receives
+	Index       uint16     // the channel's index within its class
+	Table       foci.Table // the route table of the dialled address
+	Window      uint32     // initial credit of each stream that the dialler receives
 	Auth        uint8
 	Proof       []byte // a fresh nonce, by which a process detects that it dials itself
 
@@ -36,7 +36,7 @@ type Hello struct {
 	Early bool
 }
 
-// Append encodes.
+// Append implements [codec.Message].
 func (h *Hello) Append(b []byte) []byte {
 	b = codec.AppendU16(codec.AppendU16(b, h.MinProtocol), h.MaxProtocol)
 	b = append(codec.AppendString(b, h.Cluster), h.Node[:]...)
@@ -50,8 +50,8 @@ func (h *Hello) Append(b []byte) []byte {
 	return append(b, byte(h.Packing))
 }
 
-// Decode decodes. The protocol range comes first so that what follows may
-// change with it.
+// Decode implements [codec.Message]. The range of protocol versions comes first, so that the later
+// fields can differ between versions.
 func (h *Hello) Decode(r *codec.Reader) {
 	h.MinProtocol, h.MaxProtocol = r.U16(), r.U16()
 	h.Cluster = r.String(wire.MaxCluster)
@@ -73,7 +73,7 @@ func (h *Hello) Decode(r *codec.Reader) {
 	}
 }
 
-// Protocols is the range that the dialler speaks.
+// Protocols returns the range of protocol versions that the dialler supports.
 func (h *Hello) Protocols() wire.Protocols {
 	return wire.Protocols{Min: h.MinProtocol, Max: h.MaxProtocol}
 }
@@ -85,17 +85,17 @@ type Welcome struct {
 	Node        foci.NodeID
 	Incarnation foci.Incarnation
 	Role        foci.Role
-	Table       foci.Table // of the listener: the dialler's table from now on
+	Table       foci.Table // the listener's route table, which the dialler uses from then on
 	Window      uint32     // initial credit of each stream that the listener receives
 	Streams     uint32     // maximum requests in flight; slots are below this value
 	Auth        uint8
 	Proof       []byte // the digest of the authorities that the listener trusts; see Renew
 
 	Packing frame.Packing // compression formats that the listener can read
-	Early   bool          // as in a Hello
+	Early   bool          // see Hello.Early
 }
 
-// Append encodes.
+// Append implements [codec.Message].
 func (w *Welcome) Append(b []byte) []byte {
 	b = codec.AppendString(codec.AppendU16(b, w.Protocol), w.Cluster)
 	b = codec.AppendU64(append(b, w.Node[:]...), uint64(w.Incarnation))
@@ -108,7 +108,7 @@ func (w *Welcome) Append(b []byte) []byte {
 	return append(b, byte(w.Packing))
 }
 
-// Decode decodes.
+// Decode implements [codec.Message].
 func (w *Welcome) Decode(r *codec.Reader) {
 	w.Protocol = r.U16()
 	w.Cluster = r.String(wire.MaxCluster)
@@ -128,8 +128,8 @@ func (w *Welcome) Decode(r *codec.Reader) {
 	}
 }
 
-// readPacking reads the tail of a hello or welcome, and reports whether there is one.
-// It ignores unknown formats.
+// readPacking reads the optional Packing field at the end of a hello or welcome, and reports whether
+// the field is present. It ignores unknown formats.
 func readPacking(r *codec.Reader) (p frame.Packing, present bool) {
 	if !r.More() {
 		return 0, false

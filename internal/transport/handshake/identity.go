@@ -15,9 +15,9 @@ type Identity struct {
 	Node        foci.NodeID      `json:"node"`
 	Incarnation foci.Incarnation `json:"incarnation"`
 	Role        foci.Role        `json:"role"`
-	Table       foci.Table       `json:"table"`    // of the listener that was dialled
+	Table       foci.Table       `json:"table"`    // the route table of the listener that was dialled
 	Addr        string           `json:"addr"`     // remote host:port
-	Protocol    uint16           `json:"protocol"` // that both sides speak on this channel
+	Protocol    uint16           `json:"protocol"` // the protocol version negotiated for this channel
 
 	Principal rights.Principal `json:"principal,omitempty"` // empty without authentication
 	Rights    rights.Rights    `json:"-"`                   // full rights without authentication
@@ -31,9 +31,8 @@ func (id Identity) Who() share.Who {
 	return share.Who{Principal: id.Principal, Member: member}
 }
 
-// identity completes what a peer states about itself with the name in its
-// certificate, under TLS, and with its address. Without authentication every peer may
-// do everything.
+// identity builds a peer's Identity from the peer's own claims, its address and, with TLS, the name in
+// its certificate. Without authentication, every peer has full rights.
 func identity(who auth.Name, conn net.Conn, told Identity) Identity {
 	told.Addr, told.Rights = conn.RemoteAddr().String(), rights.Full()
 	if !who.IsZero() {

@@ -9,8 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// unprovenFor is how long an unauthenticated incarnation counts after it was last
-// seen.
+// unprovenFor is how long an unauthenticated incarnation stays in force after it was last seen.
 const unprovenFor = time.Minute
 
 // newest records the newest incarnation seen of each node, on incoming and
@@ -34,7 +33,7 @@ type newest struct {
 
 type sighting struct {
 	inc    foci.Incarnation
-	proved bool  // by a certificate
+	proved bool  // a certificate authenticated the incarnation
 	at     int64 // nanoseconds since 1970
 }
 
@@ -49,7 +48,8 @@ func (n *newest) lapsed(node foci.NodeID, inc foci.Incarnation, now int64) (foci
 	return m.inc, found && inc < m.inc && !m.proved && (age < 0 || age >= unprovenFor)
 }
 
-// doubt marks all incarnations as unproved and seen now.
+// doubt marks all incarnations as unauthenticated and sets the time at which they were last seen to
+// now.
 func (n *newest) doubt(now int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -93,8 +93,8 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 	return nil
 }
 
-// meet checks the incarnation of a peer: that it is in bounds, and that no newer
-// one of its node is known.
+// meet checks that a peer's incarnation is plausible and that no newer incarnation of the same node is
+// known.
 func (e *Endpoint) meet(peer *Identity) error {
 	now := e.cfg.Now()
 	if !route.Plausible(peer.Incarnation, now) {

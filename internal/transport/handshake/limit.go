@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// connSet is a bounded set of connections in the order in which they entered; above
-// the bound the oldest is closed.
+// connSet is a bounded set of connections, ordered by arrival. When the set exceeds its limit, the
+// oldest connection is closed.
 type connSet struct {
 	most int
 
 	mu    sync.Mutex
-	conns list.List // guarded by mu, as is shut
+	conns list.List // conns and shut are guarded by mu
 	shut  bool
 }
 
@@ -43,7 +43,7 @@ func (s *connSet) count() int {
 	return s.conns.Len()
 }
 
-// close closes all connections of the set, and those that enter later.
+// close closes all connections in the set, including any that are added later.
 func (s *connSet) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

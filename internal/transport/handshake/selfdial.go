@@ -16,7 +16,7 @@ var ErrSelf = foci.Errorf(foci.Denied, "the address belongs to this node")
 // process with the same node ID sends a different nonce.
 type selves struct {
 	mu  sync.Mutex
-	out map[[NonceSize]byte]bool // guarded by mu; true: received
+	out map[[NonceSize]byte]bool // true if a listener has received the nonce; guarded by mu
 }
 
 // begin generates and registers a nonce for a hello.
@@ -38,7 +38,7 @@ func (s *selves) end(nonce [NonceSize]byte) {
 	delete(s.out, nonce)
 }
 
-// recognise records the nonce of a received hello, if this process has sent it.
+// recognise marks the nonce of an incoming hello as received, if this process sent that nonce.
 func (s *selves) recognise(claim []byte) {
 	if len(claim) < NonceSize {
 		return

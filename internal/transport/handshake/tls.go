@@ -10,14 +10,15 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// recordHandshake is the first byte of TLS.
+// recordHandshake is the first byte that a TLS peer sends.
 const recordHandshake = 0x16
 
-// errSpeaksTLS is the error of [ReadFrame] when it reads the beginning of TLS.
+// errSpeaksTLS is returned by [ReadFrame] when the peer sends the start of a TLS record instead of a
+// frame.
 var errSpeaksTLS = foci.Errorf(foci.Protocol, "it speaks TLS")
 
-// dialTLS runs the dialling side of TLS, if this process has a certificate, and
-// returns the certificate of the peer; nil without TLS.
+// dialTLS runs the dialling side of TLS if this process has a certificate. It returns the peer's
+// certificate, or nil without TLS.
 func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 	certs := e.cfg.Auth.Certificates()
 	if certs == nil {
@@ -59,9 +60,9 @@ const shaking = 4
 type bounded struct {
 	net.Conn
 	turns         chan struct{}
-	left          int    // bytes that may be read
-	first         []byte // read ahead
-	turn          bool   // it holds a token of turns
+	left          int    // bytes that may still be read
+	first         []byte // bytes that await has read ahead
+	turn          bool   // the connection holds a slot of the turns semaphore
 	authenticated bool
 }
 
@@ -72,11 +73,11 @@ func (s *bounded) await() error {
 	return err
 }
 
-// NetConn is the connection itself.
+// NetConn returns the underlying connection.
 func (s *bounded) NetConn() net.Conn { return s.Conn }
 
-// Read reads within the bounds. One goroutine reads a channel, from the first byte
-// to the last.
+// Read reads from the connection, subject to the limits. A channel is read by a single goroutine for
+// its whole life.
 func (s *bounded) Read(p []byte) (int, error) {
 	if s.authenticated {
 		return s.Conn.Read(p)
@@ -115,7 +116,7 @@ func (s *bounded) handshake(c auth.Conn) (shown *auth.Shown, tlsOK bool, err err
 	return shown, true, err
 }
 
-// unbind lifts the bounds of a connection whose peer is authenticated.
+// unbind removes the limits of a bounded connection after its peer has authenticated.
 func unbind(conn net.Conn) {
 	if c, is := conn.(*tls.Conn); is {
 		if s, is := c.NetConn().(*bounded); is {
@@ -124,8 +125,8 @@ func unbind(conn net.Conn) {
 	}
 }
 
-// acceptTLS runs the listening side of TLS, if this process has a certificate, and
-// returns the certificate of the peer; nil without TLS.
+// acceptTLS runs the listening side of TLS if this process has a certificate. It returns the peer's
+// certificate, or nil without TLS.
 func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 	certs := e.cfg.Auth.Certificates()
 	if certs == nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/base/errno"
 )
 
-// Lacks reports whether an address could not be bound because this host does not have it.
+// Lacks reports whether err means that an address could not be bound because this host does not have
+// that address.
 func Lacks(err error) bool { return errors.Is(err, errno.AddressNotLocal) }
 
 // Has reports whether a listener can be bound to an address now. It asks the kernel, which

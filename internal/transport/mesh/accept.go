@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// accept runs the listening side of a handshake and serves the channel. leave removes
-// the connection from the unauthenticated ones.
+// accept runs the listening side of a handshake and serves the channel. The function leave removes the
+// connection from the set of unauthenticated connections.
 func (m *Mesh) accept(conn net.Conn, table foci.Table, leave func()) {
 	_ = conn.SetDeadline(time.Now().Add(m.cfg.Timing.Handshake))
 	ch, err := m.admit(conn, table)
@@ -85,8 +85,7 @@ func (m *Mesh) closeOlder(node foci.NodeID, now foci.Incarnation) {
 	}
 }
 
-// holds reports whether a channel of an incarnation of a node is open, in either
-// direction.
+// holds reports whether a channel to or from the given incarnation of a node is open.
 func (m *Mesh) holds(node foci.NodeID, inc foci.Incarnation) bool {
 	m.mu.Lock()
 	l := m.links[node]

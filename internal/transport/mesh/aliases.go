@@ -24,5 +24,5 @@ type (
 	ShareStats   = stream.ShareStats
 )
 
-// ErrSelf is why a connection of a process to itself fails.
+// ErrSelf reports that a process has dialled itself.
 var ErrSelf = handshake.ErrSelf

@@ -13,8 +13,8 @@ type ClassConfig struct {
 	// measured throughput. Empty means the peer's order.
 	Tables foci.Tables
 
-	// DSCP marks the packets of the class, 0 to 63, in both directions when both sides
-	// are configured alike. 0 = unmarked.
+	// DSCP is the DSCP value, from 0 to 63, for the packets of the class. Packets are marked in both
+	// directions if both sides have the same setting. 0 means unmarked.
 	DSCP uint8
 
 	// Compress selects the compression of bodies over 4 KiB. It applies only if the
@@ -46,11 +46,11 @@ func (c *ClassConfig) check(class foci.Class) error {
 // Compression is how the bodies of a class are compressed.
 type Compression uint8
 
-// The ways to compress.
+// The compression algorithms.
 const (
 	NotCompressed Compression = iota
-	Zstd                      // smaller
-	LZ4                       // faster
+	Zstd                      // compresses better than LZ4
+	LZ4                       // faster than Zstd
 	numCompressions
 )
 
@@ -64,7 +64,7 @@ func (c Compression) String() string {
 	return compressions[c]
 }
 
-// ParseCompression reads what String prints; "" is off.
+// ParseCompression parses the output of String. The empty string means no compression.
 func ParseCompression(s string) (Compression, error) {
 	for c, name := range compressions {
 		if s == name || s == "" {
@@ -102,7 +102,7 @@ func (m LinkMode) String() string {
 	return linkModes[m]
 }
 
-// ParseLinkMode reads what String prints; "" is Independent.
+// ParseLinkMode parses the output of String. The empty string means Independent.
 func ParseLinkMode(s string) (LinkMode, error) {
 	for m, name := range linkModes {
 		if s == name || s == "" {

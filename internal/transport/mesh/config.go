@@ -30,7 +30,7 @@ type Config struct {
 	Insecure bool
 
 	Listen   []Listener
-	Channels [foci.NumClasses]int // per link; 0 = DefaultChannels
+	Channels [foci.NumClasses]int // channels of each class per link; 0 = DefaultChannels
 	Window   uint32               // initial credit of a stream that we receive, in bytes; 0 = frame.DefWindow
 	Limits   Limits
 	Timing   Timing
@@ -44,7 +44,7 @@ type Config struct {
 	// open[i] reports whether Listen[i] is bound. Calls are serialized.
 	OnListen func(open []bool)
 	Logger   *slog.Logger // nil = silent
-	// Now is the wall clock, in nanoseconds since 1970; nil = the system's.
+	// Now returns the wall clock in nanoseconds since 1970. If Now is nil, the system clock is used.
 	Now func() int64
 
 	// Links selects how the loss of one channel affects the rest of its link.
@@ -83,22 +83,22 @@ type PeerEvent struct {
 // DefaultChannels is how many channels of each class a link has.
 var DefaultChannels = [foci.NumClasses]int{foci.Ping: 1, foci.State: 1, foci.Reg: 6, foci.Bulk: 3, foci.Recovery: 2}
 
-const maxChannels = 64 // of one class
+const maxChannels = 64 // maximum channels of one class per link
 
 // Limits caps the resources in use. A zero field selects the default.
 type Limits struct {
-	ChannelRequests int   // in flight on one channel, each way; default 4096, at most frame.MaxStreams
+	ChannelRequests int   // requests in flight on one channel, in each direction; default 4096, at most frame.MaxStreams
 	ChannelBytes    int64 // buffered requests, and replies being sent, on one channel; default 64 MiB
 	QueueBytes      int64 // small messages waiting to be written on one channel; default 1 MiB
-	LinkRequests    int64 // in flight to one peer; default 16384
-	LinkBytes       int64 // default 128 MiB
-	Requests        int64 // in flight in this process, each way; default 65536
+	LinkRequests    int64 // requests in flight to one peer; default 16384
+	LinkBytes       int64 // bytes in flight to one peer; default 128 MiB
+	Requests        int64 // requests in flight in this process, in each direction; default 65536
 	Bytes           int64 // memory held by those requests; default 512 MiB
 	ReplyBytes      int64 // memory held by replies; default 256 MiB
 	Relays          int64 // concurrent requests relayed for other peers; default 4096
 	RelayBytes      int64 // memory held by relayed requests; default 128 MiB
-	Conns           int   // accepted connections; default 16384, of which one principal has an eighth and members a quarter
-	Unauthenticated int   // accepted connections that are not authenticated yet; default 1024, the oldest is closed
+	Conns           int   // accepted connections; default 16384; one principal may use an eighth, and a quarter is reserved for members
+	Unauthenticated int   // accepted connections that are not authenticated yet; default 1024; above the limit the oldest is closed
 	Dials           int   // concurrent outgoing handshakes; default 64
 }
 

@@ -216,7 +216,7 @@ func (o *owner) Orphaned(q *Request, ch *stream.Client, why error) {
 	l.mu.Lock()
 	ask := l.describe(q)
 	ask.Since = 0 // restart its wait for a channel
-	q.Move()      // before another goroutine can send it
+	q.Move()      // record the move before another goroutine can send the request
 	out, waits, err := l.machine.Move(nil, l.now(), ask, ch.Peer.Incarnation, why)
 	l.record(out, l.peer)
 	l.mu.Unlock()
@@ -247,8 +247,7 @@ func (o *owner) Pinged(rtt time.Duration, clock *stream.ClockReading) {
 	}
 }
 
-// inbound tells the machine that the peer has opened or closed a channel to this
-// process.
+// inbound tells the state machine that the peer has opened or closed a channel to this process.
 func (l *Link) inbound(change int) {
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect { return l.machine.Inbound(out, now, change) })
 }
@@ -285,8 +284,8 @@ func (l *Link) beat(pulses []link.Pulse) []link.Pulse {
 	return pulses
 }
 
-// publishLanes updates the tables that each class uses together, with their rates; l.mu is
-// held.
+// publishLanes updates the route tables that each class uses in parallel, and their measured rates.
+// The caller holds l.mu.
 func (l *Link) publishLanes(now time.Duration) {
 	for c := range foci.NumClasses {
 		lanes := l.machine.Lanes(c, now)

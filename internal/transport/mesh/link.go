@@ -51,7 +51,7 @@ type Link struct {
 	kick  chan struct{}                                     // signals a deadline earlier than wakeAt
 	ended chan struct{}
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	machine  *link.Machine
 	channels map[link.Conn]*stream.Client
 	peer     Identity // from the latest handshake
@@ -83,10 +83,10 @@ func newLink(m *Mesh, p Peer) *Link {
 	return l
 }
 
-// Node is the peer's id.
+// Node returns the peer's node ID.
 func (l *Link) Node() foci.NodeID { return l.node }
 
-// Peer is the identity of the peer as of its last welcome.
+// Peer returns the identity that the peer sent in its latest welcome.
 func (l *Link) Peer() Identity {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,13 +114,13 @@ func (l *Link) LastErr() error {
 	return l.machine.LastErr()
 }
 
-// State is the state of the peer.
+// State returns the state of the peer.
 func (l *Link) State() PeerState { return PeerState(l.state.Load()) }
 
 // Up reports whether a channel to the peer is open.
 func (l *Link) Up() bool { return l.State() == link.Up }
 
-// Load is the bytes in flight to the peer; a request counts for at least 4 KiB.
+// Load returns the bytes in flight to the peer. Each request counts as at least 4 KiB.
 func (l *Link) Load() int64 {
 	n, bytes := l.quota.Flow()
 	return cost(int32(min(n, 1<<30)), bytes)
@@ -130,10 +130,10 @@ func (l *Link) Load() int64 {
 // reg uses. It is 0 until the first pong.
 func (l *Link) RTT() time.Duration { return time.Duration(l.rtt.Load()) }
 
-// Send queues a request, or refuses it at once and without calling Done: Busy
-// when a limit is reached, Unreachable when there is no channel and the last attempt
-// to open one failed, Closed when the link was removed, TooLarge or Invalid.
-// While a channel is being opened the request waits for it.
+// Send queues a request. If a channel is still being opened, the request waits for that channel. Send
+// may instead reject the request immediately, without calling Done. The error is Busy if a limit is
+// reached, Unreachable if there is no channel and the last dial failed, Closed if the link was
+// removed, and TooLarge or Invalid for a bad request.
 func (l *Link) Send(q *Request) error {
 	compressed := q.Class < foci.NumClasses && l.mesh.cfg.Classes[q.Class].Compress != NotCompressed
 	if ok, err := q.Begin(&l.quota, compressed); !ok {
@@ -169,7 +169,7 @@ func (l *Link) dispatch(q *Request) error {
 	}
 }
 
-// submit asks the machine for a channel.
+// submit asks the state machine for a channel on which to send q.
 func (l *Link) submit(q *Request) (waits bool, err error) {
 	l.mu.Lock()
 	out, waits, err := l.machine.Submit(nil, l.now(), l.describe(q))
@@ -183,7 +183,7 @@ func (l *Link) submit(q *Request) (waits bool, err error) {
 	return waits, err
 }
 
-// requeue makes a moved request wait if no channel has room.
+// requeue queues a request from a lost channel if no other channel has room for it.
 func (l *Link) requeue(q *Request) error {
 	l.mu.Lock()
 	out, _, err := l.machine.Again(nil, l.now(), l.describe(q))
@@ -193,13 +193,13 @@ func (l *Link) requeue(q *Request) error {
 	return err
 }
 
-// describe returns a request as the machine sees it.
+// describe converts a request to the type that the state machine uses.
 func (l *Link) describe(q *Request) link.Request {
 	since, moves := q.Waiting()
 	return link.Request{Ref: q, Class: q.Class, Fixed: q.NoReplay, Moves: moves, Since: since}
 }
 
-// moved reports whether a request was on a channel before.
+// moved reports whether a request was moved from a lost channel.
 func moved(q *Request) bool {
 	_, moves := q.Waiting()
 	return moves > 0
@@ -256,8 +256,8 @@ func (l *Link) widen(class foci.Class) {
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect { return l.machine.Widen(out, now, class) })
 }
 
-// ClockOffset is the offset of the peer's clock from this process's, measured by the
-// last pong. It is unknown for a peer that is unreachable or speaks protocol 1.
+// ClockOffset returns the offset of the peer's clock from the local clock, as measured by the last
+// pong. The offset is unknown if the peer is unreachable or speaks protocol 1.
 func (l *Link) ClockOffset() (o version.Offset, known bool) {
 	c := l.clock.Load()
 	t := &l.mesh.cfg.Timing

@@ -93,8 +93,8 @@ func (l Listener) network() string {
 	return "tcp6"
 }
 
-// checkExposed fails when peers are not authenticated on an address that other
-// machines may reach. The bound address counts, not the advertised one.
+// checkExposed fails if authentication is off and other machines can reach addr. It checks the bound
+// address, not the advertised address.
 func (m *Mesh) checkExposed(addr net.Addr) error {
 	if m.cfg.Auth != nil || m.cfg.Insecure {
 		return nil

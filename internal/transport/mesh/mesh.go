@@ -21,8 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// Mesh is this process's part of the mesh: its listeners, the channels that they
-// have accepted, and its links to peers.
+// Mesh holds this process's listeners, the channels that they have accepted, and its links to peers.
 type Mesh struct {
 	cfg   Config
 	log   *slog.Logger
@@ -42,8 +41,8 @@ type Mesh struct {
 	events        events
 	conns         atomic.Uint64 // total number of channels opened by this process
 
-	mu          sync.Mutex     // guards what follows
-	listeners   []net.Listener // in the order of Config.Listen; nil: no interface has the address
+	mu          sync.Mutex     // guards the fields below
+	listeners   []net.Listener // in the order of Config.Listen; an element is nil if no interface has its address
 	links       map[foci.NodeID]*Link
 	prefers     path.Classes // the tables that each class prefers
 	inbound     map[*stream.Server]struct{}
@@ -102,7 +101,7 @@ func New(cfg Config) (*Mesh, error) {
 	return m, nil
 }
 
-// Addrs are the bound addresses, in the order of Config.Listen.
+// Addrs returns the bound addresses, in the order of Config.Listen.
 func (m *Mesh) Addrs() []net.Addr {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,18 +114,18 @@ func (m *Mesh) Addrs() []net.Addr {
 	return addrs
 }
 
-// Cluster is the cluster's name: the configured one, or that of the first peer
-// that welcomed this process; "" until then.
+// Cluster returns the cluster's name. If no name is configured, it returns the name sent by the first
+// peer that welcomed this process, or "" if no peer has yet.
 func (m *Mesh) Cluster() string { return m.handshakes.Cluster() }
 
-// Peer is the link to a node, or nil.
+// Peer returns the link to a node, or nil.
 func (m *Mesh) Peer(node foci.NodeID) *Link {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.links[node]
 }
 
-// Peers are all links.
+// Peers returns all links.
 func (m *Mesh) Peers() []*Link {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -137,8 +136,8 @@ func (m *Mesh) Peers() []*Link {
 	return all
 }
 
-// AddPeer makes a link to a node, or gives an existing one new addresses.
-// Without addresses a new link waits for them.
+// AddPeer creates a link to a node, or updates the addresses of the existing link. A new link without
+// addresses waits until a later call provides some.
 func (m *Mesh) AddPeer(p Peer) (*Link, error) {
 	if p.Node.IsZero() || p.Node == m.cfg.Node {
 		return nil, foci.Errorf(foci.Invalid, "a link needs the ID of another node, not %v", p.Node)
@@ -258,8 +257,8 @@ func (m *Mesh) remember(ch *stream.Server) error {
 	return nil
 }
 
-// countInbound counts the channels from a member, and returns the link to it; m.mu
-// is held.
+// countInbound updates the number of channels that a member has opened to this process, and returns
+// the link to that member. The caller holds m.mu.
 func (m *Mesh) countInbound(node foci.NodeID, change int) *Link {
 	if node.IsZero() {
 		return nil
@@ -343,7 +342,7 @@ func (m *Mesh) accepted() []*stream.Server {
 	return slices.Collect(maps.Keys(m.inbound))
 }
 
-// Local serves a request by this process's own handler; see [stream.Local].
+// Local serves a request with this process's own handler. See [stream.Local].
 func (m *Mesh) Local(q *Request) error {
 	self := Identity{Node: m.cfg.Node, Incarnation: m.cfg.Incarnation, Role: m.cfg.Role, Addr: "local", Rights: rights.Full()}
 	return stream.Local(&m.streams, self, q)

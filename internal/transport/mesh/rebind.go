@@ -24,8 +24,8 @@ func (l Listener) ip() netip.Addr {
 	return ap.Addr()
 }
 
-// followInterfaces closes the listeners whose interface has gone, and opens those whose
-// interface is there again.
+// followInterfaces closes a listener when its interface disappears, and reopens the listener when the
+// interface returns.
 func (m *Mesh) followInterfaces() {
 	open := make([]bool, len(m.cfg.Listen))
 	for i := range open {
@@ -50,7 +50,7 @@ func (m *Mesh) followInterfaces() {
 	}
 }
 
-// listening says which of the addresses in Config.Listen are open.
+// listening reports, for each address in Config.Listen, whether its listener is open.
 func (m *Mesh) listening() []bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,8 +61,8 @@ func (m *Mesh) listening() []bool {
 	return open
 }
 
-// rebind opens the listeners for which there is an interface, and closes the others. It
-// returns the errors of those that could not be opened.
+// rebind opens the listeners whose address exists on an interface, and closes the others. It returns
+// the errors of the listeners that could not be opened.
 func (m *Mesh) rebind(has func(Listener) bool) (failed error) {
 	for i, is := range m.listening() {
 		l := m.cfg.Listen[i]
@@ -72,7 +72,7 @@ func (m *Mesh) rebind(has func(Listener) bool) (failed error) {
 		case is && !there:
 			m.log.Warn("the network interface of a listen address has disappeared", "addr", l.Addr, "table", l.Table)
 			m.mu.Lock()
-			_ = m.listeners[i].Close() // accepted channels go on: the interface may be back in a moment
+			_ = m.listeners[i].Close() // accepted channels stay open, because the interface may return soon
 			m.listeners[i] = nil
 			m.mu.Unlock()
 		}

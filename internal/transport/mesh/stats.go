@@ -44,19 +44,19 @@ type LinkStats struct {
 	OneWay    bool           `json:"one_way,omitempty"` // the peer can connect to this process but not the reverse; see LastClose
 	RTT       time.Duration  `json:"rtt_ns"`
 	InFlight  int64          `json:"in_flight"`
-	Bytes     int64          `json:"bytes"`   // in flight
-	Waiting   int            `json:"waiting"` // for a channel
+	Bytes     int64          `json:"bytes"`   // bytes in flight
+	Waiting   int            `json:"waiting"` // requests waiting for a channel
 	Failures  int            `json:"failures"`
 	Moved     int64          `json:"moved"`                // requests sent again because their channel was lost
-	LastClose string         `json:"last_close,omitempty"` // cause
+	LastClose string         `json:"last_close,omitempty"` // why the last channel was lost or could not be opened
 	LastAt    time.Time      `json:"last_at,omitzero"`
 	Channels  []stream.Stats `json:"channels"`
 
-	Tables  []path.TableStatus `json:"tables"`  // the health of the path by each route table
-	Classes []path.ClassStatus `json:"classes"` // the table that each class takes
+	Tables  []path.TableStatus `json:"tables"`  // the health of the path in each route table
+	Classes []path.ClassStatus `json:"classes"` // the route table that each class uses
 }
 
-// ending is when and why a channel was lost, or could not be opened.
+// ending records when and why a channel was lost or could not be opened.
 type ending struct {
 	why error
 	at  time.Time
@@ -68,7 +68,7 @@ func (l *Link) recordEnd(where link.Slot, why error) {
 	l.closes[where] = ending{why, l.lastAt}
 }
 
-// Stats is a snapshot.
+// Stats returns a snapshot of the mesh's statistics.
 func (m *Mesh) Stats() Stats {
 	shares := m.shares.Stats()
 	inFlight, bytesOut := m.sent.Used()
@@ -90,7 +90,7 @@ func (m *Mesh) Stats() Stats {
 	return s
 }
 
-// Stats is a snapshot.
+// Stats returns a snapshot of the link's statistics.
 func (l *Link) Stats() LinkStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()

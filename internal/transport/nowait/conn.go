@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// Conn is a TCP connection whose reads and writes bypass the scheduler. It waits for the
-// socket, observes deadlines and fails as the connection itself does.
+// Conn is a TCP connection whose reads and writes bypass the Go scheduler. Blocking, deadlines and
+// errors work as they do for the wrapped connection.
 type Conn struct {
 	*net.TCPConn
 	raw     syscall.RawConn // nil if ordinary system calls are used
@@ -22,7 +22,7 @@ type transfer struct {
 
 	mu    sync.Mutex // guards the fields below
 	one   [1][]byte
-	parts net.Buffers // left to do
+	parts net.Buffers // the buffers that remain to be transferred
 	n     int
 	err   error
 }
@@ -31,7 +31,7 @@ type transfer struct {
 func Wrap(tcp *net.TCPConn) *Conn {
 	c := &Conn{TCPConn: tcp}
 	if supported {
-		c.raw, _ = tcp.SyscallConn() // ordinary calls report its error
+		c.raw, _ = tcp.SyscallConn() // on error, raw is nil and the ordinary system calls report the failure
 		c.in.try, c.out.try = c.in.read, c.out.write
 	}
 	return c
@@ -86,8 +86,8 @@ func (c *Conn) writeAll(parts net.Buffers) (int, error) {
 	return c.finish("write", t, c.raw.Write(t.try))
 }
 
-// finish returns the result of a transfer, with an error as package net makes it. waiting is
-// the error of the wait for the socket.
+// finish returns the result of a transfer, with the error in the form that package net uses. The
+// argument waiting is the error from waiting for the socket.
 func (c *Conn) finish(op string, t *transfer, waiting error) (int, error) {
 	n, err := t.n, os.NewSyscallError(op, t.err)
 	t.reset()

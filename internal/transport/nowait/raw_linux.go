@@ -13,7 +13,7 @@ import (
 // and the ordering of a write before its read.
 const supported = true
 
-// maxParts is how many parts one call writes.
+// maxParts is the maximum number of buffers that one system call writes.
 const maxParts = 16
 
 func rawRead(fd uintptr, b []byte) (int, error) {

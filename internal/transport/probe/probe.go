@@ -25,7 +25,7 @@ import (
 const Within = 10 * time.Second
 
 const (
-	atATime = 32              // addresses that are tested at a time
+	atATime = 32              // maximum number of addresses tested concurrently
 	step    = 3 * time.Second // timeout of each step; allows for a lost packet or two
 	long    = 64 << 10        // bytes of a long message: far more than one packet
 )
@@ -79,7 +79,7 @@ func test(ctx context.Context, cfg mesh.Config, t Target) Result {
 	return r
 }
 
-// message opens a link to the node, and sends it a long message.
+// message opens a link to the node and sends the node a long message.
 func message(ctx context.Context, cfg mesh.Config, t Target) error {
 	m, err := mesh.New(mesh.Config{
 		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Auth: cfg.Auth,

@@ -21,16 +21,16 @@ type Body struct {
 	// These fields belong to the channel's reader goroutine.
 	head    []byte
 	headLen int
-	in      *Incoming // the request that it belongs to, on the listening side
-	sums    []uint32  // of a request: see [Incoming.Sums]
+	in      *Incoming // the request that the body belongs to; set on the listening side only
+	sums    []uint32  // block checksums of a request body; see [Incoming.Sums]
 
 	served atomic.Bool // the head was delivered, or the request was answered first
-	owed   int64       // consumed, not yet granted; guarded by ch.mu
+	owed   int64       // bytes consumed whose credit has not been returned yet; guarded by ch.mu
 
-	received atomic.Int64 // received counts the bytes that have arrived, for readers without mu.
+	received atomic.Int64 // received counts the bytes that have arrived. It can be read without holding mu.
 	withheld bool         // withheld reports whether the body is queued and gets no credit; guarded by ch.mu
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	more    sync.Cond
 	queue   queue[*buffer.Buffer] // buffers not read yet
 	at      int                   // read offset in the first buffer
@@ -137,8 +137,8 @@ func (b *Body) discard() bool {
 	return open
 }
 
-// fill copies the body into dst as it arrives; dst must have the body's length.
-// It then calls done, on the channel's reader goroutine or on the caller's.
+// fill copies the body into dst as it arrives; dst must have the body's length. It then calls done, on
+// the channel's reader goroutine or on the caller's goroutine.
 func (b *Body) fill(dst []byte, done func(error)) {
 	b.mu.Lock()
 	b.dst = dst
@@ -170,8 +170,8 @@ func (b *Body) start(done func(error)) {
 	b.ch.grantRest(b)
 }
 
-// gather collects the whole body in memory that grows as it arrives, and then calls
-// done, on the goroutine that reads the channel or on this one.
+// gather collects the whole body in a buffer that grows as data arrives. It then calls done, on the
+// channel's reader goroutine or on the caller's goroutine.
 func (b *Body) gather(done func(*buffer.Buffer, error)) {
 	b.mu.Lock()
 	if err := b.reach(b.waiting); err != nil {
@@ -205,7 +205,7 @@ func (b *Body) fail(err error) {
 	b.end(err)
 }
 
-// end is fail with mu held at the call and released at the return.
+// end is like fail, but the caller holds mu, and end releases it.
 func (b *Body) end(err error) {
 	if b.err == nil {
 		b.err = err

@@ -38,7 +38,7 @@ func (b *Budget) raise(held, n int64) bool {
 	return true
 }
 
-// give returns what take reserved.
+// give releases a reservation that take made.
 func (b *Budget) give(n int64) {
 	b.bytes.Add(-n)
 	b.count.Add(-1)
@@ -121,7 +121,7 @@ func (u *Quota) take(c foci.Class, n int64) error {
 	return nil
 }
 
-// give returns what take counted.
+// give releases the charges that take made.
 func (u *Quota) give(c foci.Class, n int64) {
 	u.classes[c].give(n)
 	if vital(c) {
@@ -132,8 +132,8 @@ func (u *Quota) give(c foci.Class, n int64) {
 	u.sent.all.give(n)
 }
 
-// vital reports whether a class keeps the mesh itself alive: ping and state are
-// not counted against the budgets that others may fill.
+// vital reports whether the mesh itself depends on a class, which is true of ping and state. These
+// classes are exempt from the budgets that other classes can fill.
 func vital(c foci.Class) bool { return c == foci.Ping || c == foci.State }
 
 // busy returns the error for a full queue. RetryAfter is about the time that a

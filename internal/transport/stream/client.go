@@ -20,8 +20,8 @@ type Owner interface {
 	Orphaned(q *Request, c *Client, why error)
 	// Draining is called when the peer wants no new requests on the channel.
 	Draining(c *Client)
-	// Pinged is called with the round trip of a ping and the peer's clock reading in
-	// the pong; nil when there is none.
+	// Pinged is called with a ping's round-trip time and the peer's clock reading from the pong. clock is
+	// nil if the pong has no reading.
 	Pinged(rtt time.Duration, clock *ClockReading)
 }
 
@@ -36,19 +36,19 @@ type Client struct {
 	lent      Reply // the reply that is being received: see lend
 }
 
-// ErrGone is the error of a channel that takes no more requests; another may.
+// ErrGone is returned by a channel that accepts no more requests. The caller may try another channel.
 var ErrGone = errors.New("the channel is closing")
 
-// NewClient returns the dialling side of a channel that a handshake has opened. It
-// does nothing before Attach and Run.
+// NewClient returns the dialling side of a channel that a handshake has opened. The Client is inactive
+// until Attach and Run are called.
 func NewClient(cfg *Config, o *handshake.Opened) *Client {
 	c := new(Client)
 	c.init(cfg, o, c)
 	return c
 }
 
-// Attach sets the owner, and the id and index in its class by which the owner knows
-// the channel.
+// Attach sets the channel's owner, the ID that the owner uses for the channel, and the channel's index
+// within its class.
 func (c *Client) Attach(owner Owner, id link.Conn, index int) {
 	c.owner, c.ID, c.Index = owner, id, index
 }
@@ -56,7 +56,7 @@ func (c *Client) Attach(owner Owner, id link.Conn, index int) {
 // Run serves the channel until it is closed.
 func (c *Client) Run() { c.run() }
 
-// Send queues a request. On an error nothing was done and Done is not called.
+// Send queues a request. If Send returns an error, nothing was sent and Done is not called.
 func (c *Client) Send(q *Request) error {
 	h := frame.Header{Type: frame.Request, Method: q.Method, Head: uint32(len(q.Head))}
 	h.Body = uint32(q.size - int64(len(q.Head)))
@@ -81,7 +81,7 @@ func (c *Client) Send(q *Request) error {
 		c.end(s.id)
 		return nil
 	}
-	q.id, q.out = s.id, nil // from here on Cancel calls this channel
+	q.id, q.out = s.id, nil // from here on, Cancel goes through this channel
 	q.sent.Store(true)
 	c.load.Store(int32(c.streams.used))
 	s.req = q
@@ -98,7 +98,7 @@ func (c *Client) Send(q *Request) error {
 	return nil
 }
 
-// serve serves the frames of a listening side.
+// serve handles one frame sent by the listening side.
 func (c *Client) serve(f *frame.Reader, h *frame.Header) error {
 	switch h.Type {
 	case frame.Data:
@@ -220,7 +220,7 @@ const (
 	reuseLeast = 16 << 10
 )
 
-// newReply makes a reply with memory for n bytes of it; small ones in one allocation.
+// newReply allocates a Reply and n bytes for its content. A small reply takes a single allocation.
 func newReply(n int, reuse bool) (*Reply, []byte) {
 	switch {
 	case reuse && n > reuseLeast:
@@ -236,7 +236,8 @@ func newReply(n int, reuse bool) (*Reply, []byte) {
 	return &v.Reply, v.contents[:n]
 }
 
-// deliver hands over a long reply whose head has arrived, or fails its request.
+// deliver passes a long reply to the caller once the reply's head has arrived. If failed is not nil,
+// deliver fails the request instead.
 func (c *Client) deliver(b *Body, failed error) {
 	c.mu.Lock()
 	s := c.take(b)
@@ -247,7 +248,7 @@ func (c *Client) deliver(b *Body, failed error) {
 	q := s.req
 	stream := q != nil && q.Stream && b.size > 0 && failed == nil
 	if stream {
-		s.req = nil // from here on the body is the caller's
+		s.req = nil // from here on, the caller owns the body
 	}
 	c.mu.Unlock()
 	switch {
@@ -298,7 +299,7 @@ func (c *Client) onAbort(h *frame.Header, contents []byte) {
 	if b != nil {
 		b.fail(cause)
 		if b.served.Load() {
-			return // the owner of the body has the error
+			return // the reader of the body gets the error
 		}
 	}
 	if q != nil {

@@ -29,10 +29,9 @@ func (c *Client) whenReleased(q *Request, f func()) {
 	}
 }
 
-// finish ends a request with its reply or an error, unless it has left this
-// channel.
+// finish ends a request with its reply or an error, unless the request has left this channel.
 func (c *Client) finish(q *Request, r *Reply, err error) {
-	if q.copied { // the writer never saw its body
+	if q.copied { // the body was copied, so the writer does not refer to it
 		if q.channel.CompareAndSwap(c, nil) {
 			q.complete(r, err)
 		}
@@ -75,7 +74,7 @@ func (c *Client) cancel(q *Request, err error) bool {
 		b = s.body
 		s.req, s.body, s.out = nil, nil, nil
 		if q.out != nil {
-			c.written(q.out) // keep the writer from starting it
+			c.written(q.out) // keep the writer from starting to send the request
 		}
 		if q.out != nil && q.out.off == 0 {
 			c.end(q.id) // nothing was sent to the peer
@@ -152,7 +151,7 @@ func (c *Client) Close(why error) {
 	}
 }
 
-// lost is the error of bodies whose channel was lost.
+// lost returns the error for bodies whose channel was lost.
 func (c *conn) lost(why error) error {
 	return &foci.Error{
 		Kind: foci.Unreachable, Where: "node " + c.Peer.Node.Short(), Msg: "the channel was lost", Err: why,

@@ -9,12 +9,12 @@ import (
 
 // Config is what all channels of a process share.
 type Config struct {
-	Node       foci.NodeID // of this process
+	Node       foci.NodeID // the ID of this process
 	Handler    Handler
 	Window     uint32               // initial credit of a stream that is received
 	Shares     *Shares              // limits divided among the peers that dial this process
 	Served     *Served              // counts replies to those peers; may be nil
-	Trips      *latency.Keyed[Path] // round trips of pings; nil: not counted
+	Trips      *latency.Keyed[Path] // round-trip times of pings; nil disables recording
 	Collecting *Budget              // limits the reply bodies being collected in memory
 	Now        func() int64         // the wall clock, in nanoseconds since 1970
 	Go         func(func())         // starts a goroutine that the owner of the channels waits for

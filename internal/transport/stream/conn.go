@@ -32,10 +32,10 @@ type conn struct {
 
 	closed chan struct{}
 
-	mu        sync.Mutex // guards the fields below; it is not held over callbacks or I/O
+	mu        sync.Mutex // guards the fields below; never held during callbacks or I/O
 	wake      sync.Cond  // wakes the writer
-	idle      bool       // the writer waits
-	retire    bool       // the writer should end, because it was idle for long
+	idle      bool       // the writer is waiting for work
+	retire    bool       // the writer should exit, because it has been idle for a long time
 	parked    bool       // the writer has exited; wakeWriter starts a new one
 	out       []byte     // whole frames to be written
 	outN      int        // number of frames in out
@@ -45,18 +45,18 @@ type conn struct {
 	unloaded  int64 // the part of heavy that is read from a Source, so is not in memory
 	streams   table
 	credit    int64     // bytes that the peer may still send
-	owed      int64     // consumed, not yet granted
-	ahead     int64     // granted before it was consumed, see grantRest
+	owed      int64     // bytes consumed whose credit has not been returned yet
+	ahead     int64     // credit granted before the bytes were consumed; see grantRest
 	unwritten unwritten // memory charged for the replies in out
 	received  int64     // total bytes of long messages received
-	drain     bool      // no new requests
-	err       error     // why it was closed; nil while it is open
+	drain     bool      // the channel accepts no new requests
+	err       error     // why the channel was closed; nil while it is open
 }
 
 // side is the behavior that differs between the dialling side of a channel,
 // [Client], and the listening side, [Server].
 type side interface {
-	// serve serves a frame whose header has been read.
+	// serve handles a frame whose header has been read.
 	serve(f *frame.Reader, h *frame.Header) error
 	// deliver passes on a long message whose head has arrived. If failed is not
 	// nil, the head will never arrive.
@@ -78,7 +78,7 @@ type replier interface {
 	emptied()
 	// last is called when the writer takes a message's last fragment; mu is held.
 	last(id uint32)
-	// finished reports whether nothing will be written any more; mu is held.
+	// finished reports whether the channel has nothing more to write and can close. The caller holds mu.
 	finished() bool
 	// scratch reserves memory for one more fragment in the current write, and
 	// reports whether it succeeded.
@@ -87,7 +87,7 @@ type replier interface {
 	unread(u unwritten)
 }
 
-// noReplies is the replier of a side that sends none.
+// noReplies is the replier of the dialling side, which sends no replies.
 type noReplies struct{}
 
 func (noReplies) pause()           {}
@@ -111,10 +111,10 @@ func (c *conn) init(cfg *Config, o *handshake.Opened, s side) {
 // messages being sent.
 func (c *conn) Load() (streams int32, bytes int64) { return c.load.Load(), c.heavy.Load() }
 
-// Received is how many bytes have been read.
+// Received returns the number of bytes read from the connection.
 func (c *conn) Received() int64 { return c.count.bytesIn.Load() }
 
-// Written is how many bytes have been written.
+// Written returns the number of bytes written to the connection.
 func (c *conn) Written() int64 { return c.count.bytesOut.Load() }
 
 // Done returns a Go channel that is closed when the connection closes.
@@ -139,7 +139,7 @@ func (c *conn) control(h frame.Header, contents []byte) {
 	c.wakeWriter()
 }
 
-// abort queues the end of a message that has begun; c.mu is held.
+// abort queues an abort frame for a message that was partly sent. The caller holds c.mu.
 func (c *conn) abort(id uint32, w *wire.Error) {
 	c.control(frame.Header{Type: frame.Abort, Stream: id}, w.Append(nil))
 }
@@ -159,9 +159,9 @@ func (c *conn) send(s *stream, o *outgoing) {
 	c.sendq.add(o)
 }
 
-// drop stops the sending of a message and returns the function that releases its
-// memory, to be called without c.mu. It returns nil while the writer uses the memory:
-// then the writer calls the function. c.mu is held.
+// drop stops sending a message and returns a function that releases the message's memory. Call that
+// function without c.mu. If the writer is still using the memory, drop returns nil and the writer
+// calls the function later. The caller holds c.mu.
 func (c *conn) drop(o *outgoing) func() {
 	if o == nil {
 		return nil
@@ -175,7 +175,8 @@ func (c *conn) drop(o *outgoing) func() {
 	return after
 }
 
-// written stops counting a message that was sent, or never will be; c.mu is held.
+// written removes a message from the channel's load after the message was sent or dropped. The caller
+// holds c.mu.
 func (c *conn) written(o *outgoing) {
 	if !o.dead {
 		o.dead = true
@@ -272,7 +273,7 @@ func (c *conn) hangUp() {
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		_ = t.NetConn().Close() // the caller already knows why the channel ended
 	}
-	_ = c.Conn.Close() // likewise
+	_ = c.Conn.Close() // the caller already knows why the channel ended
 }
 
 func (c *conn) isClosed() bool {
@@ -291,9 +292,8 @@ const quietBytes = 4 << 10
 // keepQueue is the memory that the queue of an idle channel keeps, in bytes.
 const keepQueue = 1 << 10
 
-// Trim frees the memory that bursts have left in a channel that has been idle since
-// the last call, and ends its writer goroutine: with many nodes most channels are
-// idle.
+// Trim shrinks a channel that has been idle since the last call. It frees the memory left over from
+// bursts and ends the writer goroutine. This matters in large clusters, where most channels are idle.
 func (c *conn) Trim() {
 	seen := c.count.bytesIn.Load() + c.count.bytesOut.Load()
 	c.mu.Lock()
@@ -303,7 +303,7 @@ func (c *conn) Trim() {
 	if !quiet || !c.idle && !c.parked || c.streams.used > 0 {
 		return
 	}
-	if c.idle && c.Class != foci.Ping { // pings would wake it every second
+	if c.idle && c.Class != foci.Ping { // pings would restart the writer every second
 		c.idle, c.retire = false, true
 		c.wake.Signal()
 	}

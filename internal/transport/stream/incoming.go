@@ -35,8 +35,8 @@ type Incoming struct {
 	local       func(answer) // receives the reply to a local request; nil on a channel
 	asked       *Request     // the local request; nil on a channel
 	id          uint32
-	began       time.Duration // when its first frame arrived, by latency.Now
-	counted     bool          // charged to the limits; guarded by shares.mu, as is held
+	began       time.Duration // arrival time of the request's first frame, on the clock of latency.Now
+	counted     bool          // the request is charged to the limits; counted and held are guarded by shares.mu
 	size        int64
 	held        int64 // bytes charged
 	buf         *buffer.Buffer
@@ -49,8 +49,7 @@ type Incoming struct {
 	cancelRelay atomic.Pointer[func()] // cancels the forwarded copy of a relayed request
 }
 
-// Certificate is the peer's certificate on the channel of the request; nil without
-// TLS.
+// Certificate returns the certificate of the peer on the request's channel, or nil without TLS.
 func (in *Incoming) Certificate() *auth.Shown {
 	if in.ch == nil {
 		return nil
@@ -58,7 +57,7 @@ func (in *Incoming) Certificate() *auth.Shown {
 	return in.ch.Opened.Certificate
 }
 
-// BodyLen is the length of the body in bytes, whether it has arrived or not.
+// BodyLen returns the length of the complete body in bytes, even if the body has not arrived yet.
 func (in *Incoming) BodyLen() int64 {
 	if in.stream != nil {
 		return in.stream.size
@@ -89,8 +88,8 @@ func (in *Incoming) Collect(done func(error)) {
 	})
 }
 
-// Canceled reports whether the reply is no longer wanted, so that the handler may
-// stop its work. It must answer the request all the same.
+// Canceled reports whether the requester has stopped waiting for the reply. The handler may then stop
+// its work, but it must still answer the request.
 func (in *Incoming) Canceled() bool {
 	return in.canceled.Load() || in.asked != nil && in.asked.unwanted.Load()
 }
@@ -123,7 +122,7 @@ func (in *Incoming) ReplySource(head []byte, src Source) {
 	}
 }
 
-// Fail answers with an error: its kind, text and RetryAfter.
+// Fail answers the request with an error. The peer receives the error's kind, text and RetryAfter.
 func (in *Incoming) Fail(err error) {
 	w := frame.EncodeError(err)
 	in.FailWith(&w)
@@ -175,7 +174,7 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	if err != nil {
 		return err
 	}
-	if !q.finished.CompareAndSwap(false, true) { // canceled before
+	if !q.finished.CompareAndSwap(false, true) { // the request was already canceled
 		give()
 		return nil
 	}

@@ -10,16 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// backendIntake is how many bytes of long bodies are admitted for one backend: a commit
-// batch that is being written and the next one. A single client's send window fits.
+// backendIntake is how many bytes of long bodies are admitted at once for one backend. It covers two
+// commit batches: the batch being written and the next. It is also large enough for the send window of
+// a single client.
 const backendIntake = 32 << 20
 
 // queueRetry is the delay before a request that the intake has refused is sent again.
 const queueRetry = 500 * time.Millisecond
 
-// CollectFor is [Incoming.Collect] for a body that a backend is to store. A body that needs
-// credit gets it when [share.Intake] admits the body. done gets an error of kind Busy if the
-// body cannot be queued.
+// CollectFor is like [Incoming.Collect], for a body that a backend will store. If the body needs
+// flow-control credit, it waits in a queue until [share.Intake] admits it. done gets an error of kind
+// Busy if the body cannot be queued.
 //
 // A relayed body is never queued. Its bytes would wait at the relay and use up the credit of
 // the relay's channel, which admitted bodies need.
@@ -68,8 +69,8 @@ func (in *Incoming) leaveIntake() {
 	applyDecisions(decisions)
 }
 
-// TickIntake serves the queued bodies. It must be called several times within a sender's stall
-// timeout.
+// TickIntake runs the periodic work for bodies that are queued for admission. It must be called
+// several times within a sender's stall timeout.
 func (s *Shares) TickIntake() {
 	s.mu.Lock()
 	decisions := s.intake.Tick(nil, latency.Now(), func(t *share.Ticket) int64 { return t.Ref.(*Body).received.Load() })
@@ -112,7 +113,8 @@ func (b *Body) withhold(on bool) {
 	b.withheld = on
 }
 
-// grantOwed grants the credit that was withheld from a body, unless the body has enough.
+// grantOwed grants the credit that was withheld from a body, unless the sender already has enough
+// credit to finish the body.
 func (c *conn) grantOwed(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

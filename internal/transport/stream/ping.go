@@ -49,7 +49,7 @@ func (c *Client) Ping() {
 // Pinging reports whether a ping is not answered yet.
 func (c *Client) Pinging() bool { return c.pingStats.asked.Load() != 0 }
 
-// Pings are the results so far.
+// Pings returns the results of the pings so far.
 func (c *Client) Pings() path.Pings {
 	return path.Pings{RTT: time.Duration(c.pingStats.rtt.Load()), Sent: c.pingStats.sent.Load(), Late: c.pingStats.late.Load(), Slow: c.pingStats.slow.Load()}
 }
@@ -97,8 +97,8 @@ func (c *conn) answerPing(contents []byte) (int64, error) {
 	return int64(frame.HeaderSize + len(pong)), nil
 }
 
-// withClock is the contents of a pong: those of the ping and, from protocol 2
-// on, this side's clock.
+// withClock returns the payload of a pong: the ping's payload and, from protocol 2 on, the local
+// clock.
 func (c *conn) withClock(ping []byte) []byte {
 	if c.Peer.Protocol < 2 {
 		return ping
@@ -113,7 +113,8 @@ type ClockReading struct {
 	At time.Time
 }
 
-// splitPong takes the clock off a pong's contents. Our own pings have 8 bytes.
+// splitPong splits a pong's payload into the echoed ping and the peer's clock. The pings that this
+// process sends are 8 bytes long.
 func splitPong(contents []byte) (ping []byte, clock int64, known bool) {
 	if len(contents) != 8+frame.PongClock {
 		return contents, 0, false
@@ -148,7 +149,7 @@ func saturated(a, b int64) time.Duration {
 // roundTrips holds a channel's latest ping times in microseconds. Its 260 bytes
 // cover about a minute.
 type roundTrips struct {
-	count atomic.Uint32 // taken since the channel was opened
+	count atomic.Uint32 // number of samples since the channel was opened
 	ring  [64]atomic.Uint32
 }
 

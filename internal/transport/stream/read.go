@@ -27,7 +27,7 @@ func (c *conn) read() error {
 	}
 }
 
-// readError is why a channel ends when a read of it has failed.
+// readError converts a read error into the reason for closing the channel.
 func readError(err error) error {
 	if foci.KindOf(err) == foci.Protocol {
 		return err
@@ -64,7 +64,7 @@ func (c *conn) skip(f *frame.Reader, h *frame.Header, cost bool) error {
 	return nil
 }
 
-// onData reads more of a long message. It reports whether that was the last.
+// onData reads a data frame of a long message. It reports whether the frame was the message's last.
 func (c *conn) onData(f *frame.Reader, h *frame.Header) (last bool, err error) {
 	c.mu.Lock()
 	s := c.streams.get(h.Stream)
@@ -102,8 +102,8 @@ func (c *conn) onFragment(f *frame.Reader, h *frame.Header, b *Body) error {
 	return nil
 }
 
-// take marks a body as handed over and returns its stream; nil when it has been
-// handed over or is no longer wanted. c.mu is held.
+// take marks a body as delivered and returns its stream. It returns nil if the body was already
+// delivered or is being discarded. The caller holds c.mu.
 func (c *conn) take(b *Body) *stream {
 	s := c.streams.get(b.id)
 	if s == nil || s.body != b || !b.served.CompareAndSwap(false, true) {

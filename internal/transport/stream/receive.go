@@ -31,7 +31,7 @@ func (b *Body) room(k int) error {
 	return nil
 }
 
-// refuse skips the contents of a frame that cannot be held, and fails the body.
+// refuse skips the payload of a frame that exceeds the memory limits, and fails the body.
 func (b *Body) refuse(f *frame.Reader, h *frame.Header, why error) error {
 	if err := f.Skip(int(h.Size)); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (b *Body) keepSum(n int64, sum uint32) {
 	b.sums[at/frame.MaxFragment] = sum
 }
 
-// receivePacked is receive for compressed contents.
+// receivePacked is like receive, for a compressed payload.
 func (b *Body) receivePacked(f *frame.Reader, h *frame.Header) error {
 	v := buffer.New(h.Raw())
 	damaged, err := f.Contents(h, v.B)
@@ -144,15 +144,15 @@ func (b *Body) receivePacked(f *frame.Reader, h *frame.Header) error {
 
 var errDamaged = foci.Errorf(foci.Busy, "the message was damaged in transit: its checksum does not match (send it again)")
 
-// held is how many bytes wait here to be read.
+// held returns the number of buffered bytes that have not been read.
 func (b *Body) held() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.waiting
 }
 
-// space returns the memory for the next n bytes: a part of dst, or a buffer. It fails
-// when they may not be held here.
+// space returns the memory for the next n bytes, which is either a part of dst or a buffer. It fails
+// if holding the bytes would exceed a limit.
 func (b *Body) space(n int) ([]byte, *buffer.Buffer, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -162,7 +162,7 @@ func (b *Body) space(n int) ([]byte, *buffer.Buffer, error) {
 		}
 		return b.dst[b.read:][:n], nil, nil
 	}
-	if b.closed || b.err != nil { // it is thrown away at once
+	if b.closed || b.err != nil { // the bytes are discarded immediately
 		v := buffer.New(n)
 		return v.B, v, nil
 	}
@@ -231,8 +231,8 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 	}
 }
 
-// progress tracks the arrival of a long request from one Sweep to the next. Its zero
-// value is that of a request that has just begun.
+// progress tracks the arrival of a long request from one Sweep to the next. The zero value describes a
+// request that has just begun.
 type progress struct {
 	left int64         // bytes remaining at the last progress
 	mark int64         // the channel's received bytes at the last progress
@@ -263,8 +263,8 @@ func (p *progress) update(left, credit, channelCredit, took int64, arriving int,
 	return p.idle
 }
 
-// Sweep fails requests of which nothing has arrived for too long, so that requests
-// that never arrive do not hold slots and memory.
+// Sweep fails incoming requests that have received no data for too long, so that incomplete requests
+// do not hold slots and memory forever.
 func (s *Server) Sweep(now time.Time) {
 	var late []*Body
 	s.mu.Lock()
@@ -292,10 +292,11 @@ func (s *Server) Sweep(now time.Time) {
 	}
 }
 
-// arriving reports whether more of a request is to arrive and is wanted.
+// arriving reports whether the stream still expects request bytes that will not be discarded.
 func (s *stream) arriving() bool { return s.in != nil && s.body != nil && s.left > 0 }
 
-// stall fails a request that does not arrive, unless the rest has just arrived.
+// stall fails a request whose sender has stopped sending, unless the rest of the request has just
+// arrived.
 func (b *Body) stall(after time.Duration) {
 	err := &foci.Error{
 		Kind: foci.Busy, Msg: "the request was abandoned: no more of its data arrived for " + after.String(), RetryAfter: time.Second,

@@ -21,10 +21,10 @@ type Sender interface {
 // side, so the relay buffers at most one window of each.
 type relay struct {
 	shares *Shares
-	in     *Incoming // until it is answered
+	in     *Incoming // the incoming request, until it is answered
 	to     Sender
 	q      *Request
-	held   int64 // bytes charged; guarded by shares.mu, as is ended
+	held   int64 // bytes charged; held and ended are guarded by shares.mu
 	ended  bool
 	size   int64
 }
@@ -32,7 +32,7 @@ type relay struct {
 // relayStats counts what this process has relayed.
 type relayStats struct {
 	relaysDone, relaysFailed atomic.Int64
-	relayedBytes             atomic.Int64 // of requests and replies
+	relayedBytes             atomic.Int64 // bytes of relayed requests and replies
 }
 
 // Relay forwards the request to another peer with a new head, and passes back
@@ -69,7 +69,7 @@ func (in *Incoming) Relay(to Sender, class foci.Class, method wire.Method, head 
 		r.refuse(err)
 		return
 	}
-	r.more() // it may have ended before pipe was called
+	r.more() // the body may have ended before pipe was called
 }
 
 // window returns how many bytes of a body the relay may buffer.
@@ -87,8 +87,8 @@ func (r *relay) more() {
 	r.q.advance()
 }
 
-// bodyError returns why the request's body ended early; nil when it did not. An error
-// after the whole body has arrived does not count: the peer may have received it all.
+// bodyError returns why the request's body ended early, or nil. It ignores an error that occurs after
+// the whole body has arrived, because the target may have received the complete body.
 func (r *relay) bodyError() error {
 	if f, ok := r.q.Source.(*feed); ok {
 		if arrived, err := f.body.progress(); arrived < f.body.size {
@@ -98,8 +98,8 @@ func (r *relay) bodyError() error {
 	return nil
 }
 
-// refuse answers a request of which nothing was sent: the link refused it, or it
-// waited for a channel until none could be opened.
+// refuse answers a request that was never sent to the target. Either the link rejected the request, or
+// the request waited for a channel and no channel could be opened.
 func (r *relay) refuse(err error) {
 	switch foci.KindOf(err) {
 	case foci.Canceled:
@@ -146,7 +146,7 @@ func (r *relay) answer(reply *Reply) {
 	}}
 	b.pipe(func() { ch.advance(id, f, r.explain) })
 	in.ReplySource(reply.Head, f)
-	ch.advance(id, f, r.explain) // it may have ended before pipe was called
+	ch.advance(id, f, r.explain) // the body may have ended before pipe was called
 }
 
 // explain returns the error to send to the requester.
@@ -161,12 +161,11 @@ func (r *relay) explain(err error) error {
 		}
 		return errCanceledByPeer
 	}
-	// Lost, damaged, refused when it was sent again, or over a limit: the outcome is
-	// unknown.
+	// The request was lost, damaged, rejected on a resend or over a limit, so its outcome is unknown.
 	return &foci.Error{Kind: foci.Unreachable, Where: r.peer(), Msg: "was lost while a request was relayed to it", Err: err}
 }
 
-// peer names the peer; the requester adds this node's name.
+// peer names the target node for error messages. The requester adds the name of this relay.
 func (r *relay) peer() string { return "node " + r.to.Node().Short() }
 
 func (r *relay) fail(err error) {
@@ -256,7 +255,7 @@ func (f *feed) ReadAt(p []byte, _ int64) (int, error) {
 	return n, nil
 }
 
-// Close is called once it is no longer read.
+// Close is called when the writer has finished reading the feed.
 func (f *feed) Close() error {
 	if f.onEnd != nil {
 		f.onEnd()
@@ -264,15 +263,15 @@ func (f *feed) Close() error {
 	return nil
 }
 
-// pipe makes the body call f whenever more of it has arrived, and when no more will,
-// on the goroutine that reads the channel or the one that fails the body.
+// pipe registers f to be called whenever more of the body arrives and when the body ends. f runs on
+// the channel's reader goroutine, or on the goroutine that fails the body.
 func (b *Body) pipe(f func()) {
 	b.mu.Lock()
 	b.piped = f
 	b.mu.Unlock()
 }
 
-// progress returns how much has arrived, and why no more will; nil while it may.
+// progress returns the number of bytes that have arrived, and the error that ended the body, if any.
 func (b *Body) progress() (int64, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -284,7 +283,8 @@ func (b *Body) progress() (int64, error) {
 
 var errBodyClosed = foci.Errorf(foci.Closed, "the body was closed before it was read")
 
-// update finds how much of a partial message may be sent; its channel's mu is held.
+// update recomputes how much of a relayed message has arrived and can be sent. The caller holds the
+// channel's mu.
 func (o *outgoing) update() {
 	if f, ok := o.source.(*feed); ok {
 		arrived, _ := f.body.progress()

@@ -57,9 +57,9 @@ func (s *Server) reply(in *Incoming, a answer) {
 	}
 }
 
-// overfills reports whether a reply would exceed ChannelBytes; s.mu is held.
-// Bodies from a Source use no memory while queued, so they count only on a slow
-// path. There replies are sent round-robin, and too many would all finish late.
+// overfills reports whether a reply would exceed ChannelBytes; s.mu is held. Bodies from a Source use
+// no memory while queued, so they count only on a slow path. On a slow path, replies are sent
+// round-robin, so with too many replies all of them would finish late.
 func (s *Server) overfills(a *answer) bool {
 	waiting, n := s.heavy.Load(), a.size
 	if !s.sendq.slow {
@@ -70,8 +70,8 @@ func (s *Server) overfills(a *answer) bool {
 	return n > copyMax && waiting > 0 && waiting+n > s.cfg.ChannelBytes
 }
 
-// enqueueReply hands a reply that counts for n bytes to the writer and, when it
-// is a short one, ends the stream. s.mu is held.
+// enqueueReply passes a reply, for which n bytes are charged, to the writer. If the reply is short,
+// enqueueReply also ends the stream. The caller holds s.mu.
 func (s *Server) enqueueReply(st *stream, in *Incoming, a *answer, n int64) {
 	h := frame.Header{
 		Type: frame.Reply, Flags: a.flags, Stream: in.id,
@@ -148,10 +148,10 @@ const (
 	clogged = 64 << 10
 )
 
-// holder is a source that keeps more in memory than a block.
+// holder is implemented by a Source that keeps more than one block in memory.
 type holder interface{ Held() int64 }
 
-// memory returns the bytes that a reply counts for until it is written.
+// memory returns the number of bytes charged for a reply until the reply is written.
 func (a *answer) memory() int64 {
 	if a.source == nil {
 		return a.size + frame.HeaderSize
@@ -198,7 +198,7 @@ func (s *Server) chargeReply(n int64) bool {
 	return shares.replies.Over(s.account.replies)
 }
 
-// recount replaces the n bytes counted for a reply by those of another reply.
+// recount replaces the n bytes charged for a reply with the charge for the replacement reply a.
 func (in *Incoming) recount(n int64, a *answer) int64 {
 	to := a.memory()
 	if to != n {
@@ -227,7 +227,7 @@ type owed struct {
 	n    int64
 }
 
-// add adds a reply that counts for n bytes.
+// add records a reply for which n bytes are charged.
 func (u *unwritten) add(in *Incoming, n int64) {
 	last := len(u.others) - 1
 	switch part := in.account.replies; {

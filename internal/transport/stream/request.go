@@ -23,40 +23,39 @@ type Source interface {
 	Size() int64
 }
 
-// Request is one request to one peer. It is used once; the mesh owns it and all that
-// it refers to from Send until Done is called.
+// Request is one request to one peer. It cannot be reused. From Send until Done is called, the mesh
+// owns the Request and all memory that it refers to.
 type Request struct {
 	Class  foci.Class
 	Method wire.Method
 	Head   []byte // an encoded message; at most wire.MaxHead
 	Body   []byte // at most wire.MaxBody
-	Source Source // instead of Body
+	Source Source // an alternative to Body
 
-	// Sums are the checksums of Body as [frame.ReadSummed] returns them; nil: they are computed
-	// while it is sent.
+	// Sums holds the checksums of Body, as [frame.ReadSummed] returns them. If Sums is nil, the checksums
+	// are computed while the body is sent.
 	Sums []uint32
 
 	// Stream requests that a reply body longer than one frame be delivered as it
 	// arrives. Otherwise Done is called once the body is complete.
 	Stream bool
 
-	// Reuse allows a long reply's body to be in a reused buffer, which the receiver
-	// frees: see Reply.Memory.
+	// Reuse allows the body of a long reply to use a pooled buffer, which the receiver frees. See
+	// Reply.Memory.
 	Reuse bool
 
 	// NoReplay prevents a resend on another channel if the request's channel is
 	// lost before the reply. The request then fails with Unreachable.
 	NoReplay bool
 
-	// Avoid is the channel of an earlier copy of the request, which may be stalled:
-	// another channel is used if there is one. 0 = none.
+	// Avoid is the channel of an earlier copy of the request, which may be stalled. The request uses
+	// another channel if possible. Zero avoids no channel.
 	Avoid link.Conn
 
-	// Done is called exactly once if, and only if, Send returned nil: with the
-	// reply, with the error that the peer answered (a [frame.PeerError] is in its
-	// chain), or with an error of this side: Unreachable when the channel was lost,
-	// Canceled after Cancel. It is called on a goroutine of the mesh, or of
-	// Cancel, and must be quick: the channel is not read meanwhile.
+	// Done is called exactly once if Send returned nil, and never otherwise. It receives the reply, the
+	// peer's error (which wraps a [frame.PeerError]) or a local error. The local error is Unreachable if
+	// the channel was lost, and Canceled after Cancel. Done runs on a mesh goroutine or on the goroutine
+	// that calls Cancel. It must return quickly, because the channel is not read in the meantime.
 	Done func(*Reply, error)
 
 	// Receiver, if set, is called instead of Done. It avoids allocating a closure
@@ -65,21 +64,21 @@ type Request struct {
 
 	size     int64
 	moves    int                    // moves to another channel; owned by the link that sends it
-	since    time.Duration          // when it began to wait for a channel; owned likewise
+	since    time.Duration          // when the request began to wait for a channel; owned by the link that sends it
 	answer   chan answered          // used by Call instead of Done
 	copied   bool                   // short enough to be copied into the write queue
 	finished atomic.Bool            // the goroutine that sets it calls Done
-	unwanted atomic.Bool            // it was canceled
-	sent     atomic.Bool            // a channel has accepted it
+	unwanted atomic.Bool            // the request was canceled
+	sent     atomic.Bool            // a channel has accepted the request
 	channel  atomic.Pointer[Client] // the current channel, or nil
 	quota    atomic.Pointer[Quota]  // the quota charged
-	id       uint32                 // guarded by channel's mu, like what follows
-	out      *outgoing              // while its body is being sent
+	id       uint32                 // id and the fields below are guarded by the channel's mu
+	out      *outgoing              // set while the request's body is being sent
 }
 
-// Receiver receives the outcome of a request as [Request.Done] does. The reply and its
-// Head are valid only until Receive returns: they may be in the buffer of the channel.
-// The Body is the receiver's.
+// Receiver receives the outcome of a request, like [Request.Done]. The reply and its Head are valid
+// only until Receive returns, because they may point into the channel's read buffer. The receiver owns
+// the Body.
 type Receiver interface{ Receive(*Reply, error) }
 
 // Reply is the response to a request. It belongs to its receiver.
@@ -129,14 +128,13 @@ func (q *Request) Cancel() {
 	q.done(nil, err)
 }
 
-// Sent reports whether a channel has accepted the request, so that a part of it
-// may have reached the peer. When Done is called with an error and Sent is
-// false, the peer has done nothing: the request waited for a channel until
-// none could be opened.
+// Sent reports whether a channel has accepted the request, in which case part of the request may have
+// reached the peer. If Done is called with an error and Sent is false, the peer has done nothing,
+// because the request was waiting for a channel that could not be opened.
 func (q *Request) Sent() bool { return q.sent.Load() }
 
-// Channel names the channel that the request is on, and its table; 0 while it
-// waits for one, and when it has ended.
+// Channel returns the ID and route table of the channel that carries the request. The ID is 0 while
+// the request waits for a channel, and after the request has ended.
 func (q *Request) Channel() (link.Conn, foci.Table) {
 	if ch := q.channel.Load(); ch != nil {
 		return ch.ID, ch.Peer.Table
@@ -159,7 +157,7 @@ func (q *Request) Moved() (own, others int64) {
 	}
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	if q.channel.Load() != ch { // lost, and sent again from the beginning
+	if q.channel.Load() != ch { // the channel was lost, and the request is resent from the beginning
 		return 0, 0
 	}
 	o := q.out
@@ -183,11 +181,11 @@ func (q *Request) Moved() (own, others int64) {
 	return own, others
 }
 
-// complete calls Done unless that was done before, and reports whether it has. The
-// caller holds no lock, and the body is no longer read.
+// complete calls Done unless Done was already called, and reports whether this call did so. The caller
+// must hold no lock, and the writer must have finished reading the body.
 func (q *Request) complete(r *Reply, err error) bool {
 	if !q.finished.CompareAndSwap(false, true) {
-		if r != nil { // it has no receiver
+		if r != nil { // nobody will receive this reply
 			r.Memory.Free()
 			if r.Stream != nil {
 				_ = r.Stream.Close() // cannot fail
@@ -259,8 +257,8 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	return true, nil
 }
 
-// Begun completes Begin with the outcome of sending, and returns the error for the
-// caller; after an error Done is not called.
+// Begun finishes the work of Begin, given the outcome of sending, and returns the error that Send
+// should return. If that error is not nil, Done is not called.
 func (q *Request) Begun(err error) error {
 	if err != nil {
 		err = q.refused(err)
@@ -271,7 +269,7 @@ func (q *Request) Begun(err error) error {
 	return err
 }
 
-// Fail ends the request with an error of this side, unless it has ended.
+// Fail ends the request with a local error, unless the request has already ended.
 func (q *Request) Fail(err error) { q.complete(nil, err) }
 
 // Finished reports whether Done has been called, or is being called.
@@ -281,10 +279,10 @@ func (q *Request) Finished() bool { return q.finished.Load() }
 // link, and how often it has moved to another channel.
 func (q *Request) Waiting() (since time.Duration, moves int) { return q.since, q.moves }
 
-// Wait sets when it began to wait for a channel.
+// Wait records when the request began to wait for a channel.
 func (q *Request) Wait(since time.Duration) { q.since = since }
 
-// Move counts a move from a lost channel and resets the time of waiting.
+// Move records that the request has moved off a lost channel, and resets its waiting time.
 func (q *Request) Move() { q.since, q.moves = 0, q.moves+1 }
 
 // answered is the outcome of a call.
@@ -295,8 +293,8 @@ type answered struct {
 
 var answerChannels = sync.Pool{New: func() any { return make(chan answered, 1) }}
 
-// Call sends a request and waits for its reply, the whole body included. When
-// ctx ends first the error is its cause, of kind Canceled.
+// Call sends a request and waits for the complete reply, including the body. If ctx ends first, Call
+// returns the context's cause as an error of kind Canceled.
 func Call(ctx context.Context, to Sender, class foci.Class, method wire.Method, head, body []byte) (*Reply, error) {
 	got := answerChannels.Get().(chan answered)
 	q := &Request{Class: class, Method: method, Head: head, Body: body, answer: got}

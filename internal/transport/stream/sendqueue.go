@@ -9,21 +9,21 @@ import (
 // outgoing is a message that is sent in fragments directly from its owner's
 // memory or from a Source, without being copied into the write queue.
 type outgoing struct {
-	header frame.Header // of the first frame, without Size and Sum
+	header frame.Header // header of the first frame, without Size and Sum
 	head   []byte
 	body   []byte
-	sums   []uint32 // of the blocks of body; may be nil
+	sums   []uint32 // block checksums of body; may be nil
 	source Source
 
-	size    int64  // head and body
-	off     int64  // given to the writer so far
-	credit  int64  // of the stream
+	size    int64  // total length of head and body
+	off     int64  // bytes passed to the writer so far
+	credit  int64  // remaining credit of the stream
 	queued  bool   // in one of the queues
 	busy    int    // fragments that the writer is using
 	dead    bool   // fully sent, or dropped
 	failed  bool   // its source has failed; used by the writer alone
 	partial bool   // relayed: only the bytes that have arrived may be sent
-	pack    bool   // compress the body; cleared when that stops paying off
+	pack    bool   // compress the body; cleared when compression saves too little
 	arrived int64  // bytes of head and body available, if partial
 	after   func() // called when the writer releases the message; may be nil
 }
@@ -31,7 +31,7 @@ type outgoing struct {
 // whole reports whether the message fits in one frame, which needs no credit.
 func (o *outgoing) whole() bool { return o.size <= frame.MaxFrame && !o.partial }
 
-// unloaded returns how many of its bytes are not in memory.
+// unloaded returns how many bytes of the message are not in memory.
 func (o *outgoing) unloaded() int64 {
 	if o.source == nil {
 		return 0
@@ -67,17 +67,16 @@ type fragment struct {
 	off  int64
 	n    int
 	last bool
-	paid bool // it cost credit
+	paid bool // the fragment consumed credit
 }
 
-// sendQueue chooses the next fragment to send, subject to credit. Single-frame
-// messages go first, in order, followed by the long message with the fewest
-// bytes left. With equal shares, all bodies would occupy the peer's memory at
-// once and all would finish late.
+// sendQueue chooses the next fragment to send, subject to credit. Single-frame messages go first, in
+// order, followed by the long message with the fewest bytes left. If long messages shared the channel
+// equally, all bodies would occupy the peer's memory at once and all would finish late.
 type sendQueue struct {
 	short     queue[*outgoing]
 	long      queue[*outgoing] // long messages that have stream credit
-	credit    int64            // of the channel
+	credit    int64            // remaining credit of the channel
 	fragments uint8            // fragments sent since the last round-robin turn
 	slow      bool             // the path is slow, so long messages are sent round-robin
 }
@@ -99,7 +98,7 @@ func (s *sendQueue) add(o *outgoing) {
 	}
 }
 
-// grant adds credit of one message.
+// grant adds n bytes of stream credit to a message.
 func (s *sendQueue) grant(o *outgoing, n int64) {
 	o.credit += n
 	s.add(o)
@@ -110,7 +109,7 @@ func (s *sendQueue) ready() bool {
 	return s.short.len() > 0 || s.credit > 0 && s.long.len() > 0
 }
 
-// next takes the next fragment; false when none may be sent now.
+// next takes the next fragment. It returns false if no fragment can be sent now.
 func (s *sendQueue) next() (fragment, bool) {
 	for s.short.len() > 0 {
 		o := s.short.pop()
@@ -199,12 +198,12 @@ func (p *fragment) parts(scratch []byte) (head, body []byte, err error) {
 	return head, body, err
 }
 
-// summer is a source that may know the CRC32C of the bytes that ReadAt has returned last.
+// summer is a Source that may already know the CRC32C of the bytes from its last ReadAt.
 type summer interface {
 	Sum() (sum uint32, known bool)
 }
 
-// sum is the checksum of a fragment, whose parts are given.
+// sum returns the checksum of a fragment that consists of head and body.
 func (p *fragment) sum(head, body []byte) uint32 {
 	if s, is := p.o.source.(summer); is && len(head) == 0 {
 		if sum, known := s.Sum(); known {
@@ -222,7 +221,7 @@ func isBlock(at, n, size int64) bool {
 	return n > 0 && at%frame.MaxFragment == 0 && n == min(frame.MaxFragment, size-at)
 }
 
-// frame is the header of the frame that carries a fragment, without Size and Sum.
+// frame returns the header of the frame that carries the fragment, without Size and Sum.
 func (p *fragment) frame() frame.Header {
 	h := frame.Header{Type: frame.Data, Stream: p.o.header.Stream}
 	if p.off == 0 {
@@ -254,7 +253,7 @@ func (q *queue[T]) push(v T) {
 	q.items = append(q.items, v)
 }
 
-// remove takes the i-th, in the order of the queue.
+// remove removes and returns the element at position i of the queue.
 func (q *queue[T]) remove(i int) T {
 	v := q.items[q.at+i]
 	copy(q.items[q.at+1:], q.items[q.at:q.at+i])

@@ -26,8 +26,8 @@ type Server struct {
 	orphans []*Body     // bodies still arriving at Close; guarded by mu until then
 }
 
-// NewServer returns the listening side of a channel that a handshake has opened,
-// unless its peer has too many. It does nothing before Run.
+// NewServer returns the listening side of a channel that a handshake has opened. It fails if the peer
+// already has too many channels. The Server is inactive until Run is called.
 func NewServer(cfg *Config, o *handshake.Opened) (*Server, error) {
 	a, err := cfg.Shares.open(o.Peer.Who(), o.Class)
 	if err != nil {
@@ -62,7 +62,7 @@ func (s *Server) pause() {
 	}
 }
 
-// serve serves the frames of a dialling side.
+// serve handles one frame sent by the dialling side.
 func (s *Server) serve(f *frame.Reader, h *frame.Header) error {
 	switch h.Type {
 	case frame.Data:
@@ -140,8 +140,8 @@ func (s *Server) onRequest(f *frame.Reader, h *frame.Header) error {
 	return nil
 }
 
-// firstBytes returns how many bytes of a request count when its first frame arrives:
-// those in the frame. Announced bytes do not count before they arrive.
+// firstBytes returns how many bytes to charge for a request when its first frame arrives. Only the
+// bytes in that frame are charged. The remaining bytes are charged as they arrive.
 func firstBytes(h *frame.Header) int64 {
 	return int64(h.Raw())
 }
@@ -182,7 +182,7 @@ func (s *Server) onAbort(h *frame.Header, contents []byte) {
 	s.mu.Unlock()
 	if b != nil {
 		b.fail(cause)
-		b.failHeadless(cause) // else the owner of the body has the error
+		b.failHeadless(cause) // if a handler already has the body, it gets the error from the body
 	}
 }
 
@@ -235,8 +235,7 @@ func (s *Server) onPing(contents []byte) error {
 	return nil
 }
 
-// GoAway asks the peer for no new requests. When the last reply is written the
-// channel closes.
+// GoAway asks the peer to send no new requests. The channel closes after the last reply is written.
 func (s *Server) GoAway() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -257,8 +256,8 @@ func (s *Server) emptied() {
 // finished reports whether the last reply after GoAway has been written.
 func (s *Server) finished() bool { return s.drain && s.streams.used == 0 }
 
-// last ends a stream: the peer may use its slot again once it has the last fragment
-// of the reply.
+// last ends a stream. The peer may reuse the stream's slot once it has received the last fragment of
+// the reply.
 func (s *Server) last(id uint32) { s.end(id) }
 
 func (s *Server) unwanted(uint32) {}
@@ -280,7 +279,7 @@ func (s *Server) broken(p *fragment, cause error) {
 	s.end(id)
 }
 
-// Close ends the channel, once. Its requests are canceled.
+// Close closes the channel and cancels its requests. Later calls do nothing.
 func (s *Server) Close(why error) {
 	s.mu.Lock()
 	if s.err != nil {

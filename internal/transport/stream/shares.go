@@ -14,7 +14,7 @@ import (
 // Shares are the limits of this process that are divided among the peers that
 // dial it.
 type Shares struct {
-	mu       sync.Mutex // guards what follows, and Incoming.held; no other lock is taken under it
+	mu       sync.Mutex // guards the fields below and Incoming.held; no other lock is taken under it
 	conns    *share.Pool
 	requests *share.Pool   // requests being served
 	bytes    *share.Pool   // memory held by those requests
@@ -61,7 +61,7 @@ func NewShares(l *Limits) *Shares {
 	return s
 }
 
-// join finds the shares of a peer; mu is held.
+// join returns an account with a peer's share of each limit. The caller holds mu.
 func (s *Shares) join(who share.Who) account {
 	return account{
 		conns: s.conns.Join(who), requests: s.requests.Join(who), bytes: s.bytes.Join(who), replies: s.replies.Join(who),
@@ -95,7 +95,7 @@ func (s *Shares) open(who share.Who, class foci.Class) (*account, error) {
 	return &a, nil
 }
 
-// close gives a connection back.
+// close releases the connection that open charged.
 func (s *Shares) close(a *account) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,7 +111,7 @@ func (s *Shares) take(a *account, n int64) (why string, ok bool) {
 	return s.charge(a, n)
 }
 
-// charge is take with mu held.
+// charge is like take, but the caller holds mu.
 func (s *Shares) charge(a *account, n int64) (why string, ok bool) {
 	switch {
 	case a.vital:
@@ -144,10 +144,10 @@ func (s *Shares) local(n int64) (give func(), err error) {
 	}, nil
 }
 
-// outOfMemory is the error of a request that exceeds the limits of this process.
+// outOfMemory returns the error for a request that exceeds the limits of this process.
 func outOfMemory(what string) error { return frame.Overloaded(wire.MemoryFull, busy(what)) }
 
-// admit counts an incoming request, with the n bytes of it that have arrived.
+// admit charges an incoming request, and the n bytes of it that have arrived, to the limits.
 func (s *Server) admit(in *Incoming, n int64) error {
 	if !s.inUse.take(n) {
 		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests of this channel")
@@ -167,7 +167,7 @@ func (in *Incoming) grow(n int64) error {
 	shares.mu.Lock()
 	defer shares.mu.Unlock()
 	switch {
-	case n <= in.held || !in.counted: // an answered request counts for nothing
+	case n <= in.held || !in.counted: // an answered request is not charged
 		return nil
 	case !ch.inUse.raise(in.held, n):
 		return outOfMemory("node " + ch.cfg.Node.Short() + " holds too many bytes of requests of this channel")
@@ -181,7 +181,7 @@ func (in *Incoming) grow(n int64) error {
 	return nil
 }
 
-// release returns what an incoming request was counted for.
+// release releases the charges of an incoming request.
 func (s *Server) release(in *Incoming) {
 	shares := s.cfg.Shares
 	shares.mu.Lock()
@@ -204,7 +204,7 @@ func (s *Shares) release(ch *Server, in *Incoming) {
 // charged to nobody, and the handler must fail it with that error.
 func (in *Incoming) Rebill(requester share.Who) error {
 	ch := in.ch
-	if ch == nil { // a request of this process's own stays its own
+	if ch == nil { // a local request stays charged to this process
 		return nil
 	}
 	s := ch.cfg.Shares

@@ -11,11 +11,11 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
-// counters count what a channel did since it was opened.
+// counters holds a channel's statistics since it was opened.
 type counters struct {
 	sent     atomic.Int64 // requests, or replies, given to the writer
 	answered atomic.Int64 // replies to a waiting request
-	served   atomic.Int64 // requests taken in
+	served   atomic.Int64 // requests received
 	unasked  atomic.Int64 // replies that no request was waiting for
 	moved    atomic.Int64 // requests resent on another channel after this one was lost
 	bytesIn  atomic.Int64
@@ -28,11 +28,11 @@ type Stats struct {
 	Class    foci.Class         `json:"class"`
 	Index    int                `json:"n"`
 	State    string             `json:"state"`           // open, draining, dialing, wanted, idle
-	Peer     handshake.Identity `json:"peer"`            // with its address and the table
+	Peer     handshake.Identity `json:"peer"`            // includes the peer's address and route table
 	Local    string             `json:"local,omitempty"` // our own address
 	Age      time.Duration      `json:"age_ns"`
 	RTT      time.Duration      `json:"rtt_ns"`     // smoothed; the RTT fields are set on the dialling side only
-	RTTp50   time.Duration      `json:"rtt_p50_ns"` // of the last 64 pings
+	RTTp50   time.Duration      `json:"rtt_p50_ns"` // median of the last 64 pings
 	RTTp99   time.Duration      `json:"rtt_p99_ns"`
 	Queued   int                `json:"queued"`       // messages not yet written
 	QueuedB  int64              `json:"queued_bytes"` // bytes of the queued messages
@@ -46,11 +46,11 @@ type Stats struct {
 	BytesIn  int64              `json:"bytes_in"`
 	BytesOut int64              `json:"bytes_out"`
 
-	LastClose string    `json:"last_close,omitempty"` // why the last channel here was lost, or not opened
+	LastClose string    `json:"last_close,omitempty"` // why the slot's last channel was lost or could not be opened
 	LastAt    time.Time `json:"last_at,omitzero"`
 }
 
-// Stats is a snapshot.
+// Stats returns a snapshot of the statistics that both sides of a channel keep.
 func (c *conn) Stats() Stats {
 	c.mu.Lock()
 	queued, bytes, state := c.outN, int64(len(c.out)), "open"
@@ -72,7 +72,7 @@ func (c *conn) Stats() Stats {
 	}
 }
 
-// Stats is a snapshot.
+// Stats returns a snapshot of the channel's statistics.
 func (c *Client) Stats() Stats {
 	s := c.conn.Stats()
 	s.RTT = time.Duration(c.pingStats.rtt.Load())
@@ -80,7 +80,7 @@ func (c *Client) Stats() Stats {
 	return s
 }
 
-// size is the bytes of the request, as they are counted on that side.
+// size returns the number of bytes counted for the stream's request on this side of the channel.
 func (s *stream) size() int64 {
 	switch {
 	case s.req != nil:
@@ -105,12 +105,12 @@ func shareStats(p *share.Pool) ShareStats {
 	return ShareStats{Used: p.Used(), Limit: p.Limit(), Top: p.Top(topHolders)}
 }
 
-// SharesStats are the limits that are divided among peers.
+// SharesStats reports the usage of the limits that are divided among peers.
 type SharesStats struct {
 	Conns    ShareStats `json:"connections"`
 	Requests ShareStats `json:"requests"`
 	Bytes    ShareStats `json:"bytes"`       // memory held by requests being served
-	Replies  ShareStats `json:"reply_bytes"` // in memory
+	Replies  ShareStats `json:"reply_bytes"` // memory held by replies
 
 	Relays     ShareStats `json:"relays"`      // requests that are relayed for others
 	RelayBytes ShareStats `json:"relay_bytes"` // memory reserved for relayed requests
@@ -126,7 +126,7 @@ func (s *SharesStats) Each(f func(limit string, is *ShareStats)) {
 	f("relay_bytes", &s.RelayBytes)
 }
 
-// Stats is a snapshot.
+// Stats returns a snapshot of the usage of each limit.
 func (s *Shares) Stats() SharesStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,16 +136,16 @@ func (s *Shares) Stats() SharesStats {
 	}
 }
 
-// RelayStats is what a process has relayed for others.
+// RelayStats counts the requests that a process has relayed for other processes.
 type RelayStats struct {
 	Now    int64 `json:"now"`        // requests being relayed
 	Held   int64 `json:"held_bytes"` // memory reserved for those requests
 	Done   int64 `json:"done"`
 	Failed int64 `json:"failed"`
-	Bytes  int64 `json:"bytes"` // of requests and replies
+	Bytes  int64 `json:"bytes"` // bytes of relayed requests and replies
 }
 
-// RelayStats is a snapshot.
+// RelayStats returns a snapshot of the relay counters.
 func (s *Shares) RelayStats() RelayStats {
 	now := s.Stats()
 	return RelayStats{
@@ -202,16 +202,16 @@ func (in *Incoming) count(how result) {
 	h.Observe(latency.Now() - in.began)
 }
 
-// ServedStats are the requests of one method and class that ended in one way. The time is from
-// the first frame of the request until its reply is ready to be sent.
+// ServedStats describes the requests that have the same method, class and result. Latency is measured
+// from the first frame of a request until its reply is ready to be sent.
 type ServedStats struct {
 	Class  foci.Class     `json:"class"`
-	Method string         `json:"method"` // "unknown" for all that are not known here
+	Method string         `json:"method"` // "unknown" for every method that this process does not know
 	Result string         `json:"result"` // done, or the kind of the error
 	Took   latency.Counts `json:"took"`
 }
 
-// Stats is a snapshot.
+// Stats returns a snapshot of the statistics of the served requests.
 func (s *Served) Stats() (all []ServedStats) {
 	for class := range s.by {
 		for m := range s.by[class] {

@@ -25,9 +25,9 @@ type stream struct {
 type table struct {
 	slots   []stream
 	free    []uint16 // dialling side: a LIFO stack, so that reused slots are in the CPU cache
-	gen     uint16   // of the stream that was opened last
+	gen     uint16   // generation of the most recently opened stream
 	used    int
-	limit   int  // slots
+	limit   int  // maximum number of slots
 	accepts bool // set on the listening side, where the peer chooses the slots
 }
 
@@ -35,7 +35,7 @@ const slotBits = 16
 
 func slotOf(id uint32) int { return int(id & (1<<slotBits - 1)) }
 
-// open takes a free slot; nil when all are used.
+// open allocates a stream in a free slot. It returns nil if all slots are in use.
 func (t *table) open() *stream {
 	if t.used >= t.limit {
 		return nil
@@ -113,7 +113,7 @@ func (t *table) trim() {
 // keepSlots is how many slots an idle channel keeps.
 const keepSlots = 4
 
-// each calls f for every living stream.
+// each calls f for every open stream.
 func (t *table) each(f func(*stream)) {
 	for i := range t.slots {
 		if t.slots[i].id != 0 {

@@ -12,7 +12,7 @@ import (
 
 const (
 	flushFragments = 4         // maximum fragments per write
-	keepOut        = 512 << 10 // most memory that a queue keeps between two writes
+	keepOut        = 512 << 10 // maximum memory that a queue keeps between two writes
 )
 
 // writer is the state of the goroutine that writes a channel.
@@ -96,8 +96,8 @@ func (w *writer) next() bool {
 	return true
 }
 
-// most returns how many fragments to write at once. After a slow write it is
-// one, so that a slow path shows progress and pings can go between fragments.
+// most returns how many fragments to write at once. After a slow write it returns 1, so that a slow
+// path shows progress and pings can be sent between fragments.
 func (w *writer) most() int {
 	if w.slow {
 		return 1
@@ -236,7 +236,7 @@ func (w *writer) settle() {
 	}
 }
 
-// unsent returns the credit of a fragment that is not going to be written.
+// unsent restores the credit that was taken for a fragment that will not be written.
 func (c *conn) unsent(p *fragment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -258,8 +258,8 @@ const (
 // packs reports whether a body of n bytes may be sent compressed.
 func (c *conn) packs(n int64) bool { return c.Packing != 0 && n > packLeast }
 
-// shrink compresses fragment i, or returns nil if that does not pay. The result
-// is valid until fragment i of the next write.
+// shrink compresses fragment i, or returns nil if compression saves too little. The result is valid
+// until fragment i of the next write is compressed.
 func (w *writer) shrink(i int, h *frame.Header, head, body []byte) []byte {
 	p := &w.fragments[i]
 	o, n := p.o, len(head)+len(body)
