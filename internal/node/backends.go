@@ -63,8 +63,8 @@ func (n *Node) openBackends(s *layout.Snapshot) error {
 	return nil
 }
 
-// ofDisk reports whether the disk caused a failure to open a backend. Any other failure means that
-// the configuration contradicts the directory's content, or that another process has it open.
+// ofDisk reports whether the disk caused a failure to open a backend. Any other failure means that the
+// configuration contradicts the directory's content, or that another process has the directory open.
 func ofDisk(err error) bool {
 	switch foci.KindOf(err) {
 	case foci.ReadOnly, foci.Internal, foci.Corrupt:
@@ -77,7 +77,7 @@ func ofDisk(err error) bool {
 // replaces a lost directory.
 func (n *Node) serveBackend(b opened, s *layout.Snapshot, lost bool) {
 	n.adoptLayout(b.Backend, s)
-	if n.lives != nil { // nil during startup; start passes it the open backends
+	if n.lives != nil { // nil during startup, where the detector is later created with all open backends
 		n.lives.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
 	}
 	st := b.Stats()
@@ -104,10 +104,11 @@ func (n *Node) openNew(s *layout.Snapshot) {
 	}
 }
 
-// assign returns a directory for each backend in mine. It prefers the directory that already holds
-// the backend, then a free configured directory of the backend's group, and, if no directories are
-// configured, a subdirectory of the node's directory. A backend without a directory is an error in
-// the first layout. In later layouts it gets "" and is recorded in without.
+// assign returns a directory for each of this node's backends, which the parameter mine lists. It
+// prefers the directory that already holds the backend, then a free configured directory of the
+// backend's group, and, if no directories are configured, a subdirectory of the node's directory. A
+// backend without a directory is an error in the first layout. In later layouts such a backend gets
+// the directory "" and is recorded in the result named without.
 func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[foci.BackendID]refused) ([]string, error) {
 	taken := map[string]bool{}
 	dirs := make([]string, len(mine))
@@ -302,9 +303,10 @@ func (n *Node) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 	}
 }
 
-// whatIsIn describes a directory that has no backend's identity; others reports whether it
-// holds anything else. The lost+found of a new file system does not count. Neither does the probe
-// file, which a running node may create after the directory was emptied or unmounted.
+// whatIsIn describes the content of a directory that has no backend identity file. The result others
+// reports whether the directory holds any other files. The lost+found of a new file system does not
+// count. Neither does the probe file, which a running node may create after the directory was emptied
+// or unmounted.
 func (n *Node) whatIsIn(dir string) (what string, others bool) {
 	names, err := n.cfg.FS.List(dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" || name == diskwatch.ProbeFile })
@@ -322,8 +324,8 @@ func (n *Node) whatIsIn(dir string) (what string, others bool) {
 // adoptLayout makes a backend reject writes that layout s makes stale. If the backend is read-only
 // and cannot persist the epoch, the layout in the node's directory provides that protection.
 //
-// If the backend has used an epoch that s has forgotten, the backend does not adopt s and the node
-// goes out of quorum.
+// If the backend has used an epoch that is missing from the history of s, the backend does not adopt s
+// and the node goes out of quorum.
 func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 	if err := s.Forgets(b.Epoch()); err != nil {
 		n.markDiverged(err, s.Epoch)

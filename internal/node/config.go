@@ -68,7 +68,7 @@ type Config struct {
 	// on request.
 	CompareEvery time.Duration
 	// FillRate limits the bytes per second that a backend copies while it takes over a token range.
-	// Zero means that the backend works for an eighth of the time.
+	// Zero means that the backend copies for an eighth of the time and idles for the rest.
 	FillRate int64
 
 	// UploadAge is the time within which an upload must be completed. After that, its chunks are freed
@@ -121,7 +121,7 @@ type Config struct {
 // Backend is one directory of a node.
 type Backend struct {
 	Dir   string
-	Group foci.Group // 0 = the group of this node's first backend in the layout that has no directory yet
+	Group foci.Group // If Group is 0, the directory goes to the first of this node's backends that has no directory yet.
 }
 
 func (c *Config) validate() error {

@@ -27,7 +27,7 @@ const (
 	// A hint costs its sender one short message, but can make two replicas compare a long history. A
 	// principal's long comparisons are therefore postponed while they exceed comparedRate.
 	comparedRate = 2000 // transactions per second, per node
-	comparedFree = 16   // free transactions per hint and per missed record, which cost about as much
+	comparedFree = 16   // transactions not charged per hint and per missed record, since comparing them costs about as much as the hint or record
 
 	maxSentAgain     = 64 << 10 // largest content sent without first checking whether the group has it
 	sendAgainTimeout = 5 * time.Second
@@ -116,7 +116,8 @@ func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) boo
 	return false
 }
 
-// hintBudget bounds the comparisons that the hints of each principal cause at this node.
+// hintBudget limits, for each principal, how much log comparison this node does to deliver that
+// principal's hints.
 type hintBudget struct {
 	mu     sync.Mutex
 	budget share.Budget // guarded by mu
@@ -126,8 +127,8 @@ func newHintBudget() *hintBudget {
 	return &hintBudget{budget: share.Budget{Rate: comparedRate, Burst: comparedRate}}
 }
 
-// postpones reports whether hint k, which covers the versions since from, must wait for the budget.
-// A hint with at most comparedFree transactions to compare never waits.
+// postpones reports whether hint k, which covers the versions starting at the parameter from, must
+// wait for the budget. A hint with at most comparedFree transactions to compare never waits.
 func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Version, now time.Duration) bool {
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)
@@ -139,7 +140,7 @@ func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Ve
 	return long
 }
 
-// charge bills a finished delivery to a principal. The cost is not known any earlier.
+// charge bills a finished delivery to a principal. The cost is known only after the delivery.
 func (h *hintBudget) charge(by share.Who, e quorum.Effort, now time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -22,8 +22,8 @@ const (
 	maxPeers  = 64 << 10 // bytes
 )
 
-// remembered reads the peers of the last run. It skips what it cannot read: a
-// damaged file must not keep the node from starting.
+// remembered returns the peers that the node saved during its last run. It skips unreadable entries,
+// because a damaged file must not keep the node from starting.
 func (n *Node) remembered() []route.Remote {
 	path := filepath.Join(n.cfg.Dir, peersFile)
 	text, err := vfs.ReadTextFile(n.home.FS(), path, maxPeers)
@@ -36,7 +36,7 @@ func (n *Node) remembered() []route.Remote {
 	return parsePeers(text)
 }
 
-// parsePeers reads what remember wrote.
+// parsePeers parses the file that remember writes.
 func parsePeers(text []byte) []route.Remote {
 	var out []route.Remote
 	for line := range bytes.Lines(text) {
@@ -60,7 +60,7 @@ func (n *Node) remember(peers []route.Remote) {
 	}
 }
 
-// announce starts the node's beacon, when multicast is configured.
+// announce starts multicast discovery, if it is configured.
 func (n *Node) announce(p *peer.Peer) error {
 	if !n.cfg.Multicast.IsValid() {
 		return nil
@@ -86,12 +86,12 @@ func (n *Node) Beacons() (beacon.Counters, bool) {
 	return n.beacon.Counters(), true
 }
 
-// Members returns the known members of the mesh, including this node, each with the node that
-// reported it.
+// Members returns the known members of the mesh, including this node, and for each member the node
+// that reported it.
 func (n *Node) Members() []peer.KnownRoute { return n.peer.Load().Known() }
 
 // RouteCounters returns the counts of this node's routing messages.
 func (n *Node) RouteCounters() peer.RouteCounters { return n.peer.Load().RouteCounters() }
 
-// Watchers is the number of transport clients that watch this node.
+// Watchers returns the number of transport clients that have subscribed to updates from this node.
 func (n *Node) Watchers() int { return n.peer.Load().Watchers() }

@@ -58,8 +58,8 @@ func (w pendingWrite) outcome(err error) error {
 }
 
 // errLate is the response to a write that was in flight while its disk was hung. The node may have
-// adopted a layout meanwhile without sealing the backend, so the write must not count towards a
-// quorum. The write may be stored, so the error's kind must not mean "not applied".
+// adopted a layout meanwhile without making the backend reject older epochs, so the write must not
+// count towards a quorum. The write may be stored, so the error's kind must not mean "not applied".
 var errLate = &foci.Error{
 	Kind: foci.ReadOnly, Msg: "the disk hung during the write, which may have been stored on this replica",
 	Fix: "read the object back, or repeat the write",
@@ -170,14 +170,14 @@ func (c *streamedContent) ReadAt(p []byte, off int64) (int, error) {
 // statsTimeout is how long a status request waits for a backend's statistics.
 const statsTimeout = time.Second
 
-// statsCache holds a backend's latest statistics. Collecting them takes the backend's locks and
-// asks the disk for its free space, so it can block on a hung disk.
+// statsCache holds a backend's most recently collected statistics. Collecting them takes the backend's
+// locks and asks the disk for its free space, so it can block on a hung disk.
 type statsCache struct {
 	latest  atomic.Pointer[store.Stats]
 	overdue atomic.Int32 // number of collections that have timed out and not returned
 }
 
-// stats returns the backend's statistics, or the latest ones if collecting them blocks.
+// stats returns the backend's statistics, or the cached statistics if collecting new ones blocks.
 func (b opened) stats() store.Stats {
 	c := b.cache
 	if c == nil { // the backend has just been retired

@@ -25,7 +25,7 @@ const (
 // search holds a slot from the store's rejection until the search ends. The slots are divided among
 // principals.
 type inquiries struct {
-	begin chan doubt // never blocks: its capacity equals the number of slots
+	begin chan doubt // begin queues new searches. A send never blocks, because the capacity equals the number of slots.
 	slots *slots
 
 	mu     sync.Mutex // also held while sending to begin; acquired before slots.mu

@@ -27,7 +27,7 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	}
 	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState)}
 	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Requester(in), &m.Scope, m.ID) {
-		reply.ReplicaState.Sum = record.Hash{} // the hash would let the client confirm a guess of the content
+		reply.ReplicaState.Sum = record.Hash{} // the hash would let a client without the read right confirm a guess of the content
 	}
 	var body []byte
 	switch {
@@ -154,8 +154,9 @@ func (n *Node) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// bucketsFor calls yield for each bucket after above for which b has data, until yield returns
-// false. If the requester may read only some buckets, only those buckets are looked up.
+// bucketsFor calls yield for each bucket for which b has data, until yield returns false. It starts
+// after the bucket name in the parameter above. If the requester may read only some buckets, only
+// those buckets are looked up.
 func bucketsFor(b *store.Backend, may rights.Rights, above string, yield func(string) bool) error {
 	if may.Allows(rights.Read, "") {
 		return b.Buckets(above, yield)

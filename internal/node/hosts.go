@@ -16,8 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// The types in this file adapt a Node to the Host interfaces of its components, which
-// document the methods. They are created before the node has a peer, so they load it on each call.
+// The types in this file adapt a Node to the Host interfaces of its components, which document the
+// methods. The adapters are created before the node has a mesh peer, so they load the peer on each
+// call.
 
 // replicaHost has the methods that several Host interfaces share.
 type replicaHost struct{ n *Node }

@@ -36,7 +36,8 @@ func (n *Node) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
 }
 
 // keeperSilenced returns an error while the disk of the keeper's log is hung. A leader on that disk
-// would keep sending heartbeats without committing anything, and prevent the election of another.
+// would keep sending heartbeats without committing anything, and would prevent the election of another
+// leader.
 func (n *Node) keeperSilenced() error {
 	if err := n.home.Refusal(); err != nil {
 		return foci.Errorf(foci.Unreachable, "the keeper of node %s is out of service: %v", n.NameOf(n.id.Node), err)

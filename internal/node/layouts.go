@@ -116,7 +116,8 @@ func (n *Node) change(in *mesh.Incoming, m *wire.Change) {
 	in.Reply(nil, reply)
 }
 
-// request builds the layout that an administrator requested, and commits it if do is set.
+// request builds the layout that an administrator requested, and commits it if the parameter do is
+// true.
 func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error) {
 	ctx, cancel := context.WithTimeout(n.running, changeTimeout)
 	defer cancel()
@@ -140,8 +141,8 @@ func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error)
 	return changed(next), nil
 }
 
-// recoverKeepers starts a new lineage of layouts from this node's layout. Unless do is set, it only
-// reports the plan.
+// recoverKeepers starts a new lineage of layouts from this node's layout. If the parameter do is
+// false, it only reports the plan.
 func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do bool) (*status.Change, error) {
 	refuse := func(kind foci.Kind, msg, fix string) error {
 		return &foci.Error{Kind: kind, Op: "recover", Where: "the keepers", Msg: msg, Fix: fix}
@@ -195,14 +196,14 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	return done, nil
 }
 
-// changed describes the transfers that start with layout next.
+// changed describes the range transfers that the new layout starts.
 func changed(next *layout.Layout) *status.Change {
 	begun := layout.Layout{Moves: slices.Clone(next.Moves)}
 	begun.Moves = slices.DeleteFunc(begun.Moves, func(m layout.Move) bool { return m.Began != next.Epoch })
 	return &status.Change{Epoch: next.Epoch, Transfers: begun.Transfers()}
 }
 
-// ChangeLayout applies c to the current layout, and commits the result if do is set.
+// ChangeLayout applies c to the current layout, and commits the result if the parameter do is true.
 func (n *Node) ChangeLayout(ctx context.Context, c *layout.Change, do bool) (*layout.Layout, error) {
 	return n.changeLayout(ctx, do, "a program in Go", func(l *layout.Snapshot) (*layout.Layout, error) { return l.Change(c, rand.Reader) })
 }
@@ -294,9 +295,9 @@ func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error)
 	return true, nil
 }
 
-// changeLayout applies change to the current layout, and commits the result if do is set. It
-// retries if another change commits first. why is recorded in the layout's history; it is empty for
-// a step of an earlier change.
+// changeLayout applies change to the current layout, and commits the result if the parameter do is
+// true. It retries if another change commits first. The reason in why is recorded in the layout's
+// history. It is empty for a step that continues an earlier change.
 func (n *Node) changeLayout(ctx context.Context, do bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
 	for {
 		l := n.layout.Load()

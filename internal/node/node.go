@@ -40,7 +40,7 @@ type Node struct {
 	id           identity.Identity
 	binds        []route.Bind
 	layout       layout.Holder
-	peer         atomic.Pointer[peer.Peer] // set once it serves
+	peer         atomic.Pointer[peer.Peer] // nil until the node starts serving
 	beacon       *beacon.Beacon            // nil: no multicast
 	reads        *slots                    // one slot per request that [Node.apart] serves
 	reports      *slots                    // reports has separate slots for status requests, so blocked reads cannot starve them.
@@ -53,10 +53,10 @@ type Node struct {
 	repairer     *antientropy.Repairer
 	collector    *chunkgc.Collector
 	lives        *rollback.Detector
-	awaiting     *watchlist.Room // clients that wait for changes
+	awaiting     *watchlist.Room // requests of clients that wait for an object to change
 	filler       *rebalance.Filler
 	settler      *bucketsetup.Settler
-	keeper       atomic.Pointer[keeper.Keeper] // set once it serves
+	keeper       atomic.Pointer[keeper.Keeper] // nil until the node starts serving
 	running      context.Context               // canceled by Close
 	stop         context.CancelFunc
 
@@ -104,8 +104,9 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// maxHeld bounds the content of the writes that the node's S3 gateway has started. It exceeds what
-// the gateway admits, because a write keeps its content while it waits for a lagging replica.
+// maxHeld limits the bytes of content that the pending writes of the node's S3 gateway hold in memory.
+// The limit is higher than the gateway's own admission limit, because a write keeps its content while
+// it waits for a lagging replica.
 const maxHeld = 1 << 30
 
 // serve joins the mesh and starts the background goroutines.
@@ -148,8 +149,9 @@ func (n *Node) serve() error {
 	return nil
 }
 
-// adopt persists a newer layout before the node serves requests under it. It saves the layout in
-// the node's directory, and its epoch as the minimum in each backend.
+// adopt persists a newer layout before the node serves requests under it. It saves the layout in the
+// node's directory, and stores the layout's epoch in each backend as the oldest epoch that the backend
+// accepts.
 func (n *Node) adopt(s *layout.Snapshot) error {
 	if err := n.refuseLayout(s.Layout); err != nil {
 		return err
@@ -159,7 +161,7 @@ func (n *Node) adopt(s *layout.Snapshot) error {
 	}
 	n.adopting.Store(uint64(s.Epoch))
 	n.openNew(s)
-	var forgotten error // a backend that was just opened may have used an epoch that s has forgotten
+	var forgotten error // a backend that was just opened may have used an epoch that is missing from the history of s
 	was := n.layout.Load()
 	for _, b := range n.served.list() {
 		b.disk.Apply(func() { n.moveOn(b.Backend, was, s) })
@@ -247,7 +249,7 @@ func (n *Node) refuseAgain() {
 	}
 }
 
-// ID is the node's identity.
+// ID returns the node's ID.
 func (n *Node) ID() foci.NodeID { return n.id.Node }
 
 // Close stops serving, waits for writes in progress, and closes the backends. It is idempotent.

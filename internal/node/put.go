@@ -50,9 +50,9 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 	})
 }
 
-// backendQueueBytes bounds the records that wait for one backend's fsync. It has room for the
-// admitted bodies and for those that bypass admission: small bodies, relayed bodies, and bodies
-// from a gateway in this process.
+// backendQueueBytes limits the total size of the records that wait for one backend's fsync. The limit
+// leaves room for the bodies that passed admission control and for the bodies that bypass it: small
+// bodies, relayed bodies, and bodies from a gateway in this process.
 const backendQueueBytes = 128 << 20
 
 // Frame checksums are reused as the log's block checksums, so both block sizes must be equal.
@@ -100,8 +100,9 @@ func (n *Node) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	})
 }
 
-// prepare promises the ballot of a compare-and-set and responds with the replica's state. The
-// response describes the object, so the writer also needs the read right.
+// prepare serves the Paxos prepare phase of a compare-and-set. It promises to reject older ballots,
+// and responds with the replica's state. The response describes the object, so the writer also needs
+// the read right.
 func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	n.noteArrival(in, &m.Target)
 	b := n.replica(in, &m.Target, &m.ID)

@@ -161,7 +161,7 @@ func (n *Node) usable(in *mesh.Incoming, which foci.BackendID, g foci.Group, s *
 		return nil
 	}
 	if e := b.Epoch(); e > s.Epoch {
-		// A newer layout is being adopted, or was and has been lost since.
+		// The node is adopting a newer layout, or it adopted one earlier and has since lost it.
 		n.fetchLayout()
 		in.Fail(&foci.Error{
 			Kind: foci.Busy, Where: "backend " + which.Short(), RetryAfter: 50 * time.Millisecond,
@@ -180,8 +180,8 @@ func (n *Node) fetchLayout() {
 	}
 }
 
-// joined returns the node's peer. Requests may arrive before the peer is set: joined
-// fails them and returns nil.
+// joined returns the node's mesh peer. If a request arrives before the peer is set, joined fails the
+// request and returns nil.
 func (n *Node) joined(in *mesh.Incoming) *peer.Peer {
 	p := n.peer.Load()
 	if p == nil {

@@ -59,7 +59,8 @@ func (s *served) list() map[foci.BackendID]opened {
 	return nil
 }
 
-// add adds a backend. The caller holds mu, unless nobody else knows the node yet.
+// add adds a backend. The caller must hold mu, except during startup, when no other goroutine uses the
+// node.
 func (s *served) add(id foci.BackendID, b opened) {
 	all := maps.Clone(s.list())
 	if all == nil {

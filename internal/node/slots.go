@@ -8,11 +8,11 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 )
 
-// maxReads bounds the requests of slow methods that are served at a time: each is
-// a goroutine that may wait for a disk.
+// maxReads limits how many slow requests are served concurrently. Each runs on a goroutine that may
+// wait for a disk.
 const maxReads = 128
 
-// maxReports bounds the status requests that are served at a time.
+// maxReports limits how many status requests are served concurrently.
 const maxReports = 32
 
 // slots is a concurrency limit that is divided among principals.
@@ -23,8 +23,8 @@ type slots struct {
 	pool *share.Pool // guarded by mu
 }
 
-// newSlots returns limit slots. When none is free, the error starts with msg and suggests a retry
-// after the delay again.
+// newSlots returns a pool with the given number of slots. When no slot is free, the error starts with
+// msg and suggests a retry after the given delay.
 func newSlots(limit int64, msg string, again time.Duration) *slots {
 	return &slots{
 		full: foci.Error{Kind: foci.Busy, Msg: msg, RetryAfter: again},

@@ -18,7 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// lockFile keeps other processes out of the node's directory.
+// lockFile is the file that the node locks to keep other processes out of its directory.
 const lockFile = "LOCK"
 
 func (n *Node) start() error {
@@ -46,7 +46,7 @@ func (n *Node) start() error {
 	return n.serve()
 }
 
-// lockDir makes the node's directory and keeps other processes out of it.
+// lockDir creates the node's directory and locks it against other processes.
 func (n *Node) lockDir() error {
 	if err := vfs.MkdirAll(n.home.FS(), n.cfg.Dir); err != nil {
 		return notWritable(n.cfg.Dir, "cannot be made", err)
@@ -201,9 +201,9 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 	return best, nil
 }
 
-// claim returns the node's id for its first start. That is the layout's id for the configured name
-// or, without a name, the id in the certificate or a random id. A node that is not in the layout
-// owns no data.
+// claim picks the node's ID at its first start. If a name is configured, the ID is the one that the
+// layout lists for that name. Otherwise the ID comes from the certificate, or is random. A node that
+// is not in the layout owns no data.
 func (n *Node) claim(l *layout.Layout) (foci.NodeID, error) {
 	switch {
 	case n.cfg.Name == "" && n.cfg.Auth.Certificates() != nil:
@@ -220,7 +220,7 @@ func (n *Node) claim(l *layout.Layout) (foci.NodeID, error) {
 	return foci.NodeID{}, foci.Errorf(foci.Invalid, "node %q is not in the layout of epoch %d", n.cfg.Name, l.Epoch)
 }
 
-// layoutRemedy tells the operator where a node without a layout gets one.
+// layoutRemedy returns the advice that tells the operator how to provide a missing layout.
 func (n *Node) layoutRemedy() string {
 	path := filepath.Join(n.cfg.Dir, identity.LayoutFile)
 	return "if the cluster is running, save the output of foci layout export as " + path + "; for a new cluster, copy the layout from foci init there"

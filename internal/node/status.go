@@ -54,7 +54,7 @@ func (n *Node) describe(s *status.Node) {
 	}
 }
 
-// describeLayout returns the layout and the status of its keepers, which it queries.
+// describeLayout queries the keepers, and returns their status together with the layout.
 func (n *Node) describeLayout() (*status.Layout, error) {
 	l, k := n.layout.Load(), n.keeper.Load()
 	if l == nil || k == nil {
@@ -68,7 +68,7 @@ func (n *Node) describeLayout() (*status.Layout, error) {
 	return &status.Layout{Layout: text, Leader: now.Leader, Keepers: now.Keepers, Trouble: now.Trouble}, nil
 }
 
-// moves describes the moves to this node's backends, those that it does not serve included.
+// moves describes the moves to this node's backends, including backends that the node does not serve.
 func (n *Node) moves() []status.Move {
 	l, all := n.layout.Load(), n.filler.Status()
 	if l == nil {

@@ -74,8 +74,8 @@ func (n *Node) ownTrusted(f func(*layout.Backend, *store.Backend)) {
 	})
 }
 
-// run calls f for each served backend. If start is set, it first starts task on the backend, and
-// passes any error text to f as why.
+// run calls f for each served backend. If start is true, run first starts the task on the backend. If
+// that fails, f receives the error text in its parameter why.
 func (n *Node) run(start bool, task func(*store.Backend) error, f func(lb *layout.Backend, b *store.Backend, why string)) {
 	n.own(func(lb *layout.Backend, b *store.Backend) {
 		var why string

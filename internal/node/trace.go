@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// slow is the write latency from which a write is traced even if the request did not ask for
+// slow is the latency threshold above which a write is traced even if the request did not ask for
 // tracing.
 const slow = time.Second
 
@@ -25,7 +25,7 @@ func sender(in *mesh.Incoming) string {
 	return "node " + in.From.Node.Short()
 }
 
-// noteStored notes the outcome of storing a record.
+// noteStored records the outcome of storing a record in the request's trace.
 func (n *Node) noteStored(m *wire.Store, since time.Time, dup bool, err error) {
 	took := time.Since(since)
 	if !m.Trace.Noted() && took < slow {

@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// authorize fails unless the client may make the call.
+// authorize returns an error unless the client is allowed to perform the requested operation.
 func (c *call) authorize(right rights.Op) error {
 	switch {
 	case c.bucket == "" && c.client.Name == "":
@@ -51,7 +51,7 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	}
 	owns := c.client.Rights.Allows(right, bucket)
 	if owns && strings.HasSuffix(call, "BucketPolicy") {
-		return nil // otherwise a wrong policy could not be repaired
+		return nil // Otherwise a faulty policy could lock everyone out of correcting it.
 	}
 	policy, err := c.policy(bucket)
 	if err != nil {

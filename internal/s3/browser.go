@@ -189,7 +189,7 @@ func (c *call) formTags(text string) (string, error) {
 	return tags.Encode(), err
 }
 
-// readForm reads the fields before the file, which must be the last one.
+// readForm reads the form fields that precede the file. The file must be the form's last field.
 func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error) {
 	fields := map[string]string{}
 	left := int64(maxForm)

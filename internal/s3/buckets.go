@@ -25,8 +25,8 @@ const bucketPrefix = reserved.Marker
 
 func bucketRecord(name string) foci.Name { return reserved.Name(bucketPrefix, name) }
 
-// bucketCacheTime is how long a bucket counts as existing after it was seen. During that time a write can
-// succeed although another server has deleted the bucket. Such a write creates the bucket again.
+// bucketCacheTime is how long a bucket counts as existing after it was seen. During that time a write
+// can succeed even if another server has deleted the bucket. Such a write creates the bucket again.
 const bucketCacheTime = reserved.CacheTime
 
 const maxBuckets = 10_000
@@ -62,8 +62,8 @@ func (c *call) hasBucket(ctx context.Context, name string) (bool, error) {
 	return c.versions().Any(ctx, name)
 }
 
-// pinBucket writes the bucket's record if it has none. Without the record, a bucket that its
-// first object created would vanish with its last object and leave its settings to the next
+// pinBucket writes the bucket's record if it has none. Without the record, a bucket that was created
+// implicitly by its first object would vanish with its last object and leave its settings to the next
 // bucket of that name. pinBucket bypasses the cache, which may still list a removed bucket.
 func (c *call) pinBucket(ctx context.Context) error {
 	if _, err := c.s.Stat(ctx, bucketRecord(c.bucket)); foci.KindOf(err) != foci.NotFound {
@@ -128,7 +128,7 @@ func (c *call) createBucket() error {
 		return err
 	}
 	if err := c.storeSettings(tags, owns, acl); err != nil {
-		_ = c.removeRecord(context.WithoutCancel(c.r.Context()), made.Version) // the client may try again
+		_ = c.removeRecord(context.WithoutCancel(c.r.Context()), made.Version) // undo the creation, so that the client can retry
 		return err
 	}
 	c.w.Header().Set("Location", "/"+c.bucket)
@@ -137,7 +137,8 @@ func (c *call) createBucket() error {
 	return nil
 }
 
-// prepareName fails if the bucket exists, and otherwise removes what an earlier bucket of that name left.
+// prepareName fails if the bucket exists, and otherwise removes any settings and uploads that an
+// earlier bucket of that name left behind.
 func (c *call) prepareName(ctx context.Context) error {
 	left, err := c.findLeftovers(ctx)
 	if err != nil {
@@ -297,7 +298,7 @@ func (c *call) listBuckets() error {
 	return c.answer(http.StatusOK, c.bucketPage(made, prefix, limit))
 }
 
-// bucketPage is the first page of buckets by name.
+// bucketPage returns the first page of the given buckets, sorted by name.
 func (c *call) bucketPage(made map[string]time.Time, prefix string, limit int) *s3xml.Buckets {
 	out := &s3xml.Buckets{Owner: owner, Prefix: prefix}
 	for _, name := range slices.Sorted(maps.Keys(made)) {

@@ -147,7 +147,7 @@ func (c *call) notImplemented() error {
 	return s3err.NotImplemented(c.op.Name)
 }
 
-// locate reads bucket and key from path and host.
+// locate extracts the bucket and the key from the request's path and host.
 func (c *call) locate() s3op.Level {
 	path := c.r.URL.Path[1:]
 	host, _, _ := strings.Cut(c.r.Host, ":")
@@ -191,7 +191,7 @@ func (c *call) authenticate() (err error) {
 	return nil
 }
 
-// find finds the client that an access key names.
+// find looks up the client that owns an access key.
 func (c *call) find(access string) (err error) {
 	c.client, err = c.cfg.Clients.Find(c.r.Context(), access, c.cfg.Now())
 	if foci.KindOf(err) == foci.Denied {
@@ -212,7 +212,7 @@ func (c *call) anonymous() (err error) {
 	return err
 }
 
-// name is the object of the request.
+// name returns the name of the object that the request addresses.
 func (c *call) name() foci.Name { return foci.Name{Bucket: c.bucket, Key: c.key} }
 
 // base returns the scheme and host by which the client reached this server.
@@ -260,13 +260,13 @@ func (c *call) answer(status int, v any) error {
 	}
 	c.w.WriteHeader(status)
 	if c.r.Method != http.MethodHead {
-		_, _ = c.w.Write([]byte(xml.Header)) // the client is gone if that fails
+		_, _ = c.w.Write([]byte(xml.Header)) // This fails only if the client has disconnected.
 		_, _ = c.w.Write(body)
 	}
 	return nil
 }
 
-// ownerID owns all buckets and objects.
+// ownerID is the owner ID that is reported for all buckets and objects.
 const ownerID = "foci"
 
 var owner = s3xml.Owner{ID: ownerID, DisplayName: ownerID}

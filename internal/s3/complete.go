@@ -92,7 +92,7 @@ func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expe
 	return a, err
 }
 
-// completed returns the attributes of the object if this upload has made it.
+// completed returns the attributes of the object if this upload created the object.
 func (c *call) completed() (*objmeta.Attributes, bool) {
 	info, err := c.s.Stat(c.r.Context(), c.name())
 	if err != nil {
@@ -130,7 +130,7 @@ func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, err
 		if err != nil {
 			return nil, err
 		}
-		if _, wanted := stored[p.Number]; wanted { // The request is admitted for these parts only.
+		if _, wanted := stored[p.Number]; wanted { // Memory was reserved only for the parts that the request lists.
 			stored[p.Number] = p
 		}
 	}

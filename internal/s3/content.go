@@ -29,7 +29,7 @@ type content struct {
 	sum       string // sum is the expected checksum in base64, or empty if no header has one.
 	trailer   string // trailer names the trailer that has the checksum, or is empty.
 	named     bool   // named reports whether the client chose the algorithm.
-	err       error  // the first error of reading or of finish
+	err       error  // the first error from Read or finish
 }
 
 // content wraps the unread request body. kind is the checksum algorithm that the body must use, or
@@ -146,7 +146,7 @@ func (in *content) finish() error {
 	return in.err
 }
 
-// rest reads what is left and verifies all of it.
+// rest reads the remainder of the body and verifies the complete body.
 func (in *content) rest() error {
 	if _, err := io.Copy(io.Discard, in); err != nil {
 		return err

@@ -31,7 +31,7 @@ type source struct {
 	ticket *limit.Ticket
 }
 
-// Close also gives the memory of a copy back to the budget.
+// Close closes the object and releases the memory that was reserved for the copy.
 func (s *source) Close() error {
 	defer s.ticket.Release()
 	return s.Object.Close()

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// deletesAtOnce is how many keys of a DeleteObjects are removed at a time.
+// deletesAtOnce is how many keys of a DeleteObjects request are removed concurrently.
 const deletesAtOnce = 64
 
 // deleteObjects handles DeleteObjects. The response has the result for each key.
@@ -47,7 +47,7 @@ func (c *call) deleteObjects() error {
 			return nil
 		})
 	}
-	_ = eg.Wait() // none returns an error
+	_ = eg.Wait() // The goroutines return no errors.
 	out := new(s3xml.Deleted)
 	for i, f := range faults {
 		switch {

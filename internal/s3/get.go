@@ -71,7 +71,7 @@ func (c *call) wanted() (*objmeta.Range, string, error) {
 	return want, id, err
 }
 
-// open opens a version of an object; "" is the current one.
+// open opens a version of an object. An empty id selects the current version.
 func (c *call) open(n foci.Name, id string) (*client.Object, *objmeta.Attributes, error) {
 	var o *client.Object
 	var a *objmeta.Attributes
@@ -93,7 +93,7 @@ func (c *call) open(n foci.Name, id string) (*client.Object, *objmeta.Attributes
 	return o, a, err
 }
 
-// stat describes a version of an object; "" is the current one.
+// stat describes a version of an object. An empty id selects the current version.
 func (c *call) stat(n foci.Name, id string) (info client.Info, a *objmeta.Attributes, err error) {
 	err = c.at(n, id, func(n foci.Name) (*objmeta.Attributes, error) {
 		var err error

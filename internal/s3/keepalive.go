@@ -9,11 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// keepAliveEvery is how often a long copy shows its client that it makes progress.
+// keepAliveEvery is the interval at which a long copy sends keep-alive bytes to its client.
 const keepAliveEvery = 10 * time.Second
 
-// errOvertaken ends a copy whose early headers do not name the version that it would create. The
-// AWS SDKs retry SlowDown.
+// errOvertaken fails a copy if the version ID that was already sent in the response headers is not the
+// ID that the new object would get. The AWS SDKs retry SlowDown.
 var errOvertaken = s3err.SlowDown.With("The object was written or the versioning of its bucket was changed during the copy. Nothing was copied. Send the request again.")
 
 // keepAliveReader is the source of a copy. Clients give up on a connection that is silent for

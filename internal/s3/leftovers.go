@@ -43,12 +43,12 @@ func (c *call) findLeftovers(ctx context.Context) (*leftovers, error) {
 	return found, nil
 }
 
-// removeLeftovers fails with Busy if there may be more than findLeftovers returned.
+// removeLeftovers fails with Busy if there may be more leftover records than findLeftovers returned.
 func (c *call) removeLeftovers(ctx context.Context, found *leftovers) error {
 	for _, info := range found.settings {
 		_, err := c.s.RemoveIf(ctx, info.Name, client.Condition{IfVersion: info.Version})
 		c.settings.Forget(info.Name.Key)
-		if err != nil && foci.KindOf(err) != foci.PreconditionFailed { // a concurrent creator was faster
+		if err != nil && foci.KindOf(err) != foci.PreconditionFailed { // a concurrent CreateBucket changed the record first
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 const maxKeys = 1000
 
-// listObjects handles ListObjects, the first version.
+// listObjects handles version 1 of ListObjects.
 func (c *call) listObjects() error {
 	marker := c.query.Get("marker")
 	encode, err := c.encoding()
@@ -118,7 +118,8 @@ var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/")
 
 func encodeKey(s string) string { return keyEscapes.Replace(url.QueryEscape(s)) }
 
-// limit parses a parameter that limits the number of results. most is both its default and its cap.
+// limit parses a parameter that limits the number of results. The argument most is both the
+// parameter's default and its maximum.
 func (c *call) limit(parameter string, most int) (int, error) {
 	text := c.query.Get(parameter)
 	if text == "" {
@@ -160,7 +161,7 @@ func newToken(after string) string {
 	return after
 }
 
-// listed is an object as listings show it.
+// listed converts an item to the form that S3 listings use.
 func listed(key string, item *client.Item, a *objmeta.Attributes, owned bool, encode func(string) string) s3xml.Object {
 	info := client.Info{Version: item.Version}
 	o := s3xml.Object{

@@ -50,7 +50,7 @@ func (h *history) close() {
 	}
 }
 
-// fill reads current versions above a key.
+// fill reads the next page of current versions, starting after the given key.
 func (h *history) fill(after string) error {
 	page, err := h.s.ListPage(h.r.Context(), h.bucket, client.ListOptions{Prefix: h.prefix, After: after, Limit: h.limit, Meta: true})
 	h.items, h.more = page.Items, page.Next
@@ -75,7 +75,7 @@ type line struct {
 	old     *versionstore.Entry
 }
 
-// take returns the next version; nil after the last one.
+// take returns the next version, or nil at the end of the listing.
 func (h *history) take() (*line, error) {
 	for len(h.items) > 0 && h.items[0].Removed {
 		h.items = h.items[1:]

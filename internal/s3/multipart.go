@@ -82,7 +82,7 @@ func (c *call) partNumber() (int, error) {
 	return n, nil
 }
 
-// upload returns the upload of the request.
+// upload looks up the multipart upload that the request refers to.
 func (c *call) upload() (*upload.Upload, error) {
 	u, err := c.uploads().Find(c.r.Context(), c.name(), c.query.Get("uploadId"))
 	if errors.Is(err, s3err.NoSuchUpload) {

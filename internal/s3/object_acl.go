@@ -24,9 +24,9 @@ func (c *call) checkObjectACL() error {
 	return s3err.ACLNotSupported
 }
 
-// checkPrivate fails if a client asked for a canned ACL that keeps an object private, and the
-// bucket's ACL would let others read the object. A policy that lets others read is no reason
-// to fail, because in AWS it overrides a private ACL too.
+// checkPrivate fails if a client asked for a canned ACL that keeps an object private, and the bucket's
+// ACL would let others read the object. A bucket policy that lets others read does not cause a
+// failure, because such a policy also overrides a private ACL in AWS.
 func (c *call) checkPrivate(name string) error {
 	if name == "" {
 		return nil

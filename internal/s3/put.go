@@ -71,7 +71,7 @@ func showVersion(h http.Header, a *objmeta.Attributes) {
 	}
 }
 
-// newObject checks what the headers ask for and returns the attributes of the object.
+// newObject validates the request's headers and returns the attributes of the new object.
 func (c *call) newObject() (*objmeta.Attributes, error) {
 	if len(c.key) > foci.MaxKeyLen {
 		return nil, s3err.KeyTooLong
@@ -99,8 +99,8 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 	return objmeta.FromHeaders(c.r.Header)
 }
 
-// store writes the content of r to the object if the current object meets the condition when. size
-// is -1 if unknown. After the content is read, store calls complete to fill in the attributes. If
+// store writes the content of r to the object if the current object meets the given condition. size is
+// -1 if unknown. After the content is read, store calls complete to fill in the attributes. If
 // complete fails, nothing is stored.
 func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
 	ctx := c.r.Context()
@@ -156,8 +156,8 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 	})
 }
 
-// commit calls put to write the object, subject to the bucket's versioning and to when. After a
-// conflict it calls put again, so put must be repeatable.
+// commit calls put to write the object, subject to the bucket's versioning status and to the given
+// condition. After a conflict it calls put again, so put must be repeatable.
 func (c *call) commit(when versionstore.Condition, a *objmeta.Attributes, put func(client.PutOptions) (client.Result, error)) (client.Result, error) {
 	status, err := c.versioning(c.bucket)
 	if err != nil {
@@ -202,5 +202,5 @@ func refuse(h http.Header) error {
 	return nil
 }
 
-// standard is the one storage class.
+// standard is the only storage class that Foci supports.
 const standard = "STANDARD"

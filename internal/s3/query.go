@@ -43,8 +43,9 @@ func (c *call) route(level s3op.Level) error {
 	return nil
 }
 
-// refuseUnsignedParameters fails if the query has parameters that stand for headers. It is called
-// when no signature covers the query. Otherwise a write would succeed and silently ignore them.
+// refuseUnsignedParameters fails if the query has parameters that stand for headers. It is called when
+// no signature covers the query. Without this check, a write would succeed and silently ignore those
+// parameters.
 func (c *call) refuseUnsignedParameters() error {
 	if names := sigv4.HeaderParameters(c.query); len(names) > 0 {
 		return s3err.Argument(names[0], c.query.Get(names[0]), "The query parameter %.100q is not signed. Sign the URL, or send the value as a header or form field.", names[0])
@@ -52,7 +53,8 @@ func (c *call) refuseUnsignedParameters() error {
 	return nil
 }
 
-// dropAmzHeaders removes the x-amz-* headers of a POST form. Its policy covers only the fields.
+// dropAmzHeaders removes the x-amz-* headers of a POST form. The form's signed policy covers only the
+// form fields, not the headers.
 func (c *call) dropAmzHeaders() {
 	for name := range c.r.Header {
 		if strings.HasPrefix(name, "X-Amz-") {

@@ -31,10 +31,10 @@ const (
 	idleTimeout   = 2 * time.Minute
 	closeTimeout  = 3 * time.Second // grace period for running requests in Close
 	maxSettings   = 20_000          // size of the cache of bucket settings
-	maxForgetting = 4               // uploads whose records are removed at a time
+	maxForgetting = 4               // number of uploads whose records are removed concurrently
 )
 
-// Config says where a server listens, and for which cluster.
+// Config sets the address on which a Server listens and the cluster that it serves.
 type Config struct {
 	Listen string // IP:port, or :port for all addresses
 	Domain string // Domain, if set, enables virtual-hosted addressing as BUCKET.Domain.
@@ -47,13 +47,14 @@ type Config struct {
 	Log     *slog.Logger
 	Now     func() time.Time // nil: the system's clock
 
-	// Begin, unless nil, returns the request with a context for the call.
+	// Begin, if not nil, is called before each request is served. It returns the request with the
+	// context to use.
 	Begin func(*http.Request) *http.Request
 	// Answered, unless nil, is called after each request with its context, its operation (or
 	// "unknown"), the HTTP status and the start time.
 	Answered func(ctx context.Context, operation string, status int, began time.Time)
 
-	headerTimeout time.Duration // 0: headerTimeout
+	headerTimeout time.Duration // headerTimeout replaces the default header timeout unless it is 0.
 	stallTimeout  time.Duration // stallTimeout replaces limit.StallTimeout unless it is 0.
 	budget        *limit.Budget // budget replaces the default budget unless it is nil.
 }
@@ -67,7 +68,7 @@ type Server struct {
 	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
 	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
 
-	running    context.Context // ends with Close
+	running    context.Context // canceled by Close
 	stop       context.CancelFunc
 	tasks      sync.WaitGroup
 	forgetting chan struct{} // forgetting is a semaphore for the background removals of forget.
@@ -128,7 +129,7 @@ func Serve(cfg Config) (*Server, error) {
 // Addr returns the address that the server listens on.
 func (s *Server) Addr() net.Addr { return s.addr }
 
-// Close stops the server, and gives requests under way a few seconds.
+// Close stops the server. It waits a few seconds for running requests to finish.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
@@ -142,8 +143,8 @@ func (s *Server) Close() error {
 	return err
 }
 
-// every runs task at the given interval until Close, and skips runs while the client has no layout.
-// It logs errors with the message failed.
+// every runs task at the given interval until Close, and skips runs while the client has no layout. It
+// logs errors with the given message.
 func (s *Server) every(interval time.Duration, failed string, task func() error) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

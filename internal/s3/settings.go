@@ -25,8 +25,8 @@ type document struct {
 	status  int          // status is the HTTP status of a successful put.
 	media   string       // media is the content type; empty means XML.
 
-	// readStored, unless nil, replaces read for stored text, which an earlier release may have
-	// accepted with fewer checks.
+	// readStored, if not nil, is used instead of read to parse a stored setting, because an earlier
+	// release may have accepted the setting with fewer checks.
 	readStored func(bucket string, text []byte) (any, error)
 	// trim, unless nil, normalizes a valid text before it is stored.
 	trim func(text []byte) []byte
@@ -79,7 +79,7 @@ func (d *document) record(bucket string) foci.Name {
 	return reserved.Name(d.kind, bucket)
 }
 
-// put stores the setting in the body of a request.
+// put stores the request's body as the setting.
 func (d *document) put(c *call) error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (d *document) get(c *call) error {
 		media = "application/xml"
 	}
 	c.w.Header().Set("Content-Type", media)
-	_, _ = c.w.Write(text) // the client is gone if that fails
+	_, _ = c.w.Write(text) // This fails only if the client has disconnected.
 	return nil
 }
 
@@ -175,7 +175,7 @@ func (c *call) drop(d *document) error {
 	return err
 }
 
-// read returns the setting of a bucket; nil if it has none.
+// read returns a bucket's setting, or nil if the bucket does not have that setting.
 func (s *Server) read(ctx context.Context, d *document, bucket string) ([]byte, error) {
 	r, err := s.s.Get(ctx, d.record(bucket), client.GetOptions{})
 	if err != nil {

@@ -22,7 +22,8 @@ type difference struct {
 	err  error     // why the comparison or its repairs failed
 }
 
-// compare compares a pair of backends and returns up to most differing objects.
+// compare compares a pair of backends and returns the objects that differ. The parameter most limits
+// their number.
 func (c *Repairer) compare(ctx context.Context, t *task, most int) difference {
 	var d difference
 	if err := c.cfg.Host.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, most) }); err != nil {
@@ -65,7 +66,7 @@ func (c *Repairer) comparable(t *task) error {
 	return err
 }
 
-// anyOf returns an id that both backends own.
+// anyOf returns an arbitrary ID that both backends of the task own.
 func anyOf(t *task) (id foci.ID) {
 	binary.BigEndian.PutUint64(id[:], t.ranges[0].First)
 	return id

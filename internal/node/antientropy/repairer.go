@@ -45,9 +45,10 @@ type Host interface {
 	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
 	// timeout for the response. The error is the backend's or the transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
-	// Copy fetches version v of an object from a group other than own, and calls done once.
+	// Copy fetches version v of an object from any group except the one in the parameter own, and
+	// calls done once.
 	Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error))
-	// Repair gives two groups the same content of an object, and calls done once.
+	// Repair synchronizes an object between two groups, and calls done once.
 	Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))
 }
 
@@ -59,7 +60,7 @@ type Config struct {
 	Every time.Duration
 }
 
-// Repairer repairs the backends of one node from those of other groups.
+// Repairer compares one node's backends with the backends of other groups and repairs the differences.
 type Repairer struct {
 	cfg     Config
 	asked   chan struct{}
@@ -69,7 +70,7 @@ type Repairer struct {
 	reports map[pair]*status.Comparison
 	failed  map[pair]foci.Kind         // error kind of the last comparison, if it failed
 	known   map[pair][]ring.TokenRange // token ranges of the last successful comparison
-	layout  *layout.Snapshot           // layout from which all was computed
+	layout  *layout.Snapshot           // layout from which the field "all" was computed
 	all     []task
 }
 

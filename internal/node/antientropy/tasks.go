@@ -13,7 +13,7 @@ import (
 // pair is a local backend and a backend of another group.
 type pair struct{ own, other ring.Member }
 
-// task is the comparison of a pair.
+// task describes the work of comparing one pair of backends.
 type task struct {
 	pair
 	store  *store.Backend

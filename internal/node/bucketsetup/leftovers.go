@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// maxFormer bounds the objects that ForgetFormer removes. Few are expected, because each was being
-// written at the moment when the node lost contact with the others.
+// maxFormer limits how many objects ForgetFormer removes. Few are expected, because each such object
+// was being written at the moment when the node lost contact with the others.
 const maxFormer = 1 << 16
 
 // ForgetFormer removes a backend's leftover objects from buckets that were created while the
@@ -22,14 +22,15 @@ const maxFormer = 1 << 16
 // acknowledged. If the objects stayed, they would differ from the other replicas forever, and would
 // reappear despite later deletes if the bucket returned to its former groups.
 //
-// Call ForgetFormer after the backend has adopted layout now, and before any request uses that
-// layout. sealed is the backend's previous epoch, and was is the node's previous layout.
+// Call ForgetFormer after the backend has adopted the new layout (the parameter now), and before any
+// request uses that layout. The parameter sealed is the backend's previous epoch, and the parameter
+// was is the node's previous layout.
 //
-// Nothing is removed if was is nil or the backend is being filled, because the backend may then
-// hold newer objects. Nothing is removed after a keeper recovery either, because the backend may
-// hold writes that were acknowledged under a forgotten layout.
+// Nothing is removed if there is no previous layout or the backend is being filled, because the
+// backend may then hold newer objects. Nothing is removed after a keeper recovery either, because the
+// backend may hold writes that were acknowledged under a layout that the recovery discarded.
 func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, now *layout.Snapshot, sealed foci.Epoch) {
-	pulls := was != nil && (was.MoveTo(b.ID()) != nil || now.MoveTo(b.ID()) != nil) // it may have newer objects
+	pulls := was != nil && (was.MoveTo(b.ID()) != nil || now.MoveTo(b.ID()) != nil) // a backend that is being filled may have newer objects
 	if was == nil || pulls || len(now.Ended) > 0 {
 		return
 	}
@@ -47,7 +48,8 @@ func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, 
 	log.Info("dropped objects that were never acknowledged: their buckets have since been created", "backend", b.ID().Short(), "objects", n, "err", err)
 }
 
-// keysOf returns single-token ranges for up to most of a bucket's objects in a backend.
+// keysOf returns a single-token range for each object that a backend holds in a bucket. The parameter
+// most limits the number of objects.
 func keysOf(b *store.Backend, bucket string, most int) (ranges []ring.TokenRange) {
 	q := wire.List{Bucket: bucket}
 	for len(ranges) < most {

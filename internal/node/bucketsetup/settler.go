@@ -31,8 +31,8 @@ type Host interface {
 	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
 	// timeout for the response. The error is the backend's or the transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
-	// Change applies change to the current layout and commits the result. Unless why is empty, it
-	// is recorded in the layout's history. The error is that of change or of the commit.
+	// Change applies change to the current layout and commits the result. A non-empty reason in why is
+	// recorded in the layout's history. The error is that of change or of the commit.
 	Change(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error
 }
 
@@ -144,9 +144,9 @@ func (s *Settler) settle(ctx context.Context, name string) {
 
 var errSettled = foci.Errorf(foci.Conflict, "another keeper has already decided on the bucket")
 
-// look lists a bucket in its groups. found reports whether any group has a key. known reports
-// whether enough groups responded to rule out objects elsewhere. Until it finds a key, look waits
-// for all groups, because one may hold an unacknowledged write.
+// look lists a bucket in its groups. found reports whether any group has a key. known reports whether
+// enough groups responded to rule out objects elsewhere. Until it finds a key, look waits for all
+// groups, because any group may hold an unacknowledged write.
 func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (found, known bool) {
 	groups := l.GroupsOf(name)
 	type answer struct {

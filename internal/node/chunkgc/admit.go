@@ -12,11 +12,12 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// busy is the response while a head that references an old upload is being stored.
+// busy is the error that Answer returns while a head record that references an old upload is being
+// stored.
 var busy = &foci.Error{Kind: foci.Busy, Msg: "an earlier version of an object is being restored", RetryAfter: 100 * time.Millisecond}
 
-// Answer reports which of the uploads in m are old and unreferenced on backend b, under
-// layout l. With m.Refuse it first raises the watermarks, so that the response stays true.
+// Answer reports which of the uploads in m are old and unreferenced on backend b, under layout l. With
+// m.Refuse it first raises the watermarks, so that no later write can reference these uploads.
 //
 // It fails with Busy, or with the errors of [store.Backend.ReferencesUpload] and
 // [store.Backend.RaiseWatermark].
@@ -50,7 +51,7 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 	return reply, nil
 }
 
-// young reports whether an upload may still be referenced for the first time.
+// young reports whether an upload is recent enough that it can still be completed.
 func (c *Collector) young(chunks foci.Version, now int64) bool {
 	return c.cfg.Age < 0 || chunks.Time+int64(c.cfg.Age) >= now
 }
@@ -76,11 +77,11 @@ func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads,
 	return nil
 }
 
-// Admit rejects a head that makes the first reference to an upload whose chunks may have been
+// Admit rejects a head record that makes the first reference to an upload whose chunks may have been
 // freed. Before this replica reports an upload as unreferenced, it raises the watermark to the
-// upload's expiry time. The store rejects heads below the watermark, and Admit rejects those above
-// it. A head that restores an earlier version is accepted, because the replica already references
-// its upload.
+// upload's expiry time. The store rejects heads below the watermark, and Admit rejects those above it.
+// A head that restores an earlier version is accepted, because the replica already references its
+// upload.
 //
 // Unless Admit fails, the caller must call end when the write has succeeded or failed. Admit fails
 // with Gone, or with the errors of [store.Backend.ReferencesUpload].

@@ -17,13 +17,14 @@ type item interface {
 	bucket() string
 }
 
-// isLeadGroup reports whether g is the bucket's lowest-numbered group, which collects for all its groups.
+// isLeadGroup reports whether g is the bucket's lowest-numbered group, which collects garbage on
+// behalf of all the bucket's groups.
 func isLeadGroup(l *layout.Snapshot, g foci.Group, bucket string) bool {
 	return slices.Min(l.GroupsOf(bucket)) == g
 }
 
-// agreed returns the items that every owner of their objects confirms. It asks the owners one at a
-// time, the lowest-numbered group last.
+// agreed returns the items that are confirmed by every backend that owns the item's object. It asks
+// the owners one at a time, the lowest-numbered group last.
 func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all []T, question func(wire.Target, []T) codec.Message) []T {
 	for _, t := range owners(l, all) {
 		var about []T
@@ -66,7 +67,8 @@ func owners[T item](l *layout.Snapshot, all []T) (targets []wire.Target) {
 	return targets
 }
 
-// verdicts asks one owner. It fails immediately if the owner is unreachable.
+// verdicts asks one owner which of the items it confirms. It fails immediately if the owner is
+// unreachable.
 func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, question codec.Message) ([]bool, error) {
 	if !c.cfg.Host.Reachable(t.Group, id) {
 		return nil, foci.Errorf(foci.Unreachable, "the owner is unreachable")

@@ -36,9 +36,9 @@ type Host interface {
 	// Own calls f for each backend on which it is safe to collect. There is none while the node's
 	// layout may have diverged from the cluster's.
 	Own(f func(*layout.Backend, *store.Backend))
-	// AgeOf returns the minimum age at which the chunks of an upload that started at began may have
-	// been freed. That is Config.Age, unless an earlier run of the node had a shorter setting.
-	// A negative result means never.
+	// AgeOf returns the minimum age at which the chunks of an upload may have been freed, given the
+	// upload's start time. That is Config.Age, unless an earlier run of the node had a shorter
+	// setting. A negative result means never.
 	AgeOf(began int64) time.Duration
 	// Reachable reports whether there is an open channel to the owner of id in group g.
 	Reachable(g foci.Group, id foci.ID) bool
@@ -68,7 +68,7 @@ type Config struct {
 type Collector struct {
 	cfg              Config
 	commits          commits
-	freed, destroyed atomic.Uint64 // chunks, tombstones
+	freed, destroyed atomic.Uint64 // number of chunks freed and of tombstones destroyed
 
 	// unnamed holds the uploads that were unreferenced in the last round. They are freed one round
 	// later, so that a client can finish reading a replaced object. Only Run uses the map.
@@ -134,7 +134,7 @@ func (c *Collector) round(ctx context.Context) {
 	})
 }
 
-// upload is an upload with those of its chunks that are being examined.
+// upload groups the chunks of one upload that the collector is examining.
 type upload struct {
 	wire.Upload
 	name   foci.Name
@@ -144,7 +144,7 @@ type upload struct {
 func (u *upload) object() foci.ID { return u.Object }
 func (u *upload) bucket() string  { return u.name.Bucket }
 
-// uploadsOf groups chunks by upload. It skips the buckets for which another group collects.
+// uploadsOf groups chunks by upload. It skips the buckets whose garbage another group collects.
 func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all []*upload) {
 	at := map[foci.UploadID]int{}
 	for i := range chunks {
@@ -206,7 +206,7 @@ func (c *Collector) ask(ctx context.Context, all []*upload, refuse bool) []*uplo
 	})
 }
 
-// commits counts the writes in progress of heads that reference old uploads.
+// commits counts the head records that are being written and that reference old uploads.
 type commits struct {
 	mu      sync.Mutex
 	running int

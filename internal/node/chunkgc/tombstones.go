@@ -49,10 +49,10 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 	}
 }
 
-// Removed reports which objects have only a tombstone left on b, and destroys those
-// tombstones if m.Destroy is set. It answers no for objects in moving token ranges, and to a
-// collector with a different layout. A backend that takes over an object pulls from the old owners
-// one at a time, so the tombstone must stay until the move ends.
+// Removed reports which objects have only a tombstone left on b, and destroys those tombstones if
+// m.Destroy is set. It reports false for objects in token ranges that are being transferred, and for
+// all objects if the requesting collector has a different layout. A backend that takes over an object
+// pulls from the old owners one at a time, so the tombstone must stay until the move ends.
 //
 // It fails with the errors of [store.Backend.Destroy].
 func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {

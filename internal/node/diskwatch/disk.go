@@ -47,7 +47,7 @@ type Disk struct {
 	unapplied int           // number of Apply calls that have not finished
 }
 
-// monitor makes the machine safe for concurrent use.
+// monitor wraps the diskhealth state machine to make it safe for concurrent use.
 type monitor struct {
 	mu      sync.Mutex
 	machine diskhealth.Machine // guarded by mu
@@ -86,7 +86,7 @@ func New(cfg Config) *Disk {
 func (d *Disk) FS() vfs.FS { return d.fs }
 
 // Start begins to watch and probe the directory, which must exist. While the disk is hung, shed is
-// called at each tick with the refusal, to fail queued work. shed may be nil.
+// called at each tick with the error from [Disk.Refusal], to fail queued work. shed may be nil.
 func (d *Disk) Start(shed func(error)) {
 	d.tasks.Go(d.probe)
 	d.tasks.Go(func() {
@@ -124,7 +124,7 @@ func (d *Disk) spawn(f func()) {
 }
 
 // Refusal returns a NotReady error while the disk is hung, and nil otherwise. NotReady means "not
-// applied", so answer with it only a request that has not reached the disk.
+// applied", so return this error only for a request that has not reached the disk.
 func (d *Disk) Refusal() error {
 	if e := d.refusal.Load(); e != nil {
 		return e
@@ -166,7 +166,7 @@ func (d *Disk) tick(shed func(error)) {
 	}
 }
 
-// suspend takes the disk out of service, and reports whether it was in service.
+// suspend takes the disk out of service, and reports whether the disk was in service until this call.
 func (d *Disk) suspend(why *foci.Error) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

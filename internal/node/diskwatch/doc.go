@@ -1,5 +1,5 @@
-// Package diskwatch watches one directory's disk for I/O calls that do not return, and keeps a
-// hung disk from blocking the rest of its node. Package diskhealth makes the decision.
+// Package diskwatch watches one directory's disk for I/O calls that do not return, and keeps a hung
+// disk from blocking the rest of its node. Package diskhealth decides whether the disk is hung.
 //
 // A blocked system call cannot be interrupted, so its goroutine stays blocked until the disk
 // recovers. A [Disk] limits the damage in three ways:

@@ -9,8 +9,8 @@ type Holder interface {
 	Release(why error)
 }
 
-// Hold records that h is about to use the disk. If the disk hangs before Unhold is called with
-// the ticket, h is released, once.
+// Hold records that h is about to use the disk. If the disk hangs before the returned ticket is passed
+// to Unhold, h.Release is called once.
 func (d *Disk) Hold(h Holder) diskhealth.Ticket {
 	d.mu.Lock()
 	defer d.mu.Unlock()

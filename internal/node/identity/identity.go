@@ -25,7 +25,7 @@ type Identity struct {
 	Cluster     string           `json:"cluster"`
 	Node        foci.NodeID      `json:"node"`
 	Saved       uint64           `json:"saved,omitempty"` // number of saves; see spareFile
-	Incarnation foci.Incarnation `json:"incarnation"`     // of the last start
+	Incarnation foci.Incarnation `json:"incarnation"`     // incarnation of the most recent start
 	// Earlier holds the incarnations of the preceding starts, newest last. They let the node discard an
 	// incarnation from a wrong clock once the clock is corrected.
 	Earlier []foci.Incarnation `json:"earlier,omitempty"`

@@ -90,7 +90,8 @@ func (id *Identity) SaveSpare(fsys vfs.FS, dir string) (err error) {
 	return f.Sync()
 }
 
-// Newer returns other if it belongs to the same node and was saved later, and id otherwise.
+// Newer returns the argument if it belongs to the same node as id and was saved later. Otherwise it
+// returns id.
 func (id Identity) Newer(other Identity) Identity {
 	if other.Saved > id.Saved && other.Node == id.Node && other.Cluster == id.Cluster {
 		return other

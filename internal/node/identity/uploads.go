@@ -11,7 +11,8 @@ type UploadAges struct {
 	Until int64         `json:"until,omitempty"` // Unix nanoseconds
 }
 
-// Next returns the ages that apply after the node starts at time now with the setting age.
+// Next returns the UploadAges that apply after a node start, given the start time and the configured
+// age.
 func (a UploadAges) Next(age time.Duration, now int64) UploadAges {
 	if a.Age > 0 && (age < 0 || age > a.Age) {
 		if a.Least == 0 || a.Age < a.Least {
@@ -23,7 +24,7 @@ func (a UploadAges) Next(age time.Duration, now int64) UploadAges {
 	return a
 }
 
-// Of returns the age limit for an upload that started at began. A negative result means unlimited.
+// Of returns the age limit for an upload with the given start time. A negative result means unlimited.
 func (a UploadAges) Of(began int64) time.Duration {
 	if a.Least > 0 && began < a.Until && (a.Age < 0 || a.Least < a.Age) {
 		return a.Least

@@ -50,7 +50,7 @@ func Loopback(addr string) bool {
 }
 
 // Serve listens on addr and serves metrics to requests that carry the token. A nil token disables
-// authentication. Each function in also registers further handlers.
+// authentication. The optional functions in the last parameter register further handlers.
 //
 // Serve fails with the errors of [CheckAddr], and with Busy if it cannot listen on addr.
 func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {

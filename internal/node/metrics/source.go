@@ -21,7 +21,7 @@ type Source interface {
 	NameOf(foci.NodeID) string
 }
 
-// maxChannels bounds the channels that get their own series; it is enough for 300 links. Further
+// maxChannels limits how many channels get their own time series; it is enough for 300 links. Further
 // channels are counted, and still contribute to their link's totals.
 const maxChannels = 4096
 
@@ -48,7 +48,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// S3Source is a Source that serves S3 clients, too.
+// S3Source is a Source for a process that also serves S3 clients.
 type S3Source interface {
 	S3Calls() map[S3Call]latency.Counts
 }

@@ -24,8 +24,8 @@ const (
 // is allowed only on loopback addresses.
 type Token struct{ sum [sha256.Size]byte }
 
-// LoadToken reads a token from a file that is not accessible to all users. The token is one line of
-// 16 to 1,024 printable ASCII characters without spaces.
+// LoadToken reads a token from a file, which must not be accessible to all users. The token is one
+// line of 16 to 1,024 printable ASCII characters without spaces.
 func LoadToken(fsys files.FS, path string) (*Token, error) {
 	text, err := auth.LoadSecret(fsys, path, maxTokenFile)
 	if err != nil {

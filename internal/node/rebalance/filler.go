@@ -36,10 +36,10 @@ type Host interface {
 	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
 	// timeout for the response. The error is the backend's or the transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (reply codec.Message, body []byte, err error)
-	// Linked reports whether the link to a node is up, so that requests are sent immediately.
+	// Linked reports whether the link to a node is up, in which case requests are sent immediately.
 	Linked(node foci.NodeID) bool
-	// Propose commits next and returns once the node has adopted it. It fails if another layout was
-	// committed first, or if the node's layout may have diverged.
+	// Propose commits the given layout and returns once the node has adopted it. It fails if another
+	// layout was committed first, or if the node's layout may have diverged.
 	Propose(ctx context.Context, next *layout.Layout) error
 	// Rate returns the limit of bytes per second that a backend copies, which may change at any
 	// time. Zero means that the backend idles most of the time instead.
@@ -109,9 +109,9 @@ func (f *Filler) Run(ctx context.Context) {
 	}
 }
 
-// begin wakes the backends that are already being worked on, and returns the other backends that
-// need work. It skips a backend that knows a newer layout, because that layout may give it the data
-// that the current layout would drop.
+// begin wakes the backends that are already being worked on, and returns the other backends that need
+// work. It skips a backend that knows a newer layout, because the newer layout may assign data to the
+// backend that it would drop under the current layout.
 func (f *Filler) begin() (added []*filling) {
 	l := f.cfg.Host.Layout()
 	if l == nil {
@@ -176,8 +176,8 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 	for ctx.Err() == nil {
 		now := f.cfg.Host.Layout()
 		if now.Epoch != l.Epoch {
-			// If the set of old owners has changed, the progress so far is void: the previous owners may have
-			// dropped some of the data meanwhile.
+			// If the set of old owners has changed, the progress so far is invalid: the previous
+			// owners may have dropped some of the data meanwhile.
 			if !sameConfig(now, m, &cfg) {
 				return
 			}
@@ -303,7 +303,7 @@ func sameStage(now, m *layout.Move) bool {
 	return now != nil && now.Began == m.Began && now.Birth == m.Birth && now.Switched == m.Switched
 }
 
-// pause waits for a layout change, but no longer than most.
+// pause waits until the layout changes or the given duration has passed.
 func (w *filling) pause(ctx context.Context, most time.Duration) {
 	select {
 	case <-ctx.Done():

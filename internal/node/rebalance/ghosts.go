@@ -16,10 +16,10 @@ import (
 )
 
 // deleteGhosts deletes ghosts from a backend at the end of its merge. A ghost is an object that all
-// other replicas have deleted, and whose tombstones they have destroyed; see
-// [rangetransfer.IsGhost]. deleteGhosts writes a tombstone directly above the ghost, which is later
-// destroyed like any other. The candidates are the objects that differ from one old owner; each is
-// checked against all old owners.
+// other replicas have deleted, and whose tombstones they have destroyed; see [rangetransfer.IsGhost].
+// deleteGhosts writes a tombstone whose version directly follows the ghost's. That tombstone is later
+// destroyed like any other. The candidates are the objects that differ between this backend and one
+// old owner. Each candidate is checked against all old owners.
 func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
 	for _, piece := range l.Fragments(m) {
 		if len(piece.Owners) == 0 || w.to.NewestWatermark(piece.TokenRanges).IsZero() {
@@ -39,7 +39,8 @@ func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapsho
 	return nil
 }
 
-// deleteAllGhosts removes the ghosts among the objects that differ from those of the other backend.
+// deleteAllGhosts finds the objects that differ between the local and the source backend, and deletes
+// the ghosts among them.
 func (p *puller) deleteAllGhosts(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
 	for _, p.set = range p.sets {
 		if err := p.deleteGhostsOfSet(ctx, l, owners, accepted); err != nil {
@@ -125,8 +126,8 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 		if len(log.Entries) == 0 || log.Entries[0].Op == record.OpChunk || below.Less(log.Entries[0].Version) {
 			continue
 		}
-		// The local watermark may be newer than the other replicas' watermarks. The tombstone must not hide
-		// writes that they still accept below it.
+		// The local watermark may be newer than the other replicas' watermarks. The tombstone must not
+		// hide older writes that those replicas still accept.
 		cover := state.Newest.Next()
 		if below.Less(cover) {
 			cover = below

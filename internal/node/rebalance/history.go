@@ -15,9 +15,9 @@ import (
 // maxScan is the number of rows after which Histories yields a progress marker.
 const maxScan = 1 << 15
 
-// Histories calls yield for each object that has records older than its current content, until
-// yield returns false. It scans the objects of a group set in the given token ranges, starting
-// after the id after.
+// Histories calls yield for each object that has records older than its current content, until yield
+// returns false. It scans the objects of a group set in the given token ranges, starting after the
+// given ID.
 //
 // About every maxScan rows it also yields an object without history, marked by a nonzero sum. These
 // markers fill up a response, which bounds the work per request and tells the requester where to
@@ -51,8 +51,8 @@ func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, after foc
 	return nil
 }
 
-// earlier pulls the source's earlier versions of objects. They include versions that only a quorum
-// may have, and the records that void versions.
+// earlier pulls the source's earlier versions of objects. These include versions that not every group
+// may have, and the records that delete (void) versions.
 func (p *puller) earlier(ctx context.Context) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Cells: []uint32{0}, History: true, Set: p.set}
 	for {
@@ -84,8 +84,8 @@ func (p *puller) earlier(ctx context.Context) error {
 	}
 }
 
-// outlines compares the logs of a prefix of ids, pulls the objects for which the source has more
-// records, and returns the length of that prefix.
+// outlines compares the logs of the first objects in ids, and pulls the objects for which the source
+// has more records. It returns how many IDs it has processed.
 func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 	reply, _, err := ask[wire.Pulled](ctx, p, &wire.Pull{Target: p.target(), IDs: ids, Part: wire.PullOutline})
 	if p.skips(err) {

@@ -8,8 +8,8 @@ import (
 
 const (
 	// restShare is the ratio of idle time to the time spent storing a pull's records, when no rate is
-	// configured. The idle time protects regular requests on both nodes. With a ratio of 3, their p99
-	// latency was 2.5 times that without a move.
+	// configured. The idle time protects regular requests on both nodes. With a ratio of 3, the p99
+	// latency of regular requests was 2.5 times their latency without a move.
 	restShare = 7
 
 	// restedIDs is the number of objects per pull when no rate is configured. Regular requests on both
@@ -49,8 +49,8 @@ func (p *pace) most() int {
 	return restedIDs
 }
 
-// rest sleeps after a unit of work that copied the given bytes and lasted for took. A nil pace does
-// not sleep.
+// rest sleeps after a unit of work, given the number of bytes copied and the time that the work took.
+// A nil pace does not sleep.
 func (p *pace) rest(ctx context.Context, bytes int64, took time.Duration) error {
 	if p == nil {
 		return context.Cause(ctx)

@@ -59,7 +59,7 @@ func stageOf(m *layout.Move, cfg *rangetransfer.Config) []byte {
 	return sum[:]
 }
 
-// resume restores a new state machine from the backend's checkpoint, if the checkpoint is of the
+// resume loads the backend's checkpoint into a new state machine, if the checkpoint belongs to the
 // same stage.
 func (f *Filler) resume(w *filling, at *stage) {
 	text, age := w.to.Ranges().TransferProgress()
@@ -76,10 +76,10 @@ func (f *Filler) resume(w *filling, at *stage) {
 // note saves a checkpoint of a stage. All records from the last pull are durable at this point. A
 // failure to save only causes more comparisons after a restart.
 //
-// A pull can bring records that are in doubt because of promises from the old owners that were
-// pulled earlier. Only this process knows about those doubts until the next checkpoint. So a
-// cautious checkpoint is saved before such a pull; after a crash, it causes those owners to be
-// compared again.
+// A pull can bring records that are in doubt, because an old owner that was pulled earlier has made a
+// compare-and-set promise and lacks them. Until the next checkpoint, only this process knows which
+// records are in doubt. A cautious checkpoint is therefore saved before such a pull. After a crash,
+// that checkpoint causes the earlier owners to be compared again.
 func (f *Filler) note(w *filling, at *stage, cautious bool) {
 	p := progress{Of: at.of, Done: at.machine.Note(cautious)}
 	var err error

@@ -49,8 +49,8 @@ type puller struct {
 	// history makes the puller also fetch earlier versions, which digest sums do not cover.
 	history    bool
 	heir       *heir                 // nil in the copy stage, while the old owner is still in quorum
-	promised   foci.Version          // the source's promise when it was sealed
-	sealed     bool                  // whether promised is known
+	promised   foci.Version          // the source's compare-and-set promise at the time it stopped accepting writes for the ranges
+	sealed     bool                  // whether the field promised has been set
 	unreadable atomic.Pointer[error] // error of the first object that the source cannot read, or nil
 	moved      atomic.Int64          // number of objects that received new records
 	count      *atomic.Int64
@@ -76,7 +76,7 @@ func (p *puller) run(ctx context.Context) (moved int, err error) {
 	return int(p.moved.Load()), err
 }
 
-// differing calls found with batches of the cells whose sums differ.
+// differing invokes the callback found with batches of the cells whose sums differ.
 func (p *puller) differing(ctx context.Context, found func(level int, cells []uint32) error) error {
 	cells, level, err := p.descend(ctx, descentInto(p.ranges))
 	for len(cells) > 0 && err == nil {
@@ -181,9 +181,9 @@ func (p *puller) bring(ctx context.Context, level int, cells []uint32) error {
 	return err
 }
 
-// lacking calls found, one page at a time, with the objects for which the source may have records
-// that are missing locally. If both is set, it also includes the objects for which the source lacks
-// records.
+// lacking invokes the callback found, one page at a time, with the objects for which the source may
+// have records that are missing locally. If the parameter both is true, it also includes the objects
+// for which the source lacks records.
 func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bool, found func([]foci.ID)) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Level: uint8(level), Cells: cells, Set: p.set}
 	for {

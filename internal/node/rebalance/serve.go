@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// A response holds at least one object, and takes no further object once it reaches these sizes in
-// bytes.
+// A response holds at least one object. No further object is added once the response reaches these
+// sizes, in bytes.
 const (
 	enoughPulled = 1 << 20
 	enoughHeads  = 512 << 10            // entries and metadata
@@ -67,8 +67,8 @@ func part(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, r
 	return whole(b, id, from, room)
 }
 
-// whole reads an object's log starting at version from, for as long as complete payloads fit in
-// room.
+// whole reads an object's log, starting at the given version. It stops before the first payload that
+// does not fit into the remaining room bytes.
 func whole(b *store.Backend, id foci.ID, from foci.Version, room int) (wire.FetchReply, []byte, error) {
 	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: enoughHeads / foci.MaxMetaLen, MaxBytes: uint32(room)}, nil)
 	if err != nil {

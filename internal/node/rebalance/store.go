@@ -58,8 +58,8 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 }
 
 // putBelow stores a record even if it is below the watermark. It retries if the watermark rises
-// meanwhile. Such a rise concerns other objects, because no tombstone is destroyed in a moving
-// range.
+// meanwhile. Such a rise is caused by other objects, because no tombstone is destroyed in a range that
+// is being transferred.
 func (p *puller) putBelow(ctx context.Context, s *wire.Store, done func(bool, error)) {
 	s.Watermark = p.to.Watermark(s.Record.ID)
 	p.put(ctx, s, func(dup bool, err error) {

@@ -49,8 +49,8 @@ type Detector struct {
 	cfg      Config
 	own      atomic.Pointer[map[foci.BackendID]*own] // replaced under mu
 	founding bool
-	judged   chan struct{} // verdicts may have changed
-	learned  chan struct{} // memory has changed and must be saved
+	judged   chan struct{} // signals that the verdicts may have changed
+	learned  chan struct{} // signals that the remembered reports have changed and must be saved
 	tasks    sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
@@ -67,7 +67,8 @@ type own struct {
 	reported bool // whether the loss was reported; used by the goroutine of Run
 }
 
-// verdict is a cached verdict. It is valid for one layout, until another node responds.
+// verdict is the cached decision on whether a backend may take part in quorums. It stays valid until
+// the layout changes or another node responds.
 type verdict struct {
 	layout *layout.Snapshot
 	diskgen.Verdict
@@ -98,8 +99,8 @@ func New(cfg Config) *Detector {
 	return r
 }
 
-// newOwn returns nil for a backend whose log is damaged, because that backend serves no requests
-// whatever other nodes know.
+// newOwn returns nil for a backend whose log is damaged, because that backend serves no requests,
+// regardless of what other nodes know.
 func newOwn(b *store.Backend, dir string) *own {
 	if b.Stats().NotReady != "" {
 		return nil
@@ -145,7 +146,8 @@ func (r *Detector) Validate(id foci.BackendID) diskgen.Verdict {
 	return v.Verdict
 }
 
-// placeOf returns the layout's facts about a backend of node self.
+// placeOf collects the information from the layout that is needed to validate one of this node's
+// backends.
 func placeOf(l *layout.Snapshot, id foci.BackendID, self foci.NodeID) *diskgen.Place {
 	p := &diskgen.Place{Moving: isMoving(l, id), Others: othersOf(l, self)}
 	if b := l.Backend(id); b != nil {

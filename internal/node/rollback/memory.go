@@ -22,7 +22,8 @@ const (
 	saveEvery = time.Second
 )
 
-// Serve records another node's report on its backends, and responds with what was known about them.
+// Serve records another node's report on its backends, and responds with what this node knew about
+// those backends before the report.
 func (r *Detector) Serve(in *mesh.Incoming, m *wire.Generations) {
 	l := r.cfg.Host.Layout()
 	if l == nil {
@@ -48,7 +49,7 @@ func (r *Detector) Serve(in *mesh.Incoming, m *wire.Generations) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// saveLoop saves memory after each change, at most once per saveEvery, until ctx ends.
+// saveLoop saves the remembered reports after each change, at most once per saveEvery, until ctx ends.
 func (r *Detector) saveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {

@@ -148,7 +148,7 @@ func (r *Detector) report(ctx context.Context, n foci.NodeID) error {
 		reply, err := r.cfg.Host.Tell(ctx, n, &wire.Generations{Founding: r.founding, Generations: part})
 		var refused *mesh.PeerError
 		switch {
-		case errors.As(err, &refused) && foci.KindOf(err) == foci.Protocol: // a node without this method knows nothing
+		case errors.As(err, &refused) && foci.KindOf(err) == foci.Protocol: // a node that does not support this method has no reports to compare
 		case err != nil:
 			return err
 		default:

@@ -29,7 +29,7 @@ type Room struct {
 	closed bool
 }
 
-// Waiting is a request that waits.
+// Waiting is one request that waits for an object to change.
 type Waiting struct {
 	room   *Room
 	id     foci.ID
@@ -39,11 +39,12 @@ type Waiting struct {
 	answer func(newest foci.Version, err error)
 }
 
-// New returns a Room for up to most requests.
+// New returns a Room that holds at most the given number of requests.
 func New(most int64) *Room { return &Room{slots: share.New(most), byID: map[foci.ID][]*Waiting{}} }
 
-// Enter registers a request that waits until the object has a transaction newer than after, or
-// until wait has passed. answer is called exactly once, with the result or with an error.
+// Enter registers a request that waits until the object has a transaction newer than the version in
+// after, or until the duration wait has passed. The callback answer is called exactly once, with the
+// result or with an error.
 func (r *Room) Enter(who share.Who, id foci.ID, after foci.Version, wait time.Duration, answer func(newest foci.Version, err error)) *Waiting {
 	w := &Waiting{room: r, id: id, after: after, answer: answer}
 	if err := r.enter(who, w, wait); err != nil {

@@ -20,7 +20,7 @@ type Client struct {
 	Secrets *sigv4.Secrets // Secrets holds all currently valid secrets.
 }
 
-// Principal is the client's identity, as in deny lists and certificates.
+// Principal returns the client's identity in the form that deny lists and certificates use.
 func (c *Client) Principal() rights.Principal { return rights.Client(c.Name) }
 
 // Book finds clients by their access keys. It is safe for concurrent use.
@@ -77,7 +77,7 @@ func (b *Book) ask(ctx context.Context, access string, now time.Time) (*Client, 
 	return c, nil
 }
 
-// derived are the secrets of a derived pair, one for each valid cluster key.
+// derived returns the secrets of a derived key pair, one for each valid cluster key.
 func (b *Book) derived(access string, now time.Time) *sigv4.Secrets {
 	var secrets []string
 	for _, derived := range b.keys.Derive(label+access, now) {

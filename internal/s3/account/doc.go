@@ -6,9 +6,9 @@
 // and a stolen disk reveals no secret.
 //
 // A derived pair has no record. Its secret is derived from the cluster key and the access key. The
-// access key is the client's name, followed by its rights unless it may read and write all buckets:
-// "reader~cGhvdG9zPXI". The rights cannot be forged, because the secret depends on the whole access
-// key.
+// access key is the client's name followed by its encoded rights, as in "reader~cGhvdG9zPXI". The
+// rights are omitted if the client may read and write all buckets. The rights cannot be forged,
+// because the secret depends on the whole access key.
 //
 // A user's record overrides derived pairs with the same name, even after the user is removed.
 //

@@ -27,7 +27,8 @@ const gatewayPurpose = "foci s3 gateway key"
 
 func purpose(name string) string { return "foci s3 secret " + name }
 
-// gateway returns the public key for which secrets are sealed, and makes the pair if there is none.
+// gateway returns the public gateway key, with which secrets are sealed. It creates the gateway key
+// pair if none exists.
 func (u Users) gateway(ctx context.Context) ([]byte, error) {
 	var k gatewayKey
 	version, err := u.load(ctx, gatewayRecord, &k)
@@ -45,7 +46,7 @@ func (u Users) gateway(ctx context.Context) ([]byte, error) {
 	if err == nil {
 		err = u.save(ctx, gatewayRecord, &k, version)
 	}
-	if foci.KindOf(err) == foci.PreconditionFailed { // another administrator was faster
+	if foci.KindOf(err) == foci.PreconditionFailed { // another administrator created the key first
 		return u.gateway(ctx)
 	}
 	return k.Public, err
@@ -69,8 +70,8 @@ func sealGateway(pair hpke.PrivateKey, sealing []byte) (gatewayKey, error) {
 	return gatewayKey{pair.PublicKey().Bytes(), private}, err
 }
 
-// find returns the user with the given name, or nil if there never was one. A removed user has no
-// secrets.
+// find returns the user with the given name, or nil if that user has never existed. A removed user has
+// no secrets.
 func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, error) {
 	user, _, err := b.users.read(ctx, name)
 	if err != nil || user == nil {
@@ -127,7 +128,7 @@ func (b *Book) Keep(ctx context.Context, now time.Time) (hpke.PrivateKey, error)
 				err = b.users.save(ctx, gatewayRecord, &k, version)
 			}
 		}
-		if err != nil && foci.KindOf(err) != foci.PreconditionFailed { // another server was faster
+		if err != nil && foci.KindOf(err) != foci.PreconditionFailed { // another server resealed the key first
 			return nil, err
 		}
 		b.mu.Lock()

@@ -14,9 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// LeftGrants returns the policies and ACLs that still grant access to a removed user, such as
-// "the policy of bucket photos". Both identify users by name, so a new user of that name inherits
-// the access. LeftGrants returns nothing if the user exists or has never existed.
+// LeftGrants returns the policies and ACLs that still grant access to a removed user, such as "the
+// policy of bucket photos". Policies and ACLs identify users by name, so a new user of that name
+// inherits the access. LeftGrants returns nothing if the user exists or has never existed.
 func (u Users) LeftGrants(ctx context.Context, name string) ([]string, error) {
 	user, _, err := u.read(ctx, name)
 	if err != nil || user == nil || len(user.Secrets) > 0 {
@@ -41,7 +41,8 @@ func (u Users) LeftGrants(ctx context.Context, name string) ([]string, error) {
 	return found, nil
 }
 
-// grants reports whether a bucket's policy or ACL, as prefix selects, grants access to a name.
+// grants reports whether a bucket's policy or ACL grants access to the named user. The record prefix
+// selects which of the two is checked.
 func (u Users) grants(ctx context.Context, prefix, bucket, name string) (bool, error) {
 	r, err := u.Get(ctx, reserved.Name(prefix, bucket), client.GetOptions{})
 	if foci.KindOf(err) == foci.NotFound {

@@ -19,8 +19,7 @@ type Pair struct {
 // separator separates the name from the rights in an access key. Neither may contain it.
 const separator = "~"
 
-// NewPair derives the key pair of a client. It fails with Invalid for a name that a client
-// may not have.
+// NewPair derives the key pair of a client. It fails with Invalid if name is not a valid client name.
 func NewPair(key auth.Key, name string, r rights.Rights) (Pair, error) {
 	if err := auth.CheckName(name); err != nil {
 		return Pair{}, err
@@ -46,9 +45,9 @@ func secret(derived [auth.KeySize]byte) string {
 	return hex.EncodeToString(derived[:secretLen])
 }
 
-const maxAccess = 256 // bytes of an access key with rights on a few buckets
+const maxAccess = 256 // length limit of an access key in bytes, enough for rights on a few buckets
 
-// parse reads an access key: the name, and the rights of a derived pair.
+// parse splits an access key into the client's name and, for a derived pair, its rights.
 func parse(access string) (name string, r rights.Rights, err error) {
 	name, encoded, given := strings.Cut(access, separator)
 	if len(access) > maxAccess || auth.CheckName(name) != nil {

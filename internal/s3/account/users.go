@@ -25,10 +25,10 @@ type Users struct{ *client.Session }
 type User struct {
 	Name    string   `json:"name"`
 	Rights  string   `json:"rights"`
-	Secrets []Secret `json:"secrets"` // the newest first, up to maxSecrets; none: the user was removed
+	Secrets []Secret `json:"secrets"` // Secrets lists up to maxSecrets secrets, newest first. It is empty if the user was removed.
 }
 
-// Secret is the secret of a key pair, which only servers can open.
+// Secret is the encrypted secret of a key pair. Only servers can decrypt it.
 type Secret struct {
 	Sealed []byte    `json:"sealed"`
 	Made   time.Time `json:"made"`
@@ -79,7 +79,7 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 	return u.renew(ctx, &User{Name: name, Rights: r.String()}, secret, version)
 }
 
-// Renew gives a user a new secret. The previous secret stays valid unless only is set.
+// Renew gives a user a new secret. The previous secret stays valid unless the parameter only is true.
 func (u Users) Renew(ctx context.Context, name, secret string, only bool) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
@@ -108,7 +108,8 @@ func (u Users) renew(ctx context.Context, user *User, secret string, version foc
 	return u.write(ctx, user, version)
 }
 
-// Remove removes a user. The record stays, so that no derived pair of the name is valid.
+// Remove removes a user. The record stays, so that a derived pair with the same name does not become
+// valid.
 func (u Users) Remove(ctx context.Context, name string) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
@@ -136,7 +137,7 @@ func (u Users) All(ctx context.Context) iter.Seq2[*User, error] {
 	}
 }
 
-// existing reads a user. It fails with NotFound if there is none.
+// existing reads a user's record. It fails with NotFound if the user does not exist.
 func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, error) {
 	if err := auth.CheckName(name); err != nil {
 		return nil, foci.Version{}, err
@@ -148,7 +149,7 @@ func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, 
 	return user, version, err
 }
 
-// read returns the record of a name; nil: it has none.
+// read returns the record of the named user, or nil if there is no such record.
 func (u Users) read(ctx context.Context, name string) (*User, foci.Version, error) {
 	user := new(User)
 	version, err := u.load(ctx, userRecord(name), user)
@@ -162,7 +163,7 @@ func (u Users) write(ctx context.Context, user *User, version foci.Version) erro
 	return u.save(ctx, userRecord(user.Name), user, version)
 }
 
-// load reads a record as JSON. The version is zero if there is none.
+// load reads a record as JSON. The returned version is zero if the record does not exist.
 func (u Users) load(ctx context.Context, n foci.Name, v any) (foci.Version, error) {
 	r, err := u.Get(ctx, n, client.GetOptions{})
 	if err != nil {
@@ -179,7 +180,8 @@ func (u Users) load(ctx context.Context, n foci.Name, v any) (foci.Version, erro
 	return r.Version, err
 }
 
-// save writes a record if it still has the given version, or does not exist if version is zero.
+// save writes a record only if the stored record still has the given version. If version is zero, the
+// record must not exist.
 func (u Users) save(ctx context.Context, n foci.Name, v any, version foci.Version) error {
 	text, err := json.Marshal(v)
 	if err != nil {

@@ -35,7 +35,7 @@ const (
 	XXHash128 Algorithm = "XXHASH128"
 )
 
-// All are the algorithms that are known.
+// All lists the supported algorithms.
 var All = []Algorithm{CRC32, CRC32C, CRC64NVME, SHA1, SHA256, SHA512, MD5, XXHash64, XXHash3, XXHash128}
 
 // Prefix is the prefix of the headers that carry a checksum.
@@ -45,8 +45,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const nvmePolynomial = 0x9a6c9329ac4bc9b5
 
-// Parse finds an algorithm by its name, in upper or lower case. It reports whether it is
-// known.
+// Parse finds an algorithm by its name, in upper or lower case. It reports whether the algorithm is
+// supported.
 func Parse(name string) (Algorithm, bool) {
 	for _, a := range All {
 		if strings.EqualFold(name, string(a)) {
@@ -56,7 +56,7 @@ func Parse(name string) (Algorithm, bool) {
 	return "", false
 }
 
-// Header is the name of the header or trailer with a checksum.
+// Header returns the name of the header or trailer that carries this algorithm's checksum.
 func (a Algorithm) Header() string { return Prefix + strings.ToLower(string(a)) }
 
 // New returns a hash that computes the checksum.
@@ -84,7 +84,7 @@ func (a Algorithm) New() hash.Hash {
 	return sha256.New()
 }
 
-// Valid reports whether text has the form of such a checksum.
+// Valid reports whether text is a well-formed checksum for this algorithm.
 func (a Algorithm) Valid(text string) bool {
 	b, err := base64.StdEncoding.Strict().DecodeString(text)
 	return err == nil && len(b) == a.New().Size()
@@ -99,7 +99,8 @@ type Part struct {
 	Size int64
 }
 
-// Composite is the checksum of the parts' checksums, with their number: "SUM-3".
+// Composite returns the checksum of the parts' checksums, followed by the number of parts, as in
+// "SUM-3".
 func (a Algorithm) Composite(parts []Part) string {
 	h := a.New()
 	for _, p := range parts {
@@ -108,7 +109,8 @@ func (a Algorithm) Composite(parts []Part) string {
 	return encode(h) + "-" + strconv.Itoa(len(parts))
 }
 
-// Whole is the checksum of the joined content of all parts. The algorithm must be linear.
+// Whole returns the checksum of the concatenated content of all parts. [Algorithm.Linear] must be true
+// for the algorithm.
 func (a Algorithm) Whole(parts []Part) string {
 	width, poly := 8, uint64(nvmePolynomial)
 	switch a {

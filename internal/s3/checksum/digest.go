@@ -7,14 +7,14 @@ import (
 	"io"
 )
 
-// Digest reads content and computes its MD5, which is the ETag of an object, and
-// perhaps one other checksum.
+// Digest reads content and computes its MD5, which is the ETag of an object, and optionally one other
+// checksum.
 type Digest struct {
 	from io.Reader
 	md5  hash.Hash
 	kind Algorithm
-	sum  hash.Hash // sum computes kind, or is nil.
-	kept hash.Hash // kept computes Default, or is nil.
+	sum  hash.Hash // sum computes the requested checksum. It is nil if none was requested.
+	kept hash.Hash // kept computes the Default checksum. It is nil unless Keep has enabled it.
 	Size int64     // bytes that were read
 }
 
@@ -27,7 +27,7 @@ func NewDigest(r io.Reader, kind Algorithm) *Digest {
 	return d
 }
 
-// Default is the checksum of content for which the client has named none.
+// Default is the algorithm that is used when the client does not request one.
 const Default = CRC64NVME
 
 // Keep makes d also compute the default checksum. Call it before the first Read.
@@ -37,7 +37,7 @@ func (d *Digest) Keep() {
 	}
 }
 
-// Kept is the default checksum in base64, after Keep.
+// Kept returns the default checksum in base64. Keep must have been called.
 func (d *Digest) Kept() string {
 	if d.kept == nil {
 		return d.Sum()
@@ -71,12 +71,12 @@ func (d *Digest) Read(p []byte) (int, error) {
 // MD5 returns the MD5 of the bytes read so far.
 func (d *Digest) MD5() []byte { return d.md5.Sum(nil) }
 
-// MD5Is reports whether text is the MD5 in base64.
+// MD5Is reports whether text equals the base64-encoded MD5 of the bytes read so far.
 func (d *Digest) MD5Is(text string) bool {
 	return base64.StdEncoding.EncodeToString(d.MD5()) == text
 }
 
-// Sum is the other checksum in base64; "" without one.
+// Sum returns the requested checksum in base64, or "" if no algorithm was requested.
 func (d *Digest) Sum() string {
 	if d.sum == nil {
 		return ""

@@ -22,7 +22,8 @@ func shift(sum, poly uint64, bits int, size int64) uint64 {
 	return sum
 }
 
-// matrix is a linear function of the bits of a CRC: entry i is what bit i becomes.
+// matrix is a linear function of the bits of a CRC: entry i is the function's result for an input in
+// which only bit i is set.
 type matrix [64]uint64
 
 func (m *matrix) times(v uint64) (out uint64) {

@@ -20,7 +20,7 @@ const (
 	writeACL    = "WRITE_ACP"
 )
 
-// Grant lets an access key, or AllUsers, do something.
+// Grant gives one permission to an access key or to AllUsers.
 type Grant struct{ Grantee, Permission string }
 
 // ACL lists the permissions that a bucket's owner grants to others.
@@ -28,7 +28,7 @@ type ACL []Grant
 
 var permissions = []string{FullControl, Read, readACL, Write, writeACL}
 
-// Permitted reports whether a permission is one of S3's.
+// Permitted reports whether permission is a valid S3 ACL permission.
 func Permitted(permission string) bool { return slices.Contains(permissions, permission) }
 
 // canned maps the names of the canned ACLs to their grants.
@@ -38,7 +38,7 @@ var canned = map[string]ACL{
 	"public-read-write": {{AllUsers, Read}, {AllUsers, Write}},
 }
 
-// Canned returns the ACL of a name.
+// Canned returns the canned ACL with the given name.
 func Canned(name string) (ACL, error) {
 	acl, ok := canned[name]
 	switch {

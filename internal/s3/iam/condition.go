@@ -28,8 +28,8 @@ func (c *condition) holds(r *Request) bool {
 	return slices.ContainsFunc(c.tests, func(t test) bool { return t(r, got) }) != c.not
 }
 
-// conditions parses the values of Condition. It omits invalid conditions, which widens the
-// statement. complete reports whether no condition was omitted.
+// conditions parses the values of Condition. It omits invalid conditions, so the statement then
+// matches more requests. complete reports whether no condition was omitted.
 func (p *parser) conditions(values []json.RawMessage, actions []string) (all []condition, complete bool) {
 	if len(values) != 1 || isNull(values[0]) {
 		return nil, len(values) <= 1 // checkMembers reports a repeated Condition

@@ -6,15 +6,16 @@ import (
 	"strings"
 )
 
-// A member is a name of a JSON object with all of its values. encoding/json would keep only
-// the last value of a repeated name, which can turn a Deny into an Allow.
+// A member is one name within a JSON object, together with every value given for that name.
+// encoding/json would keep only the last value of a repeated name, which can turn a Deny into an
+// Allow.
 type member struct {
 	name   string
 	values []json.RawMessage
 }
 
-// object is a JSON object, in the order of the text. Names that differ only in letter case
-// are the same member.
+// object holds the members of a JSON object, in the order in which they appear in the text. Names that
+// differ only in letter case are the same member.
 type object []member
 
 // parseObject splits valid JSON into members. It reports false if text is not an object.
@@ -43,7 +44,7 @@ func parseObject(text []byte) (object, bool) {
 	return o, true
 }
 
-// get returns every value of a name.
+// get returns all values of the member with the given name.
 func (o object) get(name string) []json.RawMessage {
 	for _, m := range o {
 		if strings.EqualFold(m.name, name) {

@@ -21,7 +21,7 @@ const (
 
 // keyInfo describes a condition key.
 type keyInfo struct {
-	// types are the types that the key can be compared as, besides a string.
+	// types is the set of types, other than string, as which the key can be compared.
 	types dataType
 	// actions are the actions that define the key. Nil means all actions.
 	actions []string
@@ -62,8 +62,8 @@ var unsupportedKeys = strings.Fields(`
 	s3:access s3:authtype s3:buckettag s3:dataaccesspoint s3:existing s3:if- s3:inventory s3:job s3:location s3:object
 	s3:request s3:resource s3:signature s3:tls s3:x-amz-`)
 
-// unknownKey returns the error for a key that is not in keys. A key that AWS refuses too
-// gets AWS's message.
+// unknownKey returns the error for a key that is not in keys. If AWS also refuses the key, the error
+// has AWS's message.
 func unknownKey(name string) error {
 	key := strings.ToLower(name)
 	service, _, _ := strings.Cut(key, ":")

@@ -68,7 +68,8 @@ func (p *parser) failed(err error) bool {
 	return err != nil
 }
 
-// denyAll replaces text that is too malformed to tell whether it is a Deny.
+// denyAll is a statement that denies every request. It replaces policy text that is so malformed that
+// the parser cannot tell whether it is a Deny.
 var denyAll = statement{deny: true, principals: []string{everybody}, actions: []pattern{anything}, resources: []pattern{anything}}
 
 func (p *parser) policy(text []byte) *Policy {

@@ -123,8 +123,8 @@ func (p pattern) resolve(r *Request) (pattern, bool) {
 	return p, true
 }
 
-// match reports whether text matches a resolved pattern. Only the last "*" is ever retried,
-// so the time is at most proportional to the product of both lengths.
+// match reports whether text matches a resolved pattern. Only the last "*" is ever retried, so the
+// time is at most proportional to the length of the pattern times the length of the text.
 func (p pattern) match(text string) bool {
 	star, retry := -1, ""
 	for i := 0; i < len(p) || text != ""; {

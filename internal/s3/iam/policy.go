@@ -53,7 +53,7 @@ const (
 	Denied                  // a Deny matches, which overrides rights and ACLs too
 )
 
-// Decide evaluates the policy for a request. A nil policy is silent.
+// Decide evaluates the policy for a request. For a nil policy, the decision is Silent.
 func (p *Policy) Decide(r *Request) Decision {
 	d := Silent
 	if p == nil {

@@ -68,7 +68,8 @@ var (
 	errWithdrawn = errors.New("the rule was changed or deleted")
 )
 
-// Run applies the rules in order. An error ends only the action that met it; Run returns all errors.
+// Run applies the rules in order. An error stops only the action in which it occurred; Run returns all
+// errors.
 func (b *Bucket) Run(ctx context.Context, rules []s3xml.LifecycleRule) error {
 	var errs []error
 	for i := range rules {
@@ -93,8 +94,8 @@ func (b *Bucket) inForce(ctx context.Context, r *s3xml.LifecycleRule) error {
 	return err
 }
 
-// due reports whether a number of days has passed, counted from the next midnight UTC. Zero days
-// are never due. It divides instead of multiplying, because days may not fit a time.Duration.
+// due reports whether a number of days has passed, counted from the next midnight UTC. It returns
+// false if days is zero. It divides instead of multiplying, because days may not fit a time.Duration.
 func (b *Bucket) due(since time.Time, days int) bool {
 	const day = 24 * time.Hour
 	midnight := since.Add(day - 1).Truncate(day)
@@ -190,8 +191,8 @@ func (b *Bucket) expireHistory(ctx context.Context, r *s3xml.LifecycleRule, n fo
 	if r.ExpireMarkers && h.Marker != nil && len(h.Noncurrent) == 0 {
 		return b.expireEntry(ctx, r, h.Marker)
 	}
-	// The oldest version goes first, so that an interrupted run leaves every remaining version
-	// with its successor.
+	// Remove the oldest version first, so that every version that remains after an interrupted run
+	// still has its successor.
 	for newer, v := range slices.Backward(h.Noncurrent) {
 		if newer >= r.KeepNoncurrent && b.due(v.Since, r.NoncurrentDays) {
 			if err := b.expireEntry(ctx, r, v.Entry); err != nil {

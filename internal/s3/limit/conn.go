@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A client is disconnected if it transfers less than paceBytes within one stall timeout of waiting
-// by the gateway. The default stall timeout is StallTimeout.
+// A client is disconnected if it transfers less than paceBytes while the gateway waits for it for one
+// stall timeout. The default stall timeout is StallTimeout.
 const (
 	paceBytes    = 64 << 10
 	StallTimeout = time.Minute

@@ -14,7 +14,8 @@ const (
 	minCharge = 64 << 10
 	// reviewEvery is how often a gate looks for slow senders while requests wait.
 	reviewEvery = 100 * time.Millisecond
-	// busyPeriod is the period over which a request in the slow pool is measured.
+	// busyPeriod is the period over which the gate measures whether a request in the slow pool is
+	// busy; see [Gate].
 	busyPeriod = 500 * time.Millisecond
 	// A sender can be evicted if it sends less than evictBytes per evictAfter of waiting time.
 	evictAfter = 5 * time.Second
@@ -40,8 +41,8 @@ type GateConfig struct {
 //  2. If the slow pool is full, a request that sends less than 256 KiB/s is evicted.
 //
 // Requests in the slow pool are never evicted, so some uploads finish even if all senders are slow.
-// While such a request spends most of its time waiting for the cluster, it counts as busy and
-// delays further admissions as if it had not moved.
+// While such a request spends most of its time waiting for the cluster, it counts as busy. Its memory
+// then counts against the main limit again, which delays further admissions.
 type Gate struct {
 	cfg GateConfig
 
@@ -67,7 +68,7 @@ type Ticket struct {
 	pool    *int64    // pool is the counter that includes size, or nil while the ticket waits.
 	busy    bool      // busy reports whether busyHeld includes size.
 	since   time.Time // since is the start of the period in which the sender is measured.
-	mark    progress  // mark is the progress of body at since.
+	mark    progress  // mark is the body's progress at the start of that period.
 }
 
 // NewGate returns a gate with the given limits.

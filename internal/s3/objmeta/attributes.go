@@ -28,7 +28,7 @@ type Attributes struct {
 	ContentLanguage    string            `json:"content_language,omitempty"`
 	Metadata           map[string]string `json:"metadata,omitempty"`
 	Expires            string            `json:"expires,omitempty"`
-	Tags               string            `json:"tags,omitempty"` // as in a query: a=1&b=2
+	Tags               string            `json:"tags,omitempty"` // URL-encoded like a query string: a=1&b=2
 	Redirect           string            `json:"redirect,omitempty"`
 	Version            string            `json:"version,omitempty"`  // the S3 version ID; empty for the null version
 	Written            int64             `json:"written,omitempty"`  // original write time in ns since 1970, if the content was stored again; otherwise 0
@@ -58,8 +58,9 @@ func ContentOf(d *checksum.Digest) Content {
 }
 
 // Of decodes the metadata of an object. The attributes are empty if another program wrote the
-// metadata. If the object has been appended to, Of drops the stale Content fields. A plain append
-// shows in info.Appends. A conditional append leaves a single record and shows only in the size.
+// metadata. If the object has been appended to, Of drops the stale Content fields. A plain append is
+// detected through info.Appends. A conditional append leaves a single record, so it is detected only
+// through the changed size.
 func Of(info *client.Info) *Attributes {
 	a := new(Attributes)
 	if len(info.Meta) == 0 || json.Unmarshal(info.Meta, a) != nil {
@@ -100,7 +101,7 @@ func (a *Attributes) ID() string { return cmp.Or(a.Version, Null) }
 // Null is the version ID of an object that was written while versioning was not enabled.
 const Null = "null"
 
-// maxMetadata is how many bytes of names and values a client may add.
+// maxMetadata limits the total size of the names and values of user-defined metadata, in bytes.
 const maxMetadata = 2 << 10
 
 const metaPrefix = "X-Amz-Meta-"
@@ -167,12 +168,12 @@ func (a *Attributes) ETag(info *client.Info) string {
 	return hex.EncodeToString(a.MD5)
 }
 
-// Modified is when the object was written.
+// Modified returns the time at which the object was written.
 func (a *Attributes) Modified(info *client.Info) time.Time {
 	return time.Unix(0, cmp.Or(a.Written, info.Version.Time))
 }
 
-// ShowSum writes the checksum of the whole content.
+// ShowSum sets the response headers for the checksum of the whole content.
 func (a *Attributes) ShowSum(h http.Header) {
 	if a.Sum != "" {
 		h.Set(a.Algorithm.Header(), a.Sum)

@@ -46,7 +46,7 @@ func names(list, etag string) bool {
 	return false
 }
 
-// TimeIn reads a time in a header. It reports whether there is one.
+// TimeIn parses the time in the named header, and reports whether the header holds a valid time.
 func TimeIn(h http.Header, name string) (time.Time, bool) {
 	text := h.Get(name)
 	if text == "" { // Parsing "" would allocate three errors.

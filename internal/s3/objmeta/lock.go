@@ -10,7 +10,7 @@ import (
 
 const lockPrefix = "X-Amz-Object-Lock-"
 
-// CheckLock fails for headers that would lock the object: no bucket has object lock.
+// CheckLock fails if the headers ask to lock the object, because Foci does not support S3 Object Lock.
 func CheckLock(h http.Header, now time.Time) error {
 	mode, until, hold := h.Get(lockPrefix+"Mode"), h.Get(lockPrefix+"Retain-Until-Date"), h.Get(lockPrefix+"Legal-Hold")
 	wrong := func(name, value, why string) error {

@@ -21,7 +21,7 @@ type Range struct {
 	text        string
 }
 
-// Wanted is the range of a request; nil: the whole object.
+// Wanted returns the range that a request asks for, or nil for the whole object.
 func Wanted(h http.Header, query url.Values) (*Range, error) {
 	header := h.Get("Range")
 	if !query.Has("partNumber") {
@@ -113,7 +113,7 @@ func resolvePart(number int, h http.Header, info *client.Info, a *Attributes) (f
 	return from, length, nil
 }
 
-// Bounded reports whether a range has a first and a last byte.
+// Bounded reports whether the range specifies both its first and its last byte.
 func (s *Range) Bounded() bool { return s != nil && s.suffix == 0 && s.last < 1<<63-1 }
 
 // Exactly returns the bytes that a FIRST-LAST range selects. ok is false unless the range has that

@@ -17,7 +17,7 @@ type Sizes []struct {
 // MaxSizes is the largest number of runs that fits into an object's metadata.
 const MaxSizes = 100
 
-// String is the text form.
+// String encodes the sizes in the format that [ParseSizes] accepts.
 func (p Sizes) String() string {
 	var words []string
 	for _, s := range p {
@@ -42,7 +42,7 @@ func ParseSizes(text string) (Sizes, error) {
 	return p, nil
 }
 
-// Add adds parts at the end.
+// Add appends the given number of parts of one size.
 func (p Sizes) Add(size int64, times int) Sizes {
 	if n := len(p); n > 0 && p[n-1].size == size {
 		p[n-1].times += times
@@ -54,7 +54,7 @@ func (p Sizes) Add(size int64, times int) Sizes {
 	}{size, times})
 }
 
-// Count is how many parts there are.
+// Count returns the number of parts.
 func (p Sizes) Count() (n int) {
 	for _, s := range p {
 		n += s.times
@@ -62,7 +62,7 @@ func (p Sizes) Count() (n int) {
 	return n
 }
 
-// Find is where part number begins, and how long it is.
+// Find returns the offset and the length of the part with the given number.
 func (p Sizes) Find(number int) (from, length int64, ok bool) {
 	for _, s := range p {
 		if number <= s.times {

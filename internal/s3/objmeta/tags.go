@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// How many tags an object and a bucket may have.
+// The maximum numbers of tags on an object and on a bucket.
 const (
 	MaxTags       = 10
 	MaxBucketTags = 50
@@ -24,7 +24,8 @@ func ParseTags(text string) (url.Values, error) {
 	return tags, CheckTags(tags, MaxTags, "Object tags cannot be greater than 10")
 }
 
-// CheckTags validates tags. If there are more than most, it fails with the message many.
+// CheckTags validates tags. The parameter most limits the number of tags, and the parameter many is
+// the error message for exceeding that limit.
 func CheckTags(tags url.Values, most int, many string) error {
 	count := 0
 	for name, values := range tags {

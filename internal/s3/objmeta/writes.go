@@ -18,7 +18,7 @@ type Expected struct {
 	Missing  error // Missing is the error if the object does not exist. If it is nil, the condition then holds.
 }
 
-// ExpectedBy reads the conditions of a put; nil: it has none.
+// ExpectedBy parses the conditional headers of a put. It returns nil if there are none.
 func ExpectedBy(h http.Header) (*Expected, error) {
 	none, match := h.Values("If-None-Match"), h.Values("If-Match")
 	switch {
@@ -34,7 +34,8 @@ func ExpectedBy(h http.Header) (*Expected, error) {
 	return &Expected{ETag: match[0], Missing: s3err.NoSuchKey}, nil
 }
 
-// ExpectedByDelete reads the conditions of DeleteObject, which hold if there is no object.
+// ExpectedByDelete parses the conditions of DeleteObject. These conditions count as met if the object
+// does not exist.
 func ExpectedByDelete(etag, size, modified string) (*Expected, error) {
 	if etag == "" && size == "" && modified == "" {
 		return nil, nil

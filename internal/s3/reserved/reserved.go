@@ -12,7 +12,8 @@ import (
 // Bucket holds all records. Only members and administrators can read or write it.
 const Bucket = "foci.s3"
 
-// Key prefixes of the records of which a bucket has at most one. The bucket's name follows.
+// A bucket has at most one record with each of these key prefixes. The record's key is the prefix
+// followed by the bucket's name.
 const (
 	// Marker is an empty record that keeps a bucket in existence while it has no objects.
 	Marker = "bucket/"
@@ -26,7 +27,8 @@ const (
 	Versioning = "versioning/"
 )
 
-// Key prefixes of the records of which a bucket has many. The bucket's name and a slash follow.
+// A bucket can have many records with each of these key prefixes. In the record's key, the prefix is
+// followed by the bucket's name and a slash.
 const (
 	Uploads  = "upload/"
 	Versions = "old/"

@@ -33,7 +33,7 @@ func (f *Fault) Error() string {
 	return f.Code + ": " + f.Msg
 }
 
-// Is reports whether another error is the same fault, with any message and details.
+// Is reports whether other is the same kind of fault as f, ignoring the message and details.
 func (f *Fault) Is(other error) bool {
 	o, ok := other.(*Fault)
 	return ok && o.Code == f.Code && o.Status == f.Status
@@ -42,21 +42,21 @@ func (f *Fault) Is(other error) bool {
 // Unwrap returns the cause.
 func (f *Fault) Unwrap() error { return f.Err }
 
-// With returns the same fault with another message.
+// With returns a copy of f with a different message.
 func (f *Fault) With(format string, args ...any) *Fault {
 	more := *f
 	more.Msg = fmt.Sprintf(format, args...)
 	return &more
 }
 
-// Because returns the same fault with its cause.
+// Because returns a copy of f with err as its cause.
 func (f *Fault) Because(err error) *Fault {
 	more := *f
 	more.Err = err
 	return &more
 }
 
-// About returns the same fault with one more detail.
+// About returns a copy of f with one more detail.
 func (f *Fault) About(name string, value any) *Fault {
 	more := *f
 	more.Details = append(slices.Clip(f.Details), Detail{xml.Name{Local: name}, fmt.Sprint(value)})

@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// CORSRule allows some cross-origin requests from some origins.
+// CORSRule is one rule of a bucket's CORS configuration. It lists the allowed origins, methods and
+// headers.
 type CORSRule struct {
 	AllowedOrigin []string
 	AllowedMethod []string
@@ -64,7 +65,7 @@ func (r *CORSRule) check() error {
 	return nil
 }
 
-// IsCORSMethod reports whether a rule may allow a method.
+// IsCORSMethod reports whether m is an HTTP method that a CORS rule can list.
 func IsCORSMethod(m string) bool {
 	return slices.Contains([]string{"GET", "PUT", "HEAD", "POST", "DELETE"}, m)
 }
@@ -84,7 +85,7 @@ func (r *CORSRule) Allows(origin, method string, headers []string) bool {
 		})
 }
 
-// matches compares with a pattern in which one "*" stands for any text.
+// matches reports whether text matches a pattern in which one "*" stands for any text.
 func matches(pattern, text string) bool {
 	before, after, star := strings.Cut(pattern, "*")
 	if !star {

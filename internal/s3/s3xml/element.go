@@ -36,7 +36,7 @@ func (e *element) children() []*element {
 	return e.Children
 }
 
-// child returns the first child with a name, or nil.
+// child returns the first child with the given name, or nil.
 func (e *element) child(name string) *element {
 	for _, c := range e.children() {
 		if c.name() == name {

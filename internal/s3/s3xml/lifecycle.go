@@ -27,8 +27,8 @@ type LifecycleRule struct {
 	KeepNoncurrent int       // KeepNoncurrent is how many noncurrent versions are exempt from NoncurrentDays.
 	AbortDays      int       // AbortDays is the age at which an open multipart upload is aborted.
 
-	// Problem is why the rule must be refused, or nil. A rule with a problem gets the
-	// interpretation that deletes the least, which usually disables the rule.
+	// Problem is why the rule must be refused, or nil. A rule with a problem is interpreted so that it
+	// deletes as little as possible, which usually means that it is disabled.
 	Problem error
 }
 
@@ -78,7 +78,7 @@ func ReadStoredLifecycle(r io.Reader) ([]LifecycleRule, error) {
 	if len(rules) == 0 {
 		return nil, s3err.MalformedXML.With("a lifecycle configuration needs at least one <Rule>")
 	}
-	if stray != nil { // It may have been meant to restrict any of the rules.
+	if stray != nil { // The stray element may have been meant to restrict any of the rules.
 		for i := range rules {
 			rules[i].disable(stray)
 		}
@@ -122,10 +122,10 @@ func parseRule(e *element) LifecycleRule {
 	return r
 }
 
-// refuse records a problem that leaves the rule with a safe reading.
+// refuse records a problem with a rule that can still be applied safely.
 func (r *LifecycleRule) refuse(err error) { r.Problem = cmp.Or(r.Problem, err) }
 
-// disable records a problem that leaves the rule's intent unknown.
+// disable records a problem that makes the rule's intent unclear, and disables the rule.
 func (r *LifecycleRule) disable(err error) {
 	r.Enabled = false
 	r.refuse(err)

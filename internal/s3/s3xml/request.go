@@ -8,14 +8,14 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Bounds of requests.
+// Size limits for request bodies.
 const (
 	maxBody    = 8 << 20 // 10,000 parts with checksums, or 1,000 keys of escaped characters
 	MaxDeletes = 1000
 	maxDepth   = 8
 )
 
-// Delete asks to remove several objects.
+// Delete is the body of a DeleteObjects request.
 type Delete struct {
 	Quiet   bool
 	Objects []Victim
@@ -26,7 +26,7 @@ type Victim struct {
 	Key       string
 	VersionID string `xml:"VersionId"`
 
-	// Conditions.
+	// The remaining fields are optional preconditions for the deletion.
 	ETag             string
 	LastModifiedTime string
 	Size             string
@@ -58,7 +58,7 @@ type Part struct {
 	Checksums
 }
 
-// ReadComplete reads the body of CompleteMultipartUpload, with up to limit parts.
+// ReadComplete reads the body of CompleteMultipartUpload, which may list at most limit parts.
 func ReadComplete(r io.Reader, limit int) ([]Part, error) {
 	var parts []Part
 	err := read(r, "CompleteMultipartUpload", func(x *xml.Decoder, e *xml.StartElement) error {
@@ -95,8 +95,8 @@ func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 	return tags, err
 }
 
-// read calls each for every child of the root element. It fails with MalformedXML if the document
-// is invalid. The cause is io.EOF if the body is empty.
+// read invokes the callback each for every child of the root element. It fails with MalformedXML if
+// the document is invalid. The cause is io.EOF if the body is empty.
 func read(r io.Reader, root string, each func(*xml.Decoder, *xml.StartElement) error) error {
 	limited := &io.LimitedReader{R: r, N: maxBody + 1}
 	x := xml.NewTokenDecoder(&shallow{in: xml.NewDecoder(limited)})
@@ -131,13 +131,13 @@ func walk(x *xml.Decoder, root string, each func(*xml.Decoder, *xml.StartElement
 				return err
 			}
 		case xml.EndElement:
-			return nil // This ends the root; each has consumed the children's end tags.
+			return nil // This is the root's end tag, because the callback consumes the children's end tags.
 		}
 	}
 }
 
-// shallow refuses documents that are nested deeper than any of S3's: the decoder keeps
-// all open elements in memory.
+// shallow rejects documents that are nested more deeply than any valid S3 request. The limit is needed
+// because the decoder keeps all open elements in memory.
 type shallow struct {
 	in    *xml.Decoder
 	depth int

@@ -21,7 +21,7 @@ func (t Time) append(b []byte) []byte {
 	return time.Time(t).UTC().AppendFormat(b, "2006-01-02T15:04:05.000Z")
 }
 
-// Error is the body of each error.
+// Error is the body of an error response.
 type Error struct {
 	XMLName   xml.Name `xml:"Error"`
 	Code      string
@@ -64,12 +64,12 @@ type Listing struct {
 	XMLName               xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListBucketResult"`
 	Name                  string
 	Prefix                string `xml:",omitempty"`
-	Marker                string `xml:",omitempty"` // version 1
+	Marker                string `xml:",omitempty"` // used only by version 1 of ListObjects
 	NextMarker            string `xml:",omitempty"`
 	StartAfter            string `xml:",omitempty"`
 	ContinuationToken     string `xml:",omitempty"`
 	NextContinuationToken string `xml:",omitempty"`
-	KeyCount              *int   // version 2
+	KeyCount              *int   // used only by ListObjectsV2
 	MaxKeys               int
 	Delimiter             string `xml:",omitempty"`
 	EncodingType          string `xml:",omitempty"`
@@ -78,8 +78,8 @@ type Listing struct {
 	CommonPrefixes        []Prefix
 }
 
-// Write encodes o as a Contents element of a Listing. It avoids package xml, which takes six times
-// as long, because a page has up to 1,000 elements.
+// Write encodes o as a Contents element of a Listing. A page has up to 1,000 such elements, so Write
+// avoids package xml, which takes six times as long.
 func (o *Object) Write(b *bytes.Buffer) {
 	b.WriteString("<Contents>")
 	writeElement(b, "Key", o.Key)
@@ -133,7 +133,7 @@ type Deleted struct {
 	Errors  []NotDeleted `xml:"Error"`
 }
 
-// DeletedKey is a key that was removed, or a version of it.
+// DeletedKey is a key, or a version of a key, that was deleted.
 type DeletedKey struct {
 	Key             string
 	VersionID       string `xml:"VersionId,omitempty"`

@@ -9,7 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Versioning is the response to GetBucketVersioning for buckets that never had it.
+// Versioning is the response to GetBucketVersioning for a bucket whose versioning was never
+// configured.
 type Versioning struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
 }
@@ -71,7 +72,7 @@ type ACL struct {
 	Grants  []grant `xml:"AccessControlList>Grant"`
 }
 
-// grant is what one grantee may do.
+// grant is one permission of one grantee.
 type grant struct {
 	Grantee    grantee
 	Permission string
@@ -101,7 +102,7 @@ func NewACL(o Owner, others iam.ACL) *ACL {
 	return a
 }
 
-// maxGrants bounds an ACL.
+// maxGrants limits the number of grants in an ACL.
 const maxGrants = 100
 
 // ReadACL reads the body of PutBucketAcl and returns the grants to everyone except the owner.

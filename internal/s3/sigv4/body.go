@@ -38,7 +38,7 @@ func (c *Claim) Body(r io.Reader) Body {
 	return Body{d, d.trailer}
 }
 
-// hashed is a body whose hash is in the request.
+// hashed reads a body and verifies it against the hash that the request declares.
 type hashed struct {
 	r    io.Reader
 	sum  hash.Hash

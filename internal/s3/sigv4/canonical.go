@@ -111,8 +111,8 @@ func canonicalQuery(b *strings.Builder, raw string) error {
 	return nil
 }
 
-// comparePairs orders by name, then by value: "a=" is before "a-b=", although "-" is
-// before "=".
+// comparePairs orders name=value pairs by name and then by value. For example, "a=" sorts before
+// "a-b=", although "-" sorts before "=".
 func comparePairs(x, y string) int {
 	xName, xValue, _ := strings.Cut(x, "=")
 	yName, yValue, _ := strings.Cut(y, "=")
@@ -124,7 +124,7 @@ func comparePairs(x, y string) int {
 
 const upperHex = "0123456789ABCDEF"
 
-// escape writes s with everything but unreserved characters as %XX.
+// escape writes s, encoding every byte that is not an unreserved character as %XX.
 func escape(b *strings.Builder, s string, path bool) {
 	for i := range len(s) {
 		switch c := s[i]; {

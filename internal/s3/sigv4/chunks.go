@@ -35,9 +35,9 @@ type chunks struct {
 	left    int64     // left is the number of unread bytes in the current chunk.
 	size    int64     // size is the size of the current chunk.
 	count   int       // count is the number of chunks so far.
-	open    bool      // a chunk is being read
+	open    bool      // open reports whether a chunk is being read.
 	short   bool      // short reports that the chunk is below minChunk and must be the last.
-	trails  bool      // trailers follow
+	trails  bool      // trails reports whether trailers follow the last chunk.
 	trailer http.Header
 	err     error
 }
@@ -63,7 +63,8 @@ func (d *chunks) Read(p []byte) (int, error) {
 	return n, d.err
 }
 
-// next ends a chunk and begins the next one. It returns io.EOF after the last one.
+// next finishes the current chunk and starts reading the next chunk. It returns io.EOF after the last
+// chunk.
 func (d *chunks) next() error {
 	if d.open {
 		if line, err := d.line(); err != nil || line != "" {
@@ -101,7 +102,7 @@ func (d *chunks) next() error {
 	return d.end()
 }
 
-// verify compares the signature of the chunk that was read.
+// verify checks the signature of the chunk that was just read.
 func (d *chunks) verify() error {
 	if d.claim == nil {
 		return nil
@@ -160,7 +161,7 @@ func (d *chunks) verifyTrailers(signed, own string) error {
 	return io.EOF
 }
 
-// line reads a line of limited length, without its end.
+// line reads a line of limited length, and returns it without the line ending.
 func (d *chunks) line() (string, error) {
 	var b []byte
 	for len(b) <= maxLine {

@@ -16,12 +16,12 @@ const (
 	terminal  = "aws4_request"
 	timestamp = "20060102T150405Z"
 
-	maxSkew    = 15 * time.Minute // between a request's clock and the server's
-	maxExpires = 7 * 24 * 60 * 60 // seconds, of a presigned URL
-	maxSigned  = 256              // names of signed headers
+	maxSkew    = 15 * time.Minute // largest allowed difference between a request's time and the server's clock
+	maxExpires = 7 * 24 * 60 * 60 // longest lifetime of a presigned URL, in seconds
+	maxSigned  = 256              // maximum number of signed headers
 )
 
-// Payloads whose hash is not in the request.
+// These values replace the payload hash in a request that does not declare the hash of its body.
 const (
 	unsigned         = "UNSIGNED-PAYLOAD"
 	streaming        = "STREAMING-"
@@ -37,10 +37,10 @@ type Claim struct {
 
 	date      string // yyyymmdd
 	region    string // any region is accepted
-	time      string // as in timestamp
+	time      string // the request's time, in the format of the constant timestamp
 	headers   []string
 	signature string
-	payload   string // hash of the body in hex, or how it is signed
+	payload   string // hash of the body in hex, or a keyword that says how the body is signed
 
 	key []byte // key is the signing key, set by Verify.
 }
@@ -87,7 +87,7 @@ func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
 	return c, c.checkTime(now, expires)
 }
 
-// Anonymous is the claim of an unsigned request.
+// Anonymous returns the claim for an unsigned request.
 func Anonymous(r *http.Request) (*Claim, error) {
 	c := &Claim{payload: cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), unsigned)}
 	if c.Streams() && c.payload != unsignedTrailer {
@@ -111,7 +111,7 @@ func isHash(s string) bool {
 	return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-// checkTime compares the time of a claim with the server's.
+// checkTime validates the claim's time against the server's clock.
 func (c *Claim) checkTime(now time.Time, expires time.Duration) error {
 	at, err := time.Parse(timestamp, c.time)
 	switch {

@@ -59,7 +59,7 @@ func parseHeader(text string) (*Claim, error) {
 	return c, nil
 }
 
-// parseQuery reads the parameters of a presigned URL, and for how long it is valid.
+// parseQuery parses the parameters of a presigned URL, and also returns how long the URL is valid.
 func parseQuery(q url.Values) (*Claim, time.Duration, error) {
 	switch a := q.Get("X-Amz-Algorithm"); {
 	case a == algorithm:

@@ -21,7 +21,7 @@ type Policy struct {
 	fields map[string]string
 }
 
-// signed are the fields of a signed form.
+// signed lists the fields that a signed form must have.
 var signed = [...]string{"policy", "x-amz-signature", "x-amz-credential", "x-amz-date", "x-amz-algorithm"}
 
 // ParsePolicy parses the policy in a form's fields and checks the other fields against it. The
@@ -86,7 +86,7 @@ func invalidPolicy(format string, args ...any) error {
 	return s3err.InvalidPolicy.With("Invalid Policy: "+format, args...)
 }
 
-// read returns the conditions of the policy, unless it has expired.
+// read returns the policy's conditions. It fails if the policy has expired.
 func (p *Policy) read(now time.Time) ([]json.RawMessage, error) {
 	if p.text == "" {
 		return nil, invalidPolicy("Expecting '{' but found End-of-Input")

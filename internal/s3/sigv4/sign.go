@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Sign signs a request in its header, as a client does. payload is the hash of the body in
-// hexadecimal, or "" for a body that is not signed.
+// Sign adds an Authorization header to a request, as an S3 client does. payload is the hash of the
+// body in hexadecimal, or "" for a body that is not signed.
 func Sign(r *http.Request, access, secret, payload string, now time.Time) {
 	if payload == "" {
 		payload = unsigned
@@ -34,7 +34,7 @@ func Sign(r *http.Request, access, secret, payload string, now time.Time) {
 	r.Header.Set("Authorization", algorithm+" Credential="+access+"/"+c.scopeText()+",SignedHeaders="+strings.Join(c.headers, ";")+",Signature="+hex.EncodeToString(own))
 }
 
-// SignPolicy returns the fields that sign the policy of a form, which is in base64.
+// SignPolicy signs a base64-encoded POST policy and returns the form fields that carry the signature.
 func SignPolicy(policy, access, secret string, now time.Time) map[string]string {
 	at := now.UTC().Format(timestamp)
 	c := &Claim{date: at[:8], region: "us-east-1"}

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Verify fails unless one of the secrets has signed the request. Several are valid while
-// keys are rotated.
+// Verify fails unless one of the secrets has signed the request. Several secrets are valid during a
+// key rotation.
 func (c *Claim) Verify(r *http.Request, secrets *Secrets) error {
 	if err := c.checkSigned(r); err != nil {
 		return err
@@ -89,7 +89,8 @@ func sign(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// equal compares a signature in hexadecimal in constant time.
+// equal reports whether the hexadecimal signature in text equals want. The comparison takes constant
+// time.
 func equal(text string, want []byte) bool {
 	got, err := hex.DecodeString(text)
 	return err == nil && hmac.Equal(got, want)

@@ -31,9 +31,9 @@ func stem(key string) string {
 	return ""
 }
 
-// InKeyOrder yields the records of a kind that follow a position, ordered by their objects' keys.
-// list yields records by name, starting after the given name, and at returns a record's position.
-// The records of keys with the same stem are sorted in memory.
+// InKeyOrder yields the records of a kind that follow a position, ordered by their objects' keys. The
+// callback list yields records by name, starting after the given name. The callback at returns a
+// record's position. The records of keys with the same stem are sorted in memory.
 func InKeyOrder[T any](kind string, from Position, list func(after string) iter.Seq2[T, error], at func(T) Position) iter.Seq2[T, error] {
 	after := from.Record
 	if s := stem(from.Object.Key); s != "" {

@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
-// Reserved is the bucket with the records of S3: only the cluster reads and writes it.
+// Reserved is the bucket that holds the S3 gateway's records. Only members and administrators can read
+// or write it.
 const Reserved = reserved.Bucket
 
 const (
@@ -23,7 +24,7 @@ const (
 	idLen   = 32
 )
 
-// maxKey is how many bytes of an escaped key fit the key of a record.
+// maxKey is how many bytes of an escaped object key fit into a record's key.
 const maxKey = foci.MaxKeyLen - len(uploads) - foci.MaxBucketLen - len("/") - len(end) - len(clipped) - idLen
 
 // newID returns a new upload ID. It starts with the time, so the uploads of one key sort by age.
@@ -70,7 +71,7 @@ func Record(kind string, n foci.Name, id string) foci.Name {
 	return foci.Name{Bucket: Reserved, Key: text + id}
 }
 
-// parseRecord is Split for uploads.
+// parseRecord is like [Split], for the record of an upload.
 func parseRecord(text string) (key, id string, ok bool) {
 	key, id, ok = Split(text)
 	return key, id, ok && validID(id)
@@ -93,8 +94,8 @@ func Split(text string) (key, id string, ok bool) {
 // Clipped reports whether the object's key is truncated in the record's name.
 func Clipped(record foci.Name) bool { return strings.Contains(record.Key, end+clipped) }
 
-// From returns the prefix with which to list the records of a kind whose object keys begin with
-// prefix.
+// From returns the listing prefix that selects the records of the given kind for the objects whose
+// keys begin with prefix.
 func From(kind, bucket, prefix string) string {
 	text, _ := escape(prefix)
 	return kind + bucket + "/" + text

@@ -26,7 +26,7 @@ type Upload struct {
 	Began time.Time `json:"-"`
 
 	Key       string             `json:"key"`
-	Object    json.RawMessage    `json:"object"` // attributes of the future object
+	Object    json.RawMessage    `json:"object"` // attributes that the object gets when the upload is completed
 	Algorithm checksum.Algorithm `json:"checksum,omitempty"`
 	Whole     bool               `json:"whole,omitempty"` // the checksum type is FULL_OBJECT, not COMPOSITE
 
@@ -48,7 +48,7 @@ func (s Store) Begin(ctx context.Context, u *Upload) error {
 	return err
 }
 
-// Find returns an open upload. It fails with NoSuchUpload.
+// Find returns an open upload. It fails with NoSuchUpload if the upload does not exist.
 func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error) {
 	if !validID(id) {
 		return nil, s3err.NoSuchUpload
@@ -95,7 +95,7 @@ func (s Store) AddPart(ctx context.Context, id string, p *Part) error {
 	return nil
 }
 
-// Parts yields the parts of an upload above a number, in order.
+// Parts yields, in order, the parts of an upload whose numbers are greater than the given number.
 func (s Store) Parts(ctx context.Context, id string, above int) iter.Seq2[*Part, error] {
 	prefix := parts + id + "/"
 	return func(yield func(*Part, error) bool) {
@@ -139,12 +139,13 @@ func (s Store) Forget(ctx context.Context, id string) error {
 	return s.removeAll(ctx, parts+id+"/", time.Time{})
 }
 
-// ForgetBefore removes the records of all parts that are older than a time. The uploads stay open.
+// ForgetBefore removes the records of all parts that are older than the given time. The uploads stay
+// open.
 func (s Store) ForgetBefore(ctx context.Context, before time.Time) error {
 	return s.removeAll(ctx, parts, before)
 }
 
-// Expire removes the records of uploads and parts that are older than a time.
+// Expire removes the records of uploads and parts that are older than the given time.
 func (s Store) Expire(ctx context.Context, before time.Time) error {
 	for _, prefix := range [...]string{uploads, parts} {
 		if err := s.removeAll(ctx, prefix, before); err != nil {
@@ -154,8 +155,8 @@ func (s Store) Expire(ctx context.Context, before time.Time) error {
 	return nil
 }
 
-// removeAll removes the records with a prefix that are older than before, or all of them if before
-// is zero.
+// removeAll removes the records that have the given prefix and are older than the given time. If that
+// time is zero, it removes all records with the prefix.
 func (s Store) removeAll(ctx context.Context, prefix string, before time.Time) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(removesAtOnce)

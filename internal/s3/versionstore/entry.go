@@ -84,8 +84,8 @@ func parse(bucket string, item client.Item) (*Entry, error) {
 	}, nil
 }
 
-// List yields the records of objects whose keys begin with prefix, by key and newest first. It
-// starts after key or, if id is not empty, after that version of key.
+// List yields the records of objects whose keys begin with prefix, by key and newest first. It starts
+// after the given key. If id is not empty, it starts after the key's version with that ID.
 func (s Store) List(ctx context.Context, bucket, prefix, key, id string) iter.Seq2[*Entry, error] {
 	from, err := s.position(ctx, foci.Name{Bucket: bucket, Key: key}, id)
 	if err != nil {
@@ -184,7 +184,7 @@ func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Entry, error)
 	return nil, nil
 }
 
-// Newest returns the newest earlier version; nil if there is none.
+// Newest returns the object's newest noncurrent version, or nil if there is none.
 func (s Store) Newest(ctx context.Context, n foci.Name) (*Entry, error) {
 	for e, err := range s.Of(ctx, n) {
 		return e, err

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// History is the part of a key's versions that is kept in records.
+// History holds a key's noncurrent versions and delete markers, which are stored as records.
 type History struct {
 	// Marker is the delete marker that is the key's latest version, or nil.
 	Marker *Entry

@@ -57,7 +57,7 @@ func (s Store) Remove(ctx context.Context, n foci.Name, status string, when Cond
 	return "", errContended
 }
 
-// remove removes an object of a bucket without versions.
+// remove removes an object from an unversioned bucket.
 func (s Store) remove(ctx context.Context, n foci.Name, when Condition) error {
 	for range tries {
 		c, err := s.checkCurrent(ctx, n, when)
@@ -88,8 +88,8 @@ func (s Store) mark(ctx context.Context, record foci.Name, key string) error {
 	return err
 }
 
-// dropNull removes all null versions of an object except the record named but, because S3 allows at
-// most one null version per key.
+// dropNull removes all null versions of an object except the one whose record is given in the
+// parameter but, because S3 allows at most one null version per key.
 func (s Store) dropNull(ctx context.Context, n foci.Name, but string) error {
 	for e, err := range s.Of(ctx, n) {
 		if err != nil {

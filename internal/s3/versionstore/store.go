@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// Store keeps the earlier versions.
+// Store manages the noncurrent versions and delete markers of objects.
 type Store struct {
 	*client.Session
 	Now  func() time.Time
@@ -58,7 +58,7 @@ func (c *current) condition() client.Condition {
 	return client.Condition{IfVersion: c.Version}
 }
 
-// now returns the current version of an object; nil if there is none.
+// now returns the current version of an object, or nil if the object does not exist.
 func (s Store) now(ctx context.Context, n foci.Name) (*current, error) {
 	info, err := s.Stat(ctx, n)
 	if err != nil {
@@ -86,8 +86,8 @@ func (s Store) next(ctx context.Context, n foci.Name, c *current) (foci.Version,
 	return foci.Version{Time: max(s.Now().UnixNano(), newest+1), Nonce: rand.Uint64()}, nil
 }
 
-// Propose returns a version for a later write of the object. It reserves nothing, so another write
-// may overtake that version.
+// Propose returns a version for a later write of the object. It reserves nothing, so another write may
+// create a newer version first.
 func (s Store) Propose(ctx context.Context, n foci.Name) (foci.Version, error) {
 	c, err := s.now(ctx, n)
 	if err != nil {
@@ -96,10 +96,10 @@ func (s Store) Propose(ctx context.Context, n foci.Name) (foci.Version, error) {
 	return s.next(ctx, n, c)
 }
 
-// Put writes an object according to the bucket's versioning status. It checks when against the
-// current version, preserves that version if the bucket is versioned, and calls put to store the
-// new one. If versioning is suspended, the new version is null and replaces the previous null
-// version.
+// Put writes an object according to the bucket's versioning status. It checks the given condition
+// against the current version, preserves that version if the bucket is versioned, and calls put to
+// store the new one. If versioning is suspended, the new version is null and replaces the previous
+// null version.
 //
 // put receives the version ID for the new object and the condition under which it must store the
 // object. After a conflict, Put calls it again.
