@@ -121,7 +121,7 @@ type Config struct {
 // Backend is one directory of a node.
 type Backend struct {
 	Dir   string
-	Group foci.Group // If Group is 0, the directory goes to the first of this node's backends that has no directory yet.
+	Group foci.Group // Zero means the group of this node's first backend in the layout that has no directory yet.
 }
 
 func (c *Config) validate() error {

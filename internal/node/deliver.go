@@ -27,7 +27,7 @@ const (
 	// A hint costs its sender one short message, but can make two replicas compare a long history. A
 	// principal's long comparisons are therefore postponed while they exceed comparedRate.
 	comparedRate = 2000 // transactions per second, per node
-	comparedFree = 16   // transactions not charged per hint and per missed record, since comparing them costs about as much as the hint or record
+	comparedFree = 16   // transactions that may be compared free of charge, per hint and per copied record, because those cost about as much
 
 	maxSentAgain     = 64 << 10 // largest content sent without first checking whether the group has it
 	sendAgainTimeout = 5 * time.Second

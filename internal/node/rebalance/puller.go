@@ -49,7 +49,7 @@ type puller struct {
 	// history makes the puller also fetch earlier versions, which digest sums do not cover.
 	history    bool
 	heir       *heir                 // nil in the copy stage, while the old owner is still in quorum
-	promised   foci.Version          // the source's compare-and-set promise at the time it stopped accepting writes for the ranges
+	promised   foci.Version          // the compare-and-set promise that the source reported in its first response
 	sealed     bool                  // whether the field promised has been set
 	unreadable atomic.Pointer[error] // error of the first object that the source cannot read, or nil
 	moved      atomic.Int64          // number of objects that received new records

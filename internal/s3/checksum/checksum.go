@@ -135,7 +135,7 @@ func (a Algorithm) Whole(parts []Part) string {
 }
 
 func decode(sum string) []byte {
-	b, _ := base64.StdEncoding.DecodeString(sum) // empty if it is none
+	b, _ := base64.StdEncoding.DecodeString(sum) // Invalid base64 yields only the bytes that were decoded before the error.
 	return b
 }
 
