@@ -23,7 +23,9 @@ func (e *endless) next() quorum.Out {
 	e.asked++
 	return quorum.Out{Asks: []quorum.Ask{{RequestID: e.asked, Group: 1, Msg: &wire.Query{}}}}
 }
-func (e *endless) Start(time.Duration) quorum.Out                                   { return e.next() }
+
+func (e *endless) Start(time.Duration) quorum.Out { return e.next() }
+
 func (e *endless) Answer(time.Duration, quorum.RequestID, quorum.Answer) quorum.Out { return e.next() }
 
 func (e *endless) Wake(time.Duration) quorum.Out { return quorum.Out{} }
