@@ -6,8 +6,8 @@ import (
 )
 
 // AsOf computes an object's content as of a given version. Its input is the union of a quorum's
-// logs. The caller must add the log to its end, because a void record is newer than the version
-// it removes.
+// logs. The caller must add every transaction, including those newer than that version, because a
+// void record is newer than the version it removes.
 type AsOf struct {
 	at    foci.Version
 	found *record.ReplicaState // replica state from an earlier read; nil if unknown
@@ -19,8 +19,8 @@ type AsOf struct {
 	base, newest bool // whether the log contains found's base and found's newest version; where found has none, any base or version sets the flag
 }
 
-// NewAsOf returns an AsOf for version at. found is the state that a read resolved before the
-// log was listed, or nil if there was no such read.
+// NewAsOf returns an AsOf for the given version. The found argument is the state that a read
+// resolved before the log was listed, or nil if there was no such read.
 func NewAsOf(at foci.Version, found *record.ReplicaState) *AsOf { return &AsOf{at: at, found: found} }
 
 // Add processes the next transaction, in ascending order. meta has the same meaning as in
@@ -61,9 +61,9 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 // left out, because no single group needs to hold all of them.
 //
 // Result fails with NotFound if the version does not exist, removed the object, or was voided.
-// It fails with Gone if the log does not match found. In that case the object was destroyed
-// while its log was read, possibly between a page with a voided version and the page with its
-// void record.
+// It fails with Gone if the log does not match the replica state that was passed to [NewAsOf]. In
+// that case the object was destroyed while its log was read, possibly between a page with a voided
+// version and the page with its void record.
 func (a *AsOf) Result() (record.ReplicaState, error) {
 	switch {
 	case a.Void():

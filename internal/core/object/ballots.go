@@ -53,9 +53,10 @@ func (b ballots) of(v foci.Version) foci.Version {
 	return b[i].Of.Newest
 }
 
-// confirmed handles a current base, at index i, that stores earlier content again under a newer
-// ballot. It returns the indexes of that content's first and newest transactions. It returns i for
-// both if the base is not such a copy, or if the earlier content has been reclaimed.
+// confirmed finds the original of the base at index i, if that base only stores earlier content
+// again under a newer ballot. It returns the indexes of the original's first and newest
+// transactions. It returns i for both if the base is not such a copy, or if the earlier content has
+// been reclaimed.
 func (h *History) confirmed(i int) (first, last int) {
 	if i < 0 {
 		return i, i

@@ -21,7 +21,7 @@ type voiding struct {
 	replaces bool // the record replaced the current content
 }
 
-// takes reports whether w removes transaction v. See [record.Void.Covers] for base.
+// takes reports whether w removes transaction v. The base argument is as in [record.Void.Covers].
 //
 // If w replaced the current content, it also removes all appends between the voided version and w.
 // Any base in that interval arrived after w was written, and does not protect those appends. A
@@ -49,7 +49,7 @@ func (s *Voids) Add(e *record.Entry, meta []byte) error {
 	return err
 }
 
-// voidOf decodes what a transaction removes. [record.Op.Voids] must be true for it.
+// voidOf decodes what a transaction removes. [record.Op.Voids] must be true for e.Op.
 func voidOf(e *record.Entry, meta []byte) (voiding, error) {
 	void, err := record.VoidOf(meta)
 	w := voiding{void, e.Version, e.Op != record.OpVoid}
@@ -59,8 +59,8 @@ func voidOf(e *record.Entry, meta []byte) (voiding, error) {
 	return w, nil
 }
 
-// By returns the newest record that removes transaction v, or zero. See [record.Void.Covers]
-// for base.
+// By returns the newest record that removes transaction v, or zero. The base argument is as in
+// [record.Void.Covers].
 func (s *Voids) By(v, base foci.Version) (by foci.Version) {
 	for i := range s.all {
 		if w := &s.all[i]; w.takes(v, base) {

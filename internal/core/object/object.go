@@ -29,12 +29,13 @@ import (
 // newest version in the replica's log, and now is the replica's clock. The caller must keep
 // newest and watermark unchanged until the record is in the log.
 //
-// A timestamp ahead of the clock needs evidence (see [version.Accept]). newest, watermark and the
-// request's Evidence count as evidence. The request's Seen field does not count.
+// A timestamp ahead of the clock needs evidence (see [version.Accept]). The newest and watermark
+// arguments count as evidence, and so does the request's Evidence field. The request's Seen field
+// does not count.
 //
 // A repair may be at or below the watermark, because the watermark covers a whole range and the
 // replica may have missed this object. The sender must then have seen the same watermark.
-// Otherwise more objects have been destroyed since, and this could be one of them.
+// Otherwise more objects have been destroyed since, and the repair could bring one of them back.
 //
 // Chunks have no order and no tombstones, so the watermark does not apply to them. Their
 // timestamps are checked like any other.
@@ -74,9 +75,9 @@ func Fits(v *record.ReplicaState, e *record.Entry) error {
 	return nil
 }
 
-// Applied returns the replica state after adding the new entry e. newer yields the object's
-// entries that are newer than e, in any order. It is used only when e becomes the base below
-// newer appends.
+// Applied returns the replica state after adding the new entry e. The newer iterator yields the
+// object's entries that are newer than e, in any order. The iterator is used only when e becomes
+// the base below newer appends.
 func Applied(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]) record.ReplicaState {
 	switch {
 	case e.Version.Less(v.Base):

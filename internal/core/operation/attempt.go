@@ -90,9 +90,9 @@ func (m *Machine) cancel(a *Attempt) {
 	}
 }
 
-// Sent records the channel and route table of an attempt, so that the next attempt can avoid the
-// channel. The parameter others has the same meaning as in Progress. The shell may call Sent late
-// or not at all.
+// Sent records the channel and route table that an attempt used, so that the next attempt can avoid
+// that channel. The others argument has the same meaning as in Progress. The shell may call Sent
+// late or not at all.
 func (m *Machine) Sent(a *Attempt, ch txn.Channel, table foci.Table, others int64) {
 	m.txns.Sent(a.request.id, a.Number, ch, table)
 	a.others = others

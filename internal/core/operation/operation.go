@@ -159,8 +159,8 @@ func (m *Machine) woken(o *Operation) {
 
 // settle cancels the requests that are not needed once the result is returned: queries, and writes to
 // a node that is unreachable or far behind. Such a node gets a hint instead (hinted handoff).
-// If all is set, settle cancels the other writes too. Requests that store hints have their own
-// deadline and are never canceled here.
+// If the all argument is true, settle cancels the other writes too. Requests that store hints have
+// their own deadline and are never canceled here.
 func (m *Machine) settle(o *Operation, all bool) {
 	for _, l := range o.requests {
 		if !l.hint && (all || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id)) {

@@ -8,8 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// watch is the set of long attempts. An attempt that is making progress does not count as
-// stalled. Otherwise every large body would be sent twice over a slow link.
+// watch is the set of attempts whose bodies may take longer than the stall time to transfer (long
+// attempts). An attempt that is making progress does not count as stalled. Otherwise every large
+// body would be sent twice over a slow link.
 type watch struct {
 	all    []*Attempt
 	due    []*Attempt    // reused for the result of Look
@@ -80,12 +81,12 @@ func (w *watch) woken(now time.Duration) []*Attempt {
 // attempt alive. The limit is needed because the peer may never serve that attempt.
 const queueStalls = 8
 
-// Progress records transferred bytes. own counts the attempt's request and response bodies. others
-// counts the bytes of the attempts ahead of this attempt on its channel, and is 0 if this attempt
-// is not queued.
+// Progress records transferred bytes. The own argument counts the attempt's request and response
+// bodies. The others argument counts the bytes of the attempts ahead of this attempt on its
+// channel, and is 0 if this attempt is not queued.
 //
-// Growth of own shows that the attempt is alive. Growth of others counts as a sign of life only for
-// a limited time, and never for a version query, whose response is usually small.
+// Growth of the first count shows that the attempt is alive. Growth of the second count shows this
+// only for a limited time, and never for a version query, whose response is usually small.
 func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
 	stall := cmp.Or(a.Op.Stall, m.cfg.Txn.Stall)
 	if own != a.moved {

@@ -30,7 +30,8 @@ func (c *Chunk) Check(reply *wire.FetchReply, body []byte, err error) error {
 	return err
 }
 
-// chunks is a read position within the chunks that a record's head lists.
+// chunks is a read position within the chunks that a record's list of manifests ([record.Head])
+// names.
 type chunks struct {
 	// head holds the manifests that have unread chunks.
 	head record.Head

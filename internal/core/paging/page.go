@@ -22,7 +22,8 @@ func newPage(f *wire.Fetch, reply *wire.FetchReply, body []byte) (page, error) {
 	return page{entries: reply.Entries, body: body, offset: f.Offset}, nil
 }
 
-// seek drops the entries before want, and reports whether the page then begins with want.
+// seek drops the entries that are older than the wanted entry, and reports whether the page then
+// begins with the wanted entry.
 func (p *page) seek(want *record.Entry) bool {
 	for len(p.entries) > 0 && p.entries[0].Version.Less(want.Version) {
 		p.body, p.entries, p.offset = p.body[p.entries[0].Bytes:], p.entries[1:], 0
@@ -30,8 +31,8 @@ func (p *page) seek(want *record.Entry) bool {
 	return len(p.entries) > 0 && p.entries[0].Entry == *want
 }
 
-// payload returns the part of want's payload that is in the page, starting at offset from. It drops
-// the entries before want.
+// payload returns the part of the wanted entry's payload that is in the page, starting at the given
+// offset. It drops the older entries.
 func (p *page) payload(want *record.Entry, from uint32) []byte {
 	if !p.seek(want) || from < p.offset || from >= p.offset+p.entries[0].Bytes {
 		return nil

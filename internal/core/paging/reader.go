@@ -42,7 +42,7 @@ type Reader struct {
 	// left is the number of bytes that are still to be returned.
 	left int64
 
-	// nextSpan is the index of the span that follows records.
+	// nextSpan is the index of the snapshot's next span (one page of its listing).
 	nextSpan int
 	// listed is the most recently listed span. An earlier reader may have listed it.
 	listed *Listed
@@ -50,7 +50,7 @@ type Reader struct {
 	records []record.Entry
 	// page is the last reply with payload.
 	page page
-	// chunks holds the unread chunks of the previous record, if that record had a head.
+	// chunks holds the unread chunks of the previous record, if that record is stored in chunks.
 	chunks chunks
 
 	// request is the pending request.
@@ -74,9 +74,9 @@ type listing struct {
 }
 
 // Reader returns a reader for length bytes from offset, or fewer if the content ends earlier.
-// groups is the number of the bucket's groups. cached may be nil, or the result of [Reader.Listed]
-// of an earlier reader of the same snapshot; passing it saves a request when this reader begins in
-// the same span.
+// The groups argument is the number of the bucket's groups. The cached argument may be nil, or the
+// result of [Reader.Listed] of an earlier reader of the same snapshot; passing it saves a request
+// when this reader begins in the same span.
 func (s *Snapshot) Reader(offset, length int64, groups int, cached *Listed) Reader {
 	at := s.spanAt(offset)
 	return Reader{
@@ -91,8 +91,8 @@ func (r *Reader) Snapshot() *Snapshot { return r.snapshot }
 // Listed returns the span that was listed last, or nil.
 func (r *Reader) Listed() *Listed { return r.listed }
 
-// Request returns the request of a [Fetch] step. The nearest group is asked first, even if
-// it is not a holder: the reply is verified, and the holders may have gone down.
+// Request returns the request of a [Fetch] step. The nearest group is asked first, even if it is
+// not one of [Object.Holders]: the reply is verified, and the holders may have gone down.
 func (r *Reader) Request() Request {
 	return Request{Fetch: r.request, passed: r.passed}
 }
@@ -146,8 +146,8 @@ func (r *Reader) enterSpan() bool {
 	return false
 }
 
-// enterHead moves on to the chunks of the next record if the page contains that record's head.
-// Otherwise it prepares the request for the head.
+// enterHead moves on to the chunks of the next record if the page contains that record's list of
+// manifests ([record.Head]). Otherwise it prepares the request for the head.
 func (r *Reader) enterHead() (bool, error) {
 	e := &r.records[0]
 	if int(e.Length) > record.MaxHead {

@@ -37,7 +37,8 @@ func (o *Object) Record(v foci.Version, maxBytes uint32) Request {
 type Config struct {
 	// Entries is the maximum number of records in one request.
 	Entries uint32
-	// Bytes is the maximum payload of one request. A head of chunks is always fetched in full.
+	// Bytes is the maximum payload of one request. A list of chunk manifests ([record.Head]) is always
+	// fetched in full.
 	Bytes uint32
 }
 
@@ -51,14 +52,14 @@ type Request struct {
 	Fetch wire.Fetch
 
 	holders []foci.Group
-	// anyGroup reports that a wrong reply is detected at once, so that groups other
-	// than the holders may be asked.
+	// anyGroup reports that a wrong reply is detected at once, so that groups outside [Object.Holders]
+	// may be asked.
 	anyGroup bool
 	// passed is the number of groups that are asked last because they returned a wrong reply.
 	passed int
 }
 
-// Groups returns the groups to ask. all lists the bucket's groups, nearest first.
+// Groups returns the groups to ask. The argument lists all of the bucket's groups, nearest first.
 func (q *Request) Groups(all []foci.Group) []foci.Group {
 	if len(q.holders) == 0 {
 		return Rotate(all, q.passed)

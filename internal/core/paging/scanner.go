@@ -29,7 +29,7 @@ func NewScanner(cfg Config, o Object, prefetch uint32) Scanner {
 	}
 }
 
-// Request returns the next request. A group that is not a holder may lack an append
+// Request returns the next request. A group outside [Object.Holders] may lack an append
 // without knowing it, so such a group is asked only for a single record.
 func (s *Scanner) Request() Request {
 	return Request{Fetch: s.next, holders: s.snapshot.object.Holders, anyGroup: s.next.From == s.next.To}

@@ -38,8 +38,8 @@ func (c *Condition) holds(u *union) bool {
 
 func (c *Condition) isNone() bool { return *c == Condition{} }
 
-// isVersion reports whether the content is exactly the put with version v. That put may since
-// have been confirmed under newer ballots, which the lineage lists after it.
+// isVersion reports whether the content is exactly the put with version v. That put may since have
+// been confirmed under newer ballots, and v may also be one of those ballots.
 func (u *union) isVersion(v foci.Version) bool {
 	if !u.replicaState.Exists() || u.replicaState.Count != 1 {
 		return false

@@ -8,8 +8,8 @@ import (
 
 // fence adopts the fencing tokens in a promise if they come from a newer record than the tokens
 // seen so far. The current tokens are in the newest base that has any, because plain puts are
-// refused above such a base. If a replica received a plain base above it anyway, through a
-// range transfer or repair, its promise also includes the older record.
+// refused above such a base. If a replica received a newer base without tokens anyway, through a
+// range transfer or repair, its promise also includes the older record that has the tokens.
 //
 // It does not matter whether that record took effect. Its token was granted, so the holder of a
 // smaller token has lost the lock.

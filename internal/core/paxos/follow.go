@@ -26,8 +26,9 @@ type Last struct {
 
 // Last returns the state for the caller's next change, once the machine is done. The version
 // immediately after this change belongs to the caller, because no version lies between the two and
-// other clients pick their versions at random. If the object is strict and nobody else changes it,
-// the next change therefore needs no prepare phase.
+// other clients pick their versions at random. If the object accepts only compare-and-set
+// ([record.Op.IsStrict]) and nobody else changes it, the next change therefore needs no prepare
+// phase.
 func (p *Proposer) Last() Last { return p.last }
 
 // begin evaluates the change against the state that the caller's previous change left. There
@@ -77,8 +78,8 @@ func (p *Proposer) unchanged() Last {
 
 // lost returns the Last of a change that was refused after a quorum promised its ballot.
 // Nothing was stored under the ballot, so the caller's next change can use it at once. Promises
-// with appends are dropped, because such objects are never strict and the promises can be
-// large.
+// with appends are dropped, because they can be large and a change to such an object never skips
+// the prepare phase.
 func (p *Proposer) lost() Last {
 	if len(p.sent) > 0 || len(p.union.entries) > 1 {
 		return Last{Began: p.began, Lost: true}

@@ -15,8 +15,8 @@ const (
 	unknown                // the lineage does not reach back far enough
 )
 
-// outcomeOf returns the outcome of the record with version v. unconditional means that the change is
-// unconditional.
+// outcomeOf returns the outcome of the record with version v. The unconditional argument is true if
+// the change has no condition. Only mutation tests set byBallot.
 //
 // If a newer unconditional put overwrote an unconditional put, the older put counts as having
 // taken effect just before it. This is linearizable, because the newer put cannot have finished

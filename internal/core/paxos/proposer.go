@@ -53,7 +53,7 @@ type Proposer struct {
 }
 
 const (
-	firstLimit  = 16 // initial limit on entries in a promise; enough unless the object has many appends that are not folded yet
+	firstLimit  = 16 // initial limit on entries in a promise; enough unless the object has many appends since its base
 	maxAttempts = 64 // limit on attempts to store a change
 )
 
@@ -171,7 +171,7 @@ func (p *Proposer) askClocks(now time.Duration) quorum.Out {
 	})
 }
 
-// again retries with a ballot higher than the version in above. After repeated conflicts it backs
+// again retries with a ballot higher than the given version. After repeated conflicts it backs
 // off first, because proposers that retry at once keep outbidding each other.
 func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
 	if p.seen.Less(above) {
@@ -188,15 +188,16 @@ func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
 // maxBackoff is the longest backoff when replicas are near.
 const maxBackoff = 200 * time.Millisecond
 
-// rest waits for a random time shorter than the limit most, and then calls look.
+// rest waits for a random time below the given limit, and then calls [Proposer.look].
 func (p *Proposer) rest(now, most time.Duration) quorum.Out {
 	rest := time.Duration(p.cfg.Nonce() % uint64(most))
 	return p.Begin(now, &pause{until: min(now+rest, p.cfg.Deadline)}, p.look)
 }
 
 // look reads the replica states without a ballot, so that it outbids nobody, and checks whether
-// the condition still holds. Of many proposers with the same condition, all but one end here. A
-// proposer that competes for a strict object takes a ballot anyway: see [Last].
+// the condition still holds. Of many proposers with the same condition, all but one end here. If
+// the caller's previous change was refused too and the object accepts only compare-and-set, the
+// proposer takes a ballot anyway, for use by the next change: see [Last].
 //
 // A change whose record was refused also learns its outcome here. It must do so soon, because
 // the lineage forgets the outcome after [record.MaxDone] other changes.
@@ -231,8 +232,8 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 	})
 }
 
-// courtesy is how long look waits before outbidding another proposer that has just obtained a
-// promise.
+// courtesy is how long [Proposer.look] waits before outbidding another proposer that has just
+// obtained a promise.
 const courtesy = 40 * time.Millisecond
 
 // isUnderWay reports whether another proposer has just obtained a promise and has not stored

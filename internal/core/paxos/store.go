@@ -30,7 +30,7 @@ func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Dur
 	return p.Begin(now, g, func(now time.Duration) quorum.Out {
 		recs, err := g.Result()
 		switch {
-		case err != nil && foci.KindOf(err) == foci.NotFound: // something newer has replaced it
+		case err != nil && foci.KindOf(err) == foci.NotFound: // a newer record has replaced the content
 			return p.again(now, p.ballot)
 		case err != nil:
 			return p.fail(err)

@@ -22,7 +22,7 @@ type union struct {
 	gone         foci.Version // the highest watermark: records up to it may have been destroyed
 	fenced       foci.Version // the newest base that has fencing tokens
 	fences       record.Fences
-	nearest      record.Fences // nearest holds a single replica's fencing tokens. Only a mutant uses it.
+	nearest      record.Fences // nearest holds a single replica's fencing tokens. Only mutation tests use it.
 }
 
 // join builds the union of promises. It does not check whether a replica lacks a record because
@@ -105,8 +105,8 @@ func (u *union) base() *record.Entry {
 
 // settled reports whether the union is safe from a race with garbage collection. A replica may lack
 // a record because the replica destroyed the record in response to a tombstone, while the other
-// replicas received that tombstone only after they had promised. known holds the watermarks that
-// were reported before these promises were requested.
+// replicas received that tombstone only after they had promised. The known argument holds the
+// watermarks that were reported before these promises were requested.
 func (u *union) settled(promises []quorum.Promise, known map[foci.Group]record.Watermark) bool {
 	for i := range promises {
 		p := &promises[i]

@@ -20,8 +20,8 @@ type Await struct {
 	news  foci.Version
 }
 
-// NewAwait returns a machine that waits for a version of object id that is newer than after. The
-// parameter wait limits how long each replica waits.
+// NewAwait returns a machine that waits for a version of the object that is newer than the given
+// version. The wait argument limits how long each replica waits.
 func NewAwait(cfg Config, id foci.ID, after foci.Version, wait time.Duration) *Await {
 	return &Await{op: op{cfg: cfg}, id: id, after: after, wait: wait}
 }

@@ -19,8 +19,8 @@ type hinting struct {
 	left   []foci.Group // holders of the record that have not been tried
 }
 
-// ask asks the first of holders to store a hint that the group missed lacks the record with version
-// v.
+// ask requests a hint for the group that missed the record with version v. The request goes to the
+// first of the groups that hold the record.
 func (h *hints) ask(o *op, id foci.ID, v foci.Version, missed foci.Group, holders []foci.Group) {
 	h.next(o, id, &hinting{missed: missed, rec: v, left: holders})
 }

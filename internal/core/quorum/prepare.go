@@ -131,7 +131,7 @@ func (p *Prepare) Replan(now time.Duration, plan Plan) Out {
 }
 
 // Result returns the promises of a quorum once the machine is done. If there is no quorum
-// because replicas have promised or stored a newer version, that version is returned as outbid.
+// because replicas have promised or stored a newer version, the outbid result is that version.
 func (p *Prepare) Result() (all []Promise, outbid foci.Version, err error) {
 	if len(p.promises) < p.cfg.needs() {
 		return nil, p.outbid, p.err

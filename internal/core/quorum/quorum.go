@@ -41,12 +41,12 @@ type RequestID uint32
 type Ask struct {
 	RequestID RequestID
 	Group     foci.Group
-	Msg       codec.Message // *wire.Query, *wire.Store or *wire.Fetch; a Store's payload is in its record
+	Msg       codec.Message // for example *wire.Query, *wire.Store or *wire.Fetch; a Store's payload is in its record
 }
 
 // Answer is the result of a replica request: a message with its body, or an error.
 type Answer struct {
-	Msg   codec.Message // *wire.QueryReply, *wire.StoreReply or *wire.FetchReply
+	Msg   codec.Message // for example *wire.QueryReply, *wire.StoreReply or *wire.FetchReply
 	Body  []byte
 	Err   error
 	Node  foci.NodeID // the node that responded or was tried last; zero if none
@@ -54,7 +54,7 @@ type Answer struct {
 	Stray bool        // an earlier attempt got no response and may still reach the replica
 }
 
-// Machine is an operation: a [Write], [Read], [Any], [Stamp], [Presence] or [Single].
+// Machine is the state machine of one operation, such as a [Write], [Read] or [Any].
 type Machine interface {
 	Start(now time.Duration) Out
 	Answer(now time.Duration, request RequestID, a Answer) Out

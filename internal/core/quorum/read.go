@@ -32,8 +32,9 @@ type Read struct {
 	holders      [usualGroups]foci.Group // holders is the backing array of found.Holders.
 }
 
-// A write-back has a longer timeout than a version query, because it transfers and syncs
-// bodies. Each restart of a read doubles the timeout, so that slow replicas eventually succeed.
+// A write-back has a longer timeout than a version query, because it transfers and syncs bodies.
+// Each of the first six restarts of a read doubles the timeout, so that slow replicas eventually
+// succeed.
 const (
 	patienceHedges = 16 // write-back timeout, as a multiple of Config.Hedge
 	leastPatience  = 500 * time.Millisecond
@@ -85,8 +86,8 @@ func newRead(cfg Config, q versionQuery) *Read {
 
 // NewRepair returns a read that delivers missed records. Besides the current content, it copies
 // the void records ([record.Op.Voids]) from the history. Replica states do not cover history,
-// so the logs themselves are compared, starting at from. Only the error of its Result is
-// meaningful.
+// so the logs themselves are compared, starting at the given version. Only the error that
+// [Read.Result] returns is meaningful.
 func NewRepair(cfg Config, id foci.ID, from foci.Version) *Read {
 	r := NewRead(cfg, id, 0)
 	r.whole, r.from = !mutant.On(mutant.VoidsUndelivered), from
@@ -298,7 +299,7 @@ func (r *Read) impatient() bool {
 	return r.remoteRepair != nil || len(r.reconcile.responders) < len(r.cfg.Plan.Groups)
 }
 
-// restart repeats the version query, and queries the groups listed in last after all others.
+// restart repeats the version query, and queries the given groups after all others.
 // Records that were already written back stay. A replica whose watermark rose, or that became
 // unreachable in the meantime, is simply queried again.
 func (r *Read) restart(now time.Duration, last []foci.Group) {

@@ -16,7 +16,7 @@ type remoteRepair struct {
 	outbid bool
 }
 
-// startRemoteRepair delegates read repair to a replica after the caller's own write-back was refused.
+// startRemoteRepair delegates read repair to a replica when the caller cannot write back itself.
 // Either the caller lacks the right to write, or the content must be confirmed by a
 // compare-and-set, which the replica runs.
 func (r *Read) startRemoteRepair(now time.Duration, holder, missed foci.Group, why foci.Kind) {

@@ -18,8 +18,8 @@ type Stages struct {
 	over  bool // over reports whether the caller has its result.
 }
 
-// Begin starts a stage, and calls next when the stage is done. If next is nil, the operation
-// ends with the stage.
+// Begin starts a stage, and calls the next function when the stage is done. If that function is
+// nil, the operation ends with the stage.
 func (s *Stages) Begin(now time.Duration, m Machine, next func(time.Duration) Out) Out {
 	s.first, s.stage, s.next = RequestID(len(s.ended)), m, next
 	return s.pass(now, m.Start(now))

@@ -170,8 +170,8 @@ func (q *versionQuery) count() uint32 {
 	return n
 }
 
-// refuses reports whether a replica has a base on top of which op may not be stored
-// unconditionally.
+// refuses reports whether a replica has a base on top of which a record with the given operation
+// may be stored only by compare-and-set.
 func (q *versionQuery) refuses(op record.Op) bool {
 	return slices.ContainsFunc(q.states, func(v state) bool {
 		base := v.reply.ReplicaState.BaseOp

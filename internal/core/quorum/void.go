@@ -40,7 +40,7 @@ type Void struct {
 // maxVoidTries limits how often the current content may change while the log is being read.
 const maxVoidTries = 16
 
-// NewVoid returns a machine that removes version target of an object. cfg.Level applies to the
+// NewVoid returns a machine that removes the given version of an object. cfg.Level applies to the
 // write. Reads always use a quorum.
 func NewVoid(cfg Config, n foci.Name, target foci.Version) *Void {
 	return &Void{cfg: cfg, id: foci.ObjectID(n), name: n, target: target}
@@ -101,7 +101,7 @@ func (v *Void) resolved(now time.Duration) Out {
 	return v.survey(now, foci.Version{})
 }
 
-// survey reads the log, starting at version from.
+// survey reads the log, starting at the given version.
 func (v *Void) survey(now time.Duration, from foci.Version) Out {
 	s := NewSurvey(v.reading(), v.id, from)
 	return v.Begin(now, s, func(now time.Duration) Out {

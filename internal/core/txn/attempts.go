@@ -61,7 +61,7 @@ func (h *History) Detail() string {
 // Unwrap returns Last.
 func (h *History) Unwrap() error { return h.Last }
 
-// String formats the attempt's time, peer, table and result.
+// String formats the attempt's time, peer, route table and result.
 func (a Attempt) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "attempt %d after %v to %s", a.Number, a.At.Round(time.Millisecond), a.Peer.Short())

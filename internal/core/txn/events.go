@@ -9,7 +9,8 @@ import (
 )
 
 // Sent records that an attempt was handed to a channel and may reach the replica. Resends avoid the
-// channel ch, if it is not zero. The table is used only in status output.
+// channel ch, if it is not zero. The route table is used only in status output and in the [History]
+// of an error.
 func (m *Machine) Sent(id ReplicaRequestID, attempt uint32, ch Channel, table foci.Table) {
 	p := m.find(id)
 	if p == nil || attempt == 0 || attempt > p.attempt {
@@ -102,7 +103,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 // failed handles an attempt that was lost, refused or not sent. The error kind decides:
 //
 //	Busy                  resent after RetryAfter, or after a growing delay; costs no resend
-//	Closed                the channel was lost: resent at once by another one; costs no resend
+//	Closed                the channel was lost: resent at once on another channel; costs no resend
 //	Unreachable, NoRoute  no channel to the peer, or from the relay: waits; costs no resend
 //	any other             the replica's response, which finishes the request
 //

@@ -26,8 +26,8 @@ func (m *Machine) finish(out []Effect, p *pending, o Outcome) []Effect {
 	return out
 }
 
-// fail ends a request with an error of the given kind. last is the most recently reported error, or
-// nil.
+// fail ends a request with an error of the given kind. The last argument is the most recently
+// reported error, or nil.
 func (m *Machine) fail(out []Effect, p *pending, kind foci.Kind, last error) []Effect {
 	e := &foci.Error{Kind: kind, Err: m.history(&p.log, last)}
 	if p.peer != noPeer {

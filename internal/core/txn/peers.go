@@ -29,7 +29,7 @@ type peer struct {
 }
 
 // intern returns a node's index in peers, adding the node if needed. It returns false if the
-// table is full.
+// machine already has the maximum number of peers.
 func (m *Machine) intern(id foci.NodeID) (uint16, bool) {
 	if at, ok := m.index[id]; ok {
 		return at, true
@@ -44,7 +44,8 @@ func (m *Machine) intern(id foci.NodeID) (uint16, bool) {
 	return at, true
 }
 
-// forgetPeers drops the peers that are not up and have no requests.
+// forgetPeers drops the peers that are not up, if there are more than idlePeers of them. No request
+// may be pending, because requests refer to peers by index.
 func (m *Machine) forgetPeers() {
 	if m.down <= idlePeers {
 		return
@@ -113,8 +114,8 @@ func (m *Machine) relieve(p *pending) {
 	}
 }
 
-// inOrder returns a copy of the requests in a list that satisfy pass, in submission order. The
-// copy is needed because handling a request changes the lists.
+// inOrder returns a copy of the requests in a list for which the pass function returns true, in
+// submission order. The copy is needed because handling a request changes the lists.
 func (m *Machine) inOrder(from *pending, pass func(*pending) bool) []*pending {
 	requests := m.scratch[:0]
 	for p := from; p != nil; p = p.next {

@@ -48,7 +48,7 @@ type pending struct {
 	room       room
 	cause      foci.Kind // the most recent reason why the request could not complete
 	backoffs   uint8
-	losses     uint8 // number of channels lost under this request
+	losses     uint8 // immediate resends after a lost channel or path, since the last stall
 	grown      uint8 // how often its stall time has doubled
 	refunds    uint8 // resends that were not counted because the replica was still storing the record
 	setbacks   uint8 // failed attempts: see maxSetbacks

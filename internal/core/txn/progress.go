@@ -52,8 +52,8 @@ func (m *Machine) acknowledged(p *pending) {
 
 // setBack records a failed attempt. An attempt does not count as failed if an overloaded peer
 // refused it before receiving any bytes. A refusal because of a full queue never counts as a
-// failure. The peer refuses such a request based on its head, although the first bytes of the body
-// may have been transferred by the time the refusal arrives.
+// failure. The peer refuses such a request based on its header, although the first bytes of the
+// body may have been transferred by the time the refusal arrives.
 func (p *pending) setBack(overload wire.Overload) {
 	if overload == 0 || overload != wire.QueueFull && p.advanced {
 		p.setbacks = min(p.setbacks+1, maxSetbacks+1)

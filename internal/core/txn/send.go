@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// send routes a request and dispatches it. If ask is set and the request allows it, a Have
-// request is sent instead of the body.
+// send routes a request and dispatches it. If the ask argument is true and the request allows it, a
+// Have request is sent instead of the body.
 func (m *Machine) send(out []Effect, p *pending, ask bool) []Effect {
 	if m.now >= p.deadline {
 		return m.expire(out, p)
@@ -140,8 +140,8 @@ func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Ef
 	return out
 }
 
-// backOff delays a request by an exponential backoff with jitter. The delay is at least the
-// parameter after, which is capped at maxRetryAfter.
+// backOff delays a request by an exponential backoff with jitter. The after argument is a minimum
+// delay, and is itself capped at maxRetryAfter.
 func (m *Machine) backOff(p *pending, after time.Duration) {
 	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)
 	wait = max(wait, min(after, maxRetryAfter))

@@ -52,7 +52,7 @@ func (m *Machine) fix(at int) {
 	}
 }
 
-// up moves the entry at index at toward the root while it is due before its parent.
+// up moves the entry at the given index toward the root while it is due before its parent.
 func (m *Machine) up(at int) bool {
 	p, from := m.timers[at], at
 	for at > 0 {
@@ -67,7 +67,7 @@ func (m *Machine) up(at int) bool {
 	return at != from
 }
 
-// sink moves the entry at index at down while a child is due before it.
+// sink moves the entry at the given index down while a child is due before it.
 func (m *Machine) sink(at int) {
 	p := m.timers[at]
 	for {

@@ -113,8 +113,8 @@ func LineageOf(meta []byte) (l Lineage, err error) {
 	return l, err
 }
 
-// Op returns the operation for a compare-and-set record of object n with this
-// lineage.
+// Op returns the operation for a compare-and-set record that has this lineage and belongs to the
+// named object.
 func (l *Lineage) Op(tombstone bool, n foci.Name) Op {
 	op := OpSwap
 	switch {

@@ -52,7 +52,7 @@ type ReplicaState struct {
 }
 
 // Include adds a transaction at or above the base. A void is not content, so it
-// changes only Sum, which lets replicas detect that one of them lacks it.
+// changes only Sum, which lets replicas detect that one of them lacks the void.
 func (v *ReplicaState) Include(e *Entry) {
 	v.Sum = v.Sum.Add(e.Sum())
 	if e.Op != OpVoid {

@@ -23,8 +23,8 @@ func (w *Void) Append(b []byte) []byte {
 // Decode reads the encoding that Append writes.
 func (w *Void) Decode(r *codec.Reader) { w.Version, w.Above = r.Version(), r.Bool() }
 
-// Covers reports whether w deletes transaction v. base is the newest base at or
-// below v, or zero if there is none.
+// Covers reports whether w deletes transaction v. The base argument is the newest base at or below
+// v, or zero if there is none.
 func (w *Void) Covers(v, base foci.Version) bool {
 	return v == w.Version || w.Above && w.Version.Less(v) && !w.Version.Less(base)
 }
@@ -35,8 +35,8 @@ func VoidOf(meta []byte) (w Void, err error) {
 	return w, codec.Unmarshal(meta[:min(len(meta), VoidSize)], &w)
 }
 
-// Standing returns the prefix of meta that holds the [Void] or [Lineage] of a
-// record of op.
+// Standing returns the prefix of meta that holds the [Void] or [Lineage] of a record with operation
+// op.
 func Standing(op Op, meta []byte) []byte { return meta[:len(meta)-len(ContentMeta(op, meta))] }
 
 // ContentMeta returns the part of meta that describes the content, for a record with operation op.

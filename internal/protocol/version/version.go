@@ -10,13 +10,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Next returns the version for a new transaction. It is newer than seen, the
-// object's newest version known to a quorum. Otherwise its time is the caller's
-// clock, own, capped at the median of the replicas' clocks so that one fast
-// clock cannot push a key into the future. The nonce must be fresh for every
-// transaction and must not be 0.
+// Next returns the version for a new transaction. The result is always newer than the seen
+// argument, which is the object's newest version known to a quorum. Subject to that, its time is
+// the caller's clock (the own argument), capped at the median of the replicas' clocks so that one
+// fast clock cannot push a key into the future. The nonce must be fresh for every transaction and
+// must not be 0.
 //
-// Next fails with TooLarge if seen already has the largest possible time.
+// Next fails with TooLarge if the seen version already has the largest possible time.
 func Next(seen foci.Version, own int64, clocks []int64, nonce uint64) (foci.Version, error) {
 	t := max(seen.Time+1, min(own, median(clocks, own)))
 	if t >= foci.MaxTime {
@@ -25,10 +25,10 @@ func Next(seen foci.Version, own int64, clocks []int64, nonce uint64) (foci.Vers
 	return foci.Version{Time: max(t, 1), Nonce: nonce}, nil
 }
 
-// Above returns a version just above seen, for a transaction that must not hide
+// Above returns a version just above the seen version, for a transaction that must not hide
 // concurrent writes. Those writes use Next, which normally picks a later time.
 // If the object is ahead of the clocks, both pick the same time, and Above's
-// shortened nonce makes its version the older one. nonce is as for Next.
+// shortened nonce almost always makes its version the older one. The nonce argument is as for Next.
 //
 // Above fails with TooLarge as Next does.
 func Above(seen foci.Version, nonce uint64) (foci.Version, error) {
@@ -67,8 +67,8 @@ func Accept(t int64, e Evidence, now int64) error {
 	}
 }
 
-// Explains reports whether an owner's stored time, held, is sufficient evidence for a version with
-// time t.
+// Explains reports whether the time that an owner has stored (the held argument) is sufficient
+// evidence for a version with time t.
 func Explains(held, t int64) bool { return held >= t-1 }
 
 // Unprovable reports whether no evidence can make a replica accept t.
@@ -76,7 +76,8 @@ func Unprovable(t int64, e Evidence, now int64) bool {
 	return e.Unproved && t > now+int64(foci.MaxUnprovedAhead)
 }
 
-// median returns the upper median of clocks, or own if clocks is empty. It expects a short list.
+// median returns the upper median of clocks, or the caller's own clock if the list is empty. It
+// expects a short list.
 func median(clocks []int64, own int64) int64 {
 	if len(clocks) == 0 {
 		return own

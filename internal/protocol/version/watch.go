@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Offset is a measurement of another node's clock. That clock is By ahead of
-// the local clock (behind if By is negative), with an error of at most Bound.
+// Offset is a measurement of another node's clock. The By field is how far that clock is ahead of
+// the local clock, and is negative if it is behind. Bound is the maximum measurement error.
 type Offset struct{ By, Bound time.Duration }
 
 // ahead returns 1 if the other clock is certainly more than [foci.MaxClockAhead] ahead, -1 if it is
@@ -50,10 +50,10 @@ type ClockSkew struct {
 	Of     int           // number of storage nodes in the layout, including this one
 }
 
-// Watch reports whether the local clock is skewed. others holds the offsets of
-// the layout's other storage nodes, and of is the number of storage nodes
-// including this one. The clock is skewed if more than half of the nodes differ
-// from it by over [foci.MaxClockAhead] in the same direction.
+// Watch reports whether the local clock is skewed. The first argument holds the offsets of the
+// layout's other storage nodes, and the second is the number of storage nodes including this one.
+// The clock is skewed if more than half of the nodes differ from it by over [foci.MaxClockAhead] in
+// the same direction.
 //
 // Unknown clocks do not count as different, so an isolated node keeps serving
 // version queries. With two nodes, neither can tell which clock is wrong.

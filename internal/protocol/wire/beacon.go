@@ -14,8 +14,8 @@ type Beacon struct {
 	Time    int64  // Time is the sender's clock, in nanoseconds since 1970.
 	Nonce   uint64 // unique among the sender's packets within the replay window
 	Cluster string
-	// Route is the sender's entry. If some addresses do not fit in the packet,
-	// Counter is 0, so that the complete entry replaces this one.
+	// Route is the sender's entry in the member table. If some addresses do not fit in the packet,
+	// Counter is 0, so that the complete entry, which arrives by gossip, replaces this one.
 	Route Route
 }
 

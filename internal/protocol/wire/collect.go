@@ -19,8 +19,8 @@ type Upload struct {
 // that their chunks can be freed.
 type Uploads struct {
 	Target
-	// Refuse makes the replica reject future heads that newly reference such an
-	// upload. Without Refuse, the response can become stale at any time.
+	// Refuse makes the replica reject future records whose manifests newly reference such an upload.
+	// Without Refuse, the response can become stale at any time.
 	Refuse  bool
 	Uploads []Upload
 }

@@ -66,8 +66,9 @@ func (c *Compared) decode(r *codec.Reader) {
 	}
 }
 
-// Sums asks for the digest sums of all level-To cells inside the given level-From cells. A cell of
-// level n holds the IDs that share an n-bit prefix; see package digest.
+// Sums asks for the digest sums of the smaller cells inside the given cells. The From field is the
+// level of the given cells, and the To field is the level of the smaller cells. A cell of level n
+// holds the IDs that share an n-bit prefix; see package digest.
 type Sums struct {
 	Target
 	Compared

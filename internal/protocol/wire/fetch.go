@@ -51,7 +51,7 @@ func (f *Fetch) Decode(r *codec.Reader) {
 
 // FetchedEntry is a log entry. Bytes is how much of its payload is in the body.
 // Meta is set for the first entry and for every entry whose payload is
-// complete.
+// complete. For other entries it holds only the prefix that [record.Standing] returns.
 type FetchedEntry struct {
 	record.Entry
 	Bytes uint32

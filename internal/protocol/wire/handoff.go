@@ -28,8 +28,8 @@ type Ahead struct {
 	Ballot foci.Version
 }
 
-// Doubt is a token range in which a backend's previous owners had diverged. It
-// is unknown whether records up to version Until took effect.
+// Doubt is a token range with unconfirmed records: a backend took the range over from previous
+// owners that had diverged. It is unknown whether records up to version Until took effect.
 type Doubt struct {
 	TokenRange
 	Until foci.Version
@@ -62,7 +62,7 @@ func (q *HandoffState) decode(r *codec.Reader) {
 	q.Doubts = DecodeDoubts(r)
 }
 
-// AppendDoubts appends the encoding of a list of doubts to b.
+// AppendDoubts appends the encoding of a list of [Doubt] values to b.
 func AppendDoubts(b []byte, all []Doubt) []byte {
 	b = codec.AppendU32(b, uint32(len(all)))
 	for i := range all {

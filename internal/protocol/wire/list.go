@@ -16,8 +16,8 @@ const (
 	// defaultListed is the limit used when a request's limit is zero or too high.
 	// It equals the limit of older builds.
 	defaultListed = 1000
-	// MaxListedMeta is the maximum bytes of metadata in one ListReply. It fits in a
-	// head alongside the keys.
+	// MaxListedMeta is the maximum bytes of metadata in one ListReply. The metadata and the keys
+	// together fit within [MaxHead].
 	MaxListedMeta = 512 << 10
 )
 

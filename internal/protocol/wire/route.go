@@ -103,7 +103,7 @@ func (r *Route) size() int {
 	return n
 }
 
-// FitRoutes returns the leading entries of all that fit in one message.
+// FitRoutes returns as many leading entries of the list as fit in one message.
 func FitRoutes(all []Route) []Route {
 	room := MaxRouteBytes
 	for i := range all {
@@ -193,7 +193,7 @@ func (v RouteVersion) append(b []byte) []byte {
 	return codec.AppendU64(codec.AppendU64(b, uint64(v.Incarnation)), v.Counter)
 }
 
-// Sum returns the entry's contribution to the digest of a route table.
+// Sum returns the entry's contribution to the digest of the member table.
 func (v RouteVersion) Sum() uint64 {
 	var b [routeVersions]byte
 	return xxh3.Hash(v.append(b[:0]))

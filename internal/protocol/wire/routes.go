@@ -5,9 +5,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// MaxSums is the maximum number of sums in the digest of a route table. The number of sums, n, is a
-// power of two. An entry contributes to the sum whose index is the first byte of its node ID modulo
-// n.
+// MaxSums is the maximum number of sums in the digest of the member table. The number of sums, n,
+// is a power of two. An entry contributes to the sum whose index is the first byte of its node ID
+// modulo n.
 const MaxSums = 256
 
 func appendSums(b []byte, sums []uint64) []byte {
@@ -57,7 +57,7 @@ func (r *Routes) Decode(rd *codec.Reader) {
 	decodeProofs(rd, r.Routes)
 }
 
-// Digest is the digest of the sender's table, to be compared by the receiver.
+// Digest is the digest of the sender's member table, to be compared by the receiver.
 type Digest struct {
 	Epoch foci.Epoch
 	Sums  []uint64

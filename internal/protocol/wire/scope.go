@@ -13,9 +13,9 @@ import (
 // a key.
 const MaxScope = foci.MaxBucketLen + 1 + foci.MaxKeyLen
 
-// Scope is the preimage of a request's ID, which is its SHA-512 hash. The
-// preimage starts with the bucket name, so a replica can check rights without
-// reading its store. Scope is empty in requests from members and in protocol 1.
+// Scope holds the preimage of a request's ID: the bytes whose SHA-512 hash is the ID. The preimage
+// starts with the bucket name, so a replica can check rights without reading its store. Scope is
+// empty in requests from members and in protocol 1.
 type Scope struct{ Preimage []byte }
 
 // ObjectScope is the preimage of an object's id.

@@ -11,7 +11,7 @@ import (
 // Store asks a replica to keep a record.
 type Store struct {
 	Target
-	// Seen is the newest time that the sender saw in its first phase. Replicas
+	// Seen is the newest time that the sender saw in its version query. Replicas
 	// ignore it, because they cannot verify it.
 	Seen int64
 	// Repair marks a read repair: a record that some replica already holds. The

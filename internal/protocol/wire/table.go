@@ -70,7 +70,7 @@ type Row struct {
 	Classes Classes // traffic classes that may carry it
 	Who     Who
 	// Relayed reports whether a node may relay the request, on the same class.
-	// Requests about the requester's own place in the mesh go only to directly
+	// Requests that maintain the mesh, such as pings and gossip, go only to directly
 	// connected peers.
 	Relayed bool
 	// Slow reports that the handler may wait for a disk or build a long response,

@@ -8,12 +8,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Prepare promises a ballot. newest is the newest version of the object that the replica holds
-// or has destroyed. If the replica has promised or holds a newer version, Prepare returns it as
-// outbid. Nothing is promised if outbid is not zero or there is an error.
+// Prepare promises a ballot. The newest argument is the newest version of the object that the
+// replica holds or has destroyed. If the replica has promised or holds a version newer than the
+// ballot, Prepare returns that version in the outbid result. Nothing is promised in that case, or
+// if there is an error.
 //
 // The replica state sent with the promise must include all earlier writes. The caller must read
-// that state after those writes and the note are durable.
+// that state after those writes and the returned [Note] are durable.
 func (t *Table) Prepare(m *wire.Prepare, by share.Who, newest foci.Version, now int64) (note Note, outbid foci.Version, err error) {
 	held := later(t.Of(m.ID), newest)
 	if m.Ballot.Less(held) || m.Ballot == newest {
@@ -35,7 +36,8 @@ func (t *Table) Prepare(m *wire.Prepare, by share.Who, newest foci.Version, now 
 //
 // A repair marked [wire.Store.Held] is exempt: so many owners hold the record that every quorum
 // for a newer ballot has counted it. Without this exemption a restarted replica could never
-// receive what it missed, because it has promised everything up to the mark.
+// receive what it missed, because every version up to [Durable.Mark] counts as promised after a
+// restart.
 //
 // Storing a compare-and-set record also promises its ballot, so that a replica that missed the
 // prepare phase refuses older records too.

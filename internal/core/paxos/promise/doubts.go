@@ -21,9 +21,9 @@ func doubtOf(all []wire.Doubt, id foci.ID) foci.Version {
 	return all[i].Until
 }
 
-// join sorts doubts in place and merges overlapping ones, keeping the later version. If the number
-// of remaining doubts exceeds the limit most, it also merges the closest neighbours. That bounds
-// memory, at the cost of confirming some content unnecessarily.
+// join sorts token ranges with unconfirmed records ([wire.Doubt]) in place and merges overlapping
+// ranges, keeping the later version. If more ranges remain than the given limit, it also merges the
+// closest neighbours. That bounds memory, at the cost of confirming some content unnecessarily.
 func join(all []wire.Doubt, most int) []wire.Doubt {
 	slices.SortFunc(all, func(a, b wire.Doubt) int { return cmp.Compare(a.First, b.First) })
 	all = joinWithin(all, 0)
@@ -38,7 +38,7 @@ func join(all []wire.Doubt, most int) []wire.Doubt {
 	return joinWithin(all, gaps[len(all)-most-1])
 }
 
-// joinWithin merges sorted doubts that are at most gap apart.
+// joinWithin merges sorted token ranges that are no further apart than the given gap.
 func joinWithin(all []wire.Doubt, gap uint64) []wire.Doubt {
 	joined := all[:0]
 	for _, d := range all {
@@ -103,8 +103,9 @@ func doubtAbout(id foci.ID, until foci.Version) wire.Doubt {
 	return wire.Doubt{TokenRange: wire.TokenRange{First: id.Prefix(), Last: id.Prefix()}, Until: until}
 }
 
-// reached deletes from ahead the individual promises that are not above low, the promise that
-// covers all objects. It returns doubts with the inherited versions of the affected objects added.
+// reached deletes each per-object promise that is redundant because low, the promise for all
+// objects, is at least as high. If such an object has inherited records, reached adds a
+// [wire.Doubt] for the object to the given list. It returns the new list.
 func reached(ahead map[foci.ID]Ahead, low foci.Version, doubts []wire.Doubt) []wire.Doubt {
 	doubts = slices.Clone(doubts)
 	maps.DeleteFunc(ahead, func(id foci.ID, a Ahead) bool {

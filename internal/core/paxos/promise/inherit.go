@@ -11,7 +11,8 @@ import (
 )
 
 // HandoffState returns the promises that a backend must keep when it takes over ranges.
-// If all is set, the result includes promises and doubts for individual objects.
+// If the all argument is true, the result also includes the per-object promises that are far ahead
+// of the clock, and the token ranges with unconfirmed records ([wire.Doubt]).
 func (t *Table) HandoffState(ranges []wire.TokenRange, all bool) (q wire.HandoffState) {
 	q.Promised = t.low
 	for _, e := range t.byID {
@@ -37,13 +38,14 @@ func (t *Table) HandoffState(ranges []wire.TokenRange, all bool) (q wire.Handoff
 	return q
 }
 
-// Inherit adopts an old owner's promises. Its highest ordinary promise applies to all objects.
+// Inherit adopts an old owner's promises. The highest promise that is not far ahead of the clock
+// then applies to all objects.
 func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Note, err error) {
 	more, doubts := map[foci.ID]Ahead{}, slices.Concat(t.Doubts, q.Doubts)
 	for _, a := range q.Ahead {
 		have := t.ahead[a.ID]
 		next := Ahead{later(have.Ballot, a.Ballot), later(have.Taken, a.Ballot)}
-		if !t.low.Less(a.Ballot) { // the ballot exceeds the promise that covers every object
+		if !t.low.Less(a.Ballot) { // the promise for all objects already covers this ballot
 			doubts = append(doubts, doubtAbout(a.ID, a.Ballot))
 			continue
 		}
@@ -81,8 +83,8 @@ func (t *Table) TakeOver(h *Heir) (n Note) {
 	return Note{Estate: &next}
 }
 
-// Inherited returns the version up to which an object's records are in doubt. The replica
-// reports it in version responses: see [wire.Promises].
+// Inherited returns the version up to which an object's records are in doubt (see [Heir]), or zero.
+// The replica reports it in version responses: see [wire.Promises].
 func (t *Table) Inherited(id foci.ID) foci.Version {
 	return later(doubtOf(t.Doubts, id), t.ahead[id].Taken)
 }

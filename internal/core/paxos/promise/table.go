@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Limit int           // maximum promises in memory, divided among principals by package share; 0 = 65,536
 	Keep  time.Duration // minimum age of a promise before it may be evicted; 0: 2 s
-	Step  time.Duration // headroom added when the mark is raised; 0: 2 s
+	Step  time.Duration // headroom added when [Durable.Mark] is raised; 0: 2 s
 }
 
 const (
@@ -50,9 +50,9 @@ type Estate struct {
 // Note is a change to the durable state. It must be durable before the promise is sent, and no
 // later than the record that it belongs to. The zero Note changes nothing.
 type Note struct {
-	Mark   int64             // Mark is the new mark, or 0 if it is unchanged.
+	Mark   int64             // Mark is the new [Durable.Mark], or 0 if it is unchanged.
 	Ahead  map[foci.ID]Ahead // Ahead holds the new promises that are far ahead of the clock.
-	Estate *Estate           // Estate is the new estate, or nil if it is unchanged.
+	Estate *Estate           // Estate describes the inherited records, or is nil if they are unchanged.
 }
 
 // IsZero reports whether there is nothing to be made durable.
@@ -126,8 +126,8 @@ func (t *Table) Of(id foci.ID) foci.Version {
 	return v
 }
 
-// raise raises the mark to at least to. It adds one step of headroom, but not beyond the
-// timestamps that other replicas accept.
+// raise raises the mark (the durable upper bound on promises) to at least the given timestamp. It
+// adds one step of headroom, but not beyond the timestamps that other replicas accept.
 func (t *Table) raise(to, now int64) (n Note) {
 	if t.mark < to {
 		t.mark = max(to, min(to+int64(t.cfg.Step), now+int64(foci.MaxClockAhead)))
@@ -194,8 +194,8 @@ func (t *Table) rememberAhead(id foci.ID, b foci.Version, now int64) (n Note, er
 	return t.noteAhead(map[foci.ID]Ahead{id: {b, t.ahead[id].Taken}}), nil
 }
 
-// hasRoomAhead reports whether there is room for one more promise far ahead of the clock. It first
-// forgets the promises whose timestamps the clock has reached.
+// hasRoomAhead reports whether there is room for one more promise far ahead of the clock. If the
+// limit is reached, it first forgets the promises that the promise for all objects already covers.
 func (t *Table) hasRoomAhead(most int) bool {
 	if len(t.ahead) >= most {
 		t.Doubts = reached(t.ahead, t.low, t.Doubts)
