@@ -35,8 +35,8 @@ func (k *Keeper) begin(s *server, now *layout.Snapshot) time.Duration {
 }
 
 // bootstrap makes this server the first member of a new Raft cluster, provided
-// that no node belongs to an existing one. If that cannot be determined yet,
-// wait describes what is missing.
+// that no node belongs to an existing one. If that cannot be determined yet, the wait result
+// describes what is missing.
 func (k *Keeper) bootstrap(s *server, now *layout.Snapshot) (wait string, err error) {
 	keepers := now.KeeperIDs()
 	asked := slices.Clone(keepers)

@@ -53,8 +53,8 @@ func (c *change) Decode(r *codec.Reader) {
 // maxChange is the size of the largest change, in bytes.
 const maxChange = layout.MaxSize + 256
 
-// layout parses and validates the layout, and checks that it matches the
-// header.
+// layout parses and validates the layout, and checks that its cluster name and epoch match the
+// fields of c.
 func (c *change) layout() (*layout.Layout, error) {
 	l, err := layout.Parse(c.text)
 	if err != nil {

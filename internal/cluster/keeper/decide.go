@@ -97,8 +97,9 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 	return &verdict{outcome: outcomeCommitted}
 }
 
-// check rejects a layout that must not follow the current one, for reasons
-// other than its epoch.
+// check rejects a proposal if the keepers' layout is older than this node's layout, or if the
+// proposed layout drops a node that still runs a Raft server. state.Apply checks the proposal's
+// epoch.
 func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layout.Layout) error {
 	if now := k.c.Host.Layout(); now != nil && s.epoch() < now.Epoch {
 		// Either this server has not applied all committed entries, or the keepers have lost layouts.
@@ -110,8 +111,8 @@ func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layou
 		}
 	}
 	// A Raft server's node may hold the layout log, so it must stay in the layout.
-	// That lets a keeper that lost its directory find the log instead of
-	// bootstrapping.
+	// A keeper that has lost its directory queries only the nodes of the layout, and would bootstrap a
+	// second Raft cluster if it missed the log.
 	known := make(map[foci.NodeID]bool, len(next.Nodes))
 	for i := range next.Nodes {
 		known[next.Nodes[i].ID] = true

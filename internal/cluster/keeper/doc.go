@@ -9,10 +9,10 @@
 // keeper that has lost its directory therefore never votes under its old
 // identity; it rejoins as a new server.
 //
-// The first keeper bootstraps the Raft cluster once all keepers have reported
-// that they have no state (bootstrap.go). From then on, the leader keeps the
-// Raft membership equal to the keepers of the committed layout (members.go).
-// Messages between keepers may be lost, duplicated and reordered.
+// The first keeper bootstraps the Raft cluster once all keepers have reported that they have no
+// Raft log (bootstrap.go). From then on, the leader keeps the Raft membership equal to the keepers
+// of the committed layout (members.go). Messages between keepers may be lost, duplicated and
+// reordered.
 //
 // # Goroutines
 //
@@ -21,7 +21,7 @@
 //
 // # Locks
 //
-// state.mu and transport.mu are never held together, or during a Config
-// callback. transport.installing is held while Raft installs a snapshot. No
-// other lock of this package is taken under store.saving.
+// state.mu and transport.mu are never held together, or during a call to [Host].
+// transport.installing is held while Raft installs a snapshot. No other lock of this package is
+// taken under store.saving.
 package keeper

@@ -29,12 +29,12 @@ type Host interface {
 	// returned there. Messages may be lost, repeated and reordered. They are at most
 	// [MaxMessage] bytes long.
 	Call(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
-	// Adopt receives committed layouts. They arrive in epoch order, except for
-	// those that Propose learns about. Layouts may be skipped or repeated.
+	// Adopt receives committed layouts. Layouts from the local Raft log arrive in epoch order, but
+	// Propose may pass a layout at any time. Layouts may be skipped or repeated.
 	Adopt(*layout.Layout)
 }
 
-// Config configures a Keeper. Its functions may be called concurrently at any
+// Config configures a Keeper. The methods of Host may be called concurrently at any
 // time until Close returns.
 type Config struct {
 	Host Host
@@ -88,7 +88,7 @@ func Start(c Config) *Keeper {
 	return k
 }
 
-// Close stops the keeper and closes its files. Proposals that wait return an error.
+// Close stops the keeper and closes its files. Pending calls to Propose return an error.
 func (k *Keeper) Close() error {
 	k.cancel()
 	<-k.done
@@ -114,7 +114,7 @@ func (k *Keeper) want() {
 	}
 }
 
-// Serve handles a message that another node sent with Host.Call. The argument from identifies the
+// Serve handles a message that another node sent with Host.Call. The from argument identifies the
 // sender. The caller should return any error to the sender.
 func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte, error) {
 	if k.ctx.Err() != nil {

@@ -88,12 +88,11 @@ const (
 	stepAdd     = "add"
 	stepPromote = "promote"
 	stepRemove  = "remove"
-	stepResign  = "resign" // another server has to remove this one
+	stepResign  = "resign" // transfer leadership, so that the next leader can remove this server
 )
 
-// plan returns the next membership change toward one voter for each node in
-// want. views holds the responses of those nodes, and committed is the leader's
-// commit index.
+// plan returns the next membership change toward one voter for each node in the want argument. The
+// views argument holds the responses of those nodes, and committed is the leader's commit index.
 func plan(have raft.Configuration, want []foci.NodeID, views []view, committed uint64, self foci.NodeID) (string, serverID) {
 	for _, v := range views {
 		if v.err != nil || v.birth.IsZero() {

@@ -27,7 +27,7 @@ const maxIndex = 1 << 60
 type rpc struct {
 	from, to foci.Birth
 	term     uint64
-	index    uint64 // last index of the sender's log or snapshot, or the index before entry
+	index    uint64 // in a vote request, the last index of the sender's log; in kindAppend, the index of the preceding entry
 	logTerm  uint64 // the term of the entry at index
 	commit   uint64
 	transfer bool      // the election is a leadership transfer

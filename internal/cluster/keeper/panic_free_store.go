@@ -8,7 +8,7 @@ import (
 
 // panicFreeStore wraps the store so that storage errors do not crash the node.
 // Raft panics if it cannot write its term or read a committed entry. The
-// wrapper hides those errors from Raft and calls lost, which stops the server
+// wrapper hides those errors from Raft and calls the function in the lost field, which stops the server
 // from sending any more messages.
 type panicFreeStore struct {
 	durable

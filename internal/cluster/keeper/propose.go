@@ -15,19 +15,19 @@ import (
 // leader.
 const patience = 5
 
-// Propose replaces the layout of epoch base with next, whose epoch must be
-// base+1. Any node may propose. If Propose returns nil, next is committed and
-// was passed to Host.Adopt. Otherwise the error has one of these kinds:
+// Propose replaces the layout whose epoch is base with the layout in the next argument, whose epoch
+// must be base+1. Any node may propose. If Propose returns nil, the new layout is committed and was
+// passed to Host.Adopt. Otherwise the error has one of these kinds:
 //
 //   - [foci.StaleLayout]: base is not the current epoch. The current layout was
 //     passed to Host.Adopt.
-//   - [foci.Invalid], [foci.TooLarge]: next is not a valid layout.
+//   - [foci.Invalid], [foci.TooLarge]: the new layout is not valid.
 //   - [foci.Unreachable]: a majority of the keepers is unreachable. Nothing
 //     changed.
 //   - [foci.Busy]: the keepers are electing a leader or have too many
 //     proposals.
 //   - [foci.NotReady]: the keepers' layout is older than the node's.
-//   - [foci.OutcomeUnknown]: the keepers did not respond in time. next may be
+//   - [foci.OutcomeUnknown]: the keepers did not respond in time. The new layout may be
 //     committed already or later.
 func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layout) error {
 	if next.Epoch != base+1 {
@@ -87,7 +87,7 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	}
 	if len(v.present) > 0 {
 		if l, err := layout.Parse(v.present); err == nil {
-			sent = sent && l.Epoch != next.Epoch // if another layout has next's epoch, next was not committed
+			sent = sent && l.Epoch != next.Epoch // if another layout has the proposed epoch, the proposal was not committed
 			k.c.Host.Adopt(l)
 		}
 	}
@@ -100,9 +100,8 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Fix: v.fix}
 }
 
-// surveyKeepers queries the keepers of the current layout and any other leader
-// that they name. After the keepers change, a former keeper may remain leader
-// for a while.
+// surveyKeepers queries the keepers of the current layout and any other node that a keeper reports
+// as the leader. After the keepers change, a former keeper may remain leader for a while.
 func (k *Keeper) surveyKeepers(ctx context.Context) []view {
 	now := k.c.Host.Layout()
 	if now == nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // receive passes a message from another server to Raft and returns the
-// response. applied returns the last index that this server has applied.
+// response. The applied function returns the last index that this server has applied.
 func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m *rpc, applied func() uint64) (*answer, error) {
 	if m.to != t.self.birth {
 		return nil, foci.Errorf(foci.Denied, "the message is for keeper %v, which has lost its directory: it is %v now", m.to, t.self.birth)
@@ -38,8 +38,8 @@ func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m 
 	return t.install(ctx, header, m, applied)
 }
 
-// install passes a snapshot to Raft unless the state already includes it. Raft
-// would otherwise roll back to a duplicated snapshot.
+// install passes a snapshot to Raft unless this server has already applied the snapshot's last
+// entry. Otherwise a duplicated message would make Raft roll back to an old snapshot.
 func (t *transport) install(ctx context.Context, header raft.RPCHeader, m *rpc, applied func() uint64) (*answer, error) {
 	t.installing.Lock()
 	defer t.installing.Unlock()

@@ -65,8 +65,8 @@ func (k *Keeper) step() time.Duration {
 		k.server.Store(s)
 	}
 	if now.Ends(s.lineage) > 0 {
-		// A recovery replaced this server's lineage, so its log must not commit
-		// anything more.
+		// A recovery of the keepers has ended the lineage of the layouts in this server's log, so the
+		// server must not commit any more layouts.
 		return max(k.leave(s), time.Millisecond)
 	}
 	r := s.raft.Load()
@@ -85,7 +85,7 @@ func (k *Keeper) step() time.Duration {
 	}
 }
 
-// stuck records why the Raft server is not running. It returns wait unchanged.
+// stuck records why the Raft server is not running. It returns the wait argument unchanged.
 func (k *Keeper) stuck(level slog.Level, wait time.Duration, why string) time.Duration {
 	if old := k.trouble.Swap(&why); old == nil || *old != why {
 		k.c.Log.Log(k.ctx, level, "this node's keeper is not running", "reason", why)

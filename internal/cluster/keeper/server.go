@@ -46,7 +46,7 @@ type server struct {
 	changing atomic.Bool   // a membership change is in progress
 
 	failure atomic.Pointer[error] // the storage error, or nil
-	failed  func()                // is called after failure was set
+	failed  func()                // called after failure is set
 	halted  sync.Once
 	end     raft.Future   // completes when Raft has shut down; set once by halt
 	done    chan struct{} // closed by stop

@@ -11,10 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// state is the replicated state machine. It holds the last applied change. It
-// checks only the entry's header and never parses the layout, so different
-// versions of the program always agree on an entry. The leader validates a
-// layout before appending it to the log.
+// state is the replicated state machine. It holds the last applied change. It checks only an
+// entry's proposal ID, cluster name and epochs, and never parses the layout, so different versions
+// of the program always agree on an entry. The leader validates a layout before appending it to the
+// log.
 type state struct {
 	mu      sync.Mutex
 	last    *change       // the last applied change, or nil; guarded by mu

@@ -14,9 +14,9 @@ import (
 type Status struct {
 	Role    string          `json:"role"`              // "leader", "follower", "candidate", or "none" if the node is not a keeper
 	Leader  foci.NodeID     `json:"leader,omitzero"`   // zero if there is no leader or the leader is unknown
-	Term    uint64          `json:"term,omitempty"`    // the leader's Raft term
-	Index   uint64          `json:"index,omitempty"`   // the index of the last log entry
-	Keepers []status.Keeper `json:"keepers,omitempty"` // in the order of the layout
+	Term    uint64          `json:"term,omitempty"`    // the highest Raft term that a keeper reported
+	Index   uint64          `json:"index,omitempty"`   // the highest log index that a keeper reported
+	Keepers []status.Keeper `json:"keepers,omitempty"` // in the order of the layout, followed by any former keeper that is reported as the leader
 	Trouble string          `json:"trouble,omitempty"` // why this node's keeper does not run
 }
 
@@ -86,7 +86,7 @@ func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 		begun, doubts = begun || v.joined, doubts || v.doubts
 		forgot = forgot || v.leads() && v.applied == v.last && v.decided < now.Epoch // the leader was restored from an old backup
 	}
-	// Keepers that have not started bootstrap on demand, provided that every node
+	// If no Raft cluster exists yet, the keepers bootstrap one on demand, provided that every node
 	// that Keeper.bootstrap queries responds.
 	begin := !begun && !slices.ContainsFunc(o.Silent, func(n foci.NodeID) bool { return !now.Begins() || slices.Contains(keepers, n) })
 	o.Works = (begin || 2*voters > len(keepers)) && len(o.Apart) == 0 && !forgot && !doubts

@@ -53,8 +53,8 @@ type store struct {
 }
 
 // openStore opens the database in dir, or creates one with a new disk
-// generation for the given lineage. Writes wait while the disk is full, until
-// closing is closed.
+// generation for the given lineage. Writes wait while the disk is full, until the closing channel
+// is closed.
 func openStore(fs vfs.FS, dir string, node foci.NodeID, lineage foci.Birth, log *slog.Logger, closing <-chan struct{}) (*store, error) {
 	if err := vfs.MkdirAll(fs, dir); err != nil {
 		return nil, err
@@ -129,8 +129,8 @@ func (s *store) write(fill func(b *pebble.Batch) error) error {
 	})
 }
 
-// guard runs do on a separate goroutine, because do blocks forever if Pebble
-// hits a fatal error.
+// guard runs a database operation on a separate goroutine, because the operation blocks forever if
+// Pebble hits a fatal error.
 func (s *store) guard(do func() error) error {
 	select {
 	case <-s.failed:

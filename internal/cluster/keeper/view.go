@@ -14,7 +14,7 @@ import (
 
 // view is a node's report on its layout and its Raft server.
 type view struct {
-	birth   foci.Birth // disk generation of its keeper directory; zero if it has none
+	birth   foci.Birth // disk generation of the node's keeper directory; zero if there is no directory
 	joined  bool       // the node's Raft server has a log or a snapshot
 	removed bool       // the node is the leader, and the requester is not a Raft member
 	leader  foci.NodeID
@@ -24,10 +24,10 @@ type view struct {
 	epoch   foci.Epoch // epoch of the node's current layout
 	lineage foci.Birth // lineage of the current layout
 	sum     uint64     // checksum of the current layout; 0 if unknown
-	decided foci.Epoch // epoch of the last layout that its Raft server applied
+	decided foci.Epoch // epoch of the last layout that the node's Raft server applied
 	votes   bool       // the node is a voter according to its own log
-	worked  foci.Epoch // see Host.Worked
-	doubts  bool       // see Host.Doubt
+	worked  foci.Epoch // epoch of a layout that the node has lost, or 0; see Host.Worked
+	doubts  bool       // the node distrusts its layout; see Host.Doubt
 
 	node foci.NodeID // the node that was queried; not encoded
 	err  error       // why the query failed; not encoded
@@ -65,7 +65,7 @@ func (v *view) Decode(r *codec.Reader) {
 func (v *view) leads() bool { return v.err == nil && !v.leader.IsZero() && v.leader == v.node }
 
 // localView returns this node's view. The argument identifies the requesting server;
-// its birth is zero if the requester is not a keeper.
+// its disk generation is zero if the requester has no keeper directory.
 func (k *Keeper) localView(requester serverID) *view {
 	v := &view{node: k.c.Node}
 	if l := k.c.Host.Layout(); l != nil {

@@ -103,7 +103,7 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 	return next.valid()
 }
 
-// DecideBucket ends the creation of a bucket. If empty is set, enough owners
+// DecideBucket ends the creation of a bucket. If the empty argument is true, enough owners
 // have confirmed that the bucket is empty, and the pending settings take
 // effect. Otherwise the bucket reverts to its earlier state.
 func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
@@ -164,8 +164,8 @@ func (l *Layout) CreatingBuckets() (names []string) {
 
 // PlannedBy returns the epoch with which to plan an operation on a bucket. This is normally the
 // layout's epoch. While the bucket is being created, PlannedBy returns the epoch before creation
-// began, and created is false. Owners that have this layout then reject the operation as stale, so the
-// operation waits for a newer layout.
+// began, and false as its second result. Owners that have this layout then reject the operation as
+// stale, so the operation waits for a newer layout.
 func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 	if c := l.Buckets[bucket].Creating; c != nil {
 		return c.Epoch - 1, false
@@ -197,8 +197,8 @@ func (l *Layout) retentions() (all map[string]compaction.Retention) {
 const uploadMark = 4
 
 // MarkUpload stamps a new upload ID with the bucket's Since epoch. The upload's
-// chunks are stored in the bucket's current groups, so an object must not refer
-// to them after the bucket has been recreated.
+// chunks are stored in the bucket's current groups, so an object must not refer to those chunks
+// after the bucket has been recreated.
 func (l *Layout) MarkUpload(bucket string, u *foci.UploadID) {
 	if since := l.Buckets[bucket].Since; since != 0 {
 		binary.BigEndian.PutUint32(u[:uploadMark], uint32(since))

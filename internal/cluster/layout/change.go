@@ -30,7 +30,7 @@ type Change struct {
 
 // Change returns a layout in which the change has begun: the new moves are in
 // their copy phase, and ownership is unchanged. It fails if an affected group
-// already has moves or would be left without a backend. random supplies new IDs
+// already has moves or would be left without a backend. The random argument supplies new IDs
 // and the positions of redrawn points.
 func (l *Layout) Change(c *Change, random io.Reader) (*Layout, error) {
 	next := l.next()

@@ -8,11 +8,12 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Claim assigns a backend whose directory was lost to a new, empty directory with the disk generation
-// birth. All token ranges of the backend enter a switched move, so the backend refills from the other
-// groups and stays out of quorum until it is done. A running move to the backend restarts. Claim fails
-// if the backend's group is the only group of some bucket, unless accept is set. Setting accept also
-// has the effect of [Layout.AcceptLoss].
+// Claim assigns a backend whose directory was lost to a new, empty directory. The birth argument is
+// the disk generation of the new directory. All token ranges of the backend enter a switched move,
+// so the backend refills from the other groups and stays out of quorum until the refill is
+// complete. A running move to the backend restarts. Claim fails if the backend's group is the only
+// group of some bucket, unless the accept argument is true. That argument also has the effect of
+// [Layout.AcceptLoss].
 //
 // Unlike a switch, a claim may overlap a switched move of another group. Both
 // backends are then out of quorum, and each must be in sync before it counts as
@@ -66,11 +67,11 @@ func (l *Layout) AcceptLoss(to foci.BackendID) (*Layout, error) {
 	return next.valid()
 }
 
-// GiveUp stops waiting for an old owner that will never return. The backends
-// that take over from it own its ranges immediately and refill from the other
-// groups. Data that they had not yet copied and that no other group holds is
-// lost. GiveUp fails if nothing is moving from the backend, and fails with Busy
-// while another group has a switched move in the same ranges.
+// GiveUp stops waiting for an old owner that will never return. The backends that take over the old
+// owner's ranges become their owners immediately and refill from the other groups. Data that these
+// backends had not yet copied and that no other group holds is lost. GiveUp fails if nothing is
+// moving from the backend, and fails with Busy while another group has a switched move in the same
+// ranges.
 func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 	next := l.next()
 	if _, err := next.backend(id); err != nil {
@@ -145,8 +146,8 @@ func (l *Layout) refill(b *Backend, owned []ring.Range) error {
 	return nil
 }
 
-// without returns the parts of ranges that tokenRanges do not cover. Each element of
-// tokenRanges must lie within one range.
+// without subtracts the second list of ranges from the first. Each element of the second list must
+// lie within one element of the first.
 func without(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
 	var out []ring.Range
 	for _, r := range ranges {

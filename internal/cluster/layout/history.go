@@ -21,8 +21,8 @@ type Event struct {
 	Why   string     `json:"why"`   // the command or the cause
 }
 
-// Record appends the reason for this layout to its history. The layout must not
-// be in use yet.
+// Record appends the reason for the change that produced this layout to the layout's history. The
+// layout must not be in use yet.
 func (l *Layout) Record(now time.Time, why string) {
 	why = strings.ToValidUTF8(why[:min(len(why), maxEventText)], "")
 	l.History = append(l.History, Event{Epoch: l.Epoch, Time: now.UTC().Truncate(time.Second), Why: why})

@@ -23,7 +23,8 @@ type Layout struct {
 	// [Layout.KeeperIDs] chooses defaults.
 	Keepers []foci.NodeID `json:"keepers,omitempty"`
 	Moves   []Move        `json:"moves,omitempty"`
-	// Recent lists every ownership change after the epoch Since, oldest first.
+	// Recent lists the latest ownership changes, oldest first. The list is complete for all epochs
+	// greater than Since.
 	Since  foci.Epoch `json:"since,omitempty"`
 	Recent []Switch   `json:"recent,omitempty"`
 

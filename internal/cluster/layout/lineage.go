@@ -37,8 +37,8 @@ func (l *Layout) Ends(lineage foci.Birth) foci.Epoch {
 	return 0
 }
 
-// Follows checks that a node may replace its current layout, the argument now, with l. l is a
-// different layout with an equal or higher epoch. It returns an error if l would undo changes that the
+// Follows checks that a node may replace its current layout (the now argument) with l, a different
+// layout with an equal or higher epoch. Follows returns an error if l would undo changes that the
 // node has seen. The error has kind Denied if the layouts are unrelated, and NotReady otherwise.
 func (l *Layout) Follows(now *Layout) error {
 	end := l.Ends(now.Lineage)
@@ -72,9 +72,10 @@ func (l *Layout) hasNodeOf(other *Layout) bool {
 	return slices.ContainsFunc(other.Nodes, func(n Node) bool { return known[n.ID] })
 }
 
-// Forgets checks that a directory that has used the layout of epoch e may continue with l. It returns
-// an error if the recoveries that led to l did not know the layout of epoch e. That layout may have
-// moved objects to backends on which l does not expect them.
+// Forgets checks that a directory that has used the layout of epoch e may continue with l. It
+// returns an error if a recovery of the keepers that led to l started from a layout older than
+// epoch e, and so discarded the layout of epoch e. That layout may have moved objects to backends
+// on which l does not expect them.
 func (l *Layout) Forgets(e foci.Epoch) error {
 	last := l.lastBefore(e).Epoch
 	if e/Span >= l.Epoch/Span || e <= last {
@@ -108,9 +109,8 @@ func divergedError(msg string) error {
 }
 
 // Recover returns a copy of l that starts a new lineage, with keepers chosen
-// from the nodes that are up. others identifies the layouts that other nodes
-// use. Those nodes will accept the new layout even if they have seen later
-// changes.
+// from the nodes that are up. The others argument identifies the layouts that other nodes use.
+// Those nodes will accept the new layout even if they have seen later changes.
 func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Reader) (*Layout, error) {
 	next := l.Clone()
 	if next.Keepers = l.liveKeepers(up); len(next.Keepers) == 0 {
@@ -130,8 +130,8 @@ func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Re
 		}
 	}
 	next.Epoch = (next.Epoch/Span+1)*Span + 1
-	// Make all requests with earlier epochs stale, because they may use a layout
-	// that is unknown here.
+	// Make all requests with earlier epochs stale, because they may be based on a layout that this node
+	// has never seen.
 	next.Since, next.Recent = next.Epoch, nil
 	return next.valid()
 }

@@ -12,9 +12,8 @@ import (
 // backend has at most one move at a time.
 //
 // In the copy phase, the old owners still own the ranges. After the move is
-// switched, the backend owns the ranges but stays out of quorum until it holds
-// the data of enough old owners (see package rangetransfer). The move is then
-// removed from the layout.
+// switched, the backend owns the ranges but stays out of quorum until it has copied the data of
+// enough old owners (see package rangetransfer). The move is then removed from the layout.
 type Move struct {
 	Group foci.Group     `json:"group"`
 	To    foci.BackendID `json:"to"`
@@ -49,7 +48,7 @@ func ringRanges(tokenRanges []TokenRange) []ring.TokenRange {
 	return out
 }
 
-// overlap reports whether two lists of disjoint, ascending token ranges have a prefix in common.
+// overlap reports whether two lists of disjoint, ascending token ranges intersect.
 func overlap(a, b []ring.TokenRange) bool {
 	for len(a) > 0 && len(b) > 0 {
 		if _, ok := a[0].Within(b[0]); ok {

@@ -72,8 +72,8 @@ func ParsePlan(b []byte) (*Plan, error) {
 	}
 }
 
-// Init returns the first layout of a cluster, which has epoch 1. It generates IDs from random
-// (crypto/rand.Reader outside tests) and computes the ring points.
+// Init returns the first layout of a cluster, which has epoch 1. It generates IDs from the random
+// argument (crypto/rand.Reader outside tests) and computes the ring points.
 func Init(p *Plan, random io.Reader) (*Layout, error) {
 	l := &Layout{Cluster: p.Cluster, Epoch: 1, DefaultGroups: slices.Clone(p.DefaultGroups)}
 	groups := make(map[foci.Group]bool)

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// epochs maps each prefix to an epoch. at[i] applies from starts[i] up to the
-// next start.
+// epochs maps each ID prefix, which is a position on the ring, to an epoch. at[i] applies from
+// starts[i] up to the next start.
 type epochs struct {
 	starts []uint64 // ascending, from 0
 	at     []foci.Epoch
@@ -69,7 +69,7 @@ func (s *Snapshot) indexMoves() {
 }
 
 // OwnedSince returns the epoch of the last ownership change of a prefix in any
-// group, or 0 if there was none. A request with an older epoch is stale.
+// group, or Layout.Since if no recent switch covers the prefix. A request with an older epoch is stale.
 // OwnedSince neither locks nor allocates.
 func (s *Snapshot) OwnedSince(prefix uint64) foci.Epoch { return s.since.of(prefix) }
 
@@ -97,8 +97,8 @@ func (s *Snapshot) Merging(g foci.Group, prefix uint64) bool {
 func (s *Snapshot) MoveTo(b foci.BackendID) *Move { return s.moves[b] }
 
 // IsWhole reports whether a backend is in sync for the given token ranges,
-// which must be sorted. A backend is in sync unless a switched move to it
-// overlaps them. Only an in-sync owner may be the source of a refill.
+// which must be sorted. A backend is in sync unless it is the target of a switched move that
+// overlaps those ranges. Only an in-sync owner may be the source of a refill.
 func (s *Snapshot) IsWhole(b foci.BackendID, tokenRanges []ring.TokenRange) bool {
 	m := s.moves[b]
 	return m == nil || m.Switched == 0 || !overlap(ringRanges(m.TokenRanges), tokenRanges)

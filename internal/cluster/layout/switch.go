@@ -11,8 +11,8 @@ import (
 const MaxRecent = 16
 
 // SwitchMove makes a backend the owner of the ranges that it has copied. It
-// fails with Busy while another switched move overlaps them, because only one
-// group of a range may change at a time.
+// fails with Busy while another switched move overlaps those ranges, because a range may change its
+// owner in only one group at a time.
 func (l *Layout) SwitchMove(to foci.BackendID) (*Layout, error) {
 	next := l.next()
 	m, err := next.moveTo(to)
@@ -75,10 +75,9 @@ func (l *Layout) remember(tokenRanges []TokenRange) {
 }
 
 // FinishMove ends a switched move: the backend has caught up with the old
-// owners and joins quorums. birth is the disk generation of the directory that
-// reports completion. It becomes the backend's Birth, so any other directory
-// counts as lost. FinishMove fails if the backend already has a different
-// Birth.
+// owners and joins quorums. The birth argument is the disk generation of the directory that reports
+// completion. That generation becomes the backend's Birth, so any other directory counts as lost.
+// FinishMove fails if the backend already has a different Birth.
 func (l *Layout) FinishMove(to foci.BackendID, birth foci.Birth) (*Layout, error) {
 	next := l.next()
 	m, err := next.moveTo(to)

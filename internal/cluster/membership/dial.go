@@ -12,7 +12,7 @@ import (
 // dialer tells the mesh which links to other processes to maintain.
 type dialer struct {
 	*env
-	hints   chan struct{}       // semaphore for hints that are being dialed
+	hints   chan struct{}       // semaphore that limits concurrent dials to addresses from beacons
 	observe func(mesh.Identity) // called for each peer that was dialled by address
 }
 
@@ -80,7 +80,7 @@ func (d *dialer) retry(id foci.NodeID) {
 	d.cfg.Paths.ReachableAgain(id)
 }
 
-// placed returns a node's entry in l, which may be nil.
+// placed reports whether a node is in the layout l, and at which addresses. l may be nil.
 func placed(l *layout.Snapshot, id foci.NodeID) route.Placed {
 	if l == nil {
 		return route.Placed{}

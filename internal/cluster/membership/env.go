@@ -61,7 +61,8 @@ func (e *env) linksUp() []*mesh.Link {
 	return up
 }
 
-// peersUp returns randomly chosen peers whose links are up. The argument most limits their number.
+// peersUp returns randomly chosen peers whose links are up. It returns no more than the given
+// number of peers.
 func (e *env) peersUp(most int) []foci.NodeID {
 	up := e.linksUp()
 	ids := make([]foci.NodeID, min(most, len(up)))

@@ -28,7 +28,7 @@ type exchanger struct {
 
 	// Guarded by mu.
 	waiting []foci.NodeID // peers to exchange routes with
-	workers int           // number of goroutines that process waiting
+	workers int           // number of goroutines that process the queue
 }
 
 // add queues an exchange of routes with a peer.

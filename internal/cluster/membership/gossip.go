@@ -49,8 +49,8 @@ func (g *gossip) run() {
 	}
 }
 
-// tell sends the pending changes and returns the number of messages. If done is not nil, it is called
-// once per message, when the response arrives or the message is lost.
+// tell sends the pending changes and returns the number of messages. If the done callback is not
+// nil, it is called once per message, when the response arrives or the message is lost.
 func (g *gossip) tell(done func()) (sent int) {
 	tells, msgs := g.view.flush(g.cfg.Node, g.epoch())
 	for i := range tells {
@@ -88,8 +88,8 @@ func (g *gossip) sendTo(to foci.NodeID, msg *wire.Routes, done func()) bool {
 	return true
 }
 
-// acknowledge queues an exchange if the response to gossip shows that the peer knows more.
-// It must not block, as it runs on the goroutine that reads the channel.
+// acknowledge queues an exchange if the response to gossip shows that the peer has newer routes or
+// a newer layout. It must not block, as it runs on the goroutine that reads the channel.
 func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
 	var theirs wire.Routes
 	if codec.Unmarshal(r.Head, &theirs) != nil {

@@ -44,8 +44,8 @@ type layouts struct {
 	claimed   time.Duration  // when a request last caused a search; 0 = never
 }
 
-// layoutWaiter is a caller that waits for a layout with at least the given epoch. Its tell function is
-// called once with that layout, or never if the deadline until passes first.
+// layoutWaiter is a caller that waits for a layout with at least the given epoch. The tell callback
+// is called once with that layout, or never if the deadline passes first.
 type layoutWaiter struct {
 	epoch foci.Epoch
 	until time.Duration // deadline, measured on Host.Clock
@@ -126,8 +126,9 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	return l.Adopt(parsed)
 }
 
-// NeedLayout searches for a layout of at least the given epoch and calls tell once with it. The
-// argument until is a deadline on Host.Clock. If the deadline passes first, tell is not called.
+// NeedLayout searches for a layout of at least the given epoch and passes that layout to the tell
+// callback once. The until argument is a deadline on Host.Clock. If the deadline passes first, the
+// callback is not called.
 func (l *layouts) NeedLayout(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot)) {
 	l.add(layoutWaiter{epoch, until, tell})
 	select {

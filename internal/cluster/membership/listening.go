@@ -5,7 +5,7 @@ import (
 )
 
 // Listening announces which of Config.Addresses currently accept connections;
-// open has one element per address. If none is open, Listening announces
+// the open argument has one element per address. If no address is open, Listening announces
 // nothing, because a route without addresses means that the node has left.
 func (m *Members) Listening(open []bool) {
 	if len(open) != len(m.cfg.Addresses) {

@@ -45,7 +45,7 @@ type Host interface {
 	// Prefer is called with the ranked route tables when they are learned from the
 	// seeds.
 	Prefer([]foci.Table)
-	// Adopted is called with each newer layout before it is used. If it fails, the
+	// Adopted is called with each newer layout before the layout is used. If Adopted fails, the
 	// layout is not used.
 	Adopted(*layout.Snapshot) error
 	// Changed is called after the process has switched to a new layout.

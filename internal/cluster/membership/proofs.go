@@ -88,7 +88,7 @@ func (p *proofs) acceptableRoutes(peer mesh.Identity, routes []wire.Route) []wir
 	return slices.DeleteFunc(routes, func(e wire.Route) bool { return e.Proof.IsZero() })
 }
 
-// proved returns the received entries that would change our table and carry a
+// proved returns the received entries that would change the known routes and carry a
 // valid proof. Without certificates, it returns all entries with their proofs
 // removed.
 func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route {
@@ -161,7 +161,7 @@ func (v *view) renew(cert []byte, now int64) bool {
 	return true
 }
 
-// unproved returns the entries that would change our table, and whose proofs must therefore be
+// unproved returns the entries that would change the known routes, and whose proofs must therefore be
 // checked.
 func (v *view) unproved(entries []wire.Route, now int64) []wire.Route {
 	v.mu.Lock()

@@ -115,7 +115,7 @@ type merged struct {
 	tell      bool          // the merge produced changes to gossip
 }
 
-// merge merges entries that a node has sent; now is the wall clock.
+// merge merges entries that a node has sent. The now argument is the wall-clock time.
 func (v *view) merge(from foci.NodeID, entries []wire.Route, now int64, member bool) (m merged) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -80,7 +80,8 @@ func (w *watch) node(id foci.NodeID) error {
 		if err := w.fetch(l, a.Epoch, 0); err != nil {
 			return err
 		}
-		// Send the node's own digest back to it, because our digest may be newer.
+		// Send the node's own digest back. Our digest may cover newer routes, and the node would then
+		// respond to every watch immediately.
 		q = wire.Watch{Epoch: a.Epoch, Sums: a.Sums, Ups: a.Ups, Authorities: a.Authorities}
 	}
 }

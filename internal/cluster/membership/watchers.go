@@ -17,8 +17,8 @@ const (
 	answerEvery = 200 * time.Millisecond // minimum interval between rounds of responses
 )
 
-// watchers holds the pending watches of transport clients. They cost memory but no
-// goroutine, and other nodes do not know them.
+// watchers holds the pending watches of transport clients. A watch costs memory but no goroutine,
+// and other nodes do not know about it.
 type watchers struct {
 	*env
 	quota *quota
@@ -146,8 +146,8 @@ func (w *watchers) run() {
 	}
 }
 
-// look responds to watches that have expired or were canceled. If changed is
-// set, it also responds to watches that are out of date.
+// look responds to watches that have expired or were canceled. If the changed argument is true, it
+// also responds to watches that are out of date.
 func (w *watchers) look(changed bool, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/base/lockorder"
 )
 
-// alarm is the only timer of a runner. It calls ring at the earliest time set.
+// alarm is the only timer of a runner. It calls the ring function at the earliest time that was
+// scheduled.
 type alarm struct {
 	now  func() time.Duration
 	ring func()

@@ -46,10 +46,10 @@ const typicalHeadSize = 232
 // maxPerAllocation is the maximum number of requests that share one allocation.
 const maxPerAllocation = 3
 
-// prepare creates a request, without its head, for each Send effect. It also
-// copies the request pointer into each Send and Cancel effect, because delivery
-// clears the pointer in the attempt. The caller holds the runner's lock. Once
-// the lock is released, any goroutine may cancel the requests.
+// prepare creates a request, without its head, for each Send effect. It also copies the pointer to
+// the request from the attempt into each Send and Cancel effect, because delivery clears the
+// pointer in the attempt. The caller holds the runner's lock. Once the lock is released, any
+// goroutine may cancel the requests.
 func (r *Runner) prepare(out []core.Effect) {
 	var room []sending
 	var queries []querySending
@@ -80,7 +80,7 @@ func (r *Runner) prepare(out []core.Effect) {
 	}
 }
 
-// sends counts the attempts in out that are to be sent, up to maxPerAllocation.
+// sends counts the Send effects in a list, up to maxPerAllocation.
 func sends(out []core.Effect) (n int) {
 	for i := range out {
 		if out[i].Do == core.Send {
@@ -173,7 +173,7 @@ func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 		memory.Free()
 		return
 	}
-	s.attempt.Op.Ref.(*Running).Bodies.keep(memory) // safe: the operation is not idle yet, so it holds a reference
+	s.attempt.Op.Ref.(*Running).Bodies.keep(memory) // safe: the operation is not idle yet, so it holds a reference to Bodies
 	if s.body != nil {
 		s.body.explain(d)
 		s.body.end()
@@ -186,10 +186,9 @@ func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 	})
 }
 
-// failure returns the outcome of an attempt that ended with an error. sent
-// reports whether a channel had accepted the request. A response that was
-// damaged, or dropped for lack of memory, counts as lost, because the request
-// may have been applied.
+// failure returns the outcome of an attempt that ended with an error. The sent argument reports
+// whether a channel had accepted the request. A response that was damaged, or dropped for lack of
+// memory, counts as lost, because the request may have been applied.
 func failure(err error, sent bool) txn.Delivery {
 	d := txn.Delivery{AttemptOutcome: txn.Refused, Err: err}
 	var peerErr *mesh.PeerError

@@ -8,7 +8,7 @@
 // # Goroutines
 //
 // The package starts no goroutines. Events arrive on the goroutine of a caller
-// (Run, giveUp), the mesh (a response or link change), membership (a new
+// (Run, GiveUp), the mesh (a response or link change), membership (a new
 // layout) or the timer. The goroutine that delivers an event also executes its
 // effects. [Op.Done] can therefore run on any of these goroutines. It runs with
 // no lock held and must return quickly.

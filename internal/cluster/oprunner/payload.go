@@ -36,7 +36,7 @@ type Payload struct {
 }
 
 // NewPayload returns the payload for a record that holds its bytes in memory. The caller holds a
-// reference. The last release calls free.
+// reference. The last release calls the free function.
 func NewPayload(free func()) *Payload {
 	p := &Payload{freed: []func(){free}}
 	p.holders.Store(1)
@@ -97,9 +97,9 @@ func (p *Payload) Release() {
 	}
 }
 
-// Detach stops all reads from the underlying reader. If an attempt has not
-// finished reading and keep grants the memory, Detach first copies the payload.
-// The copy lives until the last release.
+// Detach stops all reads from the underlying reader. If an attempt has not finished reading and the
+// keep callback grants the memory, Detach first copies the payload. The copy lives until the last
+// release.
 func (p *Payload) Detach(keep func(bytes int64) (free func(), err error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

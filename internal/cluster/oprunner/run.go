@@ -38,10 +38,10 @@ type Op struct {
 	// still be in flight: a write keeps sending to reachable nodes for a while, and
 	// holds its payload until then.
 	Done func()
-	// Owner is called instead of Done, if it is not nil.
+	// Owner, if not nil, has its Ended method called instead of Done.
 	Owner Owner
 
-	ended chan struct{} // if set, receives a signal instead of Done being called; see Runner.Wait
+	ended chan struct{} // if set, is signaled instead of calling Done; see Runner.Wait
 }
 
 // Owner is an alternative to [Op.Done] that avoids allocating a closure.
@@ -133,7 +133,7 @@ func (o *Running) release() {
 	o.Bodies.Release()
 }
 
-// Ask sends one request to the replica that the message targets. done is called
+// Ask sends one request to the replica that the message targets. The done callback is called
 // once with the response.
 func (r *Runner) Ask(m codec.Message, class foci.Class, deadline time.Duration, done func(quorum.Answer)) (giveUp func()) {
 	t := m.(interface{ Aim() *wire.Target }).Aim()

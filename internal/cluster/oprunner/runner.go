@@ -38,8 +38,8 @@ type Layouts interface {
 	Route(t txn.Target, class foci.Class) (txn.Path, error)
 	// Nearest returns the groups of an object, nearest owner first.
 	Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group
-	// Need calls tell once with a layout of at least the given epoch. The argument until is a deadline on
-	// the clock of Config.Now. If the deadline passes first, tell is not called.
+	// Need passes a layout of at least the given epoch to the tell callback once. The until argument is
+	// a deadline on the clock of Config.Now. If the deadline passes first, the callback is not called.
 	Need(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot))
 }
 
@@ -191,7 +191,8 @@ func (r *Runner) RouteChanged() {
 }
 
 // Linger waits a limited time for the replica requests of finished operations,
-// and for the hints that replace unanswered requests.
+// and for the hints that are sent for replicas that did not respond. A hint asks another replica to
+// repair the missed write later.
 func (r *Runner) Linger() {
 	patience := r.cfg.Linger
 	if patience == 0 {

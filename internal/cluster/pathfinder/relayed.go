@@ -24,9 +24,9 @@ func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, 
 
 // Unwrap restores the original request from a relayed one. The request runs
 // with the principal and rights of the requester, not the relay, and is charged
-// to the requester. Only members may relay. A requester that certs denies is
-// rejected even if the relay accepted it. If Unwrap returns false, it has
-// already failed the request.
+// to the requester. Only members may relay. A requester whose name is on the deny list of the certs
+// argument is rejected even if the relay accepted it. If Unwrap returns false, it has already
+// failed the request.
 func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	var m wire.Relayed
 	switch err := codec.Unmarshal(in.Head, &m); {

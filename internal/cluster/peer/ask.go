@@ -61,7 +61,7 @@ func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec
 	return nil
 }
 
-// ChangeLayout asks a node to change the layout. If plan is set, the node only
+// ChangeLayout asks a node to change the layout. If the plan argument is true, the node only
 // reports which data the change would move.
 func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.ChangeRequest, plan bool) (*status.Change, error) {
 	text, err := json.Marshal(q)

@@ -43,8 +43,8 @@ type Config struct {
 	Tables   foci.Tables // ranked route tables; default: the tables of Addresses, or else those in which Seeds respond, in seed order
 
 	Layout *layout.Holder // may hold a layout already; required
-	// Adopted is called with each newer layout before it is used, so that a node can
-	// persist it; if it fails, the layout is not used.
+	// Adopted is called with each newer layout before it is used, so that a node can persist it. If
+	// Adopted fails, the layout is not used.
 	Adopted func(*layout.Snapshot) error
 	// Host is the node that this peer belongs to. It is nil for a client.
 	Host Host

@@ -51,8 +51,8 @@ func (p *Peer) nodeName(id foci.NodeID) string {
 	return ""
 }
 
-// nearest returns the groups of an object, nearest owner first, and the hedging delay. The argument
-// affinity decides which of several equally near owners comes first: see [path.Machine.Order].
+// nearest returns the groups of an object, nearest owner first, and the hedging delay. The affinity
+// argument decides which of several equally near owners comes first: see [path.Machine.Order].
 func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity uint64) ([]foci.Group, time.Duration) {
 	groups := slices.Clone(l.GroupsOf(bucket))
 	replicas := make([]path.Replica, len(groups), foci.MaxGroups)
@@ -64,8 +64,9 @@ func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity u
 	return inQuorumFirst(l, id, replicas, groups[:0]), hedge
 }
 
-// inQuorumFirst appends the groups of the replicas to groups. Replicas that are out of quorum come
-// last, because an operation that queried such a replica would have to wait for the hedging delay.
+// inQuorumFirst appends the group of each replica to the groups argument. Replicas that are out of
+// quorum come last, because an operation that queried such a replica would have to wait for the
+// hedging delay.
 func inQuorumFirst(l *layout.Snapshot, id foci.ID, replicas []path.Replica, groups []foci.Group) []foci.Group {
 	for _, merging := range [...]bool{false, true} {
 		for i := range replicas {

@@ -20,13 +20,14 @@ import (
 const repairRestarts = 2
 
 // Repair makes two groups agree on the current content of an object, and on the voids (transactions
-// that delete one version) in its history starting at version from. It runs a read with read repair
-// against just these groups: both report their state, and each receives the records that it lacks. Two
-// groups need not form a quorum, so the result of the read is discarded.
+// that delete one version) in the object's history, starting at the version in the from argument.
+// Repair runs a read with read repair against just these groups: both report their state, and each
+// receives the records that it lacks. Two groups need not form a quorum, so the result of the read
+// is discarded.
 //
-// done is called once with the work performed. An Outbid error means that a
+// The done callback is called once with the work performed. An Outbid error means that a
 // quorum agrees, but one of the two groups still rejects a record that it
-// lacks. If both arguments name the same group, Repair confirms the content
+// lacks. If both group arguments name the same group, Repair confirms the content
 // with a compare-and-set.
 func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
 	r := &repair{p: p, id: id, from: from, among: []foci.Group{one, other}, deadline: p.Now() + timeout, done: done}
@@ -88,8 +89,8 @@ func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
 // group.
 const copyHedge = 5 * time.Second
 
-// Copy fetches one transaction of an object from any group other than the group own. done is called
-// once.
+// Copy fetches one transaction of an object from any group except the caller's group, which the own
+// argument names. The done callback is called once.
 func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
 	l := p.Layout()
 	if l == nil {
@@ -112,7 +113,7 @@ func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Dur
 	}})
 }
 
-// Reachable reports whether the owner of an id in a group has an open channel.
+// Reachable reports whether a channel is open to the node that owns an ID in a group.
 func (p *Peer) Reachable(g foci.Group, id foci.ID) bool {
 	l := p.Layout()
 	if l == nil {

@@ -10,15 +10,15 @@ import (
 )
 
 // confirm continues a two-group repair after one group rejected a missing
-// record because it had promised not to accept versions that old.
+// record because that group had made a Paxos promise not to accept versions that old.
 //
 //  1. Compare all groups of the object. If enough groups hold the record, the
 //     rejecting group accepts it despite its promise.
 //  2. If too few hold it, or some are unreachable, confirm the content with a
 //     compare-and-set.
 //
-// The compare-and-set may complete without the rejecting group. In that case
-// done receives Outbid, and a later repair of the two groups finishes the job.
+// The compare-and-set may complete without the rejecting group. In that case the repair ends with
+// Outbid, and a later repair of the two groups finishes the job.
 func (r *repair) confirm() {
 	y := quorum.NewAny(r.config(), wire.Fetch{ID: r.id, Limit: 1})
 	r.p.Run(y, oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among, Done: func() {

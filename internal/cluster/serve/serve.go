@@ -48,7 +48,7 @@ func Unwrap(m wire.Method, f func(*mesh.Incoming) bool) Handler {
 	return Handler{method: m, unwrap: f}
 }
 
-// When guards handlers so that they run only if ready returns true. If ready
+// When guards handlers so that they run only if the ready function returns true. If that function
 // returns false, it must have failed the request.
 func When(ready func(*mesh.Incoming) bool, all ...Handler) []Handler {
 	for i := range all {
@@ -90,9 +90,9 @@ type Handlers struct {
 	by []func(*mesh.Incoming) // by method number
 }
 
-// New builds the table from exactly one handler per method. Slow methods go
-// through apart, which runs the handler on a separate goroutine or fails the
-// request. If apart is nil, they run on the goroutine that reads the channel.
+// New builds the table from exactly one handler per method. Slow methods go through the apart
+// function, which runs the handler on a separate goroutine or fails the request. If that function
+// is nil, slow methods run on the goroutine that reads the channel.
 func New(apart func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Handlers, error) {
 	s := new(Handlers)
 	for _, h := range all {
@@ -147,7 +147,7 @@ func (s *Handlers) get(m wire.Method) func(*mesh.Incoming) {
 	return s.by[m]
 }
 
-// Serve serves one request. It does not block.
+// Serve serves one request. It blocks only if a slow method runs on the calling goroutine; see [New].
 func (s *Handlers) Serve(in *mesh.Incoming) {
 	serve := s.get(in.Method)
 	if serve == nil {

@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// packageVersion is set by the linker when a package is built: see deploy/deb/build.sh.
+// packageVersion is set by the linker when a Debian package is built: see deploy/deb/build.sh.
 var packageVersion string
 
-// PackageVersion returns the version of the package that this binary was built for, or "".
+// PackageVersion returns the version of the Debian package that this binary was built for, or "".
 func PackageVersion() string { return packageVersion }
 
 // Build returns the version of this binary, such as "v1.2.3". For a binary built from a working tree,
