@@ -27,8 +27,8 @@ type ambush struct {
 	late  []func() // held messages of the put to the other groups
 
 	// The remaining fields are used by ambushes on fencing tokens.
-	guarded bool // the next put carries a token
-	frozen  bool // only range transfers store records
+	guarded bool // the next put carries a fencing token
+	frozen  bool // all Store requests for the key are held, so only range transfers copy its records
 }
 
 const ambushes = 4 // number of ambushes per run
@@ -125,8 +125,8 @@ func (c *cluster) hurried(tokenRange int) bool {
 	return !c.layouts[c.epoch].moving(tokenRange)
 }
 
-// step is one stage of an ambush. It calls begin, then waits until done returns true or the
-// time limit passes.
+// step is one stage of an ambush. It calls the begin function, then waits until the done function
+// returns true or the time limit passes.
 type step struct {
 	most  time.Duration
 	begin func()

@@ -18,7 +18,7 @@ import (
 type parcel struct {
 	from *client
 	msg  codec.Message
-	to   *node // the owner; if the link leads to another node, that one relays
+	to   *node // the owner; any other node that receives the request relays it
 }
 
 // send sends an attempt on the first link of its path.
@@ -89,7 +89,8 @@ func (s *shell) delivered(a *operation.Attempt, d *txn.Delivery) {
 }
 
 // hold returns a function that delays a message, or nil. Some queries wait until the target
-// destroys a tombstone. Some records wait so long that their object may be removed first.
+// destroys a tombstone. Some Store requests are delayed for so long that their object may be
+// removed before they arrive.
 func (s *shell) hold(a *operation.Attempt, to *node) func(send func()) {
 	if s.over {
 		return nil

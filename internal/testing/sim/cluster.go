@@ -33,7 +33,7 @@ type cluster struct {
 	page    int        // entries per Fetch response; small, to exercise paging
 	history []check.Op
 	dropped map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
-	removed map[foci.ID]foci.Version // the newest such tombstone
+	removed map[foci.ID]foci.Version // newest tombstone that was destroyed
 	over    bool                     // faults have ended
 	silent  time.Duration            // the layout keepers accept no change before this time
 	busy    float64                  // share of requests that a node refuses
@@ -41,8 +41,8 @@ type cluster struct {
 	watches bool                     // nodes detect their own clock skew
 	stuck   float64                  // share of fsyncs that take up to half a second
 	treason float64                  // share of requests that lose their relay midway
-	// kept holds the requests that stored a record on a replica. denied holds the requests whose
-	// sender was told that they had no effect and never will.
+	// The kept field holds the requests that stored a record on a replica. The denied field holds the
+	// requests whose sender was told that they had no effect and never will.
 	kept     map[*wire.Store]bool
 	denied   []*wire.Store
 	voiding  []voiding

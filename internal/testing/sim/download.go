@@ -22,7 +22,8 @@ type download struct {
 	done     func(base *wire.FetchedEntry, content string, err error)
 }
 
-// download starts a download. base is nil if the object has no base.
+// download starts a download. The done callback receives the object's base record, which is the
+// record that its appends follow, or nil if there is none.
 func (c *client) download(id foci.ID, found *quorum.Found, done func(base *wire.FetchedEntry, content string, err error)) {
 	d := &download{client: c, id: id, found: found, done: done}
 	cfg := paging.Default()
@@ -50,7 +51,8 @@ func (d *download) fail(err error) {
 	d.done(nil, "", err)
 }
 
-// fetch sends a request and passes the reply to add. The download fails if either fails.
+// fetch sends a request and passes the reply to the add callback. The download fails if the request
+// or the callback fails.
 func (d *download) fetch(q paging.Request, add func(*wire.FetchReply, []byte) error) {
 	cfg := d.config(foci.Quorum)
 	cfg.Plan.Groups = q.Groups(cfg.Plan.Groups)

@@ -18,9 +18,10 @@ func (n *node) needsEvidence(e version.Evidence, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked
 }
 
-// inquire asks the object's other owners whether any of them holds a timestamp at least as
-// high as at, the time of a record or ballot. It uses the node's own layout and channels. If
-// an owner does, the node handles the request again with that evidence.
+// inquire asks the object's other owners whether any of them holds a timestamp at least as high as
+// the at argument, which is the time of a record or ballot. It uses the node's own layout and
+// channels. If an owner holds such a timestamp, the node handles the request again with that
+// evidence.
 func (n *node) inquire(m wire.Aimed, at int64, reply func(quorum.Answer), then func(version.Evidence)) {
 	n.Inquiries++
 	born, epoch, ended := n.born, n.epoch, false
@@ -58,7 +59,7 @@ func seenOf(a *quorum.Answer, e foci.Epoch) *foci.Version {
 }
 
 // finishInquiry handles a request after its inquiry. The layout may have changed meanwhile,
-// and this node may have been drained for the new one.
+// and this node may have to reject the request as stale.
 func (n *node) finishInquiry(m wire.Aimed, q *object.Inquiry, reply func(quorum.Answer), then func(version.Evidence)) {
 	held, err := q.Result(n.wall())
 	if err == nil {

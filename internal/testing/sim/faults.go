@@ -242,10 +242,10 @@ func (c *cluster) collect() {
 	}
 }
 
-// destroys reports whether a node may agree to destroy a tombstone, and then destroy it, given the
-// owners as of the epoch since. The node must refuse while it knows of a transfer of the range. The
-// new owner pulls from one source after another, so it would keep older records if the tombstone
-// were destroyed between two pulls.
+// destroys reports whether a node may agree to destroy a tombstone, and then destroy it. The since
+// argument is the epoch of the range's last ownership change. The node must refuse while it knows
+// of a transfer of the range. The new owner pulls from one source after another, so it would keep
+// older records if the tombstone were destroyed between two pulls.
 func (n *node) destroys(tokenRange int, since foci.Epoch) bool {
 	l := n.layouts[n.epoch]
 	return n.up && !n.lost() && l.since[tokenRange][0] == since && (!l.moving(tokenRange) || n.mutant == DestroyMoving)

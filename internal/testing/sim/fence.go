@@ -131,7 +131,8 @@ func (c *cluster) reclaim(nodes ...*node) {
 	}
 }
 
-// guards reports whether an object has fencing tokens that only its history holds.
+// guards reports whether an object's newest fencing tokens are stored in a record other than its
+// current base.
 func (s *store) guards(id foci.ID) bool {
 	var f compaction.Fenced
 	for _, r := range s.log(id).From(foci.Version{}) {
@@ -152,8 +153,8 @@ func (s *store) base(id foci.ID) *record.ReplicaState {
 	return &v
 }
 
-// addFenced adds the newest fenced record below a plain base to a Prepare response, as a real
-// backend does.
+// addFenced adds the newest record with fencing tokens that is older than the base to a Prepare
+// response, as a real backend does. It does nothing if the base was written by compare-and-set.
 func (n *node) addFenced(id foci.ID, rep *wire.PrepareReply) {
 	if op := rep.ReplicaState.BaseOp; op == 0 || op.IsBallot() {
 		return

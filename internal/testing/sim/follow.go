@@ -51,9 +51,9 @@ func (c *client) turnEnds(key string) {
 	waiting[0]()
 }
 
-// follow makes a swap continue from the client's last swap, usually on condition that nothing
-// has changed since. It returns the new expected content, or nil if the expectation is
-// unchanged.
+// follow lets a swap reuse the Paxos promises of the client's last swap of the key, usually on
+// condition that nothing has changed since. It returns the new expected content, or nil if the
+// expectation is unchanged.
 func (c *client) follow(i int, change *paxos.Change) (expected []string) {
 	key := c.history[i].Key
 	o, ok := c.own[key]

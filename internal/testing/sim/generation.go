@@ -76,9 +76,9 @@ func (n *node) claim() {
 	})
 }
 
-// reclaim is the layout change that refills a lost directory, like layout.Claim. The refill
-// may overlap a switched move in another group. Both backends are then out of quorum, and each
-// must be complete before it serves as a source for the other.
+// reclaim is the layout change that refills a lost directory, like Layout.Claim in production. The
+// refill may overlap a switched move in another group. Both backends are then out of quorum, and
+// each must be complete before it serves as a source for the other.
 func (n *node) reclaim(next *layout, e foci.Epoch) bool {
 	next.births[n.at] = n.birth
 	for i := range next.moves {

@@ -40,7 +40,7 @@ type getting struct {
 	then  func()
 }
 
-// end records the result of the download. base is nil if the object has no base.
+// end records the result of the download. The base argument is nil if the object has no base record.
 func (g *getting) end(base *wire.FetchedEntry, content string, err error) {
 	switch {
 	case changed(err):

@@ -18,8 +18,8 @@ type hint struct {
 	missed foci.Group
 }
 
-// keeper stores and delivers a node's hints. It runs in the node's process, and the node also
-// relays requests over the keeper's channels.
+// keeper stores and delivers a node's hints, and is unrelated to the keepers of the layout. It runs
+// in the node's process, and the node also relays requests over the keeper's channels.
 type keeper struct {
 	*node
 	client *client
@@ -36,8 +36,8 @@ func newKeeper(n *node) *keeper {
 	return &keeper{node: n, client: newClient(n.cluster, 100+int(n.at), n), kept: map[hint]object.Missed{}}
 }
 
-// repair makes two groups agree on one object by an ordinary read of these groups
-// alone (read repair).
+// repair makes two groups agree on one object by read repair: an ordinary read that asks only the
+// given groups.
 func (k *keeper) repair(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
 	k.client.learn()
 	cfg := k.client.config(foci.All)

@@ -127,8 +127,8 @@ func (l *layout) othersSwitched(at engine.Endpoint, tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.to != at && m.switched != 0 })
 }
 
-// change edits next, the layout for epoch e. It returns false if the edit is not allowed in
-// the current state.
+// change edits its first argument, which becomes the layout of epoch e. It returns false if the
+// edit is not allowed in the current state.
 type change func(next *layout, e foci.Epoch) bool
 
 // apply changes the newest layout. Most nodes are notified, each at a different time. The other
@@ -226,8 +226,9 @@ func (c *cluster) rebalance() {
 	c.begin(tokenRange, group, first, cancels)
 }
 
-// begin starts a transfer to the first eligible node at or after index first. If the range is
-// already being copied, begin starts nothing, and cancels that transfer if cancels is set.
+// begin starts a transfer to the first eligible node at or after the given node index. If the range
+// is already being copied, begin starts nothing, and cancels that transfer if the cancels argument
+// is true.
 func (c *cluster) begin(tokenRange int, group foci.Group, first int, cancels bool) {
 	c.apply(func(next *layout, e foci.Epoch) bool {
 		if m := next.copying(tokenRange, group); m != nil {

@@ -28,7 +28,7 @@ const (
 	HintIsVote          Mutant = "hint-is-vote"          // a hint counts as the acknowledgement of the group that it is for
 	RelayAcks           Mutant = "relay-acks"            // a relay acknowledges a request that it has only forwarded
 	LossIsRefusal       Mutant = "loss-is-refusal"       // a relay that loses the owner reports that the request had no effect
-	MovedIsOnce         Mutant = "moved-is-once"         // a refusal of a resent request is applied to both copies
+	MovedIsOnce         Mutant = "moved-is-once"         // a refusal of one copy of a resent request counts as a refusal of both
 	SeenBelieved        Mutant = "seen-believed"         // a sender's claim to have seen a timestamp counts as evidence
 	RepairUnchecked     Mutant = "repair-unchecked"      // the time of a repair is not checked
 	OwnersNotAsked      Mutant = "owners-not-asked"      // a replica without evidence does not ask the other owners
@@ -112,7 +112,7 @@ const (
 	NoRedial      Mutant = "no-redial"       // a peer that is down is not dialled again
 )
 
-// Mutants lists all mutants.
+// Mutants lists the mutants for runs without compare-and-set. See also SwapMutants and FenceMutants.
 var Mutants = []Mutant{
 	AckBeforeSync, ReadBeforeSync, NoWriteBack, OneRound, SharedVersions, NewestOnly, TwoEpochs, NoContentHash, RepairPastWatermark,
 	UnsettledWatermarks, ForgetAttempts, HintIsVote, RelayAcks, LossIsRefusal, MovedIsOnce,

@@ -26,10 +26,10 @@ type node struct {
 	birth  int           // disk generation
 	whole  [ranges]bool  // by token range: the directory holds everything that an owner must have
 	clock  time.Duration // offset of the node's clock
-	ahead  time.Duration // added to clock until it is corrected
+	ahead  time.Duration // extra clock offset, until the clock is corrected
 	ready  time.Duration // the node is out of quorum until this time
 	hints  *keeper
-	held   []func() // queries that wait until the node destroys something
+	held   []func() // queries that wait until the node destroys a tombstone
 
 	claiming bool           // the node has proposed registering its new directory
 	movers   [ranges]*mover // incoming transfers, by token range
@@ -91,7 +91,7 @@ func (n *node) drain() {
 	})
 }
 
-// handle serves one request; reply may be called later, or never.
+// handle serves one request. The reply callback may be called later, or never.
 func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 	if !n.up {
 		return

@@ -151,7 +151,7 @@ func (s *shell) rerouted() {
 	s.do(s.machine.RouteChanged(nil, s.Now))
 }
 
-// tell notifies most of the clients connected to n that the node up is reachable.
+// tell notifies most of the clients connected to n that the node in the argument is reachable.
 func (n *node) tell(up *node) {
 	for _, cl := range n.clients {
 		s := cl.shell

@@ -33,9 +33,9 @@ func (m *mover) begin() {
 	m.Resumed++
 }
 
-// noteProgress writes a checkpoint. The pulled records must already be durable. Resuming from
-// a cautious checkpoint pulls from all owners again, because the simulator transfers a token
-// range as a single fragment.
+// noteProgress writes a checkpoint. The pulled records must already be durable. If the cautious
+// argument is true, a transfer that resumes from the checkpoint pulls from all owners again,
+// because the simulator transfers a token range as a single fragment.
 func (m *mover) noteProgress(cautious bool) {
 	p := &progress{
 		move: m.move, cfg: m.handover(&m.move), done: m.machine.Note(cautious), promised: slices.Clone(m.heir.Promised),

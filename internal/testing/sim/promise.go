@@ -24,7 +24,7 @@ func (s *store) restart() {
 	if s.mutant == PromiseInMemory {
 		d = promise.Durable{}
 	}
-	// The table is tiny and its entries expire quickly, so that evictions raise its mark.
+	// The table is tiny and its entries expire quickly, so that runs exercise the eviction of promises.
 	s.promises.Table = promise.New(promise.Config{Limit: 1, Keep: time.Millisecond, Step: 200 * time.Millisecond}, d)
 }
 

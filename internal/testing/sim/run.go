@@ -43,7 +43,7 @@ type Counts struct {
 	Voided, Replaced     int // versions voided; voided versions that were current
 	Promised, Proposed   int // ballots; changes and reads by compare-and-set
 	Swapped, Refused     int // conditions that held; conditions that failed
-	Fenced, Outdated     int // changes with a fencing token; such changes by clients that had lost the lock
+	Fenced, Outdated     int // changes whose fencing token was not refused; changes refused because their client had lost the lock
 	Followed, Reserved   int // conditional changes that skipped the prepare phase; changes that reused a refused change's ballot
 	Outbid, Confirmed    int // plain changes blocked by a Paxos promise; reads blocked by one
 	Paged, Reread        int // Paged counts page requests after the listing. Reread counts downloads whose records changed.

@@ -65,7 +65,7 @@ func newShell(c *client) *shell {
 	return s
 }
 
-// run runs an operation and calls done once, unless the client's process is killed first.
+// run runs an operation and calls the done callback once, unless the client's process is killed first.
 func (c *client) run(m quorum.Machine, deadline time.Duration, done func()) {
 	r := &call{done: done}
 	if c.Chance(0.1) && !c.over {

@@ -83,8 +83,8 @@ func (s *store) withUnsynced(id foci.ID) record.ReplicaState {
 	return v
 }
 
-// put writes a record. It calls done once the record is durable, or immediately on error. evidence
-// is used to validate the record's timestamp.
+// put writes a record. It calls the done callback once the record is durable, or immediately on
+// error. The evidence argument is used to validate the record's timestamp.
 func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done func(dup bool, err error)) {
 	admit, watermark := *m, s.watermark[arcOf(m.Record.ID)]
 	admit.Evidence = evidence
@@ -223,7 +223,7 @@ func (s *store) removeVoided(l *object.Log, r *record.Record) (bool, error) {
 	return false, err
 }
 
-// without returns a copy of l without the records that gone selects.
+// without returns a copy of l without the records for which the gone function returns true.
 func without(l *object.Log, gone func(r *record.Record) bool) *object.Log {
 	left := &object.Log{}
 	for _, r := range l.From(foci.Version{}) {
@@ -234,8 +234,8 @@ func without(l *object.Log, gone func(r *record.Record) bool) *object.Log {
 	return left
 }
 
-// crash keeps the first keep unsynced records and loses the rest. The kept records happened to
-// reach the disk, and recovery syncs them before the node serves.
+// crash keeps the given number of unsynced records, oldest first, and loses the rest. The kept
+// records happened to reach the disk, and recovery syncs them before the node serves.
 func (s *store) crash(keep int) {
 	for _, p := range s.unsynced[:keep] {
 		_, _ = s.take(p)

@@ -135,8 +135,8 @@ func (k *keeper) confirm(m *wire.Hint, reply func(quorum.Answer)) {
 	})
 }
 
-// read reads an object through Paxos, which confirms its content. The groups in first are
-// asked first.
+// read reads an object through Paxos, which confirms its content. The groups in the slice argument
+// are asked first.
 func (k *keeper) read(id foci.ID, level foci.Level, first []foci.Group, done func(error)) {
 	k.Confirmed++
 	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })

@@ -91,9 +91,9 @@ func (c *cluster) tellVoids() {
 }
 
 // valueOf returns the value that the put or append of a version wrote, if a replica still
-// holds it. For confirmed content, valueOf follows the lineage to the original write. It
-// returns "" for content restored by a void, because the original version still exists and may
-// be restored again.
+// holds it. For content that Paxos has confirmed, valueOf follows the record's [record.Lineage]
+// back to the original write. It returns "" for content restored by a void, because the original
+// version still exists and may be restored again.
 func (c *cluster) valueOf(id foci.ID, v foci.Version) string {
 	for _, n := range c.nodes {
 		r, ok := n.disk.log(id).Get(v)

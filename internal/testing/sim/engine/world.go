@@ -38,7 +38,7 @@ func (w *World) schedule(d time.Duration, f func(), background bool) {
 	w.queue.push(event{w.Now + max(d, 0), w.serial, background, f})
 }
 
-// Run runs events until the queue is empty or the function more returns false.
+// Run runs events until the queue is empty or the more callback returns false.
 func (w *World) Run(more func() bool) {
 	for len(w.queue) > 0 && more() {
 		e := w.queue.pop()

@@ -51,7 +51,7 @@ func (c *conn) passes(p engine.Path) bool {
 	return !c.broken
 }
 
-// serve sends a message to the server, in order, and runs do when the message arrives.
+// serve sends a message to the server, in order, and runs the callback when the message arrives.
 func (c *conn) serve(do func()) {
 	inc := c.to.Inc
 	c.toServer = max(c.toServer, c.Now+c.delay())
@@ -62,7 +62,7 @@ func (c *conn) serve(do func()) {
 	})
 }
 
-// tell sends a message to the client, in order, and runs do when the message arrives.
+// tell sends a message to the client, in order, and runs the callback when the message arrives.
 func (c *conn) tell(do func()) {
 	c.toClient = max(c.toClient, c.Now+c.delay())
 	c.Background(c.toClient-c.Now, func() {
@@ -125,7 +125,7 @@ func (c *conn) maybeBreak(count *int) bool {
 	return true
 }
 
-// close closes the channel as the shell does: the machine learns of the loss first,
+// close closes the channel as package transport/mesh does: the machine learns of the loss first,
 // then decides about each request that was on the channel.
 func (c *conn) close(why error) {
 	if c.closed || !c.open || c.l.dead {

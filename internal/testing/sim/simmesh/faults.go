@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// Plan schedules probes and faults of individual connections and paths for the duration span.
+// Plan schedules probes and faults of individual connections and paths over the given duration.
 func (m *Mesh) Plan(span time.Duration) {
 	for range 20 + m.Rand.IntN(40) {
 		m.Background(m.UpTo(span), m.Probe)
@@ -110,7 +110,7 @@ func (m *Mesh) Heal() {
 	})
 }
 
-// Reset breaks the link's channels in the given route tables. If the argument one is true, it
+// Reset breaks the link's channels in the given route tables. If the last argument is true, Reset
 // breaks only a single channel. The dialing side notices within the given time.
 func (l *Link) Reset(tables []foci.Table, within time.Duration, one bool) {
 	if l == nil {

@@ -75,7 +75,8 @@ func (l *Link) Load() (n int64) {
 	return n
 }
 
-// beat reports each channel's activity to the state machine, and sends pings if ping is set.
+// beat reports each channel's activity to the state machine, and sends pings if the ping argument
+// is true.
 func (l *Link) beat(ping bool) {
 	pulses := make([]link.Pulse, len(l.conns))
 	for i, c := range l.conns {

@@ -15,7 +15,7 @@ const (
 	beatEvery  = 100 * time.Millisecond
 	maxBackoff = 400 * time.Millisecond
 	suspect    = 200 * time.Millisecond
-	silent     = 800 * time.Millisecond // a peer is suspected within this time of silence
+	silent     = 800 * time.Millisecond // a silent peer must be suspected within this time
 	maxMoves   = 8
 
 	// Settle is the time within which every link is up after the end of all faults.
@@ -42,7 +42,7 @@ type Config struct {
 	Mutants Mutants
 	Linked  bool    // losing one channel closes all channels of the link
 	Eager   bool    // all channels are kept open
-	Alike   bool    // all tables are equally good
+	Alike   bool    // all route tables are equally good
 	Rough   float64 // probability that a connection breaks at each step
 	Full    float64 // share of requests for which no channel has room
 }

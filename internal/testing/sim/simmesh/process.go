@@ -25,7 +25,7 @@ type Process struct {
 	links   []*Link
 }
 
-// Add registers a process. If listens is set, other processes dial it.
+// Add registers a process. If the listens argument is true, other processes dial it.
 func (m *Mesh) Add(at engine.Endpoint, listens bool) *Process {
 	p := &Process{Mesh: m, At: at, listens: listens}
 	m.procs = append(m.procs, p)

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// streams is the maximum number of requests on a channel. Once a channel carries widen
-// requests, the link opens another channel of the class.
+// streams is the maximum number of requests on a channel. widen is the number of requests on a
+// channel at which the link opens another channel of the class.
 const (
 	streams = 8
 	widen   = 3
