@@ -24,8 +24,8 @@ type Buffer struct {
 	mark
 }
 
-// Stage returns how much memory to allocate for a message of size bytes once n
-// bytes have arrived. The result is rarely more than 4*n.
+// Stage returns how much memory to allocate for a message once its first n bytes have arrived. The
+// size argument is the length of the complete message. The result is rarely more than 4*n.
 func Stage(n, size int64) int64 {
 	for _, class := range sizes {
 		if n <= int64(class) {

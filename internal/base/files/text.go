@@ -31,13 +31,13 @@ func ReadText(r io.Reader, limit int64) ([]byte, error) {
 }
 
 // DecodeText converts a file, as an editor or a shell saved it, to UTF-8 with LF line ends.
-// Every file that people may edit passes through it. Object content must not.
+// Use it for every file that people may edit, but never for object content.
 //
 // DecodeText decodes UTF-16 that begins with a byte order mark. It removes the mark from the
 // start of every line, because concatenated files have one mark each. Other bytes stay as they
 // are, even if they are not valid UTF-8, so a comment may be in any 8-bit encoding.
 //
-// It fails with Invalid for UTF-32, for UTF-16 without a mark and for truncated UTF-16.
+// DecodeText fails with Invalid for UTF-32, for UTF-16 without a mark and for truncated UTF-16.
 func DecodeText(raw []byte) ([]byte, error) {
 	text, err := toUTF8(raw)
 	if err != nil {

@@ -10,9 +10,9 @@ package lockorder
 type Rank interface{ rank() int }
 
 type (
-	// Adoption guards persisting and publishing a layout.
+	// Adoption is held while a new layout is persisted and published.
 	Adoption struct{}
-	// Watches guards the clients that wait for changes.
+	// Watches guards the list of clients that wait for changes.
 	Watches struct{}
 	// Operations guards the operation state machine.
 	Operations struct{}

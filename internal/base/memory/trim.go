@@ -82,7 +82,7 @@ func Trim(ctx context.Context, log *slog.Logger) {
 			if !m.due(now, s) {
 				continue
 			}
-			runtime.GC() // FreeOSMemory collects again; sync.Pool contents survive one collection
+			runtime.GC() // emptying a sync.Pool takes two collections: this one and FreeOSMemory's
 			debug.FreeOSMemory()
 			after := read()
 			m.collected(now, after.held)

@@ -60,7 +60,7 @@ func newLoaded(own tls.Certificate, authorities []*x509.Certificate) (*loaded, e
 	return l, nil
 }
 
-// configure builds the TLS configurations. Peers are validated by check, not by
+// configure builds the TLS configurations. Peers are validated by [Certificates.check], not by
 // host name.
 func (c *Certificates) configure(l *loaded) {
 	both := tls.Config{

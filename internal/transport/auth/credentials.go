@@ -14,7 +14,7 @@ import (
 // authentication.
 type Credentials struct {
 	keys *Keys
-	tls  *Certificates // nil for cluster keys until For binds them to an identity
+	tls  *Certificates // with cluster keys, nil until [Credentials.For] signs a certificate
 	deny func(*Certificates) error
 }
 
@@ -26,17 +26,16 @@ func WithKey(k Key) *Credentials { return WithKeys(TheseKeys(k)) }
 func WithKeys(k *Keys) *Credentials { return &Credentials{keys: k} }
 
 // WithCertificates returns credentials that use certificates from a separate
-// authority. The cluster keys k may be nil. They do not authenticate
-// connections, but they do authenticate multicast packets.
+// authority. The cluster keys k may be nil. In this mode the keys authenticate multicast packets,
+// but not connections.
 func WithCertificates(c *Certificates, k *Keys) *Credentials { return &Credentials{keys: k, tls: c} }
 
 // keyClient is the client name of a non-member that holds the cluster key.
 const keyClient = "cluster-key"
 
 // For binds the credentials to one process. A holder of the cluster key signs
-// its own certificate: as a member, or as the client "cluster-key" if role is
-// RoleTransport. Credentials that already have a certificate are returned
-// unchanged.
+// its own certificate: as a member, or as the client "cluster-key" if the role argument is
+// RoleTransport. Credentials that already have a certificate are returned unchanged.
 func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Credentials, error) {
 	if c == nil || c.tls != nil {
 		return c, nil

@@ -98,7 +98,7 @@ func (c *Certificates) DeniedName(p rights.Principal) error {
 	return &foci.Error{Kind: foci.Denied, Msg: string(p) + " is denied by this node", Fix: "ask the cluster administrator: it is on the node's deny list"}
 }
 
-// check fails with Denied when a certificate or its identity is in the list.
+// check fails with Denied if a certificate or its identity is on the deny list.
 func (d *denied) check(leaf *x509.Certificate, n Name) error {
 	if d == nil || !d.names[n.Principal()] && !d.serials[string(leaf.SerialNumber.Bytes())] {
 		return nil
@@ -122,8 +122,8 @@ func (c *Certificates) watchDenied(w *denyFile) error {
 	return nil
 }
 
-// DenyError says why the deny file is not in force, or returns "" if it is. It does no I/O.
-// Certificate checks reload the file, at most once a second.
+// DenyError says why the deny file is not in force, or returns "" if the file is in force or none
+// is configured. It does no I/O. Certificate checks reload the file, at most once a second.
 func (c *Certificates) DenyError() string {
 	text, _ := c.denyError.Load().(string)
 	return text
@@ -171,7 +171,7 @@ func (w *denyFile) problem() string {
 	return w.last
 }
 
-// look reads the file when it has changed.
+// look reloads the deny list if its file has changed.
 func (w *denyFile) look() (changed bool, err error) {
 	stamp := stamps(w.fs, w.path)
 	if stamp == w.seen {

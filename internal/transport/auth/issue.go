@@ -23,8 +23,8 @@ import (
 const (
 	authorityLife   = 10 * 365 * 24 * time.Hour
 	certificateLife = 90 * 24 * time.Hour
-	// slack is the tolerated clock skew. A certificate is valid from slack before
-	// it was issued until slack after it expires.
+	// slack is the tolerated clock skew. A certificate's validity is extended by this much at both
+	// ends: before it was issued and after it expires.
 	slack = 48 * time.Hour
 )
 

@@ -35,7 +35,7 @@ const (
 // Key is the secret of a cluster: a process that has it is a member.
 type Key [KeySize]byte
 
-// NewKey generates a key from random, which is crypto/rand.Reader outside
+// NewKey generates a key from the given source of randomness, which is crypto/rand.Reader outside
 // tests.
 func NewKey(random io.Reader) (Key, error) {
 	var k Key
@@ -45,8 +45,9 @@ func NewKey(random io.Reader) (Key, error) {
 	return k, nil
 }
 
-// Derive derives a key for the purpose that label names. Neither k nor the key for another purpose can
-// be computed from the result. A label starts with "foci ", followed by a word for the purpose.
+// Derive derives a key for the purpose that the label argument names. Neither k nor the key for
+// another purpose can be computed from the result. A label starts with "foci ", followed by a word
+// for the purpose.
 func (k Key) Derive(label string) [KeySize]byte {
 	h := hmac.New(sha256.New, k[:])
 	h.Write([]byte(label))

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// labelAuthority is the [Key.Derive] label for the private key of the authority that is derived from a
+// labelAuthority is the HKDF info string with which the authority's private key is derived from a
 // cluster key.
 const labelAuthority = "foci authority 1"
 

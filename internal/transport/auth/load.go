@@ -21,8 +21,8 @@ func LoadKey(fsys files.FS, path string) (Key, error) {
 	return k.list[0], nil
 }
 
-// LoadAuthority reads a separate authority from its certificate file and its private key file. The key
-// file must not be readable by other users.
+// LoadAuthority reads a separate authority from its certificate file and its private key file. The
+// key file must not be world-readable.
 func LoadAuthority(fsys files.FS, cert, key string) (*Authority, error) {
 	certText, err := readFile(fsys, cert, maxPEM, false)
 	if err != nil {

@@ -26,7 +26,7 @@ func (s *Shown) Name() Name {
 // changed.
 func (c *Certificates) Validate(s *Shown) error {
 	c.current()                 // reload changed files
-	changes := c.changes.Load() // load before the authorities, as in Conn.Peer
+	changes := c.changes.Load() // load first, so that a concurrent change causes another validation
 	l, now := c.cur.Load(), c.now()
 	if s.validatedAt == changes {
 		if pastSlack(s.chain[0], now) {

@@ -16,12 +16,12 @@ import (
 // reloadEvery is the minimum interval between checks of the files for changes.
 const reloadEvery = time.Second
 
-// soon is how long before a certificate's expiry a warning is logged.
+// soon is the remaining lifetime below which loading a certificate logs a warning.
 const soon = certificateLife / 6
 
 // Certificates holds this process's TLS certificate and the trusted
-// authorities. They are reloaded when their source changes. If the new ones are
-// invalid, the error is logged and the old ones stay in use.
+// authorities. They are reloaded when their source changes. If the new certificates are invalid,
+// the error is logged and the old certificates stay in use.
 type Certificates struct {
 	now    func() time.Time
 	log    *slog.Logger

@@ -135,7 +135,8 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 	return l, nil
 }
 
-// Valid fails with Denied if the peer's certificate has become invalid.
+// Valid fails with Denied if the peer's certificate has become invalid. Unlike
+// [Certificates.Validate], it always verifies the signatures and does not modify s.
 func (c *Certificates) Valid(s *Shown) error {
 	_, err := c.check(c.current(), s.chain, s.use, c.now())
 	return err

@@ -25,11 +25,11 @@ type source interface {
 	remake(own *x509.Certificate, now time.Time) bool
 }
 
-// renewed is a source whose certificates another node renews.
+// renewed is a source whose certificates are renewed by a node that can sign them, and are then
+// written back.
 type renewed interface {
 	source
-	// draw returns the private key for a renewed certificate; own is the current
-	// key.
+	// draw returns the private key for a renewed certificate, given the current private key.
 	draw(own crypto.Signer) (crypto.Signer, error)
 	// follows reports whether a renewal also replaces the trusted authorities.
 	follows() bool
@@ -40,7 +40,7 @@ type renewed interface {
 // Files holds the paths of the PEM files for TLS.
 type Files struct {
 	Cert string // this process's certificate and any intermediates
-	Key  string // the certificate's private key, which other users must not be able to read
+	Key  string // the certificate's private key, which must not be world-readable
 	CA   string // the trusted authorities
 
 	// IssuingKey is the private key of one of the authorities in CA. This node uses it to renew

@@ -18,7 +18,7 @@ import (
 type Host interface {
 	// Self returns this node's current route entry.
 	Self() wire.Route
-	// Alone reports that no link is up, which speeds up announcements.
+	// Alone reports whether no link is up. A node without links announces itself more often.
 	Alone() bool
 	// Hint receives each new announcement of another node. It must return quickly.
 	Hint(wire.Route)
@@ -27,7 +27,7 @@ type Host interface {
 // Config configures a Beacon.
 type Config struct {
 	Group netip.AddrPort // multicast address and port
-	// Keys returns the keys derived from the current cluster keys with KeyLabel.
+	// Keys returns the beacon keys, which are derived from the current cluster keys with [KeyLabel].
 	// The first key signs outgoing packets, and any key validates incoming ones.
 	Keys    func() [][32]byte
 	Cluster string

@@ -5,8 +5,8 @@
 //
 // A packet is accepted if its MAC was made with the cluster key, its timestamp
 // is close to the local clock, and it is newer than the node's previous packet.
-// Other packets are counted and dropped. A replayed packet can cause one dial
-// to an address that is a few minutes old, where an attacker fails mutual
+// Other packets are counted and dropped. At worst, a replayed packet causes one dial to an address
+// that is a few minutes out of date. An attacker who listens at that address fails mutual
 // authentication.
 //
 // One goroutine announces and one receives; Close waits for both. The only lock

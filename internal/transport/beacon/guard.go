@@ -41,7 +41,7 @@ type Counters struct {
 // costs one hash of at most wire.MaxBeacon bytes per valid key.
 type guard struct {
 	cfg     *Config
-	keys    [][32]byte  // the keys as of the time in looked
+	keys    [][32]byte  // cached result of Config.Keys
 	macs    []hash.Hash // one MAC per element of keys
 	looked  time.Time
 	count   Counters
@@ -55,7 +55,7 @@ type bucket struct {
 	filled time.Time
 }
 
-// last is the newest packet of a node.
+// last identifies the newest packet that was accepted from a node.
 type last struct {
 	time  int64
 	nonce uint64
@@ -66,7 +66,7 @@ func (g *guard) admit(from netip.Addr, now time.Time) bool {
 	b := g.sources[from]
 	if b == nil {
 		if len(g.sources) >= maxSources {
-			for other := range g.sources { // evict any source; the limit only affects key holders
+			for other := range g.sources { // evict any source; only packets with a valid MAC get here
 				delete(g.sources, other)
 				break
 			}

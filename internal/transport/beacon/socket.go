@@ -51,7 +51,7 @@ func listen(ctx context.Context, group netip.AddrPort) (socket, error) {
 }
 
 // each calls f for every multicast-capable interface that is up. That includes
-// loopback, which supports multicast without setting the flag. each fails if f
+// loopback, which supports multicast without setting net.FlagMulticast. each fails if f
 // never succeeds.
 func each(f func(*net.Interface) error) error {
 	all, err := net.Interfaces()

@@ -70,7 +70,7 @@ func decompress(how Packing, dst, src []byte) error {
 }
 
 // Contents reads a frame's payload into dst, decompressing it if necessary. dst
-// must have the uncompressed length. damaged reports a checksum mismatch.
+// must have the uncompressed length. The damaged result reports a checksum mismatch.
 func (f *Reader) Contents(h *Header, dst []byte) (damaged bool, err error) {
 	if h.Packing() == 0 {
 		if err := f.Full(dst); err != nil {

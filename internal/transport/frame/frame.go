@@ -16,10 +16,10 @@ import (
 //	     4    1 type    Type
 //	     5    1 flags   FlagError on replies, a Packing of compressed contents, else 0
 //	     6    2 method  of a request, else 0
-//	     8    4 stream  the request that it belongs to; 0: the channel itself
+//	     8    4 stream  the request that the frame belongs to; 0: the channel itself
 //	    12    4 head    request, reply: bytes of the message's head, else 0
 //	    16    4 body    request, reply: bytes of the message's body; credit: bytes granted;
-//	                    compressed data: bytes when no longer compressed
+//	                    compressed data: uncompressed length
 //	    20    4 size    bytes that follow in this frame
 //	    24    4 sum     CRC32C of those bytes
 //	    28    4 check   CRC32C of bytes 0 to 27
@@ -33,7 +33,7 @@ import (
 // trusted; contents with a wrong checksum fail only their own message.
 //
 // The contents of a data frame, or of a message that fits in its first frame, may
-// be compressed. Sum is of the compressed bytes; credit counts the uncompressed ones.
+// be compressed. The checksum covers the compressed bytes, but credit counts uncompressed bytes.
 const (
 	HeaderSize  = 32
 	MaxFrame    = 80 << 10 // maximum payload: 64 KiB of body plus the message's head

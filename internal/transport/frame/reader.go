@@ -15,7 +15,7 @@ type Reader struct {
 	src  io.Reader
 	bare *bareReader // used instead of src on a plain TCP connection
 	few  [HeaderSize]byte
-	pool *buffer.Buffer // backs buf; nil if buf is few or nil
+	pool *buffer.Buffer // backs buf; nil if buf is nil or points into the array f.few
 	buf  []byte
 	r, w int
 	size int  // size of the next buffer; grows while reads fill the buffer
@@ -107,7 +107,7 @@ func (f *Reader) first(n int) error {
 	return err
 }
 
-// read reads once, filling the buffer up to offset most.
+// read reads once, filling the buffer no further than the given offset.
 func (f *Reader) read(most int) error {
 	got, err := f.src.Read(f.buf[f.w:most])
 	f.w += got
@@ -123,8 +123,8 @@ func (f *Reader) read(most int) error {
 	return err
 }
 
-// readSize returns the size of the next read after a read of size bytes
-// returned got. The size grows while reads fill the buffer.
+// readSize returns the size of the next read, given how many bytes the last read asked for and how
+// many it got. The size grows while reads fill the buffer.
 func readSize(size, got int) int {
 	switch {
 	case got >= size:

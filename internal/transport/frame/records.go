@@ -9,9 +9,9 @@ import (
 )
 
 // recordConn is the TCP connection under a TLS connection. It buffers reads,
-// holding a buffer only while it has data. Read returns at most one TLS record
-// at a time, so crypto/tls keeps memory for one record instead of three. Writes
-// of several records are batched into one system call.
+// holding a buffer only while it has data. Read returns at most one TLS record at a time, so that
+// crypto/tls does not read ahead and keeps memory for one record instead of three. Writes of
+// several records are batched into one system call.
 type recordConn struct {
 	*nowait.Conn
 	bare *bareReader

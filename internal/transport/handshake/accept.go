@@ -19,7 +19,7 @@ type Arrival struct {
 }
 
 // Accept runs the listening side of a handshake: TLS, if configured, and then
-// the hello. table is the listener's route table. If Accept rejects the peer's
+// the hello. The table argument is the listener's route table. If Accept rejects the peer's
 // hello or certificate, it sends the reason to the peer. Otherwise the caller
 // must answer through the returned Arrival.
 func (e *Endpoint) Accept(bare net.Conn, table foci.Table) (*Arrival, error) {
@@ -73,7 +73,8 @@ func (a *Arrival) Welcome() error {
 	return err
 }
 
-// Refuse sends the error why to the peer as the reason for the rejection, and returns the same error.
+// Refuse rejects the channel. It sends the given error to the peer as the reason, and returns that
+// error.
 func (a *Arrival) Refuse(why error) error { return refuse(a.Conn, why) }
 
 // parseHello decodes a hello and chooses the protocol. It reads the versions first, so
@@ -105,8 +106,7 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 
 const upgradeOlder = "upgrade the older side to a build that speaks protocol 2; see docs/operations/upgrade.md"
 
-// checkHello validates a hello. With TLS, who is the name in the peer's
-// certificate.
+// checkHello validates a hello. With TLS, the who argument is the name in the peer's certificate.
 func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
 	ours := e.Cluster()
 	switch {
@@ -148,7 +148,7 @@ func (e *Endpoint) wrongStep(theirs uint8) error {
 	return err
 }
 
-// refuse sends the error why to the peer as the reason for the rejection, and returns the same error.
+// refuse sends the given error to the peer in a refuse frame, and returns that error.
 func refuse(conn net.Conn, why error) error {
 	w := frame.EncodeError(why)
 	_, _ = conn.Write(frame.Append(nil, &frame.Header{Type: frame.Refuse}, w.Append(nil), nil)) // best effort

@@ -70,8 +70,8 @@ func (e *Endpoint) greet(conn net.Conn, hello *Hello) (*Welcome, error) {
 	return w, codec.Unmarshal(contents, w)
 }
 
-// checkWelcome validates a welcome; who is the name in the peer's certificate,
-// under TLS.
+// checkWelcome validates a welcome. With TLS, the who argument is the name in the peer's
+// certificate.
 func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, who auth.Name) error {
 	switch {
 	case w.Protocol < hello.MinProtocol || w.Protocol > hello.MaxProtocol:

@@ -32,7 +32,7 @@ type Config struct {
 type Endpoint struct {
 	cfg     Config
 	waiting connSet       // connections that are not authenticated yet
-	shaking connSet       // the subset of waiting that is in the middle of a TLS handshake
+	shaking connSet       // unauthenticated connections that are in the middle of a TLS handshake
 	turns   chan struct{} // semaphore for the CPU work of incoming TLS handshakes
 	selves  selves
 	newest  newest
@@ -84,7 +84,7 @@ func (e *Endpoint) join(cluster string) error {
 }
 
 // Enter registers an unauthenticated connection. If that exceeds the limit, Enter closes the oldest
-// such connection. The caller must call leave when the handshake has ended.
+// such connection. The caller must call the returned function when the handshake has ended.
 func (e *Endpoint) Enter(conn net.Conn) (leave func()) { return e.waiting.enter(conn) }
 
 // Unauthenticated returns the number of unauthenticated connections.

@@ -31,7 +31,7 @@ type Hello struct {
 	Proof       []byte // a fresh nonce, by which a process detects that it dials itself
 
 	Packing frame.Packing // compression formats that the dialler can read
-	// Early marks a hello that ends before Packing. The earliest builds sent such
+	// Early marks a hello that lacks the Packing field. The earliest builds sent such
 	// hellos. They also claim protocol 1, but use a different message format.
 	Early bool
 }
@@ -89,7 +89,7 @@ type Welcome struct {
 	Window      uint32     // initial credit of each stream that the listener receives
 	Streams     uint32     // maximum requests in flight; slots are below this value
 	Auth        uint8
-	Proof       []byte // the digest of the authorities that the listener trusts; see Renew
+	Proof       []byte // digest of the authorities that the listener trusts; see auth.Certificates.Digest
 
 	Packing frame.Packing // compression formats that the listener can read
 	Early   bool          // see Hello.Early

@@ -23,9 +23,10 @@ const unprovenFor = time.Minute
 //     incarnation (or the holder of a stolen cluster key, until the key is
 //     replaced). The record lasts while this process runs and trusts the same
 //     authorities.
-//   - Otherwise any peer can claim an incarnation. The record lasts while a
-//     channel of that incarnation is open and for a minute afterwards, which
-//     bounds how long a forged incarnation can lock the node out.
+//   - Otherwise any peer can claim an incarnation. The record lasts for a
+//     minute after the incarnation was last seen, and beyond that while a
+//     channel of that incarnation is open. This bounds how long a forged
+//     incarnation can lock the node out.
 type newest struct {
 	mu   sync.Mutex
 	seen map[foci.NodeID]sighting // guarded by mu
@@ -48,8 +49,7 @@ func (n *newest) lapsed(node foci.NodeID, inc foci.Incarnation, now int64) (foci
 	return m.inc, found && inc < m.inc && !m.proved && (age < 0 || age >= unprovenFor)
 }
 
-// doubt marks all incarnations as unauthenticated and sets the time at which they were last seen to
-// now.
+// doubt marks all incarnations as unauthenticated, and as last seen at the given time.
 func (n *newest) doubt(now int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

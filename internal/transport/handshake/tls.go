@@ -47,16 +47,16 @@ func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 // authenticated: enough for its first message and a chain of certificates.
 const maxUnauthenticated = 16 << 10
 
-// shaking limits concurrent TLS handshakes to 1/shaking of the unauthenticated
-// connections; above that the oldest is closed. A handshake uses up to 45 KiB
-// and a connection waiting for its first byte 5 KiB, so the average stays below
-// 16 KiB.
+// shaking is the divisor that gives the limit on concurrent TLS handshakes from the limit on
+// unauthenticated connections. Above that limit, the oldest handshake's connection is closed. A
+// handshake uses up to 45 KiB, and a connection that waits for its first byte uses 5 KiB, so the
+// average stays below 16 KiB.
 const shaking = 4
 
 // bounded wraps an accepted connection, below TLS, until the peer is
-// authenticated. It limits the bytes read, and thus memory. It also limits how
-// many handshakes use the CPU at once; a handshake releases its token while it
-// waits for the peer.
+// authenticated. It limits the bytes read, and thus memory. It also limits how many handshakes use
+// the CPU at once: a handshake holds a slot of the turns semaphore, except while it waits for the
+// peer.
 type bounded struct {
 	net.Conn
 	turns         chan struct{}
@@ -76,8 +76,8 @@ func (s *bounded) await() error {
 // NetConn returns the underlying connection.
 func (s *bounded) NetConn() net.Conn { return s.Conn }
 
-// Read reads from the connection, subject to the limits. A channel is read by a single goroutine for
-// its whole life.
+// Read reads from the connection, subject to the limits. The fields need no lock, because a single
+// goroutine reads a channel for its whole life.
 func (s *bounded) Read(p []byte) (int, error) {
 	if s.authenticated {
 		return s.Conn.Read(p)
@@ -100,8 +100,8 @@ func (s *bounded) Read(p []byte) (int, error) {
 }
 
 // handshake runs the server side of TLS and validates the peer's certificate.
-// Both are CPU-heavy, so they share one token. shook is false if TLS itself
-// failed.
+// Both are CPU-heavy, so both run while a slot of the turns semaphore is held. tlsOK is false if
+// TLS itself failed.
 func (s *bounded) handshake(c auth.Conn) (shown *auth.Shown, tlsOK bool, err error) {
 	s.turns <- struct{}{}
 	s.turn = true

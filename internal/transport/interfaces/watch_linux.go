@@ -13,11 +13,11 @@ import (
 // netlink messages.
 const settle = 50 * time.Millisecond
 
-// retry is the delay before changed is called again after it returned false.
+// retry is the delay before Watch repeats a callback that returned false.
 const retry = time.Second
 
-// Watch calls changed at the start and after every change of the interfaces or
-// their addresses, until ctx is done. If changed returns false, Watch calls it
+// Watch calls the changed callback at the start and after every change of the interfaces or
+// their addresses, until ctx is done. If the callback returns false, Watch calls it
 // again a second later. Watch fails if the kernel's notifications are
 // unavailable.
 func Watch(ctx context.Context, changed func() bool) error {

@@ -10,7 +10,7 @@ import (
 // every is the polling interval.
 const every = 5 * time.Second
 
-// Watch calls changed periodically until ctx is done. Change notifications are
+// Watch calls the changed callback periodically until ctx is done. Change notifications are
 // not used on this system.
 func Watch(ctx context.Context, changed func() bool) error {
 	tick := time.NewTicker(every)

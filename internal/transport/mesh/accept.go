@@ -43,7 +43,7 @@ func (m *Mesh) admit(conn net.Conn, table foci.Table) (*stream.Server, error) {
 	}
 	err = m.remember(ch)
 	if id := a.Peer.Node; err == nil && !id.IsZero() {
-		err = m.handshakes.Newest(&a.Peer) // check again: a newer incarnation may have run closeOlder before remember
+		err = m.handshakes.Newest(&a.Peer) // a newer incarnation may have connected before ch was registered
 	}
 	if err != nil {
 		_ = a.Refuse(err)

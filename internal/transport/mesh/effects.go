@@ -24,8 +24,9 @@ func (l *Link) step(tell func(out []link.Effect, now time.Duration) []link.Effec
 
 func (l *Link) now() time.Duration { return time.Since(l.mesh.began) }
 
-// record publishes the state changes in out and queues their events for OnPeer.
-// If the event opened a channel, peer is that channel's peer. l.mu is held.
+// record publishes the state changes among the state machine's effects, and queues a PeerEvent for
+// each. The peer argument is the identity to report if the link has come up. The caller holds
+// l.mu.
 func (l *Link) record(out []link.Effect, peer Identity) {
 	l.publish()
 	for i := range out {
@@ -165,8 +166,8 @@ func (l *Link) dialFailed(where link.Slot, attempt uint64, err error) {
 	})
 }
 
-// adopt puts a channel into its slot. When the slot is taken or the link was removed,
-// it closes the channel and fails.
+// adopt puts a newly opened channel into its slot, which is its class and index within the link.
+// If the slot is taken or the link was removed, adopt closes the channel and fails.
 func (l *Link) adopt(ch *stream.Client, where link.Slot, attempt uint64, addr route.Address) error {
 	l.mu.Lock()
 	if attempt == 0 && where.Class == foci.Ping {
@@ -241,7 +242,7 @@ func (o *owner) Draining(ch *stream.Client) {
 
 // Pinged records the round trip and the clock reading of a pong.
 func (o *owner) Pinged(rtt time.Duration, clock *stream.ClockReading) {
-	o.rtt.CompareAndSwap(0, int64(rtt)) // first sample only; beat sets the path's RTT afterwards
+	o.rtt.CompareAndSwap(0, int64(rtt)) // first sample only; Link.beat updates the RTT afterwards
 	if clock != nil {
 		o.clock.Store(clock)
 	}
@@ -297,7 +298,8 @@ func (l *Link) publishLanes(now time.Duration) {
 	}
 }
 
-// publish updates the list of open channels that pick reads; l.mu is held.
+// publish updates the lists of open channels, which Link.pick reads without a lock. The caller
+// holds l.mu.
 func (l *Link) publish() {
 	for c := range foci.NumClasses {
 		old := l.open[c].Load()

@@ -9,8 +9,8 @@ import (
 
 // pickShared picks a channel for a class that uses several route tables in
 // parallel. It chooses the table where the request would finish first, then
-// that table's least busy channel. It returns nil if these tables have no
-// channel other than avoid.
+// that table's least busy channel. It never picks the channel given in the avoid argument, and
+// returns nil if these tables have no other channel.
 func (l *Link) pickShared(class foci.Class, lanes []path.Lane, list []*stream.Client, avoid link.Conn) *stream.Client {
 	var loads [foci.MaxAddrs]int
 	var best [foci.MaxAddrs]*stream.Client

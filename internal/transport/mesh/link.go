@@ -46,8 +46,8 @@ type Link struct {
 	state atomic.Uint32
 	moved atomic.Int64                                      // requests that were sent again
 	open  [foci.NumClasses]atomic.Pointer[[]*stream.Client] // channels that accept requests, in slot order
-	lanes [foci.NumClasses]atomic.Pointer[[]path.Lane]      // tables that the class uses in parallel; nil if only one
-	turn  atomic.Uint32                                     // rotates among equally good lanes
+	lanes [foci.NumClasses]atomic.Pointer[[]path.Lane]      // route tables used in parallel; nil if only one
+	turn  atomic.Uint32                                     // rotates among equally good route tables
 	kick  chan struct{}                                     // signals a deadline earlier than wakeAt
 	ended chan struct{}
 
@@ -120,7 +120,8 @@ func (l *Link) State() PeerState { return PeerState(l.state.Load()) }
 // Up reports whether a channel to the peer is open.
 func (l *Link) Up() bool { return l.State() == link.Up }
 
-// Load returns the bytes in flight to the peer. Each request counts as at least 4 KiB.
+// Load returns the bytes in flight to the peer, plus 4 KiB for each request. Ping and state
+// requests are not counted.
 func (l *Link) Load() int64 {
 	n, bytes := l.quota.Flow()
 	return cost(int32(min(n, 1<<30)), bytes)
@@ -158,7 +159,7 @@ func (l *Link) dispatch(q *Request) error {
 			case err == stream.ErrGone:
 				l.markClosing(ch)
 			case foci.KindOf(err) == foci.Busy && moved(q):
-				return l.requeue(q) // Send already accepted it, so it waits instead of failing
+				return l.requeue(q) // Link.Send has already accepted q, so q waits instead of failing
 			default:
 				return err
 			}
@@ -214,7 +215,7 @@ func (l *Link) markClosing(ch *stream.Client) {
 }
 
 // pick returns the channel for the next request: the first channel that is not
-// busy, or else the least loaded. It returns the channel named by avoid only if
+// busy, or else the least loaded. It returns the channel given in the avoid argument only if
 // no other is open. In both fallback cases it also starts opening another
 // channel, if the class has a free slot.
 func (l *Link) pick(class foci.Class, avoid link.Conn) *stream.Client {

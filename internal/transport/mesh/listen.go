@@ -21,9 +21,9 @@ func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, network, addr)
 }
 
-// listen binds all addresses, or none on error. An address that no interface
-// has is left for followInterfaces, provided that at least one other address is
-// bound.
+// listen binds all addresses, or none on error. It is not an error if no interface has an address
+// yet, provided that at least one other address is bound: followInterfaces binds the missing
+// address when it appears.
 func (m *Mesh) listen() error {
 	m.listeners = make([]net.Listener, len(m.cfg.Listen))
 	var missing error

@@ -44,7 +44,7 @@ type Mesh struct {
 	mu          sync.Mutex     // guards the fields below
 	listeners   []net.Listener // in the order of Config.Listen; an element is nil if no interface has its address
 	links       map[foci.NodeID]*Link
-	prefers     path.Classes // the tables that each class prefers
+	prefers     path.Classes // the route tables that each class prefers
 	inbound     map[*stream.Server]struct{}
 	inboundFrom map[foci.NodeID]int // number of inbound channels by member
 	closed      bool
@@ -171,14 +171,14 @@ func (m *Mesh) AddPeer(p Peer) (*Link, error) {
 	return l, nil
 }
 
-// Prefer replaces the tables that each class prefers.
+// Prefer replaces the route tables that each class prefers.
 func (m *Mesh) Prefer(tables path.Classes) {
 	m.mu.Lock()
 	m.prefers = tables
 	m.mu.Unlock()
 	for _, l := range m.Peers() {
 		l.mu.Lock()
-		l.machine.Prefer(tables) // takes effect at the next beat
+		l.machine.Prefer(tables) // takes effect at the next call of Link.beat
 		l.mu.Unlock()
 	}
 }

@@ -13,9 +13,9 @@ import (
 // beatsPerPing is the number of calls of Link.beat per ping interval.
 const beatsPerPing = 4
 
-// watch runs the mesh's periodic work: it calls Link.beat, ticks the intake queue, trims idle channels
-// and sends pings. Ping channels are always pinged. Other channels are pinged while they have requests
-// in flight or the link has no ping channel.
+// watch runs the mesh's periodic work: it calls Link.beat, advances the admission queue for long
+// bodies, trims idle channels and sends pings. Ping channels are always pinged. Other channels are
+// pinged while they have requests in flight or the link has no ping channel.
 func (m *Mesh) watch() {
 	tick := time.NewTicker(m.cfg.Timing.PingEvery / beatsPerPing)
 	defer tick.Stop()

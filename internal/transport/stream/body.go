@@ -28,7 +28,7 @@ type Body struct {
 	owed   int64       // bytes consumed whose credit has not been returned yet; guarded by ch.mu
 
 	received atomic.Int64 // received counts the bytes that have arrived. It can be read without holding mu.
-	withheld bool         // withheld reports whether the body is queued and gets no credit; guarded by ch.mu
+	withheld bool         // the body waits for admission and gets no stream credit; guarded by ch.mu
 
 	mu      sync.Mutex // guards the fields below
 	more    sync.Cond
@@ -36,7 +36,7 @@ type Body struct {
 	at      int                   // read offset in the first buffer
 	arrived int64
 	read    int64
-	waiting int64          // unread bytes in queue
+	waiting int64          // unread bytes in the queued buffers
 	dst     []byte         // the destination of the whole body, once fill or gather was called
 	own     *buffer.Buffer // backs dst when gather grows it
 	filled  func(error)
@@ -137,8 +137,8 @@ func (b *Body) discard() bool {
 	return open
 }
 
-// fill copies the body into dst as it arrives; dst must have the body's length. It then calls done, on
-// the channel's reader goroutine or on the caller's goroutine.
+// fill copies the body into dst as it arrives; dst must have the body's length. It then calls the
+// done callback, on the channel's reader goroutine or on the caller's goroutine.
 func (b *Body) fill(dst []byte, done func(error)) {
 	b.mu.Lock()
 	b.dst = dst
@@ -170,8 +170,8 @@ func (b *Body) start(done func(error)) {
 	b.ch.grantRest(b)
 }
 
-// gather collects the whole body in a buffer that grows as data arrives. It then calls done, on the
-// channel's reader goroutine or on the caller's goroutine.
+// gather collects the whole body in a buffer that grows as data arrives. It then calls the done
+// callback, on the channel's reader goroutine or on the caller's goroutine.
 func (b *Body) gather(done func(*buffer.Buffer, error)) {
 	b.mu.Lock()
 	if err := b.reach(b.waiting); err != nil {

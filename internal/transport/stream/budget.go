@@ -28,8 +28,8 @@ func (b *Budget) take(n int64) bool {
 	return true
 }
 
-// raise grows a message's reservation from held to n bytes and reports whether
-// it fit.
+// raise grows a message's reservation to n bytes, and reports whether the new size fits. The held
+// argument is the current reservation.
 func (b *Budget) raise(held, n int64) bool {
 	if sum := b.bytes.Add(n - held); sum > b.maxBytes && sum != n {
 		b.bytes.Add(held - n)

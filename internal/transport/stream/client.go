@@ -178,8 +178,8 @@ func (c *Client) onReply(f *frame.Reader, h *frame.Header) error {
 }
 
 // begin returns the request that a reply answers, or nil if no request is
-// waiting. A single-frame reply ends the stream. For a longer reply, b receives
-// the body.
+// waiting. A single-frame reply ends the stream. For a longer reply, begin also returns the Body
+// that will receive it.
 func (c *Client) begin(h *frame.Header, whole bool) (q *Request, b *Body, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -236,8 +236,8 @@ func newReply(n int, reuse bool) (*Reply, []byte) {
 	return &v.Reply, v.contents[:n]
 }
 
-// deliver passes a long reply to the caller once the reply's head has arrived. If failed is not nil,
-// deliver fails the request instead.
+// deliver passes a long reply to the caller once the reply's head has arrived. If the failed
+// argument is not nil, deliver fails the request instead.
 func (c *Client) deliver(b *Body, failed error) {
 	c.mu.Lock()
 	s := c.take(b)
@@ -272,7 +272,7 @@ func (c *Client) collect(q *Request, b *Body) {
 	r, body := newReply(int(b.size), q.Reuse)
 	b.fill(body, func(err error) {
 		c.cfg.Collecting.give(b.size)
-		switch { // after an error the reader may still write to body, so leave it to the GC
+		switch { // after an error the reader may still write to the buffer, so leave the buffer to the GC
 		case err == nil:
 			r.Head, r.Body = b.head, body
 			c.finish(q, r, nil)

@@ -48,7 +48,7 @@ func (c *Client) finish(q *Request, r *Reply, err error) {
 // it.
 func (c *Client) orphan(q *Request, why error) {
 	c.whenReleased(q, func() {
-		c.mu.Lock() // code that sees q on this channel under mu must see stable fields
+		c.mu.Lock() // q's fields must not change while another goroutine reads them under c.mu
 		mine := q.channel.CompareAndSwap(c, nil)
 		c.mu.Unlock()
 		if mine {

@@ -38,16 +38,16 @@ type conn struct {
 	retire    bool       // the writer should exit, because it has been idle for a long time
 	parked    bool       // the writer has exited; wakeWriter starts a new one
 	out       []byte     // whole frames to be written
-	outN      int        // number of frames in out
-	spare     []byte     // buffer that replaces out when the writer takes it
+	outN      int        // number of frames in c.out
+	spare     []byte     // buffer that replaces c.out when the writer takes the queued frames
 	seen      int64      // bytes in and out at the last trim
 	sendq     sendQueue
-	unloaded  int64 // the part of heavy that is read from a Source, so is not in memory
+	unloaded  int64 // the part of c.heavy that is read from a Source and so is not in memory
 	streams   table
 	credit    int64     // bytes that the peer may still send
 	owed      int64     // bytes consumed whose credit has not been returned yet
 	ahead     int64     // credit granted before the bytes were consumed; see grantRest
-	unwritten unwritten // memory charged for the replies in out
+	unwritten unwritten // memory charged for the replies in c.out
 	received  int64     // total bytes of long messages received
 	drain     bool      // the channel accepts no new requests
 	err       error     // why the channel was closed; nil while it is open
@@ -58,8 +58,8 @@ type conn struct {
 type side interface {
 	// serve handles a frame whose header has been read.
 	serve(f *frame.Reader, h *frame.Header) error
-	// deliver passes on a long message whose head has arrived. If failed is not
-	// nil, the head will never arrive.
+	// deliver passes on a long message whose head has arrived. If the failed argument is not nil, the
+	// head will never arrive.
 	deliver(b *Body, failed error)
 	// unwanted is called when the rest of a message is thrown away; mu is held.
 	unwanted(id uint32)
@@ -69,7 +69,7 @@ type side interface {
 	replier
 }
 
-// replier is the part of side that handles outgoing replies.
+// replier is the part of the side interface that handles outgoing replies.
 type replier interface {
 	// pause is called before each frame is read, and blocks while too many replies
 	// are queued.
@@ -205,8 +205,8 @@ const maxAdvanceCredit = 32 << 20
 
 // grantRest grants credit for the entire remainder of a body that is received
 // directly into its destination, so the sender does not wait a round trip per
-// window. If the remainder never arrives, later consumed bytes offset the extra
-// channel credit.
+// window. The channel credit granted in advance is deducted from the credit returned for the next
+// consumed bytes, so the total stays correct even if the remainder never arrives.
 func (c *conn) grantRest(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -255,8 +255,9 @@ func (c *conn) consumed(b *Body, n int) {
 	b.owed = 0
 }
 
-// shut marks the channel as closed and drops its streams; c.mu is held. The
-// caller must pass the result to unread and call hangUp.
+// shut marks the channel as closed and drops its streams. It returns the memory charged for queued
+// replies, which a Server must release with unread. The caller holds c.mu, and must call hangUp
+// afterwards.
 func (c *conn) shut(why error) (queued unwritten) {
 	c.err = why
 	c.streams = table{}

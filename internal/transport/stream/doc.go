@@ -14,7 +14,8 @@
 //
 // A request passes through client.go (queued), write.go (written), server.go
 // (received and served), reply.go (answered), client.go (reply received) and
-// request.go (Done). Long bodies wait for admission in intake.go.
+// request.go (Done). A long body that a backend will store first waits in an admission queue,
+// called the intake (intake.go).
 //
 // # Goroutines
 //

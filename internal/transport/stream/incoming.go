@@ -26,8 +26,8 @@ type Incoming struct {
 	Body   []byte // the complete body, unless Stream returns non-nil
 
 	// Sums holds the CRC32C of each 64 KiB block of a collected body. Each sum was
-	// verified or computed by this process. A block that did not arrive as a single
-	// frame has sum 0, and Sums is nil if no block did.
+	// verified or computed by this process. A block that did not arrive in an uncompressed frame of
+	// its own has sum 0, and Sums is nil if no block did.
 	Sums []uint32
 
 	ch          *Server
@@ -69,7 +69,7 @@ func (in *Incoming) BodyLen() int64 {
 // Body is complete. Use either Stream or Collect, not both.
 func (in *Incoming) Stream() *Body { return in.stream }
 
-// Collect reads the complete body into Body and then calls done. done runs on
+// Collect reads the complete body into Body and then calls the done callback. The callback runs on
 // the channel's reader goroutine, or on the caller's if the body has already
 // arrived. It must return quickly, and should fail the request if it gets an
 // error.
@@ -155,8 +155,8 @@ func (in *Incoming) free() {
 	in.buf, in.lent = nil, nil
 }
 
-// Local passes a request to this process's own handler, as if self had sent it
-// over a channel. Errors and Done work as for Send, except that Done may be
+// Local passes a request to this process's own handler, as if the request had come over a channel
+// from a peer with the given identity. Errors and Done work as for Send, except that Done may be
 // called before Local returns.
 func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	body := q.Body
@@ -190,7 +190,7 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	return nil
 }
 
-// whole converts an answer into the Reply to a local request. reuse is
+// whole converts an answer into the Reply to a local request. The reuse argument is the request's
 // [Request.Reuse].
 func (a *answer) whole(from handshake.Identity, reuse bool) (*Reply, error) {
 	defer closeSource(a.source)

@@ -15,12 +15,12 @@ import (
 // a single client.
 const backendIntake = 32 << 20
 
-// queueRetry is the delay before a request that the intake has refused is sent again.
+// queueRetry is the delay before a request is sent again after the admission queue has refused it.
 const queueRetry = 500 * time.Millisecond
 
 // CollectFor is like [Incoming.Collect], for a body that a backend will store. If the body needs
-// flow-control credit, it waits in a queue until [share.Intake] admits it. done gets an error of kind
-// Busy if the body cannot be queued.
+// flow-control credit, it waits in a queue until [share.Intake] admits it. The done callback gets
+// an error of kind Busy if the body cannot be queued.
 //
 // A relayed body is never queued. Its bytes would wait at the relay and use up the credit of
 // the relay's channel, which admitted bodies need.
@@ -57,7 +57,8 @@ func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
 	})
 }
 
-// leaveIntake gives the space of a finished request to queued bodies.
+// leaveIntake removes a finished request from the admission queue's accounting, so that queued
+// bodies can use its space.
 func (in *Incoming) leaveIntake() {
 	if in.ticket == nil {
 		return
@@ -78,7 +79,7 @@ func (s *Shares) TickIntake() {
 	applyDecisions(decisions)
 }
 
-// applyDecisions carries out the decisions of the intake. The caller holds no lock.
+// applyDecisions carries out the decisions of the admission queue. The caller holds no lock.
 func applyDecisions(decisions []share.Decision) {
 	for _, d := range decisions {
 		switch b := d.Ticket.Ref.(*Body); d.Verdict {
@@ -94,7 +95,7 @@ func applyDecisions(decisions []share.Decision) {
 	}
 }
 
-// refusal returns the error for a body that the intake has refused.
+// refusal returns the error for a body that the admission queue has refused.
 func (c *conn) refusal(verdict share.Verdict) error {
 	err := &foci.Error{Kind: foci.Busy, RetryAfter: queueRetry}
 	if verdict == share.Stuck {

@@ -123,7 +123,7 @@ func splitPong(contents []byte) (ping []byte, clock int64, known bool) {
 }
 
 // measure estimates the peer's clock offset from the clock value in a pong.
-// began and now are the local clock at the ping and at the pong. The peer read
+// The began and now arguments are the local clock at the ping and at the pong. The peer read
 // its clock at some point in the round trip, so the error bound is rtt/2. If
 // the local clock was stepped in between, the bound grows by the step.
 func measure(clock, began, now int64, rtt time.Duration) *ClockReading {
@@ -146,8 +146,8 @@ func saturated(a, b int64) time.Duration {
 	return time.Duration(d)
 }
 
-// roundTrips holds a channel's latest ping times in microseconds. Its 260 bytes
-// cover about a minute.
+// roundTrips holds a channel's latest ping times in microseconds. It takes 260 bytes, and covers
+// about a minute at one ping a second.
 type roundTrips struct {
 	count atomic.Uint32 // number of samples since the channel was opened
 	ring  [64]atomic.Uint32

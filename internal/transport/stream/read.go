@@ -52,8 +52,8 @@ func (c *conn) spend(s *stream, n int64) error {
 	return nil
 }
 
-// skip discards a frame's payload and, if cost is set, returns its credit to
-// the peer.
+// skip discards a frame's payload and returns its credit to the peer if the cost argument says
+// that the frame consumed credit.
 func (c *conn) skip(f *frame.Reader, h *frame.Header, cost bool) error {
 	if err := f.Skip(int(h.Size)); err != nil {
 		return err

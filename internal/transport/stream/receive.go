@@ -240,10 +240,10 @@ type progress struct {
 	idle time.Duration // time during which the sender could have sent more but did not
 }
 
-// update returns how long the sender of an arriving request has been idle. left
-// is the bytes remaining, credit and channelCredit are the sender's credit,
-// took is the total bytes received on the channel, arriving is the number of
-// requests arriving there, and passed is the time since the last call.
+// update returns how long the sender of an arriving request has been idle. The arguments are, in
+// order: the request's remaining bytes, the sender's stream credit and channel credit, the total
+// bytes of long messages received on the channel, the number of requests arriving on the channel,
+// and the time since the last call.
 //
 // A sender without credit is not idle. Neither is a sender that is busy with
 // other messages, until this request has missed its round-robin turn; see

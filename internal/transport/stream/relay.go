@@ -38,7 +38,7 @@ type relayStats struct {
 // Relay forwards the request to another peer with a new head, and passes back
 // the reply or error. Cancellation is forwarded too. Relay does not block and
 // always answers the request. The caller must not use in.Head or in.Body
-// afterwards, but head may alias them.
+// afterwards, but the head argument may alias them.
 //
 // The peer's errors pass through unchanged, with the peer's name. The relay's
 // own errors are Busy or NoRoute if nothing was sent. They are Unreachable if
@@ -308,7 +308,7 @@ func (q *Request) advance() {
 }
 
 // advance forwards the newly arrived bytes of a relayed reply, or aborts the
-// reply if its body has failed. explain builds the error for the requester.
+// reply if its body has failed. The explain callback builds the error for the requester.
 func (s *Server) advance(id uint32, f *feed, explain func(error) error) {
 	s.mu.Lock()
 	st := s.streams.get(id)

@@ -58,8 +58,8 @@ func (s *Server) reply(in *Incoming, a answer) {
 }
 
 // overfills reports whether a reply would exceed ChannelBytes; s.mu is held. Bodies from a Source use
-// no memory while queued, so they count only on a slow path. On a slow path, replies are sent
-// round-robin, so with too many replies all of them would finish late.
+// no memory while queued, so they count only if the network path is slow. Replies are then sent
+// round-robin, and if there were too many, all of them would finish late.
 func (s *Server) overfills(a *answer) bool {
 	waiting, n := s.heavy.Load(), a.size
 	if !s.sendq.slow {
@@ -163,10 +163,9 @@ func (a *answer) memory() int64 {
 	return n
 }
 
-// exchange releases a request's charge and charges n bytes for its reply. A
-// reply that exceeds the limits is replaced by a Busy error, unless it is
-// short. over reports whether the channel's peer has used up its share of reply
-// memory.
+// exchange releases a request's charge, charges for its reply instead, and returns the bytes
+// charged. A reply that exceeds the limits is replaced by a Busy error, unless it is short. The
+// over result reports whether the channel's peer has used up its share of reply memory.
 func (s *Server) exchange(in *Incoming, a *answer) (n int64, over bool) {
 	shares, part := s.cfg.Shares, in.account.replies
 	n = a.memory()
@@ -198,7 +197,8 @@ func (s *Server) chargeReply(n int64) bool {
 	return shares.replies.Over(s.account.replies)
 }
 
-// recount replaces the n bytes charged for a reply with the charge for the replacement reply a.
+// recount corrects the n bytes charged for a reply, in case an error has replaced the reply. It
+// returns the new charge.
 func (in *Incoming) recount(n int64, a *answer) int64 {
 	to := a.memory()
 	if to != n {

@@ -142,14 +142,13 @@ func (q *Request) Channel() (link.Conn, foci.Table) {
 	return 0, 0
 }
 
-// Moved reports transfer progress, for stall detection. own grows as a long
-// request is written to its channel and as a long reply arrives. While own
-// changes, the request is alive, however slow the link. Single-frame messages
-// do not count.
+// Moved returns two progress counters for stall detection. The first counter grows as a long
+// request is written to its channel and as a long reply arrives. While that counter changes, the
+// request is alive, however slow the link. Single-frame messages do not count.
 //
-// A body may have to wait for its turn on the channel. While it waits, others
-// is the bytes of long messages transferred there in the same direction.
-// Otherwise others is 0.
+// A body may have to wait for its turn on the channel. The second counter shows that the channel
+// itself is moving: it is the total bytes of long messages sent on the channel while the request
+// is being sent, and the total received after that. It is 0 once a long reply has begun to arrive.
 func (q *Request) Moved() (own, others int64) {
 	ch := q.channel.Load()
 	if ch == nil {
@@ -229,9 +228,9 @@ func (q *Request) uncount() {
 
 // The methods from Begin to Move are for the link that sends the request.
 
-// Begin validates a request and charges it to a quota. ok is false if the
-// request must not be sent, because of err or because it was canceled.
-// compressed reports whether the request's class compresses bodies.
+// Begin validates a request and charges it to a quota. It returns false if the request must not be
+// sent, with an error unless the request was canceled. The compressed argument says whether the
+// request's class compresses bodies.
 func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	size := int64(len(q.Head)) + int64(len(q.Body))
 	if q.Source != nil {

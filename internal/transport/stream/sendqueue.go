@@ -24,7 +24,7 @@ type outgoing struct {
 	failed  bool   // its source has failed; used by the writer alone
 	partial bool   // relayed: only the bytes that have arrived may be sent
 	pack    bool   // compress the body; cleared when compression saves too little
-	arrived int64  // bytes of head and body available, if partial
+	arrived int64  // bytes of head and body available; set only for a relayed message
 	after   func() // called when the writer releases the message; may be nil
 }
 
@@ -78,7 +78,7 @@ type sendQueue struct {
 	long      queue[*outgoing] // long messages that have stream credit
 	credit    int64            // remaining credit of the channel
 	fragments uint8            // fragments sent since the last round-robin turn
-	slow      bool             // the path is slow, so long messages are sent round-robin
+	slow      bool             // the network path is slow, so long messages are sent round-robin
 }
 
 // turnEvery is the interval, in fragments, at which the longest-waiting message
@@ -104,7 +104,7 @@ func (s *sendQueue) grant(o *outgoing, n int64) {
 	s.add(o)
 }
 
-// ready reports whether next would give a fragment.
+// ready reports whether [sendQueue.next] may return a fragment.
 func (s *sendQueue) ready() bool {
 	return s.short.len() > 0 || s.credit > 0 && s.long.len() > 0
 }
@@ -172,8 +172,8 @@ func (s *sendQueue) take(o *outgoing, n int) fragment {
 	return p
 }
 
-// parts returns the fragment's bytes of the head and of the body. A body from a
-// Source is read into scratch, which must be large enough for the fragment.
+// parts returns the fragment's bytes of the head and of the body. A body from a Source is read
+// into the scratch buffer, which must be large enough for the fragment.
 func (p *fragment) parts(scratch []byte) (head, body []byte, err error) {
 	o, off, n := p.o, p.off, int64(p.n)
 	if hl := int64(len(o.head)); off < hl {

@@ -17,13 +17,13 @@ import (
 type Server struct {
 	conn
 	account *account // the peer's share of each limit
-	serial  uint64   // identifies the channel in the intake
+	serial  uint64   // identifies the channel in the admission queue
 	inUse   Budget   // this channel's requests being served
 
 	clogged atomic.Bool // reading is paused until queued replies drain; set under mu
 	flows   sync.Cond   // wakes the paused reader
 	swept   time.Time   // guarded by mu
-	orphans []*Body     // bodies still arriving at Close; guarded by mu until then
+	orphans []*Body     // bodies still arriving when the channel closed; set by Close under mu
 }
 
 // NewServer returns the listening side of a channel that a handshake has opened. It fails if the peer

@@ -19,7 +19,7 @@ const (
 type writer struct {
 	ch             *conn
 	out            []byte    // the queue that is being written
-	counts         unwritten // memory charged for the replies in out
+	counts         unwritten // memory charged for the replies in w.out
 	fragments      []fragment
 	headers        []byte
 	slices         net.Buffers
@@ -96,8 +96,8 @@ func (w *writer) next() bool {
 	return true
 }
 
-// most returns how many fragments to write at once. After a slow write it returns 1, so that a slow
-// path shows progress and pings can be sent between fragments.
+// most returns how many fragments to write at once. After a slow write it returns 1, so that a
+// slow network path shows progress and pings can be sent between fragments.
 func (w *writer) most() int {
 	if w.slow {
 		return 1
@@ -135,7 +135,7 @@ func (w *writer) rest() {
 	}
 }
 
-// flush writes the queue and the fragments with one call, if it can.
+// flush writes the queued frames and the fragments, with one system call if possible.
 func (w *writer) flush() error {
 	ch := w.ch
 	now := time.Now()
