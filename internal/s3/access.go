@@ -21,7 +21,7 @@ func (c *call) authorize(right rights.Op) error {
 	case c.bucket == "" && c.client.Name == "":
 		return s3err.AccessDenied
 	case c.bucket == "":
-		return nil // only buckets that the client may read are listed
+		return nil // ListBuckets lists only the buckets that the client may read or write.
 	case c.op.Name == "DeleteObjects" && c.client.Name != "" && foci.ValidateBucket(c.bucket) == nil && !rights.IsReserved(c.bucket):
 		return nil // Each key is authorized separately.
 	}
@@ -74,7 +74,7 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 }
 
 // notDenied fails if the bucket's policy denies an action that the request performs as a side
-// effect. Unlike may, it does not require an Allow.
+// effect. Unlike [call.may], it does not require an Allow.
 func (c *call) notDenied(call, version, bucket, key string) error {
 	policy, err := c.policy(bucket)
 	if r := c.accessRequest(call, version, bucket, key); err == nil && policy.Decide(r) == iam.Denied {

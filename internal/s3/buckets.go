@@ -298,7 +298,8 @@ func (c *call) listBuckets() error {
 	return c.answer(http.StatusOK, c.bucketPage(made, prefix, limit))
 }
 
-// bucketPage returns the first page of the given buckets, sorted by name.
+// bucketPage returns the first page of the given buckets, sorted by name. It omits buckets that the
+// client may neither read nor write.
 func (c *call) bucketPage(made map[string]time.Time, prefix string, limit int) *s3xml.Buckets {
 	out := &s3xml.Buckets{Owner: owner, Prefix: prefix}
 	for _, name := range slices.Sorted(maps.Keys(made)) {

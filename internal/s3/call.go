@@ -27,7 +27,7 @@ type call struct {
 	*Server
 	w     *limit.Writer
 	body  *limit.Body   // body is the Body of r.
-	r     *http.Request // r is a copy of sent that handlers may modify.
+	r     *http.Request // r is a copy of the received request that handlers may modify.
 	sent  *http.Request // sent is the request as received, which the signature covers.
 	id    string
 	query url.Values
@@ -39,9 +39,10 @@ type call struct {
 
 	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
 	placeholder checksum.Algorithm
-	// committed reports whether keepAlive has sent the status and the XML declaration.
+	// committed reports whether a long copy has already sent the status and the XML declaration;
+	// see [keepAliveReader].
 	committed bool
-	// announced is the version whose ID keepAlive has sent, or zero.
+	// announced is the version whose ID a long copy has already sent in the headers, or zero.
 	announced foci.Version
 }
 

@@ -56,8 +56,8 @@ func (c *call) completeUpload() error {
 }
 
 // completeOnce completes an upload and sends the response. A concurrent request may complete the
-// same upload and remove its records, so that complete fails with InvalidPart or NoSuchUpload.
-// completeOnce then sends the same response as that request.
+// same upload and remove its records, so that the complete callback fails with InvalidPart or
+// NoSuchUpload. completeOnce then sends the same response as that request.
 func (c *call) completeOnce(u *upload.Upload, complete func() (*objmeta.Attributes, error)) error {
 	a, ok := c.completed()
 	if !ok {

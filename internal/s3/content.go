@@ -32,8 +32,8 @@ type content struct {
 	err       error  // the first error from Read or finish
 }
 
-// content wraps the unread request body. kind is the checksum algorithm that the body must use, or
-// "" to accept any algorithm or none.
+// content wraps the unread request body. The kind argument is the checksum algorithm that the body
+// must use, or "" to accept any algorithm or none.
 func (c *call) content(kind checksum.Algorithm) (*content, error) {
 	in, err := c.plain()
 	if err != nil {
@@ -163,7 +163,7 @@ func (in *content) verify() error {
 	case !errors.Is(err, io.EOF):
 		return err
 	case in.md5 != "" && !in.MD5Is(in.md5):
-		want, _ := base64.StdEncoding.DecodeString(in.md5) // plain has validated it.
+		want, _ := base64.StdEncoding.DecodeString(in.md5) // call.plain has validated the encoding.
 		return s3err.BadDigest.About("CalculatedDigest", base64.StdEncoding.EncodeToString(in.MD5())).About("ExpectedDigest", hex.EncodeToString(want))
 	}
 	if in.trailer == "" && len(in.body.Trailer) > 0 {

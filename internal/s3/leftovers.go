@@ -19,9 +19,10 @@ type leftovers struct {
 // maxLeftoverUploads limits the memory of one CreateBucket request.
 const maxLeftoverUploads = 10_000
 
-// findLeftovers must run before the check that the bucket does not exist. A concurrent creator
-// writes the bucket's marker before anything else, so if that check passes, the result holds no
-// records of a new bucket.
+// findLeftovers returns the settings and open uploads that are stored under the bucket's name. It
+// must run before the check that the bucket does not exist. A concurrent creator writes the
+// bucket's record (see [reserved.Marker]) before anything else, so if that check passes, the result
+// holds no records of a new bucket.
 func (c *call) findLeftovers(ctx context.Context) (*leftovers, error) {
 	found := new(leftovers)
 	for _, prefix := range reserved.Settings {
@@ -43,7 +44,8 @@ func (c *call) findLeftovers(ctx context.Context) (*leftovers, error) {
 	return found, nil
 }
 
-// removeLeftovers fails with Busy if there may be more leftover records than findLeftovers returned.
+// removeLeftovers removes the settings and aborts the uploads that findLeftovers found. It fails
+// with Busy if there may be more leftover records than findLeftovers returned.
 func (c *call) removeLeftovers(ctx context.Context, found *leftovers) error {
 	for _, info := range found.settings {
 		_, err := c.s.RemoveIf(ctx, info.Name, client.Condition{IfVersion: info.Version})

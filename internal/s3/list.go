@@ -118,7 +118,7 @@ var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/")
 
 func encodeKey(s string) string { return keyEscapes.Replace(url.QueryEscape(s)) }
 
-// limit parses a parameter that limits the number of results. The argument most is both the
+// limit parses a parameter that limits the number of results. The most argument is both the
 // parameter's default and its maximum.
 func (c *call) limit(parameter string, most int) (int, error) {
 	text := c.query.Get(parameter)

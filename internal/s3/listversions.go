@@ -146,7 +146,8 @@ func (c *call) listObjectVersions() error {
 }
 
 // page takes up to h.limit versions and common prefixes. It returns the versions and writes the
-// prefixes to out. It skips the keys under group, a common prefix that an earlier page has listed.
+// prefixes to out. The group argument is a common prefix that an earlier page has listed, or "".
+// The keys under that prefix are skipped.
 func (h *history) page(out *s3xml.Versions, group, delimiter string, encode func(string) string) (lines []*line, err error) {
 	for {
 		l, err := h.take()
@@ -185,8 +186,8 @@ func (h *history) page(out *s3xml.Versions, group, delimiter string, encode func
 	}
 }
 
-// duplicate reports whether the key and version ID of a line have been listed already. An ID
-// that appeared twice could not serve as a marker.
+// duplicate reports whether the key and version ID of a line have been listed already. An ID that
+// appeared twice could not serve as the version-id-marker of the next page.
 func (h *history) duplicate(l *line) (bool, error) {
 	switch {
 	case l.current:
@@ -208,7 +209,8 @@ func (l *line) id() string {
 	return l.old.ID()
 }
 
-// showVersions adds the versions of a page to out. marker and id are the markers of the request.
+// showVersions adds the versions of a page to out. The marker and id arguments are the request's
+// key-marker and version-id-marker.
 func showVersions(out *s3xml.Versions, lines []*line, marker, id string, encode func(string) string) {
 	if !out.IsTruncated {
 		out.NextKeyMarker, out.NextVersionIDMarker = "", ""

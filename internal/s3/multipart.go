@@ -187,8 +187,8 @@ func (c *call) abortUpload() error {
 	return nil
 }
 
-// forget removes the records of an upload's parts in the background. This is best effort: expire
-// removes any records that remain.
+// forget removes the records of an upload's parts in the background. This is best effort:
+// [Server.expire] removes any records that remain.
 func (s *Server) forget(id string) {
 	select {
 	case s.forgetting <- struct{}{}:

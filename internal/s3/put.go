@@ -99,9 +99,9 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 	return objmeta.FromHeaders(c.r.Header)
 }
 
-// store writes the content of r to the object if the current object meets the given condition. size is
-// -1 if unknown. After the content is read, store calls complete to fill in the attributes. If
-// complete fails, nothing is stored.
+// store writes the content of r to the object if the current object meets the given condition. size
+// is -1 if unknown. After the content is read, store calls the complete callback to fill in the
+// attributes. If the callback fails, nothing is stored.
 func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
 	ctx := c.r.Context()
 	if size < 0 { // unknown
@@ -156,8 +156,9 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 	})
 }
 
-// commit calls put to write the object, subject to the bucket's versioning status and to the given
-// condition. After a conflict it calls put again, so put must be repeatable.
+// commit calls the put callback to write the object, subject to the bucket's versioning status and
+// to the given condition. After a conflict, commit calls the callback again, so the callback must
+// be repeatable.
 func (c *call) commit(when versionstore.Condition, a *objmeta.Attributes, put func(client.PutOptions) (client.Result, error)) (client.Result, error) {
 	status, err := c.versioning(c.bucket)
 	if err != nil {

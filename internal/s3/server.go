@@ -71,7 +71,7 @@ type Server struct {
 	running    context.Context // canceled by Close
 	stop       context.CancelFunc
 	tasks      sync.WaitGroup
-	forgetting chan struct{} // forgetting is a semaphore for the background removals of forget.
+	forgetting chan struct{} // forgetting is a semaphore for the background removals that Server.forget starts.
 
 	http  *http.Server
 	addr  net.Addr

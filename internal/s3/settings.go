@@ -25,8 +25,8 @@ type document struct {
 	status  int          // status is the HTTP status of a successful put.
 	media   string       // media is the content type; empty means XML.
 
-	// readStored, if not nil, is used instead of read to parse a stored setting, because an earlier
-	// release may have accepted the setting with fewer checks.
+	// readStored, if not nil, is used instead of the read field to parse a stored setting, because
+	// an earlier release may have accepted the setting with fewer checks.
 	readStored func(bucket string, text []byte) (any, error)
 	// trim, unless nil, normalizes a valid text before it is stored.
 	trim func(text []byte) []byte

@@ -46,9 +46,9 @@ func validVersion(id string) bool {
 // readTries limits the retries when concurrent writes move or replace the version being read.
 const readTries = 8
 
-// at calls get with the name under which a version is stored: the object itself, or the record of a
-// noncurrent version. An empty id means the current version. get returns the attributes of what it
-// read, and may be called several times.
+// at calls the get callback with the name under which a version is stored: the object itself, or
+// the record of a noncurrent version. An empty id means the current version. The callback returns
+// the attributes of the object that it read, and may be called several times.
 func (c *call) at(n foci.Name, id string, get func(foci.Name) (*objmeta.Attributes, error)) error {
 	if id == "" {
 		_, err := get(n)

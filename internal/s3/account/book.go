@@ -34,7 +34,7 @@ type Book struct {
 	key hpke.PrivateKey // key opens users' secrets. It is nil until loaded.
 }
 
-// NewBook returns the Book of a cluster. keys is nil if the cluster has no key.
+// NewBook returns the Book of a cluster. The keys argument is nil if the cluster has no key.
 func NewBook(keys *auth.Keys, users Users) *Book {
 	if keys == nil {
 		keys = auth.TheseKeys(Open)

@@ -52,7 +52,7 @@ func (u Users) gateway(ctx context.Context) ([]byte, error) {
 	return k.Public, err
 }
 
-// sealingKey asks the nodes for the public half of the cluster key.
+// sealingKey asks the nodes for the public key that seals data which only the cluster key can open.
 func (u Users) sealingKey(ctx context.Context) ([]byte, error) {
 	for n := range u.Client().NodeStates(ctx) {
 		if n.Node != nil && len(n.Node.SealingKey) > 0 {

@@ -79,7 +79,8 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 	return u.renew(ctx, &User{Name: name, Rights: r.String()}, secret, version)
 }
 
-// Renew gives a user a new secret. The previous secret stays valid unless the parameter only is true.
+// Renew gives a user a new secret. The previous secret stays valid unless the last argument is
+// true.
 func (u Users) Renew(ctx context.Context, name, secret string, only bool) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	writeACL    = "WRITE_ACP"
 )
 
-// Grant gives one permission to an access key or to AllUsers.
+// Grant gives one permission to a client, identified by its name, or to AllUsers.
 type Grant struct{ Grantee, Permission string }
 
 // ACL lists the permissions that a bucket's owner grants to others.
@@ -50,8 +50,8 @@ func Canned(name string) (ACL, error) {
 	return nil, s3err.Argument("x-amz-acl", name, "")
 }
 
-// Given parses the x-amz-grant-* headers, whose grantees have the form id="KEY", uri="GROUP" or
-// KEY. It reports whether any such header is present.
+// Given parses the x-amz-grant-* headers, whose grantees have the form id="NAME", uri="GROUP" or
+// NAME. It reports whether any such header is present.
 func Given(h http.Header) (ACL, bool, error) {
 	var all ACL
 	found := false

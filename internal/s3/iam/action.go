@@ -26,8 +26,8 @@ var renamed = map[string]string{
 // versioned lists the actions that have a different name when the request has a version ID.
 var versioned = []string{"GetObject", "DeleteObject", "GetObjectAttributes", "GetObjectAcl", "PutObjectAcl", "GetObjectTagging", "PutObjectTagging", "DeleteObjectTagging"}
 
-// Action returns the policy action for an operation. version reports whether the request has a
-// version ID.
+// Action returns the policy action for an operation. The version argument reports whether the
+// request has a version ID.
 func Action(call string, version bool) string {
 	if name := renamed[call]; name != "" {
 		call = name

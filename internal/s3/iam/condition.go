@@ -29,7 +29,7 @@ func (c *condition) holds(r *Request) bool {
 }
 
 // conditions parses the values of Condition. It omits invalid conditions, so the statement then
-// matches more requests. complete reports whether no condition was omitted.
+// matches more requests. The second result is true if no condition was omitted.
 func (p *parser) conditions(values []json.RawMessage, actions []string) (all []condition, complete bool) {
 	if len(values) != 1 || isNull(values[0]) {
 		return nil, len(values) <= 1 // checkMembers reports a repeated Condition

@@ -23,7 +23,7 @@ type operator struct {
 	name     string
 	compares dataType
 	compile  compiler
-	// not reports whether the operator holds when no value matches.
+	// not marks a negated operator, which holds when no value matches.
 	not bool
 	// ifExists reports whether the operator holds when the request lacks the key.
 	ifExists bool

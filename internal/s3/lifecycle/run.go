@@ -26,7 +26,7 @@ const removesAtOnce = 16
 var record = foci.Name{Bucket: upload.Reserved, Key: "lifecycle-run"}
 
 // Claim reports whether this server should run the rules now. It returns true for at most one
-// server of the cluster in each period of length every.
+// server of the cluster in each period of the given length.
 func Claim(ctx context.Context, s *client.Session, now time.Time, every time.Duration) (bool, error) {
 	o := client.PutOptions{IfAbsent: true}
 	info, err := s.Stat(ctx, record)

@@ -47,7 +47,7 @@ type Gate struct {
 	cfg GateConfig
 
 	mu       sync.Mutex
-	held     int64     // held is the memory of the tickets in admitted.
+	held     int64     // held is the memory of the admitted tickets outside the slow pool.
 	slowHeld int64     // slowHeld is the memory of the tickets in the slow pool.
 	busyHeld int64     // busyHeld is the part of slowHeld that belongs to busy tickets.
 	slow     list.List // slow holds the tickets in the slow pool.

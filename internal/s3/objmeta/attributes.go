@@ -81,10 +81,11 @@ func OfItem(item *client.Item) *Attributes {
 // noncurrent version adds.
 const forCopies = foci.MaxKeyLen*4/3 + 128
 
-// Encode encodes the attributes as object metadata, leaving room for forCopies.
+// Encode encodes the attributes as object metadata. It leaves room for the fields that the record
+// of a noncurrent version adds.
 func (a *Attributes) Encode() ([]byte, error) { return a.encode(foci.MaxMetaLen - forCopies) }
 
-// EncodeCopy is like Encode, but may use the room that forCopies reserves.
+// EncodeCopy is like Encode, but may use the room that Encode leaves.
 func (a *Attributes) EncodeCopy() ([]byte, error) { return a.encode(foci.MaxMetaLen) }
 
 func (a *Attributes) encode(most int) ([]byte, error) {

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Range is a requested byte range: from first to last, the last suffix bytes, or one part of a
-// multipart object.
+// Range is a requested byte range: the bytes between two offsets, a number of bytes at the end of
+// the object, or one part of a multipart object.
 type Range struct {
 	first, last int64
 	suffix      int64 // if positive, overrides first and last

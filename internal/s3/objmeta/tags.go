@@ -24,8 +24,8 @@ func ParseTags(text string) (url.Values, error) {
 	return tags, CheckTags(tags, MaxTags, "Object tags cannot be greater than 10")
 }
 
-// CheckTags validates tags. The parameter most limits the number of tags, and the parameter many is
-// the error message for exceeding that limit.
+// CheckTags validates tags. The last two arguments are the maximum number of tags and the error
+// message for exceeding that number.
 func CheckTags(tags url.Values, most int, many string) error {
 	count := 0
 	for name, values := range tags {

@@ -95,7 +95,7 @@ func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 	return tags, err
 }
 
-// read invokes the callback each for every child of the root element. It fails with MalformedXML if
+// read calls the given callback for every child of the root element. It fails with MalformedXML if
 // the document is invalid. The cause is io.EOF if the body is empty.
 func read(r io.Reader, root string, each func(*xml.Decoder, *xml.StartElement) error) error {
 	limited := &io.LimitedReader{R: r, N: maxBody + 1}

@@ -78,7 +78,7 @@ type grant struct {
 	Permission string
 }
 
-// grantee is an access key, or a group.
+// grantee is a client, identified by its name, or a group.
 type grantee struct {
 	Space       string `xml:"xmlns:xsi,attr"`
 	Type        string `xml:"xsi:type,attr"`
@@ -87,8 +87,7 @@ type grantee struct {
 	URI         string `xml:",omitempty"`
 }
 
-// NewACL returns an ACL document that gives the owner o full control, followed by the grants in
-// others.
+// NewACL returns an ACL document that gives the owner o full control, followed by the given grants.
 func NewACL(o Owner, others iam.ACL) *ACL {
 	const space = "http://www.w3.org/2001/XMLSchema-instance"
 	a := &ACL{Owner: o, Grants: []grant{{grantee{space, "CanonicalUser", o.ID, o.DisplayName, ""}, iam.FullControl}}}

@@ -89,8 +89,8 @@ func sign(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// equal reports whether the hexadecimal signature in text equals want. The comparison takes constant
-// time.
+// equal reports whether the hexadecimal signature in text equals the expected bytes. The comparison
+// takes constant time.
 func equal(text string, want []byte) bool {
 	got, err := hex.DecodeString(text)
 	return err == nil && hmac.Equal(got, want)

@@ -27,13 +27,14 @@ type entry[V any] struct {
 	at    time.Time
 }
 
-// New returns a cache that holds up to 2*half entries, each for the duration age.
+// New returns a cache that holds up to 2*half entries. An entry expires when it reaches the given
+// age.
 func New[V any](half int, age time.Duration) *Map[V] {
 	return &Map[V]{half: half, age: age, now: map[string]entry[V]{}}
 }
 
-// Find returns the value of a key. On a miss it calls ask, once for all concurrent callers, and
-// caches the result unless ask fails or Forget is called meanwhile.
+// Find returns the value of a key. On a miss it calls the ask callback, once for all concurrent
+// callers, and caches the result unless the callback fails or Forget is called meanwhile.
 func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, ask func(context.Context) (V, error)) (V, error) {
 	if v, known := m.Get(key, now); known {
 		return v, nil

@@ -31,9 +31,10 @@ func stem(key string) string {
 	return ""
 }
 
-// InKeyOrder yields the records of a kind that follow a position, ordered by their objects' keys. The
-// callback list yields records by name, starting after the given name. The callback at returns a
-// record's position. The records of keys with the same stem are sorted in memory.
+// InKeyOrder yields the records of a kind that follow a position, ordered by their objects' keys.
+// The first callback yields records by name, starting after the given name. The second callback
+// returns a record's position. Very long keys are truncated in record names, so their records are
+// sorted in memory; see [stem].
 func InKeyOrder[T any](kind string, from Position, list func(after string) iter.Seq2[T, error], at func(T) Position) iter.Seq2[T, error] {
 	after := from.Record
 	if s := stem(from.Object.Key); s != "" {

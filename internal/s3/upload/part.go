@@ -14,7 +14,7 @@ import (
 type Part struct {
 	client.Part
 	MD5      []byte
-	Sum      string // checksum in the upload's algorithm; may be empty
+	Sum      string // checksum in the upload's algorithm, or in checksum.Default if the upload has none; may be empty
 	Modified time.Time
 }
 

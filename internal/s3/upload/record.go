@@ -41,8 +41,9 @@ func validID(id string) bool {
 
 var escapes = strings.NewReplacer("\x01", "\x01\x02")
 
-// escape encodes a key so that it cannot contain the terminator end, preserving the order of keys.
-// It truncates the result to maxKey bytes, and reports whether the whole key fit.
+// escape encodes a key so that it cannot contain the terminator (the constant named end),
+// preserving the order of keys. It truncates the result to maxKey bytes, and reports whether the
+// whole key fit.
 func escape(key string) (text string, whole bool) {
 	text = escapes.Replace(key)
 	if len(text) <= maxKey {
@@ -61,7 +62,8 @@ var unescapes = strings.NewReplacer("\x01\x02", "\x01")
 func recordName(n foci.Name, id string) foci.Name { return Record(uploads, n, id) }
 
 // Record returns the name of a record about object n. Records of one kind sort by object key and
-// then by id. kind and id may have at most 39 bytes together.
+// then by id. The kind argument is the key prefix of the records. The kind and the id may have at
+// most 39 bytes together.
 func Record(kind string, n foci.Name, id string) foci.Name {
 	text, whole := escape(n.Key)
 	text = kind + n.Bucket + "/" + text + end

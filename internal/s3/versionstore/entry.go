@@ -123,7 +123,7 @@ func (s Store) position(ctx context.Context, n foci.Name, id string) (upload.Pos
 	return p, err
 }
 
-// Of yields the earlier versions of an object, the newest first.
+// Of yields the recorded versions and delete markers of an object, newest first.
 func (s Store) Of(ctx context.Context, n foci.Name) iter.Seq2[*Entry, error] {
 	return func(yield func(*Entry, error) bool) {
 		for e, err := range s.list(ctx, n.Bucket, n.Key, upload.Record(records, n, "").Key, "") {
@@ -158,7 +158,7 @@ func (s Store) list(ctx context.Context, bucket, prefix, records, after string) 
 	}
 }
 
-// Find returns the noncurrent version with the given ID, or nil if there is none.
+// Find returns the recorded version or delete marker with the given ID, or nil if there is none.
 func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Entry, error) {
 	v, err := foci.ParseVersion(id)
 	if err == nil {
@@ -184,7 +184,7 @@ func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Entry, error)
 	return nil, nil
 }
 
-// Newest returns the object's newest noncurrent version, or nil if there is none.
+// Newest returns the object's newest recorded version or delete marker, or nil if there is none.
 func (s Store) Newest(ctx context.Context, n foci.Name) (*Entry, error) {
 	for e, err := range s.Of(ctx, n) {
 		return e, err

@@ -88,8 +88,8 @@ func (s Store) mark(ctx context.Context, record foci.Name, key string) error {
 	return err
 }
 
-// dropNull removes all null versions of an object except the one whose record is given in the
-// parameter but, because S3 allows at most one null version per key.
+// dropNull removes the records of an object's null versions, because S3 allows at most one null
+// version per key. It keeps the record with the given key, if there is one.
 func (s Store) dropNull(ctx context.Context, n foci.Name, but string) error {
 	for e, err := range s.Of(ctx, n) {
 		if err != nil {
@@ -131,8 +131,9 @@ func (s Store) Drop(ctx context.Context, n foci.Name, id string) (wasMarker bool
 	return wasMarker, errContended
 }
 
-// promote replaces c with the newest noncurrent version. If that is a delete marker, or there is
-// none, promote removes c. The version's record stays, because a concurrent write may rely on it.
+// promote replaces the current version c, which may be nil, with the newest recorded version. If
+// the newest record is a delete marker, or there is no record, promote removes c. The record of the
+// promoted version stays, because a concurrent write may rely on it.
 func (s Store) promote(ctx context.Context, n foci.Name, c *current) error {
 	e, err := s.Newest(ctx, n)
 	if err != nil {

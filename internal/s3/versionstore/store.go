@@ -18,7 +18,8 @@ type Store struct {
 	Now  func() time.Time
 	Hold func(ctx context.Context, size int64) (release func(), err error) // Hold reserves the memory for copying content.
 
-	// Proposed is a result of Propose, or zero. A write uses it if it is still the newest version.
+	// Proposed is a result of Propose, or zero. A write uses it if it is still newer than all
+	// versions of the object.
 	Proposed foci.Version
 }
 
@@ -97,12 +98,12 @@ func (s Store) Propose(ctx context.Context, n foci.Name) (foci.Version, error) {
 }
 
 // Put writes an object according to the bucket's versioning status. It checks the given condition
-// against the current version, preserves that version if the bucket is versioned, and calls put to
-// store the new one. If versioning is suspended, the new version is null and replaces the previous
-// null version.
+// against the current version, preserves that version if the bucket is versioned, and calls the put
+// callback to store the new version. If versioning is suspended, the new version is null and
+// replaces the previous null version.
 //
-// put receives the version ID for the new object and the condition under which it must store the
-// object. After a conflict, Put calls it again.
+// The callback receives the version ID for the new object and the condition under which it must
+// store the object. After a conflict, Put calls the callback again.
 func (s Store) Put(ctx context.Context, n foci.Name, status string, when Condition, put func(id string, c client.Condition) (client.Result, error)) (client.Result, error) {
 	if status == "" && when == nil {
 		return put("", client.Condition{})
