@@ -156,7 +156,7 @@ func kindOf(err error) Kind {
 	return k
 }
 
-// hidden wraps a cause whose text is already in the message, or returns nil.
+// hidden wraps a cause whose text is already in the message. It returns nil if err is nil.
 func hidden(err error) error {
 	if err == nil {
 		return nil

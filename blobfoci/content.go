@@ -29,8 +29,8 @@ type attributes struct {
 
 const unknownType = "application/octet-stream"
 
-// attributesOf decodes an object's metadata. The result is empty if another program wrote the
-// metadata.
+// attributesOf decodes an object's metadata. If the metadata is not in this format, the result has
+// only the default content type.
 func attributesOf(meta []byte) attributes {
 	var a attributes
 	if json.Unmarshal(meta, &a) != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// Scheme is the scheme of URLs that this package opens: foci://BUCKET?remote=R. The parameter remote
-// is required and may be repeated. The parameters cluster, credential (a file path) and timeout may
-// each appear once.
+// Scheme is the scheme of URLs that this package opens: foci://BUCKET?remote=R. The parameter
+// remote is required and may be repeated. The parameters cluster, credential (a file path) and
+// timeout are optional; if one is repeated, its first value is used.
 const Scheme = "foci"
 
 func init() { blob.DefaultURLMux().RegisterBucket(Scheme, opener{}) }

@@ -15,10 +15,10 @@ const (
 	awaitRetryDelay = time.Second           // awaitRetryDelay is the delay before a failed wait is retried.
 )
 
-// Await waits until an object has a transaction newer than after, and returns its version. The
-// replicas hold the request until the object changes, so Await does not poll. Every acknowledged
-// change ends the wait. While replicas are down or data is being rebalanced, Await may take up to
-// 20 seconds to notice the change.
+// Await waits until an object has a transaction that is newer than the given version, and returns
+// the version of that transaction. The replicas hold the request until the object changes, so Await
+// does not poll. Every acknowledged change ends the wait. While replicas are down or data is being
+// rebalanced, Await may take up to 20 seconds to notice the change.
 //
 // A subsequent Get returns the object at the returned version or a later one. Await fails with
 // Denied if the client may not read the bucket, with Canceled when ctx ends, with Closed if the

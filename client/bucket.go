@@ -199,7 +199,8 @@ func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o 
 	return records.awaitGateways(ctx)
 }
 
-// requireEmpty returns nil if the bucket is empty, and otherwise an error that names some of its keys.
+// requireEmpty returns nil if the bucket is empty, and otherwise an error that names some of its
+// keys. If the removed argument is true, tombstones count as keys.
 func (c *Client) requireEmpty(ctx context.Context, name string, removed bool, msg, fix string) error {
 	const shown = 3
 	page, err := c.Session(SessionOptions{}).ListPage(ctx, name, ListOptions{Limit: shown, Removed: removed})

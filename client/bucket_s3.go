@@ -185,7 +185,8 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 
 // clearLeftovers removes the settings and uploads that an earlier bucket of this name left behind.
 // RemoveBucket of release 4d0204f6 leaves such records. A bucket that still exists for S3 keeps its
-// records. The function check must fail if the layout would refuse the new bucket.
+// records. The check callback runs before anything is removed, and must fail if the layout would
+// refuse the new bucket.
 func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) error {
 	if !r.hasVersions && !r.hasUploads() && !r.hasSettings() {
 		return nil

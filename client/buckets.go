@@ -40,9 +40,9 @@ func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 	}
 }
 
-// bucketNames returns one page of bucket names greater than after. The page ends at next, which is
-// "" on the last page. The names come from a quorum of the default groups and from the layout,
-// which lists all buckets on other groups.
+// bucketNames returns one page of the bucket names that sort after the given name. The next result
+// is the name at which the following page resumes, or "" on the last page. The names come from a
+// quorum of the default groups and from the layout, which lists all buckets on other groups.
 func (s *Session) bucketNames(ctx context.Context, l *layout.Snapshot, after string) (names []string, next string, err error) {
 	deadline := s.deadline(ctx)
 	for {
@@ -72,7 +72,9 @@ type groupNames struct {
 	next  string // next is the name up to which names is complete, or "" if it is complete to the end.
 }
 
-// askBuckets requests bucket names from all default groups and waits until a quorum has responded.
+// askBuckets requests bucket names from all default groups and waits until as many groups have
+// responded as the session's read level requires. If the stale result is not zero, the caller must
+// get the layout of that epoch and retry.
 func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, after string, deadline time.Duration) (names []string, next string, stale foci.Epoch, err error) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()

@@ -29,8 +29,8 @@ type chunkLine struct {
 	line txn.Line // guarded by mu
 }
 
-// step calls event under the lock and wakes the chunks that event returns. The result is the time
-// of the next tick.
+// step calls the event callback under the lock and wakes the chunks that the callback returns. The
+// result is the time at which the queue's next timer tick is due.
 func (l *chunkLine) step(event func(*txn.Line) []*txn.Place) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,8 +47,8 @@ type chunkTurn struct {
 	deadline time.Duration // deadline is the deadline of the chunk's transaction.
 }
 
-// end releases the permission, so that a waiting chunk can be sent. stored reports whether this chunk
-// was stored.
+// end releases the permission, so that a waiting chunk can be sent. The stored argument reports
+// whether this chunk was stored.
 func (t *chunkTurn) end(stored bool) {
 	t.client.line.step(func(l *txn.Line) []*txn.Place { return l.Leave(t.client.peer.Now(), &t.place, stored) })
 }

@@ -72,7 +72,7 @@ type Client struct {
 
 	callbacks callbacks
 	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.
-	ahead     int           // ahead is the number of fragments that a download prefetches.
+	ahead     int           // ahead is the number of parts that a download fetches at a time.
 	uploads   chan struct{} // uploads is a semaphore for PutAsync calls that read large content.
 }
 

@@ -30,13 +30,15 @@ type content struct {
 	pages *paging.Reader
 	// small holds the unread bytes that came with the version query.
 	small []byte
-	// listed shares the last listed span among the readers of an Object. It may be nil.
+	// listed lets the readers of an Object share the span of the object's log that was listed last.
+	// It may be nil.
 	listed *atomic.Pointer[paging.Listed]
-	// own owns the body that pages or small refers to. It is nil if that body is not pooled.
+	// own holds the pooled buffer that the pages or small field refers to. It is nil if that buffer
+	// is not pooled.
 	own *peer.Bodies
 
-	// ahead holds the next parts in order. The part that is currently being read is kept separately,
-	// in the field "now".
+	// ahead holds the next parts in order. The part that is currently being read is kept
+	// separately, in the now field.
 	ahead []fetching
 	now   part
 	err   error
@@ -44,15 +46,15 @@ type content struct {
 	reading sync.Mutex // reading is held while a part is read.
 }
 
-// aheadWindow is how many parts of a download are fetched while another part is being
-// read. It keeps a process well under 64 MiB. When several route tables are used together, each
-// table gets this many parts, so that no table is idle.
+// aheadWindow is how many parts of a download are fetched at a time. The limit keeps a process well
+// under 64 MiB. When several route tables are used together, each table gets this many parts, so
+// that no table is idle.
 const aheadWindow = 2
 
-// begin prepares to read length bytes from offset, and returns the object's metadata.
-// It lists the object's log first, so a changed or destroyed object is noticed before
-// any byte is returned. The argument inline owns the buffers of the content that came with the
-// version query.
+// begin prepares to read length bytes from offset, and returns the object's metadata. Unless the
+// content came with the version query, begin lists the object's log first, so a changed or
+// destroyed object is noticed before any byte is returned. The argument inline owns the buffers of
+// the content that came with the version query.
 func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length int64) (meta []byte, err error) {
 	f := &c.found
 	c.own = inline
@@ -139,8 +141,8 @@ func (c *content) await() error {
 	}
 }
 
-// plan carries out steps until enough parts are queued. Fetching a page of the log
-// blocks, so plan does that only when the queue is empty.
+// plan carries out the steps of the [paging.Reader] until enough parts are queued. Fetching a page
+// of the log blocks, so plan does that only when the queue is empty.
 func (c *content) plan() error {
 	for len(c.ahead) < c.s.client.ahead {
 		step, err := c.pages.Next()

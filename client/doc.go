@@ -71,6 +71,7 @@
 //
 // The package starts at most 64 goroutines for callbacks, 64 that start reads for GetAsync, and 16
 // that read large content for asynchronous puts. Calls that query several nodes or free several
-// chunks start further goroutines, which end with the call. No lock is held while another lock is
-// taken or a caller's function runs.
+// chunks start further goroutines, which end with the call. A reader holds its own lock while it
+// fetches content and while WriteTo writes. No other lock is held while another lock is taken or a
+// caller's function runs.
 package client

@@ -21,8 +21,8 @@ type Event struct {
 }
 
 // Events returns the recent events of every node, oldest first, at most a few hundred per node. To
-// get only new events, set after to the time of the last event seen from each node. after may be
-// nil.
+// get only new events, pass a map with the time of the last event seen from each node. The map may
+// be nil.
 func (c *Client) Events(ctx context.Context, after map[foci.NodeID]time.Time) ([]ProcessStatus[[]Event], error) {
 	snap := c.layout.Load()
 	all := make([]ProcessStatus[[]Event], len(snap.Nodes))

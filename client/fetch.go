@@ -30,9 +30,9 @@ func metaOf(s *paging.Snapshot) []byte {
 	return record.ContentMeta(base.Op, base.Meta)
 }
 
-// scan lists and verifies the records of a found object, and fetches up to prefetch
-// bytes of payload with them. If owner is not nil, that payload is in a pooled buffer:
-// scan releases *owner and replaces it with the buffer's owner.
+// scan lists and verifies the records of a found object, and fetches up to prefetch bytes of
+// payload with them. If the owner argument is not nil, the payload is in a pooled buffer: scan
+// releases *owner and sets it to the holder of the new buffer.
 func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefetch uint32, owner **peer.Bodies) (*paging.Snapshot, error) {
 	if f.Inline {
 		return paging.Inline(paging.Default(), *resolved(n, f), f.Entry, f.Meta, f.Payload), nil
@@ -58,9 +58,9 @@ func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefet
 	}
 }
 
-// fetch sends a request for a page of an object's log. It fails with Gone if no group has a record in
-// the requested range. If own is not nil, own holds the buffer of the returned body, and the caller
-// must release own unless fetch fails.
+// fetch sends a request for a page of an object's log. It fails with Gone if no group has a record
+// in the requested range. If the own argument is not nil, it holds the buffer of the returned body,
+// and the caller must release it unless fetch fails.
 func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, own *peer.Bodies) (*wire.FetchReply, []byte, error) {
 	cfg, err := s.config(ctx, n, q.Fetch.ID, foci.Quorum)
 	if err != nil {

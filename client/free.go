@@ -14,9 +14,10 @@ import (
 // freeWindow is how many chunks are freed at a time.
 const freeWindow = 16
 
-// free deletes chunks that no head record references. Records are immutable, so free supersedes
-// each chunk with an empty record, and compaction later reclaims the chunk. The empty record's
-// version is derived from the chunk's, so free is idempotent.
+// free deletes chunks that no head record (the record that lists an object's chunks) references.
+// Records are immutable, so free supersedes each chunk with an empty record, and compaction later
+// reclaims the chunk. The empty record's version is derived from the chunk's, so free is
+// idempotent.
 func (s *Session) free(caller context.Context, n foci.Name, all []record.Manifest) error {
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(freeWindow)

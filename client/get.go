@@ -83,8 +83,8 @@ func (o *GetOptions) finder() finder {
 	return readMaxInline
 }
 
-// get prepares r to read an object. If found is nil, get resolves the object first. Otherwise the
-// caller must already hold a reference on r.inline for found.
+// get prepares r to read an object. If the found argument is nil, get resolves the object first.
+// Otherwise the caller must already hold a reference on r.inline for the content in that argument.
 func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions, found *quorum.Found) error {
 	return s.pin(ctx, n, o.Version, found, o.finder(), &r.inline, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
@@ -103,10 +103,11 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 	})
 }
 
-// pin resolves an object and calls begin to start reading it. It repeats both steps
-// when begin fails with Gone, because the version was destroyed meanwhile, or with
-// [paging.ErrChanged]. first is the object if it is already resolved, and otherwise nil.
-// inline owns the content that begin receives, and begin must release it once per call.
+// pin resolves an object and calls the begin callback to start reading it. It repeats both steps if
+// the callback fails with Gone, because the version was destroyed meanwhile, or with
+// [paging.ErrChanged]. The argument named first is the object if it is already resolved, and
+// otherwise nil. The inline argument holds the content that the callback receives, and the callback
+// must release it once per call.
 func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *quorum.Found, by finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
 	const tries = 16
 	for try := 1; ; try++ {
@@ -191,8 +192,8 @@ func newest(v *record.ReplicaState) foci.Version {
 	return v.Newest
 }
 
-// resolve finds the state of an object at version at, or its newest state if at is zero. inline owns
-// any content that arrives with the version responses.
+// resolve finds the state of an object at the given version, or its newest state if that version is
+// zero. The inline argument holds any content that arrives with the version responses.
 func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by finder, inline *peer.Bodies) (quorum.Found, error) {
 	const tries = 16
 	for try := 1; ; try++ {
@@ -208,8 +209,8 @@ func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by 
 	}
 }
 
-// find runs a version query for an object. inline, if not nil, owns any content that arrives with
-// the responses.
+// find runs a version query for an object. The inline argument, if not nil, holds any content that
+// arrives with the responses.
 func (s *Session) find(ctx context.Context, n foci.Name, by finder, inline *peer.Bodies) (quorum.Found, error) {
 	m, op, err := s.versionQuery(ctx, n, by)
 	if err != nil {
@@ -258,9 +259,9 @@ func (s *Session) answer(ctx context.Context, n foci.Name, m *quorum.Read) (quor
 	return found, nil
 }
 
-// asOf returns the state of an object right after the transaction with version at. It reads the log
-// from a quorum, because any one group may lack that transaction or a void that deleted it. For
-// since, see [Session.log].
+// asOf returns the state of an object right after the transaction with the given version. It reads
+// the log from a quorum, because any one group may lack that transaction or a void that deleted it.
+// asOf updates *since as [Session.log] does.
 func (s *Session) asOf(ctx context.Context, n foci.Name, now quorum.Found, at foci.Version, since *foci.Version) (quorum.Found, error) {
 	was := quorum.Found{Holders: now.Holders, Past: true}
 	resolved := &now.ReplicaState

@@ -151,7 +151,7 @@ func (s *Session) logPage(ctx context.Context, n foci.Name, from foci.Version) (
 	return s.survey(ctx, n, nil, func(cfg quorum.Config, id foci.ID) *quorum.Survey { return quorum.NewSurvey(cfg, id, from) })
 }
 
-// survey fetches one page of a log from the groups in among, or from all groups if among is nil.
+// survey fetches one page of a log from the given groups, or from all groups if the list is nil.
 func (s *Session) survey(ctx context.Context, n foci.Name, among []foci.Group, machine func(quorum.Config, foci.ID) *quorum.Survey) (quorum.Surveyed, error) {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, foci.Quorum)

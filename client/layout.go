@@ -98,7 +98,8 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 	return out, nil
 }
 
-// anyNode calls ask for one node after another, reachable nodes first, until a node responds.
+// anyNode calls the ask callback for one node after another, reachable nodes first, until a node
+// responds.
 func (c *Client) anyNode(ask func(foci.NodeID) error) error {
 	var near, far []foci.NodeID
 	for _, n := range c.layout.Load().Nodes {

@@ -250,8 +250,8 @@ func (l *listed) page(q *wire.List) error {
 }
 
 // ask requests the next keys from all backends of a quorum of groups, nearest groups first. It adds
-// groups when some fail or are slow. If stale is not zero, the caller must get the layout of that
-// epoch and retry.
+// groups when some fail or are slow. If the stale result is not zero, the caller must get the
+// layout of that epoch and retry.
 func (l *listed) ask(q *wire.List, deadline time.Duration) (stale foci.Epoch, err error) {
 	cfg, err := l.s.configBy(foci.Name{Bucket: l.bucket}, foci.ObjectID(foci.Name{Bucket: l.bucket, Key: q.Prefix}), l.s.opts.Read, deadline)
 	if err != nil {
@@ -321,8 +321,8 @@ type groupPages struct {
 	err   error
 }
 
-// shareOf returns the subset of the keys for which the n-th group sends metadata. need is the number
-// of groups that must respond.
+// shareOf returns the subset of the keys for which the n-th group sends metadata. The need argument
+// is the number of groups that must respond.
 func shareOf(n, need int) wire.Share {
 	switch {
 	case need == 1:

@@ -47,14 +47,14 @@ type mutation struct {
 // source says where a mutation's payload is. The zero value means that the payload is in the
 // record, in garbage-collected memory.
 type source struct {
-	again  io.ReaderAt    // again, if not nil, is read by each attempt, and the record holds no payload.
+	again  io.ReaderAt    // again, if not nil, supplies the payload anew for each attempt, and the record holds no payload.
 	memory *buffer.Buffer // memory backs the record's payload and is reused after the mutation ends.
 	sums   []uint32       // sums, if not nil, has the checksums of the blocks of memory.
 }
 
 // begin starts a mutation. If rec already has a version, the mutation repeats a transaction whose
-// outcome is unknown. If the write is conditional (the parameter when is set), the parameter from must
-// be zero. If f is nil, the caller must call await.
+// outcome is unknown. If the write has a condition, the source argument must be zero, so the
+// payload must be in rec. If f is nil, the caller must call await.
 func (s *Session) begin(ctx context.Context, verb string, rec record.Record, when paxos.Condition, from source, f *Future[Result]) *mutation {
 	m := &mutation{s: s, rec: rec, when: when, from: from, verb: verb, future: f, trace: traceOf(ctx)}
 	m.begin(ctx, int64(len(rec.Payload)))

@@ -16,8 +16,9 @@ type OpenOptions struct {
 }
 
 // Object gives random access to one version of an object, regardless of concurrent writes. If that
-// version is garbage-collected, reads fail with Gone. An Object is safe for concurrent use, and
-// each of its readers holds at most three 4 MiB fragments in memory. The caller must close it.
+// version is garbage-collected, reads fail with Gone. An Object is safe for concurrent use and must
+// be closed. Each of its readers holds at most three 4 MiB fragments in memory, and two more for
+// each further route table of equal rank in Config.Tables.
 type Object struct {
 	s     *Session
 	info  Info

@@ -35,8 +35,8 @@ type Upload struct {
 	idle  chan struct{}     // idle is closed when open drops to 0. It is nil if nobody waits.
 	full  bool              // the upload is complete and takes no more parts
 
-	// The turn semaphore guards the fields below.
-	head *record.Record    // head is the record that was or may have been stored, or nil.
+	// The turn field, a semaphore, guards the fields below.
+	head *record.Record    // head is the record that lists the parts, once it was or may have been stored. It is nil until then.
 	when paxos.Condition   // when is the condition of the last Complete.
 	done *Result           // done is the result of a successful Complete, or nil.
 	rest []record.Manifest // rest lists the unused chunks that remain to be freed after Complete.
@@ -262,9 +262,9 @@ func (u *Upload) check(parts []Part) error {
 	return nil
 }
 
-// unused marks the upload complete and returns the stored chunks that head does not reference. head
-// may reference any stored part, including a replaced one: the caller may pass an old part, and a
-// resent head may predate the replacement.
+// unused marks the upload complete and returns the stored chunks that the given head record does
+// not reference. That record may reference any stored part, including a replaced one: the caller
+// may pass an old part, and a resent record may predate the replacement.
 func (u *Upload) unused(head record.Head) []record.Manifest {
 	used := make(map[foci.UploadID]bool, len(head))
 	for i := range head {

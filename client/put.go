@@ -223,7 +223,8 @@ func (c *change) transaction() record.Record {
 	return record.Record{Entry: record.Entry{Op: c.op}, Name: c.name}
 }
 
-// metadata calls meta after the content was read.
+// metadata calls the meta callback and validates its result. Call it only after the content has
+// been read.
 func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	if meta == nil {
 		return nil, nil
@@ -353,7 +354,8 @@ func shortRead(err error, size int64) error {
 	return foci.Errorf(foci.Invalid, "the content cannot be read, nothing was stored: %w", err)
 }
 
-// commit adds the metadata to a record of a larger operation and runs its transaction.
+// commit adds the metadata to a record, writes the record and waits for the result. It is the last
+// step of an upload or update, and leaves it to the caller to name the operation in errors.
 func (s *Session) commit(ctx context.Context, rec record.Record, when paxos.Condition, meta func() ([]byte, error)) (_ Result, err error) {
 	if rec.Meta, err = metadata(meta); err != nil {
 		return Result{}, err

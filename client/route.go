@@ -76,7 +76,8 @@ func (c *Client) Routes() []Route {
 	return out
 }
 
-// keeps reports whether a channel to the node is open over route table t.
+// keeps reports whether the path to the node over route table t is healthy or has recently
+// recovered.
 func (r *Route) keeps(t foci.Table) bool {
 	for i := range r.Tables {
 		if s := &r.Tables[i]; s.Table == t {

@@ -152,8 +152,8 @@ func (s *Session) run(ctx context.Context, m quorum.Machine, op peer.Op) {
 	s.client.peer.RunAndWait(ctx, m, op)
 }
 
-// givenUp converts a NoQuorum error to Canceled, with the cause of ctx, if the operation failed
-// because ctx ended. It returns other errors unchanged.
+// givenUp converts a NoQuorum error to Canceled, with the cause of ctx, if ctx was canceled. It
+// returns other errors unchanged, and also keeps NoQuorum if the deadline of ctx has passed.
 func givenUp(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() == context.Canceled && foci.KindOf(err) == foci.NoQuorum {
 		return canceled(context.Cause(ctx))

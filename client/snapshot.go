@@ -16,7 +16,7 @@ import (
 type snapshot struct {
 	info    Info
 	content []byte          // nil: there is no such object
-	is      paxos.Condition // is holds a condition that stays true until the object changes.
+	is      paxos.Condition // is holds the compare-and-set condition that stays true until the object changes.
 	at      time.Duration   // at is a lower bound for the time at which the snapshot was current.
 }
 
@@ -95,7 +95,8 @@ const (
 // bytes estimates the memory that the snapshot uses.
 func (s *snapshot) bytes() int { return 512 + len(s.content) + len(s.info.Meta) }
 
-// take returns the snapshot of an object, or nil.
+// take removes an object's snapshot from the cache and returns it. It returns nil if there is none
+// or if the snapshot is older than maxAge.
 func (s *snapshots) take(n foci.Name, now time.Duration) *snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()

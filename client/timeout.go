@@ -13,9 +13,9 @@ import (
 // extends reports whether progress restarts the timeout of a write of size bytes.
 func (s *Session) extends(size int64) bool { return !s.fixedTimeout && size > operation.LongPayload }
 
-// extendOnProgress lets a write of size bytes run past the deadline in cfg while it makes
-// progress, but not past limit. It returns the timeout for the operation. A short write, or a
-// write whose timeout the caller has set, keeps its deadline.
+// extendOnProgress lets a write of size bytes run past the deadline in cfg while it makes progress,
+// but not past the given limit. It returns the timeout for the operation. A short write, or a write
+// whose timeout the caller has set, keeps its deadline.
 func (s *Session) extendOnProgress(cfg *quorum.Config, size int64, limit time.Duration) peer.ProgressTimeout {
 	if !s.extends(size) {
 		return peer.ProgressTimeout{}
@@ -25,8 +25,9 @@ func (s *Session) extendOnProgress(cfg *quorum.Config, size int64, limit time.Du
 	return t
 }
 
-// extendOnProgress is [Session.extendOnProgress] for a mutation. proposes reports whether the
-// mutation runs as a compare-and-set, which may need more replicas than the session's level.
+// extendOnProgress is [Session.extendOnProgress] for a mutation. The proposes argument reports
+// whether the mutation runs as a compare-and-set, which may need more replicas than the session's
+// level.
 func (m *mutation) extendOnProgress(cfg *quorum.Config, proposes bool) peer.ProgressTimeout {
 	if proposes {
 		cfg.Level = paxos.Level(cfg.Level)
@@ -79,7 +80,7 @@ func (s *Session) extraWait(n foci.Name) time.Duration {
 }
 
 // turnDeadline returns the deadline of a mutation that is waiting in its key's queue or has just
-// reached the front. The result behind reports whether a large write to the key is in progress. If
+// reached the front. The second result reports whether a large write to the key is in progress. If
 // that write succeeds, the deadline is extended.
 func (m *mutation) turnDeadline() (deadline time.Duration, behind bool) {
 	if m.s.fixedTimeout {

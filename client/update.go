@@ -19,23 +19,24 @@ type UpdateOptions struct {
 	Fence Fence
 }
 
-// Update atomically replaces the content of an object with the result of change. It reads the
-// object, calls change, and writes the result with a compare-and-set, so no concurrent write is
-// overwritten unseen. It requires the rights to read and to write.
+// Update atomically replaces the content of an object with the result of the change callback. It
+// reads the object, calls the callback, and writes the result with a compare-and-set, so no
+// concurrent write is overwritten unseen. It requires the rights to read and to write.
 //
-// change receives the old content, which it may modify, and returns the new content. If the object
-// does not exist, old is nil and info.Version is zero. Unless change sets info.Meta, the object
-// keeps its metadata, except for the S3 checksums of the old content. If change returns an error,
-// Update writes nothing and returns that error unchanged.
+// The callback receives the old content, which it may modify, and returns the new content. If the
+// object does not exist, the old content is nil and info.Version is zero. Unless the callback sets
+// info.Meta, the object keeps its metadata, except for the S3 fields that describe the old content,
+// such as checksums and the version ID. If the callback returns an error, Update writes nothing and
+// returns that error unchanged.
 //
-// If another session writes first, Update calls change again with the newer content, until ctx
-// ends. change must therefore be safe to call several times. The session's timeout applies
-// separately to the wait for earlier writes to the key, to each read and to each write. It does not
-// apply to change.
+// If another session writes first, Update calls the callback again with the newer content, until
+// ctx ends. The callback must therefore be safe to call several times. The session's timeout
+// applies separately to the wait for earlier writes to the key, to each read and to each write. It
+// does not apply to the callback.
 //
-// Updates and other writes to the same key in one session run in call order. change may read any
-// object, but it must not write this object through the same session: that write would wait for the
-// update until it times out.
+// Updates and other writes to the same key in one session run in call order. The callback may read
+// any object, but it must not write this object through the same session: that write would wait for
+// the update until it times out.
 //
 // Update fails with TooLarge if the old or new content exceeds 4 MiB. It fails with OutcomeUnknown,
 // and does not retry, if the new content may have been written or may still be. This happens when
@@ -105,13 +106,14 @@ func (u *update) read(ctx context.Context) (*snapshot, error) {
 	}
 }
 
-// write stores next if the given condition holds, and fills in the remaining fields of next.
+// write stores the content of the given snapshot if the condition holds, and fills in the
+// snapshot's remaining fields.
 func (u *update) write(ctx context.Context, next *snapshot, is paxos.Condition) (Result, error) {
 	size := len(next.content)
 	if size > foci.MaxPayload {
 		return Result{}, tooLong(int64(size))
 	}
-	next.content, next.info.Meta = append([]byte{}, next.content...), bytes.Clone(next.info.Meta) // change may keep the slices that it returned.
+	next.content, next.info.Meta = append([]byte{}, next.content...), bytes.Clone(next.info.Meta) // The caller's callback may keep the slices that it returned.
 	next.at = u.s.client.peer.Now()
 	is.Fence = u.fence
 	own := *u.s

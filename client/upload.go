@@ -87,15 +87,15 @@ type chunkWriter struct {
 	slots    chan struct{} // slots is a semaphore that limits the chunks in flight.
 	failed   chan error    // the first error
 	over     byte          // over is the byte that was read ahead to detect a second chunk.
-	peeked   bool          // peeked reports whether over belongs at the start of the next chunk.
+	peeked   bool          // peeked reports whether the read-ahead byte belongs at the start of the next chunk.
 
 	mu   sync.Mutex
 	open map[uint32]func()        // open has the cancel function of each chunk in flight.
 	read map[uint32]*peer.Payload // read has the payloads that are read from the source as they are sent.
 }
 
-// first reads the first chunk; more reports whether content follows. Content of
-// unknown size is mostly short, so its buffer grows as needed.
+// first reads the first chunk and reports whether more content follows. Content of unknown size is
+// mostly short, so its buffer grows as needed.
 func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, more bool, err error) {
 	if size >= 0 {
 		return u.next(r, size)
@@ -133,8 +133,8 @@ func (u *chunkWriter) stamp() error {
 	return nil
 }
 
-// all stores all chunks, at most chunkWindow at a time, and waits until they have finished. more
-// reports whether further content follows the first chunk.
+// all stores all chunks, at most chunkWindow at a time, and waits until they have finished. The
+// more argument reports whether further content follows the first chunk.
 func (u *chunkWriter) all(chunk source, more bool, r io.Reader, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
@@ -211,8 +211,8 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 	return u.wait()
 }
 
-// next reads the next chunk into a free buffer; the chunk is empty at the end. more
-// reports whether content follows.
+// next reads the next chunk into a free buffer, and reports whether more content may follow. At the
+// end of the content, the chunk is empty.
 func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, more bool, err error) {
 	want := int64(foci.MaxPayload)
 	if size >= 0 {
@@ -323,8 +323,8 @@ func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payloa
 	return nil
 }
 
-// giveUp cancels the chunks that are being stored, which are useless without a head,
-// and stops reading the content.
+// giveUp cancels the chunks that are being stored, which are useless without the head record that
+// lists them, and stops reading the content.
 func (u *chunkWriter) giveUp() {
 	u.mu.Lock()
 	open, read := slices.Collect(maps.Values(u.open)), slices.Collect(maps.Values(u.read))

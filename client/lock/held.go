@@ -134,8 +134,8 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 	return err
 }
 
-// next waits until the lock may have changed since version seen. Meanwhile it checks the sessions
-// ahead in the queue and removes those that have expired.
+// next waits until the lock may have changed since the given version. Meanwhile it checks the
+// sessions ahead in the queue and removes those that have expired.
 func (h *Held) next(ctx context.Context, l *lockstate.Lock, lookout *lockstate.Lookout, seen foci.Version) (foci.Version, error) {
 	ahead := l.Ahead(h.id)
 	for {

@@ -44,7 +44,8 @@ func (s *Session) note(n foci.Name, text []byte, v foci.Version) {
 	s.known[n] = known{text, v}
 }
 
-// last takes a lock's state from the cache. On a cache miss it reads the object and sets fresh.
+// last takes a lock's state from the cache. On a cache miss it reads the object, and the fresh
+// result is true.
 func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v foci.Version, fresh bool, err error) {
 	s.mu.Lock()
 	k := s.known[n]
@@ -58,9 +59,9 @@ func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v f
 	return l, k.version, false, err
 }
 
-// update modifies a lock by compare-and-set. The callback change reports whether it modified the lock.
-// After a conflict, change is called again with the lock's new state, and its argument repeated
-// reports whether an earlier attempt may have taken effect.
+// update modifies a lock by compare-and-set. The change callback reports whether it modified the
+// lock. After a conflict, the callback is called again with the lock's new state, and its second
+// argument reports whether an earlier attempt may have taken effect.
 func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockstate.Lock, repeated bool) (bool, error)) (*lockstate.Lock, foci.Version, error) {
 	l, v, fresh, err := s.last(ctx, n)
 	repeated := false
@@ -112,9 +113,9 @@ func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foc
 	return l, v, err
 }
 
-// write stores a lock if its object still has the version in the parameter was. If that version is
-// zero, the object must not exist. The write is fenced with token+1. Fences outlive a removal, so a
-// removed lock does not restart at the first token. The fence also makes the object strict; see
+// write stores a lock if its object still has the given version. If that version is zero, the
+// object must not exist. The write is fenced with token+1. Fences outlive a removal, so a removed
+// lock does not restart at the first token. The fence also makes the object strict; see
 // [client.Strict].
 func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uint64, was foci.Version) (foci.Version, error) {
 	o := client.PutOptions{IfAbsent: was.IsZero(), IfVersion: was, Fence: client.Fence{Lock: n.String(), Token: token + 1}}

@@ -62,8 +62,8 @@ func CheckEndpoint(endpoint string) error {
 	return nil
 }
 
-// New returns an exporter for the collector at endpoint, a URL without the /v1/traces suffix. steps
-// returns the recorded steps of a trace; pass [client.Client.Trace].
+// New returns an exporter for the collector at endpoint, a URL without the /v1/traces suffix. The
+// steps callback returns the recorded steps of a trace; pass [client.Client.Trace].
 func New(endpoint string, steps func(context.Context, foci.TraceID) ([]client.TraceStep, error), log *slog.Logger) *Exporter {
 	ctx, stop := context.WithCancel(context.Background())
 	e := &Exporter{
@@ -87,8 +87,9 @@ func (e *Exporter) Send(c Call) {
 	}
 }
 
-// Do calls do and returns its error. If parent is sampled, Do exports the call as a span with the
-// given name, and operations that use do's context are traced through all nodes.
+// Do calls the given function and returns its error. If parent is sampled, Do exports the call as a
+// span with the given name, and operations that use the function's context are traced through all
+// nodes.
 func (e *Exporter) Do(ctx context.Context, parent foci.TraceParent, name string, do func(context.Context) error) error {
 	if !parent.Sampled {
 		return do(ctx)
