@@ -73,11 +73,11 @@ func ofDisk(err error) bool {
 	return false
 }
 
-// serveBackend starts serving an opened backend. lost reports whether the backend's directory
-// replaces a lost directory.
+// serveBackend starts serving an opened backend. The lost argument reports whether the backend's
+// directory replaces a lost directory.
 func (n *Node) serveBackend(b opened, s *layout.Snapshot, lost bool) {
 	n.adoptLayout(b.Backend, s)
-	if n.lives != nil { // nil during startup, where the detector is later created with all open backends
+	if n.lives != nil { // nil during startup, where the rollback detector is later created with all open backends
 		n.lives.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
 	}
 	st := b.Stats()
@@ -104,11 +104,11 @@ func (n *Node) openNew(s *layout.Snapshot) {
 	}
 }
 
-// assign returns a directory for each of this node's backends, which the parameter mine lists. It
-// prefers the directory that already holds the backend, then a free configured directory of the
-// backend's group, and, if no directories are configured, a subdirectory of the node's directory. A
-// backend without a directory is an error in the first layout. In later layouts such a backend gets
-// the directory "" and is recorded in the result named without.
+// assign returns a directory for each of the given backends, which belong to this node. It prefers
+// the directory that already holds the backend, then a free configured directory of the backend's
+// group, and, if no directories are configured, a subdirectory of the node's directory. A backend
+// without a directory is an error in the first layout. In later layouts such a backend gets the
+// directory "" and is added to the map in the last argument.
 func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[foci.BackendID]refused) ([]string, error) {
 	taken := map[string]bool{}
 	dirs := make([]string, len(mine))
@@ -322,7 +322,8 @@ func (n *Node) whatIsIn(dir string) (what string, others bool) {
 }
 
 // adoptLayout makes a backend reject writes that layout s makes stale. If the backend is read-only
-// and cannot persist the epoch, the layout in the node's directory provides that protection.
+// and cannot persist the epoch, the node still rejects those writes after a restart, because it
+// saves the layout in its own directory.
 //
 // If the backend has used an epoch that is missing from the history of s, the backend does not adopt s
 // and the node goes out of quorum.

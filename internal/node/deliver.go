@@ -127,8 +127,8 @@ func newHintBudget() *hintBudget {
 	return &hintBudget{budget: share.Budget{Rate: comparedRate, Burst: comparedRate}}
 }
 
-// postpones reports whether hint k, which covers the versions starting at the parameter from, must
-// wait for the budget. A hint with at most comparedFree transactions to compare never waits.
+// postpones reports whether hint k must wait for the budget. The from argument is the oldest version
+// that the hint covers. A hint with at most comparedFree transactions to compare never waits.
 func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Version, now time.Duration) bool {
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)
@@ -238,9 +238,9 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 }
 
 // sendAgain is the fast path of hint delivery. If this backend has exactly one small record of the
-// object since version from, sendAgain sends it as the original writer would have. Most hints are
-// for one missed put, and comparing the replicas first would take three more requests. After an
-// error, the caller must compare the replicas.
+// object at or after the given version, sendAgain sends that record as the original writer would
+// have. Most hints are for one missed put, and comparing the replicas first would take three more
+// requests. After an error, the caller must compare the replicas.
 //
 // The request carries no watermark. A group that has destroyed tombstones up to a newer version
 // therefore rejects the record, which may belong to a deleted object.
@@ -266,7 +266,7 @@ func (n *Node) sendAgain(b *store.Backend, k store.Hint, from foci.Version) erro
 var errCompare = errors.New("the replicas must be compared")
 
 // owns reports whether backend b owns id in group g. If a newer layout gives id to another backend,
-// a repair would not read from b, so b must keep its hint.
+// a repair would not read from b and could not deliver b's record, so b must keep its hint.
 func owns(l *layout.Snapshot, g foci.Group, id foci.ID, b foci.BackendID) bool {
 	if l == nil {
 		return false

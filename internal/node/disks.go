@@ -65,7 +65,7 @@ var errLate = &foci.Error{
 	Fix: "read the object back, or repeat the write",
 }
 
-// hold is a [diskwatch.Disk.Hold] that has not ended.
+// hold is a call of [diskwatch.Disk.Hold] that has not been ended with Unhold.
 type hold struct {
 	disk   *diskwatch.Disk
 	ticket diskhealth.Ticket
@@ -87,7 +87,8 @@ func (h channelHolder) Release(why error) {
 	h.in.CloseChannel(foci.Errorf(foci.Closed, "a request blocks the channel: %v", why))
 }
 
-// slotHolder is a request that uses a disk while it occupies a slot.
+// slotHolder is a request that uses a disk while the request occupies one of the node's concurrency
+// [slots].
 type slotHolder struct{ free func() }
 
 // Release frees the slot.
@@ -105,7 +106,8 @@ type apartRequest struct {
 	hold hold // zero until the request has found its backend
 }
 
-// serve calls the handler and then free. It calls free earlier if the request's disk hangs.
+// serve calls the handler, and then releases the request's slot with the free callback. It releases
+// the slot earlier if the request's disk hangs.
 func (a *apartRequests) serve(in *mesh.Incoming, handler func(*mesh.Incoming), free func()) {
 	r := &apartRequest{slot: slotHolder{sync.OnceFunc(free)}}
 	a.mu.Lock()
@@ -140,7 +142,8 @@ func (a *apartRequests) bind(in *mesh.Incoming, d *diskwatch.Disk) {
 }
 
 // offCaller returns a handler that serves this process's own requests on a new goroutine. A hung
-// disk would otherwise block the caller, such as an S3 request, before it asks the other replicas.
+// disk would otherwise block the caller, such as an S3 request, before the caller asks the other
+// replicas.
 func offCaller[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M) {
 	return func(in *mesh.Incoming, m M) {
 		if in.IsLocal() {

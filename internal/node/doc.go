@@ -21,9 +21,9 @@
 // rebalance fills backends that take over token ranges, antientropy compares replicas across
 // groups, chunkgc frees unreferenced chunks, and bucketsetup finishes bucket creation.
 //
-// Goroutines: [Node.serve] starts one for each of those subpackages, and one each for hint
-// delivery, evidence searches, the clock check and the removal of departed nodes. Each slow request
-// gets its own goroutine. Remote put, have and query requests run on the goroutine that reads the
+// Goroutines: [Node.serve] starts one for each of those subpackages, and one each for hint delivery,
+// evidence searches, the clock check and the removal of departed nodes. Each slow request gets its
+// own goroutine. Remote put, have, query and await requests run on the goroutine that reads the
 // channel and block only on disk I/O; the channel is closed if that disk hangs.
 //
 // Lock order: inquiries.mu before slots.mu, and apartRequests.mu before the lock of a

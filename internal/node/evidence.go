@@ -82,7 +82,8 @@ func (q *inquiries) end(d doubt, held int64, err error) {
 	d.done(held, err)
 }
 
-// proof returns a record's initial evidence, which notes whether the sender is unauthenticated.
+// proof returns the initial evidence for a record's timestamp, which notes only whether the sender
+// is an unauthenticated transport client.
 func proof(who *mesh.Identity) version.Evidence {
 	return version.Evidence{Unproved: who.Principal == "" && who.Role == foci.RoleTransport}
 }
@@ -102,8 +103,9 @@ func (n *Node) inquire(who share.Who, m *wire.Store, done func(held int64, err e
 	}
 }
 
-// investigate starts the queued searches until ctx ends. It needs its own goroutine because an
-// owner may be a local backend, whose index is then read on this goroutine.
+// investigate starts the queued searches until ctx ends. The searches have their own goroutine
+// because [Node.inquire] is called on the goroutine that writes the store's log, which must not
+// block.
 func (n *Node) investigate(ctx context.Context) {
 	defer n.inquiries.close()
 	for {

@@ -40,8 +40,8 @@ func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
 	in.Reply(reply.Append(make([]byte, 0, 160)), body)
 }
 
-// lookUp reads the data that a query needs from the store. The record is valid until the response
-// to in is sent.
+// lookUp reads the data that a query needs from the store. The record is valid until the request's
+// response is sent.
 func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (replicaState record.ReplicaState, rec *record.Record, err error) {
 	switch {
 	case m.For == wire.ForStat:
@@ -155,8 +155,8 @@ func (n *Node) buckets(in *mesh.Incoming, m *wire.Buckets) {
 }
 
 // bucketsFor calls yield for each bucket for which b has data, until yield returns false. It starts
-// after the bucket name in the parameter above. If the requester may read only some buckets, only
-// those buckets are looked up.
+// after the given bucket name. If the requester may read only some buckets, only those buckets are
+// looked up.
 func bucketsFor(b *store.Backend, may rights.Rights, above string, yield func(string) bool) error {
 	if may.Allows(rights.Read, "") {
 		return b.Buckets(above, yield)

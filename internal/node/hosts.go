@@ -34,7 +34,7 @@ func (h replicaHost) Call(ctx context.Context, q codec.Message, timeout time.Dur
 	return reply, err
 }
 
-// callReplica sends a background request to a replica in the recovery class.
+// callReplica sends a background request to a replica, using the recovery traffic class.
 func (n *Node) callReplica(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, []byte, error) {
 	p := n.peer.Load()
 	return p.Call(ctx, q, foci.Recovery, p.Now()+timeout)

@@ -141,8 +141,9 @@ func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error)
 	return changed(next), nil
 }
 
-// recoverKeepers starts a new lineage of layouts from this node's layout. If the parameter do is
-// false, it only reports the plan.
+// recoverKeepers replaces the keepers when a majority of them does not respond. It starts a new
+// lineage (a new history of layouts) from this node's layout. If the parameter do is false, it only
+// reports the plan.
 func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do bool) (*status.Change, error) {
 	refuse := func(kind foci.Kind, msg, fix string) error {
 		return &foci.Error{Kind: kind, Op: "recover", Where: "the keepers", Msg: msg, Fix: fix}
@@ -248,8 +249,8 @@ func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.L
 	return l.Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
 }
 
-// claimAnew returns the layout that gives a backend a new disk generation (a Birth), for a
-// directory that is not initialized yet.
+// claimAnew returns the layout that gives a backend a new, random disk generation ([foci.Birth]). It
+// is used when the backend's directory is not initialized yet.
 func (n *Node) claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
 	birth, err := foci.NewUUID(rand.Reader)
 	if err != nil {
@@ -260,7 +261,7 @@ func (n *Node) claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*l
 
 // beginAnew reopens an unserved backend in its emptied directory. The backend stays out of quorum
 // until the layout names the new directory and the backend has been refilled. beginAnew creates
-// nothing if the layout would reject the claim.
+// nothing if the layout would reject the new directory.
 func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error) {
 	n.served.mu.Lock()
 	defer n.served.mu.Unlock()
@@ -295,9 +296,9 @@ func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error)
 	return true, nil
 }
 
-// changeLayout applies change to the current layout, and commits the result if the parameter do is
-// true. It retries if another change commits first. The reason in why is recorded in the layout's
-// history. It is empty for a step that continues an earlier change.
+// changeLayout applies the callback to the current layout, and commits the result if the parameter
+// do is true. It retries if another change commits first. The why argument is recorded in the
+// layout's history, and is empty for a step that continues an earlier change.
 func (n *Node) changeLayout(ctx context.Context, do bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
 	for {
 		l := n.layout.Load()

@@ -150,8 +150,8 @@ func (n *Node) serve() error {
 }
 
 // adopt persists a newer layout before the node serves requests under it. It saves the layout in the
-// node's directory, and stores the layout's epoch in each backend as the oldest epoch that the backend
-// accepts.
+// node's directory, and makes each backend reject the writes that were planned before their token
+// range last changed owners.
 func (n *Node) adopt(s *layout.Snapshot) error {
 	if err := n.refuseLayout(s.Layout); err != nil {
 		return err

@@ -15,9 +15,10 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// visible returns the id to look up for a request. Normally that is id itself. A blind request (see
-// [access.Blind]) must not reveal objects in reserved buckets, so for those it returns a
-// nonexistent id, and the response looks like that for any absent object.
+// visible returns the id to look up for a request. Normally that is id itself. A request that
+// carries no object name (see [access.Blind]) must not reveal objects in reserved buckets. For such
+// an object, visible returns a nonexistent id, and the response looks like that for any absent
+// object.
 func visible(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
 	if !access.Blind(serve.Requester(in), s) {
 		return id

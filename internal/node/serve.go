@@ -23,7 +23,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(offCaller(n.query)), serve.On(n.fetch), serve.On(n.list), serve.On(n.buckets), serve.On(offCaller(n.await)), // get.go
 		serve.On(offCaller(n.put)), serve.On(offCaller(n.have)), serve.On(n.prepare), // put.go
 		serve.On(n.hint), serve.On(n.sums), serve.On(n.objects), serve.On(n.pull), serve.On(n.unnamed), serve.On(n.removed), // repair.go
-		serve.On(n.serveKeeper), serve.On(n.change), // layouts.go
+		serve.On(n.serveKeeper), serve.On(n.change), // keeper_calls.go, layouts.go
 		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.lives.Serve(in, m) }),
 	}
 }
@@ -76,8 +76,8 @@ func (n *Node) replica(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 
 var everything = []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
 
-// merging is the response of a new owner that has not received all of its token range yet. Either
-// the other replicas form a quorum, or the sender retries.
+// merging is the error of a new owner that has not received all of its token range yet. Either the
+// other replicas form a quorum, or the sender retries.
 var merging = &foci.Error{Kind: foci.Busy, Msg: "the backend is taking over this token range and has not copied all of it yet", RetryAfter: 100 * time.Millisecond}
 
 // holder is [Node.backend] for replica comparisons. It also fails the request unless the backend is

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// task returns the named status report. If start is set and the report is about a background task
-// (scrub, compaction or repair), it starts that task first.
+// task returns the named status report. If the start argument is true and the report is about a
+// background task (scrub, compaction or repair), that task is started first.
 func (n *Node) task(name string, start bool) (any, error) {
 	if after, is := strings.CutPrefix(name, status.AskEvents); is {
 		ns, err := strconv.ParseInt(after, 10, 64)
@@ -74,8 +74,8 @@ func (n *Node) ownTrusted(f func(*layout.Backend, *store.Backend)) {
 	})
 }
 
-// run calls f for each served backend. If start is true, run first starts the task on the backend. If
-// that fails, f receives the error text in its parameter why.
+// run calls f for each served backend. If the start argument is true, run first starts the task on
+// the backend. If that fails, f receives the error text as its last argument.
 func (n *Node) run(start bool, task func(*store.Backend) error, f func(lb *layout.Backend, b *store.Backend, why string)) {
 	n.own(func(lb *layout.Backend, b *store.Backend) {
 		var why string

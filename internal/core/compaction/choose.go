@@ -36,7 +36,7 @@ type Chooser struct {
 // history that must still be kept, or the disk has no room for the records to keep.
 type skipped struct {
 	until   time.Duration
-	wait    time.Duration // wait is the delay from which until was computed.
+	wait    time.Duration // wait is the length of the current recheck delay.
 	garbage uint64
 	drops   uint64 // bytes that could be dropped
 	waits   bool   // compaction would be worthwhile once older segments are deleted
@@ -53,8 +53,8 @@ const lookLeast = 5
 
 const maxRecheck = 24 * time.Hour
 
-// Choose returns the segment to compact, or false if none is worth compacting. pending is the
-// total garbage in all eligible segments.
+// Choose returns the segment to compact, or false if none is worth compacting. The pending result is
+// the total garbage in all eligible segments.
 func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Segment, pending uint64, ok bool) {
 	for _, s := range all {
 		if !c.eligible(now, &s, space) {
@@ -89,9 +89,10 @@ func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
 	return garbage*100 >= uint64(least)*bytes
 }
 
-// Looked reports whether a segment is worth compacting and the disk has room for the copy. keep is
-// the number of bytes to copy, including history. If Looked returns false, the segment is skipped
-// for a while. waits is the part of keep that could be dropped if an older segment were gone.
+// Looked reports whether a segment is worth compacting and the disk has room for the copy. If Looked
+// returns false, the segment is skipped for a while. The keep argument is the number of bytes to
+// copy, including history. The waits argument is how many of those bytes could be dropped if an
+// older segment were gone.
 func (c *Chooser) Looked(now time.Duration, s Segment, keep, waits uint64, space Space) bool {
 	worth := c.enough(s.Bytes-min(keep, s.Bytes), s.Bytes, space.Tight)
 	if worth && keep <= space.Free {

@@ -26,7 +26,7 @@ const MaxVersions = 1 << 10
 type Cut struct {
 	until int64          // until is the latest timestamp of a base whose history is old enough to drop.
 	keep  int            // keep is the number of bases to keep, including the current base.
-	bases []foci.Version // bases holds up to keep of the newest bases, oldest first.
+	bases []foci.Version // bases holds the newest bases, oldest first. Its length is at most Cut.keep.
 	at    foci.Version
 	Fenced
 }
@@ -36,8 +36,8 @@ func (r Retention) Cut(now int64) Cut {
 	return CutAt(now-int64(r.Age), r.Versions)
 }
 
-// CutAt returns a Cut that drops history replaced at or before until, while keeping the given
-// number of earlier versions.
+// CutAt returns a Cut that drops the history that was replaced at or before the given time, while
+// keeping the given number of earlier versions.
 func CutAt(until int64, versions int) Cut {
 	return Cut{until: until, keep: min(versions, MaxVersions) + 1}
 }
@@ -84,7 +84,7 @@ func (f *Fenced) Add(e *record.Entry) {
 	switch {
 	case e.Op.IsFenced():
 		f.At = e.Version
-	case e.Op.IsBallot(): // this ballot would carry the tokens if the fenced record had taken effect
+	case e.Op.IsBallot(): // the earlier fenced record did not take effect, or this later ballot would carry its tokens
 		f.At = foci.Version{}
 	}
 }
@@ -99,7 +99,8 @@ type Reach struct {
 	any    bool
 }
 
-// Add processes the next transaction. here reports whether the transaction is in the segment.
+// Add processes the next transaction. The here argument reports whether the transaction is in the
+// segment.
 func (r *Reach) Add(e *record.Entry, here bool) {
 	if !r.any && e.Op != record.OpVoid && e.Version != r.fenced && !(here && r.droppable(e)) { // a void record holds no content
 		r.left, r.any = e.Version, true

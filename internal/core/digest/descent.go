@@ -65,7 +65,7 @@ func (q *Question) check(depth int) error {
 }
 
 // Count computes, directly from the objects, the sums that a tree of the given depth would return.
-// The function each must call add for every object in the compared ranges, in any order.
+// The callback named each must call add for every object in the compared ranges, in any order.
 func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.Sum)) error) ([]record.Sum, error) {
 	if err := q.check(depth); err != nil {
 		return nil, err
@@ -108,7 +108,8 @@ func Span(level int, i uint32) ring.TokenRange {
 	return ring.TokenRange{First: first, Last: first + 1<<(64-level) - 1}
 }
 
-// Within returns the parts of ranges that lie in span. ranges must be in ascending order.
+// Within returns the parts of the given ranges that lie in span. The ranges must be in ascending
+// order.
 func Within(ranges []ring.TokenRange, span ring.TokenRange) (in []ring.TokenRange) {
 	i, _ := slices.BinarySearchFunc(ranges, span.First, func(a ring.TokenRange, first uint64) int {
 		if a.Last < first {
@@ -173,7 +174,7 @@ func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) err
 	return nil
 }
 
-// Different returns the indexes of the leaves that differ, and their prefix length. more
-// reports that the list was truncated. A later comparison finds the rest once these are
-// repaired.
+// Different returns the indexes of the leaves that differ, and their prefix length. The more result
+// reports that the list was truncated. A later comparison finds the remaining leaves once the listed
+// leaves are repaired.
 func (d *Descent) Different() (leaves []uint32, depth int, more bool) { return d.cells, d.depth, d.cut }

@@ -10,13 +10,13 @@ import (
 // Pairing compares two replicas' objects in the same ID range. Both lists must ascend by ID.
 type Pairing struct {
 	theirs []wire.ObjectSum // theirs holds the other replica's objects that remain to be compared.
-	lacks  bool             // lacks ignores objects that only the local replica has.
+	lacks  bool             // lacks means that objects that only the local replica has are ignored.
 	most   int
 	found  []foci.ID
 }
 
-// Pair starts a comparison with the other replica's objects. most is the maximum number of
-// differences to find.
+// Pair starts a comparison with the other replica's objects. The most argument is the maximum number
+// of differences to find.
 func Pair(theirs []wire.ObjectSum, most int) *Pairing { return &Pairing{theirs: theirs, most: most} }
 
 // PairLacking is like [Pair], but has no limit and ignores objects that only the local

@@ -20,9 +20,10 @@ type Memory map[foci.BackendID]Known
 // changed. If the report contradicts the remembered state, the directory was lost: Observe
 // keeps the remembered state and returns it.
 //
-// placed is the generation that the layout records as the replacement of a lost directory, or zero.
-// That generation supersedes all earlier ones. A new directory supersedes nothing, and is itself
-// superseded by a directory that has joined a quorum.
+// The placed argument is the generation that the layout records as the replacement of a lost
+// directory, or zero. That generation supersedes all earlier ones. Otherwise a directory that has
+// never joined a quorum supersedes nothing, and is itself superseded by a directory that has joined
+// one.
 func (m Memory) Observe(start foci.Incarnation, l *wire.Generation, placed foci.Birth) (contradicts *wire.Generation, changed bool) {
 	k, known := m[l.Backend]
 	next := Known{Birth: l.Birth, End: l.End, Start: start, New: l.New}

@@ -114,8 +114,8 @@ func (j *Validator) Verdict(id foci.BackendID, p *Place) Verdict {
 }
 
 // enough reports whether a new directory that no node contradicts may join quorums. That requires
-// either that all other nodes have responded, or that a majority of nodes are new, so that no
-// quorum can remember an earlier directory.
+// either that all other nodes have responded, or that a majority of nodes started with only new
+// backends, so that no quorum can remember an earlier directory.
 func (j *Validator) enough(others []foci.NodeID) bool {
 	heard, founding := 0, 0
 	if j.founding {

@@ -8,7 +8,7 @@ const (
 	Ceiling = 6 * Patience
 	// probeAfter is how long a disk may go without a sync before it is probed.
 	probeAfter = 4
-	// waited is the age from which a call has certainly waited for the disk. A younger read or
+	// waited is the minimum age at which a call has certainly waited for the disk. A younger read or
 	// write may have been served by the page cache, which works even when the disk is hung.
 	waited = 2
 )

@@ -15,8 +15,8 @@ var (
 	ErrStale = foci.Errorf(foci.Unreachable, "an earlier incarnation of the peer answered")
 )
 
-// Opened records that a channel is open. attempt identifies the Dial effect, and is 0 for a
-// channel dialled outside the machine. If Opened returns an error, the shell must close the
+// Opened records that a channel is open. The attempt argument identifies the Dial effect, and is 0
+// for a channel dialled outside the machine. If Opened returns an error, the shell must close the
 // channel, which has carried no requests.
 func (m *Machine) Opened(out []Effect, now time.Duration, where Slot, attempt uint64, conn Conn, inc foci.Incarnation, addr route.Address) ([]Effect, error) {
 	s := m.at(where)
@@ -137,8 +137,7 @@ func (m *Machine) Doomed(conn Conn) {
 	}
 }
 
-// closeAll closes every channel. Their slots are still marked as wanted, so new channels are
-// dialled.
+// closeAll closes every channel. Their slots are marked as wanted, so new channels are dialled.
 func (m *Machine) closeAll(out []Effect, why error) []Effect {
 	m.each(func(where Slot, s *slot) {
 		if s.conn != 0 {

@@ -10,8 +10,9 @@ import (
 )
 
 // Backoff returns the delay after a number of consecutive failures. The delay is 0 if there were
-// none. Otherwise it lies between low and a ceiling that doubles with each failure, up to high. r
-// is a random number in 0..1 that selects the delay.
+// none. Otherwise the delay lies between the low argument and a ceiling that doubles with each
+// failure, up to the high argument. The argument r is a random number in 0..1 that selects the
+// delay.
 func Backoff(failures int, low, high time.Duration, r float64) time.Duration {
 	if failures <= 0 {
 		return 0
@@ -45,7 +46,7 @@ func (m *Machine) addPings() {
 	}
 }
 
-// Member keeps the link up from now on, even without requests.
+// Member marks the peer as a cluster member, whose link is kept up even without requests.
 func (m *Machine) Member(out []Effect, now time.Duration) []Effect {
 	m.member = true
 	return m.dial(out, now)
@@ -78,9 +79,9 @@ func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	return m.dial(out, now)
 }
 
-// candidate reports whether a slot should be dialled. While the link is not up, the ping slots
-// probe the peer on each table. Other slots are then dialled only if requests wait for them and
-// no dial has failed yet.
+// candidate reports whether a slot should be dialled. While the link is not up, the ping slots probe
+// the peer in each route table. Other slots are then dialled only if requests wait for them and no
+// dial has failed yet.
 func (m *Machine) candidate(where Slot, s *slot) bool {
 	if !s.vacant() || !m.wants(where, s) || mutant.On(mutant.NoRedial) && m.state == Down {
 		return false
@@ -137,7 +138,7 @@ func (m *Machine) dialAt(out []Effect, now time.Duration, where Slot, s *slot, a
 	return append(out, Effect{Do: Dial, Slot: where, Attempt: m.attempts, Addr: addr})
 }
 
-// choose picks the address to dial for a slot. A ping slot belongs to one table.
+// choose picks the address to dial for a slot. A ping slot belongs to one route table.
 func (m *Machine) choose(where Slot, now time.Duration) (route.Address, bool) {
 	if where.Class == foci.Ping {
 		table, _ := m.addrs.Table(m.tableOf(where))
@@ -175,9 +176,8 @@ func (m *Machine) allTried() bool {
 	return true
 }
 
-// failed counts a failure and schedules the next dial in that table. Channels that fail
-// together count once. Otherwise a peer restart, which closes them all, would cause a long
-// backoff.
+// failed counts a failure and schedules the next dial in the given route table. Channels that fail
+// together count once. Otherwise a peer restart, which closes them all, would cause a long backoff.
 func (m *Machine) failed(now time.Duration, table foci.Table, err error) {
 	m.lastErr = err
 	b := m.addrs.Backoff(table)

@@ -19,10 +19,10 @@ type Pulse struct {
 	Pings path.Pings
 }
 
-// Beat checks the liveness of all channels. The caller calls it at a fixed interval. If a
-// pinged peer sends nothing on any channel, all channels are closed and the peer becomes
-// suspect. A single silent channel is closed on its own. If that is a ping channel, the other
-// channels in its table that have been silent for as long are closed too.
+// Beat checks the liveness of all channels. The caller calls it at a fixed interval. If a pinged
+// peer sends nothing on any channel, all channels are closed and the peer becomes suspect. A single
+// silent channel is closed on its own. If that is a ping channel, the other channels in its route
+// table that have been silent for as long are closed too.
 func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect {
 	if m.removed {
 		return out
@@ -61,7 +61,7 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 	}
 	if m.silent(m.still, m.quiet) {
 		m.lastErr = foci.Errorf(foci.Unreachable, "no answer to recent pings on any channel")
-		if out = m.closeAll(out, m.lastErr); m.state == Up { // else all channels were draining
+		if out = m.closeAll(out, m.lastErr); m.state == Up { // the state is not Up if all channels were draining
 			out = m.suspect(out, now)
 		}
 	} else {
@@ -76,7 +76,7 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 	return m.Tick(out, now)
 }
 
-// measure samples each table's throughput since the last beat. It counts only busy channels of
+// measure samples each route table's throughput since the last beat. It counts only busy channels of
 // classes that use several tables together.
 func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 	in := now - m.beatAt
@@ -103,10 +103,10 @@ func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 	}
 }
 
-// silent reports whether a channel or peer counts as dead. still is the number of beats without a
-// received byte, and quiet is how many of those beats had a ping outstanding. The limit for quiet
-// is a third lower than the limit for still, because that much time may pass between the last byte
-// and the first ping.
+// silent reports whether a channel or peer counts as dead. The still argument is the number of beats
+// without a received byte, and the quiet argument is how many of those beats had a ping outstanding.
+// The limit for the second count is a third lower than for the first, because that much time may
+// pass between the last byte and the first ping.
 func (m *Machine) silent(still, quiet int) bool {
 	return still >= m.t.Quiet && quiet >= m.t.Quiet-m.t.Quiet/3
 }
@@ -145,8 +145,8 @@ func (m *Machine) closeSilent(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// suspect marks the peer as suspect, so that each of its tables is dialled. Waiting requests
-// that came from a lost channel fail, so that they can take another path at once. Other
+// suspect marks the peer as suspect, so that it is dialled in each of its route tables. Waiting
+// requests that came from a lost channel fail, so that they can take another path at once. Other
 // requests wait for the result of the dials.
 func (m *Machine) suspect(out []Effect, now time.Duration) []Effect {
 	m.until = now + m.t.Suspect
@@ -166,7 +166,7 @@ func (m *Machine) down(out []Effect, now time.Duration) []Effect {
 }
 
 // release stops redialling the slots for which no request waits. These slots are dialled again on
-// demand. In linked mode all slots stay wanted, because they are dialled together.
+// demand. With Config.Linked, all slots stay wanted, because they are dialled together.
 func (m *Machine) release() {
 	if m.cfg.Linked {
 		return

@@ -12,7 +12,7 @@ import (
 type Config struct {
 	Node     foci.NodeID          // the peer's ID, used in error messages
 	Channels [foci.NumClasses]int // channels per class, at least 1; the ping class has this many per route table
-	Tables   path.Classes         // the tables that each class prefers
+	Tables   path.Classes         // the route tables that each class prefers
 	Linked   bool                 // when one channel is lost, all are closed
 	Eager    bool                 // keep all channels of a member open
 	Rand     func() float64       // returns a random number in 0..1 for the backoff; required
@@ -27,10 +27,11 @@ type Timing struct {
 	BackoffMax time.Duration // default 10 s
 	Steady     time.Duration // a channel lost sooner than this after opening counts as a failed dial; default 1 s
 	Suspect    time.Duration // how long a peer is suspect before it is down; default 1 s
-	// Patience is how long a request waits for a channel of its class while other channels are
-	// open. It must exceed the time needed to leave a silent table. The default is 4 s.
+	// Patience is how long a request waits for a channel of its class while other channels are open.
+	// It must exceed the time that a class needs to move away from a route table that has gone silent.
+	// The default is 4 s.
 	Patience time.Duration
-	Return   time.Duration // how long a failed table must be healthy before channels return to it; default path.DefaultReturn
+	Return   time.Duration // how long a failed route table must be healthy before channels return to it; default path.DefaultReturn
 	Quiet    int           // the peer is silent after this many beats with a ping unanswered and nothing received; default 12
 }
 
@@ -135,7 +136,7 @@ type Machine struct {
 	beatAt      time.Duration // time of the last beat
 	inbound     int           // channels that the peer has opened to this process
 	member      bool          // the peer is a member, so its ping and state channels are kept open
-	shares      bool          // a class uses several tables together
+	shares      bool          // a class uses several route tables together
 	removed     bool
 }
 
@@ -173,8 +174,8 @@ func New(cfg Config) *Machine {
 	return m
 }
 
-// Prefer replaces the table preferences of each class. It adds no slots, so a class cannot use
-// more tables together than it had slots for.
+// Prefer replaces the route table preferences of each class. Prefer adds no slots, so a class cannot
+// use more tables together than the number of slots that [New] gave the class.
 func (m *Machine) Prefer(tables path.Classes) {
 	m.cfg.Tables = tables
 	m.addrs.Prefer(tables)

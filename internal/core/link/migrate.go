@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// retired is a channel that was replaced by a channel in a better table. It accepts no new
+// retired is a channel that was replaced by a channel in a better route table. It accepts no new
 // requests, and is closed when its requests have finished.
 type retired struct {
 	where Slot
@@ -28,8 +28,8 @@ const (
 // errRetired is the reason given for closing a retired channel.
 var errRetired = foci.Errorf(foci.Closed, "the channel's class has moved to another route table")
 
-// migrate dials a replacement for each channel that should change tables, because a preferred
-// table has recovered or its own table has failed. It also abandons hanging dials.
+// migrate dials a replacement for each channel that should change route tables, because a preferred
+// table has recovered or the channel's table has failed. migrate also abandons hanging dials.
 func (m *Machine) migrate(out []Effect, now time.Duration) []Effect {
 	if m.addrs.Tables() < 2 {
 		return out
@@ -109,8 +109,8 @@ func (m *Machine) Table(class foci.Class, now time.Duration) (foci.Table, bool) 
 	return addr.Table, ok
 }
 
-// Lanes returns the tables that a class currently uses together, with their throughput. It returns
-// nil if the class uses only one table.
+// Lanes returns the route tables that a class currently uses together, with their throughput. It
+// returns nil if the class uses only one table.
 func (m *Machine) Lanes(class foci.Class, now time.Duration) []path.Lane {
 	if m.cfg.Tables.Widest(class) < 2 {
 		return nil
@@ -124,14 +124,14 @@ func (m *Machine) Lanes(class foci.Class, now time.Duration) []path.Lane {
 	return m.addrs.Lanes(class, open, now)
 }
 
-// RTT returns the smoothed ping round-trip time in the table that a class currently uses, or 0 if
-// it is unknown.
+// RTT returns the smoothed ping round-trip time in the route table that a class currently uses, or 0
+// if that time is unknown.
 func (m *Machine) RTT(class foci.Class, now time.Duration) time.Duration {
 	table, _ := m.Table(class, now)
 	return m.addrs.RTT(table)
 }
 
-// Paths describes the paths to the peer, and the table that each class uses.
+// Paths describes the paths to the peer, and the route table that each class uses.
 func (m *Machine) Paths(now time.Duration) ([]path.TableStatus, []path.ClassStatus) {
 	var classes []path.ClassStatus
 	for c := range foci.NumClasses {

@@ -83,7 +83,7 @@ func (m *Machine) wait(out []Effect, now time.Duration, r Request) ([]Effect, bo
 	return m.dial(out, now), true, nil
 }
 
-// Forget drops the waiting requests for which unwanted returns true.
+// Forget drops the waiting requests for which the callback returns true.
 func (m *Machine) Forget(unwanted func(ref any) bool) {
 	for c := range m.waiting {
 		kept := m.waiting[c][:0]
@@ -103,9 +103,9 @@ func (m *Machine) flush(out []Effect, class foci.Class) []Effect {
 	return m.flushSome(out, class, len(m.waiting[class]))
 }
 
-// flushShare is like flush, for a channel that has just opened. If the class is still dialling
-// other tables that it uses together, flushShare leaves their share of the requests queued,
-// until the next beat at the latest.
+// flushShare is like flush, for a channel that has just opened. A class may spread its requests over
+// several route tables. If channels in the other tables are still being dialled, flushShare leaves
+// their share of the requests queued, until the next beat at the latest.
 func (m *Machine) flushShare(out []Effect, class foci.Class) []Effect {
 	missing, spread := 0, m.addrs.Spread(class)
 	if spread < 2 {

@@ -41,8 +41,7 @@ func (s *slot) free() {
 	s.conn, s.draining, s.doomed = 0, false, false
 }
 
-// at returns a slot, or nil if it does not exist. The peer may have fewer tables now, or may
-// have sent an invalid index.
+// at returns a slot, or nil if its class or index is out of range.
 func (m *Machine) at(where Slot) *slot {
 	if where.Class >= foci.NumClasses || where.Index < 0 || where.Index >= len(m.slots[where.Class]) {
 		return nil
@@ -99,15 +98,15 @@ func (m *Machine) pings() int { return max(1, m.addrs.Tables()) * m.cfg.Channels
 // tableOf returns the index of the route table that a ping slot belongs to.
 func (m *Machine) tableOf(where Slot) int { return where.Index / m.cfg.Channels[foci.Ping] }
 
-// PingSlot returns the first ping slot for the table of an address that was dialled outside the
-// machine. It adds the table if it is new.
+// PingSlot returns the first ping slot for the route table of an address that was dialled outside
+// the machine. An unknown route table is added.
 func (m *Machine) PingSlot(addr route.Address) Slot {
 	m.addrs.Opened(addr)
 	m.addPings()
 	return Slot{foci.Ping, m.addrs.Place(addr.Table) * m.cfg.Channels[foci.Ping]}
 }
 
-// pinging reports whether a ping channel of a table is open.
+// pinging reports whether a ping channel is open in a route table.
 func (m *Machine) pinging(table foci.Table) bool {
 	for i := range m.slots[foci.Ping] {
 		if s := &m.slots[foci.Ping][i]; s.usable() && s.addr.Table == table {

@@ -30,8 +30,9 @@ type mention struct {
 }
 
 // merge combines the pages returned for one request. The pages come from all backends of the given
-// number of groups. If any backend has more keys, merge sets more and stops at until, the earliest
-// end of such a backend's page, so that no key is skipped.
+// number of groups. If any backend has more keys, the more result is true, and the until result is
+// the earliest end of such a backend's page. The entries stop at that key, so that no key is
+// skipped.
 func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry, until string, more bool) {
 	var runs [][]mention
 	total := 0

@@ -59,12 +59,12 @@ type Walk struct {
 // level is a walk over the keys of one prefix.
 type level struct {
 	prefix, delimiter string
-	at                string  // at is the key after which the next page starts.
+	at                string  // at holds the key after which the next page starts.
 	last              bool    // there is no next page
 	queue             []entry // entries of the page that are still to be processed
-	// first is the first witness of the current common prefix that meets two conditions: the
-	// witness turned out to be removed, and its backend skipped the keys after it. first is empty
-	// if there is no such witness.
+	// first is the earliest witness (see the package comment) of the current common prefix that turned
+	// out to be removed and whose backend skipped the keys after it. The field is empty if there is no
+	// such witness.
 	first string
 }
 

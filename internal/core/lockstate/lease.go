@@ -26,10 +26,11 @@ type Lease struct {
 	good time.Duration // good is the send time of the last successful renewal.
 }
 
-// Begin returns the lease of a new session. sent is when the request that stored it was sent.
+// Begin returns the lease of a new session. The sent argument is when the request that stored the
+// session was sent.
 func Begin(ttl, sent time.Duration) Lease { return Lease{TTL: ttl, good: sent} }
 
-// Renewed records that a renewal succeeded. sent is when the renewal was sent.
+// Renewed records that a renewal succeeded. The argument is when the renewal was sent.
 func (l *Lease) Renewed(sent time.Duration) { l.good = max(l.good, sent) }
 
 // End returns when the owner must stop using its locks: 0.8 TTL after it sent its last
@@ -49,9 +50,10 @@ type seen struct {
 	since   time.Duration // since is when this renewal was first seen.
 }
 
-// Saw records a session's newest renewal, which was read between the times before and after. It
-// reports whether the session has ended, which means that it was not renewed for ttl. A zero
-// renewal means that the session was deleted.
+// Saw records a session's newest renewal, which the caller has just read. The before and after
+// arguments are the times at which that read began and ended. Saw reports whether the session has
+// ended, which means that it was not renewed for ttl. A zero renewal means that the session was
+// deleted.
 func (o *Lookout) Saw(session string, renewal foci.Version, ttl, before, after time.Duration) (ended bool) {
 	s, known := o.sessions[session]
 	switch {

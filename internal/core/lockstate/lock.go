@@ -133,9 +133,9 @@ func (l *Lock) Waits(id string) bool {
 // watched is the number of entries whose sessions a waiter watches.
 const watched = 4
 
-// Ahead returns the entries whose sessions a waiter watches: the few directly before it. When
-// they expire, the waiter moves up and watches the next ones. This keeps a thousand waiters
-// from all watching the holder.
+// Ahead returns the entries whose sessions a waiter watches: the few entries directly ahead of the
+// waiter. When those sessions expire, the waiter moves up and watches the next entries. This keeps a
+// thousand waiters from all watching the holder.
 func (l *Lock) Ahead(id string) []Entry {
 	i := slices.IndexFunc(l.Waiters, func(e Entry) bool { return e.ID == id })
 	if i < 0 {

@@ -30,9 +30,9 @@ type address struct {
 	stalled time.Duration // time until which the address is avoided
 }
 
-// NewAddresses returns an empty address list. classes gives each class's table preferences. The
-// parameter back is how long a failed table must be healthy before classes return to it, and how
-// long a failed dial counts against an address. Zero selects [DefaultReturn].
+// NewAddresses returns an empty address list. The classes argument gives each class's route table
+// preferences. The back argument is how long a failed route table must be healthy before classes
+// return to it, and how long a failed dial counts against an address. Zero selects [DefaultReturn].
 func NewAddresses(classes Classes, back time.Duration) *Addresses {
 	if back == 0 {
 		back = DefaultReturn
@@ -40,7 +40,7 @@ func NewAddresses(classes Classes, back time.Duration) *Addresses {
 	return &Addresses{classes: classes, back: back}
 }
 
-// Prefer replaces the tables that each class prefers.
+// Prefer replaces the route tables that each class prefers.
 func (a *Addresses) Prefer(classes Classes) { a.classes = classes }
 
 // Set replaces the addresses, in the order in which to dial them, and reports whether any is new.
@@ -101,7 +101,7 @@ func (a *Addresses) Opened(addr route.Address) {
 	a.addTable(addr.Table)
 }
 
-// Failed records a failed dial. If the address's table has no open ping channel, the table is
+// Failed records a failed dial. If the address's route table has no open ping channel, the table is
 // marked failed too. An address that is not advertised is dropped once another address has been
 // dialled successfully.
 func (a *Addresses) Failed(addr route.Address, now time.Duration) {
@@ -119,10 +119,10 @@ func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 // maxStall is the longest time for which a stalled channel counts against an address.
 const maxStall = 5 * time.Minute
 
-// Stalled records that a channel, opened at the time born, went silent while pings in its table
-// still succeed. If the channel was opened recently, the path probably drops large packets, so the
-// address is avoided for a while. The penalty doubles each time the stall recurs soon after the
-// previous penalty ended.
+// Stalled records that a channel went silent while pings in its route table still succeed. The born
+// argument is when the channel was opened. If the channel was opened recently, the path probably
+// drops large packets, so the address is avoided for a while. The penalty doubles each time the
+// stall recurs soon after the previous penalty ended.
 func (a *Addresses) Stalled(addr route.Address, born, now time.Duration) {
 	v := a.find(addr)
 	if v == nil || now-born >= a.back || now < v.stalled {
@@ -156,9 +156,9 @@ func (a *Addresses) List() []route.Address {
 	return list
 }
 
-// Choose returns the address to dial for the n-th channel of a class. Among the healthiest
-// addresses it picks the one in the class's preferred table. If the last dial of every address
-// failed, it picks the address whose failure is oldest. Tables in backoff are skipped.
+// Choose returns the address to dial for the n-th channel of a class. Among the healthiest addresses
+// it picks the one in the class's preferred route table. If the last dial of every address failed,
+// it picks the address whose failure is oldest. Tables in backoff are skipped.
 func (a *Addresses) Choose(class foci.Class, n int, now time.Duration) (route.Address, bool) {
 	return a.pick(class, n, now, func(t *table) bool { return t.RetryAt <= now })
 }
@@ -168,7 +168,7 @@ func (a *Addresses) Next(class foci.Class, now time.Duration) (route.Address, bo
 	return a.pick(class, 0, now, func(*table) bool { return true })
 }
 
-// ChooseIn picks the address to dial in one table, for its ping channel.
+// ChooseIn picks the address to dial for the ping channel of one route table.
 func (a *Addresses) ChooseIn(id foci.Table, now time.Duration) (route.Address, bool) {
 	return a.pick(foci.Ping, 0, now, func(t *table) bool { return t.id == id && t.RetryAt <= now })
 }
@@ -182,10 +182,10 @@ func (a *Addresses) pick(class foci.Class, n int, now time.Duration, may func(*t
 	return best.Address, true
 }
 
-// Better returns the address to which the open n-th channel of a class should move, or false if
-// the channel should stay. The address is in a healthy table that the class prefers to the
-// current table or uses together with it. If the current table has failed, any healthy table
-// qualifies.
+// Better returns the address to which the open n-th channel of a class should move, or false if the
+// channel should stay. The address is in a healthy route table that the class either prefers to the
+// channel's current table or uses together with that table. If the current table has failed, any
+// healthy table qualifies.
 func (a *Addresses) Better(class foci.Class, n int, present foci.Table, now time.Duration) (route.Address, bool) {
 	best, is := a.choose(class, n, now, func(t *table) bool { return t.up && t.RetryAt <= now })
 	if best == nil || is != healthy || best.Table == present || mutant.On(mutant.FirstTable) {
@@ -199,8 +199,8 @@ func (a *Addresses) Better(class foci.Class, n int, present foci.Table, now time
 	return best.Address, true
 }
 
-// Hangs reports whether a dial in progress for a class should be given up, because its table is
-// silent and the class has another table that is healthy.
+// Hangs reports whether a dial in progress for a class should be given up, because the dialled
+// address or its route table is not healthy and the class has another table that is healthy.
 func (a *Addresses) Hangs(class foci.Class, dialled route.Address, now time.Duration) bool {
 	v := a.find(dialled)
 	if v == nil || a.health(v, now) == healthy {
@@ -210,8 +210,9 @@ func (a *Addresses) Hangs(class foci.Class, dialled route.Address, now time.Dura
 	return best != nil && is == healthy && best.Table != dialled.Table
 }
 
-// NextDial returns the earliest time at which an address in table id, or in any table if all is
-// set, may be dialled. It returns false if there is no such address.
+// NextDial returns the earliest time at which an address in the given route table may be dialled. If
+// the all argument is true, NextDial considers every table. It returns false if there is no such
+// address.
 func (a *Addresses) NextDial(id foci.Table, all bool) (at time.Duration, ok bool) {
 	for i := range a.list {
 		if t := a.table(a.list[i].Table); t != nil && (all || t.id == id) && (!ok || t.RetryAt < at) {
@@ -221,7 +222,7 @@ func (a *Addresses) NextDial(id foci.Table, all bool) (at time.Duration, ok bool
 	return at, ok
 }
 
-// choose picks among the addresses in tables for which may returns true.
+// choose picks among the addresses in the route tables that the callback accepts.
 func (a *Addresses) choose(class foci.Class, n int, now time.Duration, may func(*table) bool) (best *address, is health) {
 	bestRank := 0
 	for i := range a.list {

@@ -13,8 +13,8 @@ type Classes [foci.NumClasses]foci.Tables
 // the first table.
 func shares(class foci.Class) bool { return class == foci.Bulk || class == foci.Recovery }
 
-// alike returns the tables that a class uses together with the given table, or nil if there are
-// none.
+// alike returns the route tables that a class uses together with the given table, or nil if there
+// are none.
 func (c *Classes) alike(class foci.Class, table foci.Table) []foci.Table {
 	if rank := c[class].Rank(table); shares(class) && rank < len(c[class]) && len(c[class][rank]) > 1 {
 		return c[class][rank]
@@ -22,7 +22,7 @@ func (c *Classes) alike(class foci.Class, table foci.Table) []foci.Table {
 	return nil
 }
 
-// Widest returns the largest number of tables that a class uses together.
+// Widest returns the largest number of route tables that a class uses together.
 func (c *Classes) Widest(class foci.Class) int {
 	if !shares(class) {
 		return 1

@@ -25,11 +25,12 @@
 //
 // # Tables
 //
-// A class uses its most preferred healthy table. A table fails when its pings go unanswered for the
-// liveness time, when half of them are answered late, or when it cannot be dialled. A failed table
-// must stay healthy for a while before it is used again (hysteresis), so that a flapping path does
-// not make all channels switch back and forth. If all channels to the peer were lost, the peer
-// failed rather than its paths, and the tables count as healthy as soon as the peer returns.
+// In this package, "table" always means a route table. A class uses its most preferred healthy
+// table. A table fails when its pings go unanswered for the liveness time, when half of them are
+// answered late, or when it cannot be dialled. A failed table must stay healthy for a while before
+// it is used again (hysteresis), so that a flapping path does not make all channels switch back and
+// forth. If all channels to the peer were lost, the peer failed rather than its paths, and the
+// tables count as healthy as soon as the peer returns.
 //
 // Classes with large messages use equally preferred tables together. Their channels are spread
 // round-robin over those tables, and [Pick] chooses a table for each request from the requests
@@ -37,8 +38,8 @@
 //
 // # Relays
 //
-// If there is no direct path to a node, requests go through a relay: a linked node with an
-// address in one of the destination's tables. A path has at most one relay. A relay refuses a
-// request if it has no channel to the destination. After a refusal the relay is avoided for
-// that destination with exponential backoff, and then probed with a single request.
+// If there is no direct path to a node, requests go through a relay: a linked node with an address
+// in one of the destination's tables. A path has at most one relay. A relay that has no channel to
+// the destination refuses the request. After a refusal the relay is avoided for that destination
+// with exponential backoff, and then probed with a single request.
 package path

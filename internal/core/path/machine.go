@@ -10,11 +10,11 @@ import (
 type Network interface {
 	// Tables lists the route tables in which a node has addresses.
 	Tables(node foci.NodeID) []foci.Table
-	// OwnTables lists the tables that this process uses.
+	// OwnTables lists the route tables that this process uses.
 	OwnTables() []foci.Table
 	// Load returns the number of bytes in flight to a linked node.
 	Load(node foci.NodeID) int64
-	// RTT returns the smoothed ping round-trip time to a linked node, in the table that queries
+	// RTT returns the smoothed ping round-trip time to a linked node, in the route table that queries
 	// use. It returns 0 if the time is unknown.
 	RTT(node foci.NodeID) time.Duration
 }

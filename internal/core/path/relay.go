@@ -18,8 +18,8 @@ const (
 	// requests thus share a path, while load is still spread.
 	choiceTime = 100 * time.Millisecond
 	choiceUses = 64
-	// spill is how many more bytes the current relay may have in flight than the least loaded
-	// relay before it is replaced.
+	// spill is how many more bytes the current relay may have in flight than the least loaded relay
+	// before the current relay is replaced.
 	spill = 1 << 20
 )
 
@@ -36,7 +36,7 @@ const (
 type target struct {
 	relay   foci.NodeID
 	state   relayState
-	changes uint64        // Machine.changes when the choice was made
+	changes uint64        // value of Machine.changes when the choice was made
 	until   time.Duration // when the choice expires
 	uses    int
 	resting map[foci.NodeID]*resting // relays that refused a request and are in backoff

@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// rateSpan is the measurement window for throughput. The highest sample counts for between one
-// and two windows. After that the table is treated as the fastest, so that it gets requests and
-// is measured again.
+// rateSpan is the measurement window for throughput. The highest sample counts for between one and
+// two windows. After that, the route table's rate is unknown and [Pick] treats the table as the
+// fastest, so that the table gets requests and is measured again.
 const rateSpan = 10 * time.Second
 
 // rate is a table's throughput while busy, in bytes per second. It is the maximum of the recent
@@ -52,9 +52,9 @@ type Lane struct {
 	Rate  float64 // bytes per second; 0: unknown
 }
 
-// Lanes returns the tables among open that should receive a class's requests, with their
-// throughput. It omits failed tables and tables that the class does not use together with
-// others. It returns nil if there is no choice to make.
+// Lanes returns the route tables that should receive a class's requests, with their throughput. It
+// chooses among the tables in the open argument. It omits failed tables and tables that the class
+// does not use together with others. It returns nil if there is no choice to make.
 func (a *Addresses) Lanes(class foci.Class, open []foci.Table, now time.Duration) []Lane {
 	var lanes []Lane
 	for _, id := range open {
@@ -74,9 +74,9 @@ func (a *Addresses) Lanes(class foci.Class, open []foci.Table, now time.Duration
 // turns with it. Measurements of identical tables differ by this much.
 const rateTolerance = 1.25
 
-// Pick returns the index of the lane in which one more request would finish first, or -1 if no
-// lane accepts requests. load is the number of requests in each lane, or -1 for a lane that
-// accepts none. Similar lanes take turns, because otherwise sequential requests would all use
+// Pick returns the index of the lane in which one more request would finish first, or -1 if no lane
+// accepts requests. The load argument holds the number of requests in each lane, or -1 for a lane
+// that accepts none. Similar lanes take turns, because otherwise sequential requests would all use
 // the first lane.
 func Pick(lanes []Lane, load []int, turn uint32) int {
 	fastest := 0.0
@@ -104,9 +104,9 @@ func Pick(lanes []Lane, load []int, turn uint32) int {
 	return -1
 }
 
-// home returns the address for the n-th channel of a class. Channels are assigned round-robin
-// to the healthy tables that the class uses together with the table of best. When a table
-// fails, only its own channels move.
+// home returns the address for the n-th channel of a class. Channels are assigned round-robin to the
+// healthy route tables that the class uses together with the table of the given best address. When a
+// table fails, only its own channels move.
 func (a *Addresses) home(class foci.Class, n int, best *address, now time.Duration, may func(*table) bool) *address {
 	alike := a.classes.alike(class, best.Table)
 	if alike == nil {
@@ -141,8 +141,8 @@ func (a *Addresses) healthyIn(id foci.Table, now time.Duration, may func(*table)
 	return nil
 }
 
-// Spread returns how many channels a class needs to have one channel in each table that it uses
-// together. It returns 1 if the class uses a single table.
+// Spread returns how many route tables a class can use together to reach this peer. The class needs
+// one channel in each. Spread returns 1 if the class uses a single table.
 func (a *Addresses) Spread(class foci.Class) int {
 	most := 1
 	if !shares(class) {

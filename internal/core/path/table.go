@@ -23,7 +23,7 @@ const (
 )
 
 // table is the path to one peer in one route table. Its health is that of the table's ping channel,
-// so that a broken path demotes the path and not the peer.
+// so a broken path counts against that path and not against the peer.
 type table struct {
 	id      foci.Table
 	present bool          // the peer has an address in this table
@@ -128,9 +128,9 @@ func (a *Addresses) Pinging(id foci.Table, open bool, now time.Duration) {
 	}
 }
 
-// Pinged records the ping statistics of one of a table's channels. last holds the totals at the
-// previous call and p the current totals. heard reports whether anything was received in
-// between.
+// Pinged records the ping statistics of one of a table's channels. The last argument holds the
+// totals at the previous call, and p holds the current totals. The heard argument reports whether
+// anything was received in between.
 func (a *Addresses) Pinged(id foci.Table, last, p Pings, heard bool, now time.Duration) {
 	t := a.table(id)
 	if t == nil {

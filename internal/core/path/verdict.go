@@ -17,7 +17,7 @@ type Verdict struct {
 	Again bool
 }
 
-// Relayed records the result of a request sent through a relay. author is the node that
+// Relayed records the result of a request sent through a relay. The author argument is the node that
 // returned err, or zero for a local error such as a lost channel.
 func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.Duration) Verdict {
 	v, works := classify(relay, author, err)

@@ -14,12 +14,12 @@ type Note struct {
 	InPass  int    `json:"in_pass"`
 	Before  int    `json:"before"`
 	Ready   bool   `json:"ready"`
-	Grasp   int    `json:"grasp"`   // Grasp is the maximum number of parts in one pull.
+	Grasp   int    `json:"grasp"`   // Grasp is the maximum number of parts (see Config.Parts) in one pull.
 	Through []byte `json:"through"` // Through has one bit for each owner of each part, set if the part was pulled from that owner.
 }
 
-// Note returns a checkpoint. If cautious is set, the parts being pulled are marked as not
-// pulled from any owner, so that after a crash they are compared with all owners again.
+// Note returns a checkpoint. If the cautious argument is true, the parts being pulled are marked as
+// not pulled from any owner, so that after a crash they are compared with all owners again.
 func (m *Machine) Note(cautious bool) Note {
 	n := Note{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.before, Ready: m.ready, Grasp: m.partsPerPull, Through: make([]byte, m.noteBytes())}
 	m.eachBit(func(i, fragment int, pulled *bool) {

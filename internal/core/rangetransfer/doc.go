@@ -1,6 +1,6 @@
-// Package rangetransfer plans how a backend takes over token ranges in its group's ring: which
-// old owners to pull from, and when it has pulled from enough of them (docs/adr/0036). A
-// transfer has two phases:
+// Package rangetransfer plans how a backend takes over token ranges in its group's ring: which old
+// owners to pull from, and when it has pulled from enough of them (docs/adr/0036). A fragment is a
+// set of ranges that have the same old owners. A transfer has two phases:
 //
 //   - Copying: the old owners still own the ranges. The backend first copies each fragment from
 //     one old owner. Further passes fetch new writes from as many owners as merging will need,

@@ -136,8 +136,8 @@ func (m *Machine) Next(now time.Duration) Step {
 	return Step{Do: Switch}
 }
 
-// Pulled reports the result of the Pull that Next returned. moved is the number of objects
-// copied. A nil err means that the backend has everything the old owner had when the pull
+// Pulled reports the result of the Pull that Next returned. The moved argument is the number of
+// objects copied. A nil err means that the backend has everything the old owner had when the pull
 // began. After an error the machine tries another owner, and retries this one later.
 func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	if m.pulling.Do != Pull {
@@ -190,10 +190,10 @@ func (m *Machine) endPass(now time.Duration) {
 	}
 }
 
-// choose returns the source to pull from, or -1 if none is available now. open reports whether any
-// fragment needs another source. The old owner in the backend's own group is preferred, because it
-// has the objects of all buckets. Next comes the owner that has the largest number of needed
-// fragments.
+// choose returns the source to pull from, or -1 if none is available now. The open result reports
+// whether any fragment needs another source. The old owner in the backend's own group is preferred,
+// because it has the objects of all buckets. Next comes the owner that has the largest number of
+// needed fragments.
 func (m *Machine) choose(now time.Duration) (best int, open bool) {
 	gives := make([]int, len(m.sources))
 	for i := range m.fragments {

@@ -13,8 +13,8 @@ const (
 	slowPull  = time.Second            // after a slower pull, the next pull takes half as many parts
 )
 
-// cut splits fragments into parts of equal size, so that the total number is roughly the argument
-// parts. It never joins fragments.
+// cut splits fragments into parts of equal size, aiming for the given total number of parts. It
+// never joins fragments.
 func cut(fragments []ring.Fragment, parts int) (all []ring.Fragment) {
 	if parts <= 1 {
 		return fragments

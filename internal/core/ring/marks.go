@@ -55,7 +55,8 @@ func setPoints(group []Backend, marks []mark) {
 	}
 }
 
-// ownerAt returns the index of the last mark that is not above a prefix.
+// ownerAt returns the owner of the last mark that is not above a prefix. A prefix below the first
+// mark wraps around to the last mark.
 func ownerAt(marks []mark, prefix uint64) int {
 	i, exact := slices.BinarySearchFunc(marks, prefix, func(m mark, p uint64) int { return cmp.Compare(m.at, p) })
 	if exact {
@@ -70,8 +71,8 @@ type Transfer struct {
 	Old, New int // indexes of the old and the new owner among the group's backends
 }
 
-// Transfers returns the token ranges whose owner differs between before and after, in ascending
-// order of From. Both slices must list the same backends of one group.
+// Transfers returns the token ranges whose owner differs between an old and a new placement, in
+// ascending order of Range.From. Both arguments must list the same backends of one group.
 func Transfers(before, after []Backend) ([]Transfer, error) {
 	old, err := marksOf(before)
 	if err != nil {

@@ -18,11 +18,11 @@ const (
 	maxTotalPoints = 1 << 18
 )
 
-// Place divides the ring among the backends of one group in proportion to their weights. A
-// backend of weight 0 gives up all its ranges. If no backend has points yet, Place divides the
-// whole ring. Otherwise it moves as little as possible (see share). Points are computed rather
-// than random, so that load is even and the same backends always get the same points. all is
-// the number of backends in all groups.
+// Place divides the ring among the backends of one group in proportion to their weights. A backend
+// of weight 0 gives up all its ranges. If no backend has points yet, Place divides the whole ring.
+// Otherwise it moves as little as possible (see the function share). Points are computed rather than
+// random, so that load is even and the same backends always get the same points. The all argument is
+// the number of backends in the whole cluster.
 func Place(group []Backend, all int) error {
 	if all = max(all, len(group)); all > foci.MaxBackends {
 		return foci.Errorf(foci.TooLarge, "%d backends, want at most %d", all, foci.MaxBackends)

@@ -55,8 +55,9 @@ func rebalance(group []Backend, maxDonors int, skip float64) error {
 	return nil
 }
 
-// moveBorders shifts the border between two neighbours if one must shrink and the other must
-// grow. It updates want by the amounts moved.
+// moveBorders shifts the border between two neighbours if one must shrink and the other must grow.
+// The want argument holds how many prefixes each backend must still gain or lose, and is updated by
+// the amounts moved.
 func moveBorders(spans []span, want []float64) []span {
 	for range 8 { // repeat, because each round can make other spans adjacent
 		before := len(spans)
@@ -84,8 +85,8 @@ func sum(a, b uint64) uint64 {
 	return a + b
 }
 
-// movable returns how much of span s the backend with index to should take, and updates want
-// accordingly.
+// movable returns how much of span s a backend should take. The to argument is that backend's index.
+// movable updates the want argument as [moveBorders] describes.
 func movable(want []float64, s *span, to int) uint64 {
 	most := min(-want[s.owner], want[to])
 	if most <= negligible || s.length == 0 {

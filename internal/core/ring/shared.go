@@ -41,8 +41,8 @@ func (r *Ring) Shared(one, other Member) []TokenRange {
 	return joined
 }
 
-// Alike returns the token range, starting at first, in which all IDs have the same owners in
-// every group. The range does not wrap.
+// Alike returns the token range that starts at the given prefix and in which all IDs have the same
+// owners in every group. The range does not wrap.
 func (r *Ring) Alike(first uint64) TokenRange {
 	a := TokenRange{First: first, Last: math.MaxUint64}
 	for i := range r.circles {
@@ -136,11 +136,11 @@ func (c *circle) appendOwned(all []TokenRange, b foci.BackendID, within TokenRan
 	}
 }
 
-// end returns the last prefix of the token range that starts at point i and contains first. The
-// range that wraps around is cut at the top of the ring.
+// end returns the last prefix of the token range that starts at point i and contains the given
+// prefix. The range that wraps around is cut at the top of the ring.
 func (c *circle) end(i int, first uint64) uint64 {
 	switch {
-	case first < c.points[0]: // first is in the range that wraps around
+	case first < c.points[0]: // the prefix is in the range that wraps around
 		return c.points[0] - 1
 	case i+1 < len(c.points):
 		return c.points[i+1] - 1

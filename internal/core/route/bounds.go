@@ -40,7 +40,7 @@ func inBounds(v wire.RouteVersion, now int64) bool {
 const MaxStarts = 8
 
 // NextIncarnation returns the incarnation for a node's next start. It is above every past
-// incarnation that is within bounds, and not below the clock. reset reports that the last
+// incarnation that is within bounds, and not below the clock. The reset result reports that the last
 // incarnation was out of bounds and ignored, which means that the clock was far ahead at the
 // previous start or is far behind now.
 func NextIncarnation(past []foci.Incarnation, now int64) (next foci.Incarnation, reset bool) {
@@ -54,9 +54,9 @@ func NextIncarnation(past []foci.Incarnation, now int64) (next foci.Incarnation,
 	return next, reset
 }
 
-// AddStart appends an incarnation to the remembered list. If inc is the last entry plus one, it
-// replaces that entry, so that many restarts with a wrong clock do not push out the starts with
-// a correct clock.
+// AddStart appends an incarnation to the remembered list. If inc is the last entry plus one, inc
+// replaces that entry, so that many restarts with a wrong clock do not push out the starts with a
+// correct clock.
 func AddStart(past []foci.Incarnation, inc foci.Incarnation) []foci.Incarnation {
 	out := slices.Clone(past)
 	if n := len(out); n > 0 && inc == out[n-1]+1 {

@@ -80,10 +80,10 @@ func (r *Routes) Versions(theirs []uint64) wire.Versions {
 	return v
 }
 
-// Compare evaluates the response to a digest. news holds the entries that the peer lacks, as
-// many as fit in one message. want lists the nodes for which the peer has newer entries.
-// Out-of-bounds versions appear in neither. Set proofs if the peer rejects entries without
-// proofs.
+// Compare evaluates the response to a digest. The first result holds the entries that the peer
+// lacks, as many as fit in one message. The second lists the nodes for which the peer has newer
+// entries. Out-of-bounds versions appear in neither. Set the proofs argument if the peer rejects
+// entries without proofs.
 func (r *Routes) Compare(v *wire.Versions, proofs bool, now int64) (news []wire.Route, want []foci.NodeID) {
 	if len(v.Sums) == 0 {
 		return nil, nil
@@ -105,8 +105,9 @@ func (r *Routes) Compare(v *wire.Versions, proofs bool, now int64) (news []wire.
 	return wire.FitRoutes(news), want
 }
 
-// Answer returns the entries to send in response to q: those that the peer requested, and newer
-// versions of those that it sent. proofs selects whether the entries carry proofs.
+// Answer returns the entries to send in response to q: the entries that the peer requested, and
+// newer versions of the entries that the peer sent. The proofs argument selects whether the entries
+// carry proofs.
 func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
 	var out []wire.Route
 	if q.All {
@@ -131,8 +132,8 @@ func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
 	return wire.FitRoutes(out)
 }
 
-// Since returns the entries, without proofs, that are covered by the checksums in which sums
-// differs from this table's digest.
+// Since compares the given digest with this table's digest, and returns the entries that the
+// differing checksums cover, without proofs.
 func (r *Routes) Since(sums []uint64) []wire.Route {
 	if len(sums) == 0 {
 		return wire.FitRoutes(withoutProofs(r.Entries()))

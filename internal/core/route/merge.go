@@ -14,9 +14,9 @@ func uintText(n uint64) string { return strconv.FormatUint(n, 10) }
 // Changes is the result of a merge.
 type Changes struct {
 	Nodes []foci.NodeID // nodes with new or newer entries, to gossip and to dial
-	// Self reports that this node raised its own entry's version because another process
-	// spread a conflicting entry. The caller must gossip the new entry. Impostor gives the
-	// reason. A second process that uses the same data directory has this effect.
+	// Self reports that this node raised its own entry's version because another process spread a
+	// conflicting entry. The caller must gossip the new entry. Impostor gives the reason. One cause is
+	// a second process that uses the same data directory.
 	Self     bool
 	Impostor string
 	Refused  []error // at most MaxRefused
@@ -95,9 +95,10 @@ func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 }
 
 // defend handles an entry that has this node's ID but that this node did not write, by raising the
-// version of the node's own entry above it. defend ignores out-of-bounds versions, which no process
-// accepts. If the raised entry would be out of bounds, the entry stays unchanged. The next digest
-// comparison tries again, because the bound advances with the clock.
+// version of the node's own entry above the foreign entry's version. defend ignores out-of-bounds
+// versions, which no process accepts. If the raised entry would be out of bounds, the node's own
+// entry stays unchanged. The next digest comparison tries again, because the bound advances with the
+// clock.
 func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	if !inBounds(e.Version(), now) || !r.counts(e, now) {
 		return

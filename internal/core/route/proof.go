@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// SignBy sets the function that signs this node's own entry, both immediately and after each
-// change. sign must be fast, and returns an empty proof if it cannot sign. If sign is nil, entries
-// have no proofs.
+// SignBy sets the function that signs this node's own entry, both immediately and after each change.
+// The function must be fast, and returns an empty proof if it cannot sign. If the function is nil,
+// entries have no proofs. A proof is a certificate and a signature over the entry.
 func (r *Routes) SignBy(sign func(*wire.Route) wire.RouteProof) {
 	r.sign = sign
 	if me := r.nodes[r.self.Node]; me != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Routes is a process's route table. It holds the entries of up to [foci.MaxNodes] nodes, and
-// is not safe for concurrent use.
+// Routes is a process's table of all nodes' addresses, in every numbered route table. It holds the
+// entries of up to [foci.MaxNodes] nodes, and is not safe for concurrent use.
 type Routes struct {
 	self  wire.Route                        // this node's entry; Node is zero in a transport client, which no node dials
 	sign  func(*wire.Route) wire.RouteProof // signs this node's entry; nil if entries have no proofs
@@ -41,8 +41,8 @@ func (r *Routes) drop(id foci.NodeID) {
 	}
 }
 
-// New returns the route table for a node with the given addresses. A transport client passes the
-// zero NodeID and has no entry.
+// New returns the Routes of a node with the given addresses. A transport client passes the zero
+// NodeID and has no entry.
 func New(self foci.NodeID, inc foci.Incarnation, role foci.Role, addrs []Address) (*Routes, error) {
 	r := &Routes{nodes: make(map[foci.NodeID]*node)}
 	if self.IsZero() {
@@ -77,10 +77,10 @@ func (r *Routes) Move(addrs []Address, now int64) error {
 	return nil
 }
 
-// raise gives this node's entry the addresses addrs and a version newer than above. If the
-// counter is exhausted, raise increments the incarnation. If that incarnation would be out of
-// bounds, no process would accept it, so raise changes nothing and returns false. The node's
-// next start has a new incarnation and counts from 1.
+// raise gives this node's entry the given addresses, and a version that is newer than the given
+// version. If the counter is exhausted, raise increments the incarnation. If that incarnation would
+// be out of bounds, no process would accept it, so raise changes nothing and returns false. The
+// node's next start has a new incarnation and counts from 1.
 func (r *Routes) raise(above wire.RouteVersion, addrs []Address, now int64) bool {
 	inc, counter := above.Incarnation, above.Counter+1
 	if counter > MaxCounter || counter == 0 {
@@ -95,8 +95,8 @@ func (r *Routes) raise(above wire.RouteVersion, addrs []Address, now int64) bool
 }
 
 // Self returns this node's own entry. The entry's incarnation serves only as part of the entry's
-// version. It exceeds the process's incarnation if another process spread a newer entry with this
-// ID.
+// version. That incarnation may exceed the process's incarnation if another process spread a newer
+// entry with this ID.
 func (r *Routes) Self() wire.Route { return r.self }
 
 // Len returns the number of known nodes, including this node.

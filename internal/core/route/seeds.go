@@ -72,8 +72,8 @@ func (s *Seeds) Reached(n int, table foci.Table) []foci.Table {
 	return tables
 }
 
-// Due reports whether to dial a seed whose delay has passed. alone means that no link is up. If
-// Due returns false, the caller waits again.
+// Due reports whether to dial a seed whose delay has passed. The alone argument means that no link
+// is up. If Due returns false, the caller waits again.
 func (s *Seeds) Due(n int, alone bool) bool {
 	d := &s.all[n]
 	return alone || d.err != nil && !d.spare

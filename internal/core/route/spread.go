@@ -17,10 +17,9 @@ const MaxTells = 4
 // Spread decides which peers receive updates (gossip), and which peer to compare digests with
 // (anti-entropy). It is not safe for concurrent use.
 //
-// This node's own entry goes to every peer that is up, and to each peer that comes up. A new
+// This node's own entry goes to every peer that is up, and to each peer that comes up later. A new
 // entry from another node is forwarded to a few peers, never to its sender. A peer that already
-// knows the entry does not forward it. Comparing digests with random peers repairs any lost
-// updates.
+// knows the entry does not forward it. Comparing digests with random peers repairs any lost updates.
 type Spread struct {
 	up    []foci.NodeID
 	at    map[foci.NodeID]int         // at maps each peer to its index in up.

@@ -21,8 +21,9 @@ func (u *UpLog) Add(id foci.NodeID) {
 // Count returns the number of link-up events so far.
 func (u *UpLog) Count() uint64 { return u.count }
 
-// Since returns the nodes of the retained events after the first count events. It returns nil
-// if count is 0 or is ahead of the log, as a count from an earlier run can be.
+// Since returns the nodes whose links came up after [UpLog.Count] returned the given count, as far
+// as the log retains those events. It returns nil if the count is 0 or is ahead of the log, as a
+// count from an earlier run can be.
 func (u *UpLog) Since(count uint64) []foci.NodeID {
 	if count == 0 || count > u.count {
 		return nil

@@ -43,7 +43,7 @@ type Step struct {
 	Until time.Duration // Until is when a Wait ends. 0 means no timeout.
 }
 
-// Machine is the scrub of one backend. Times are since 1970.
+// Machine is the scrub of one backend. Times are durations since the Unix epoch.
 type Machine struct {
 	cfg      Config
 	state    State
@@ -57,7 +57,8 @@ type Machine struct {
 	urgent   bool          // urgent reports whether the state must be saved immediately.
 }
 
-// New resumes a scrub from its saved state. The first step runs no earlier than the time first.
+// New resumes a scrub from its saved state. The last argument is the earliest time of the first
+// step.
 func New(cfg Config, s State, first time.Duration) *Machine {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
@@ -148,8 +149,8 @@ func (m *Machine) Next(now time.Duration, busy bool) Step {
 	return Step{Do: ReadLog}
 }
 
-// mostWait returns how long a step may yield to regular work: at most as long as its preceding
-// pause. Continuous work therefore at most doubles the length of a pass. With a fixed wait, the
+// mostWait returns how long a step may yield to regular work: at most as long as the pause before
+// the step. Continuous work therefore at most doubles the length of a pass. With a fixed wait, the
 // scrub could never finish an index that grows faster than its rows are checked.
 func (m *Machine) mostWait(now time.Duration) time.Duration {
 	if !m.state.Asked && m.needed(now) > float64(m.Limit())/2 {

@@ -25,7 +25,7 @@ import (
 //  1. An admitted body needs only its sender and the local disk to finish. It never waits
 //     for another body or node, so replicas that admit in different orders cannot deadlock.
 //  2. No body stays queued while there is room for it: the call that frees room hands it out.
-//  3. Each Tick admits, refuses or reassures every queued body. A body stays queued only
+//  3. Each Tick gives every queued body a verdict, which may be Wait. A body stays queued only
 //     while the bodies that it waits for make progress.
 //  4. Stuck backends never block a body that is meant for a working backend.
 //
@@ -181,8 +181,8 @@ func (n *Intake) Leave(out []Decision, now time.Duration, t *Ticket) []Decision 
 	return n.fill(out, now)
 }
 
-// Tick appends a decision for every queued body. received returns how many bytes of a body
-// have arrived.
+// Tick appends a decision for every queued body. The received callback returns how many bytes of a
+// body have arrived.
 func (n *Intake) Tick(out []Decision, now time.Duration, received func(*Ticket) int64) []Decision {
 	for _, t := range n.open {
 		if t.stage != arriving {

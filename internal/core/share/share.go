@@ -87,7 +87,8 @@ func (p *Pool) drop(h *Part) {
 // the pool is empty, any amount fits.
 func (p *Pool) Take(h *Part, n int64) bool { return p.Grow(h, 0, n) }
 
-// Grow raises one reservation from held to n units. If they do not fit, nothing changes.
+// Grow raises one reservation to n units, and reports whether they fit. The held argument is the
+// reservation's current size. If the units do not fit, nothing changes.
 func (p *Pool) Grow(h *Part, held, n int64) bool {
 	others, siblings := p.used-held, h.used-held
 	if others > 0 && others+n > h.open || siblings > 0 && siblings+n > h.most {

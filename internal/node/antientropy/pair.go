@@ -72,8 +72,8 @@ func anyOf(t *task) (id foci.ID) {
 	return id
 }
 
-// differences returns the differing objects of one set of groups. more reports whether the result
-// is incomplete.
+// differences returns the differing objects of one set of groups. The more result reports whether
+// further objects may differ.
 func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most int) (found []foci.ID, more bool, err error) {
 	d := digest.NewDescent(digest.MaxDepth)
 	for q := d.Next(); q != nil; q = d.Next() {

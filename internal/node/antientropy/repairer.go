@@ -42,11 +42,12 @@ type Host interface {
 	OnDisk(id foci.BackendID, f func()) error
 	// Reachable reports whether there is an open channel to the owner of id in group g.
 	Reachable(g foci.Group, id foci.ID) bool
-	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
-	// timeout for the response. The error is the backend's or the transport's.
+	// Call sends q to the backend that q names as its target, and waits up to timeout for the
+	// response. The request uses the recovery traffic class. The error is the backend's or the
+	// transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
-	// Copy fetches version v of an object from any group except the one in the parameter own, and
-	// calls done once.
+	// Copy fetches version v of an object from another group, and calls done once. The own argument is
+	// the group to exclude.
 	Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error))
 	// Repair synchronizes an object between two groups, and calls done once.
 	Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))

@@ -22,9 +22,9 @@ const maxFormer = 1 << 16
 // acknowledged. If the objects stayed, they would differ from the other replicas forever, and would
 // reappear despite later deletes if the bucket returned to its former groups.
 //
-// Call ForgetFormer after the backend has adopted the new layout (the parameter now), and before any
-// request uses that layout. The parameter sealed is the backend's previous epoch, and the parameter
-// was is the node's previous layout.
+// Call ForgetFormer after the backend has adopted the new layout, and before any request uses that
+// layout. The last three arguments are the node's previous layout, the new layout, and the backend's
+// previous epoch.
 //
 // Nothing is removed if there is no previous layout or the backend is being filled, because the
 // backend may then hold newer objects. Nothing is removed after a keeper recovery either, because the

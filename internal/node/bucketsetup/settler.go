@@ -28,11 +28,13 @@ type Host interface {
 	ID() foci.NodeID
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
-	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
-	// timeout for the response. The error is the backend's or the transport's.
+	// Call sends q to the backend that q names as its target, and waits up to timeout for the
+	// response. The request uses the recovery traffic class. The error is the backend's or the
+	// transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
-	// Change applies change to the current layout and commits the result. A non-empty reason in why is
-	// recorded in the layout's history. The error is that of change or of the commit.
+	// Change applies the callback to the current layout and commits the result. If the why argument is
+	// not empty, it is recorded in the layout's history. The error comes from the callback or from the
+	// commit.
 	Change(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error
 }
 
@@ -144,9 +146,9 @@ func (s *Settler) settle(ctx context.Context, name string) {
 
 var errSettled = foci.Errorf(foci.Conflict, "another keeper has already decided on the bucket")
 
-// look lists a bucket in its groups. found reports whether any group has a key. known reports whether
-// enough groups responded to rule out objects elsewhere. Until it finds a key, look waits for all
-// groups, because any group may hold an unacknowledged write.
+// look lists a bucket in its groups. The found result reports whether any group has a key. The known
+// result reports whether enough groups responded to rule out objects elsewhere. Until it finds a
+// key, look waits for all groups, because any group may hold an unacknowledged write.
 func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (found, known bool) {
 	groups := l.GroupsOf(name)
 	type answer struct {

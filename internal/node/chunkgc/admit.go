@@ -56,7 +56,8 @@ func (c *Collector) young(chunks foci.Version, now int64) bool {
 	return c.cfg.Age < 0 || chunks.Time+int64(c.cfg.Age) >= now
 }
 
-// raise raises each object's watermark to the last time at which its upload could be completed.
+// raise raises the watermark of each token range that b owns. The new watermark is the latest expiry
+// time among the range's expired uploads in m.
 func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads, now int64) error {
 	for _, a := range l.Ring.Owned(ring.Member{Group: m.Group, Backend: m.Backend}) {
 		var to foci.Version
@@ -83,8 +84,8 @@ func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads,
 // A head that restores an earlier version is accepted, because the replica already references its
 // upload.
 //
-// Unless Admit fails, the caller must call end when the write has succeeded or failed. Admit fails
-// with Gone, or with the errors of [store.Backend.ReferencesUpload].
+// Unless Admit fails, the caller must call the returned function when the write has succeeded or
+// failed. Admit fails with Gone, or with the errors of [store.Backend.ReferencesUpload].
 func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err error) {
 	r := &s.Record
 	if !r.Manifest || s.Repair {
@@ -103,7 +104,7 @@ func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err erro
 	if len(old) == 0 {
 		return func() {}, nil
 	}
-	c.commits.begin() // Answer returns Busy until end is called
+	c.commits.begin() // Answer returns Busy until commits.end is called
 	if err := c.named(b, r.ID, old); err != nil {
 		c.commits.end()
 		return nil, err

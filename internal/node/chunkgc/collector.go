@@ -42,12 +42,13 @@ type Host interface {
 	AgeOf(began int64) time.Duration
 	// Reachable reports whether there is an open channel to the owner of id in group g.
 	Reachable(g foci.Group, id foci.ID) bool
-	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
-	// timeout for the response. The error is the backend's or the transport's.
+	// Call sends q to the backend that q names as its target, and waits up to timeout for the
+	// response. The request uses the recovery traffic class. The error is the backend's or the
+	// transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
 	// Restoring reports whether a backup is being restored. A restore stores old chunks before the
-	// objects that reference them, possibly days before if it is interrupted. Nothing is freed in
-	// a round in which Restoring returns true or an error.
+	// objects that reference them, possibly days before if the restore is interrupted. Nothing is
+	// freed in a round in which Restoring returns true or an error.
 	Restoring(ctx context.Context, timeout time.Duration) (bool, error)
 	// Store writes a chunk to all groups of its bucket.
 	Store(ctx context.Context, chunk *record.Record, timeout time.Duration) error
@@ -194,8 +195,8 @@ func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 	return err
 }
 
-// ask returns the uploads that no owner of their objects references. If refuse is set, the owners
-// also reject any future reference.
+// ask returns the uploads that no owner of their objects references. If the refuse argument is true,
+// the owners also reject any future reference.
 func (c *Collector) ask(ctx context.Context, all []*upload, refuse bool) []*upload {
 	return agreed(ctx, c, c.cfg.Host.Layout(), all, func(t wire.Target, about []*upload) codec.Message {
 		q := &wire.Uploads{Target: t, Refuse: refuse}

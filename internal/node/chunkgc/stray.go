@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// freeStrays frees a backend's chunks of buckets that do not use the backend's group. Their upload
-// began before the bucket got its groups, so no object can reference them, and no other collector
-// would free them.
+// freeStrays frees a backend's chunks whose bucket does not use the backend's group. The upload of
+// such chunks began before the bucket got its groups, so no object can reference them, and no other
+// collector would free them.
 func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, heads []record.Record) {
 	l := c.cfg.Host.Layout()
 	for i := range heads {

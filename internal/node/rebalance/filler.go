@@ -33,8 +33,9 @@ type Host interface {
 	Own() map[foci.BackendID]*store.Backend
 	// Gone reports to the node that one of its backends has left the layout.
 	Gone(id foci.BackendID)
-	// Call sends a request to the backend that it targets, in the recovery class, and waits up to
-	// timeout for the response. The error is the backend's or the transport's.
+	// Call sends q to the backend that q names as its target, and waits up to timeout for the
+	// response. The request uses the recovery traffic class. The error is the backend's or the
+	// transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (reply codec.Message, body []byte, err error)
 	// Linked reports whether the link to a node is up, in which case requests are sent immediately.
 	Linked(node foci.NodeID) bool
@@ -75,8 +76,8 @@ type filling struct {
 }
 
 // paceOf returns the throttle for a move's current stage, or nil for full speed. The merge stage
-// runs at full speed because it is short and leaves clients with one replica fewer. The refill of a
-// lost directory is the exception: it copies everything during the merge stage.
+// runs at full speed because it is short, and because clients have one replica fewer until it ends.
+// The refill of a lost directory is the exception: it copies everything during the merge stage.
 func (w *filling) paceOf(m *layout.Move) *pace {
 	if m.Switched != 0 && m.Birth.IsZero() {
 		return nil
@@ -109,9 +110,9 @@ func (f *Filler) Run(ctx context.Context) {
 	}
 }
 
-// begin wakes the backends that are already being worked on, and returns the other backends that need
-// work. It skips a backend that knows a newer layout, because the newer layout may assign data to the
-// backend that it would drop under the current layout.
+// begin wakes the backends that are already being worked on, and returns the other backends that
+// need work. It skips a backend that knows a newer layout, because the backend would otherwise drop
+// data that the newer layout may assign to it.
 func (f *Filler) begin() (added []*filling) {
 	l := f.cfg.Host.Layout()
 	if l == nil {

@@ -76,16 +76,16 @@ func (f *Filler) resume(w *filling, at *stage) {
 // note saves a checkpoint of a stage. All records from the last pull are durable at this point. A
 // failure to save only causes more comparisons after a restart.
 //
-// A pull can bring records that are in doubt, because an old owner that was pulled earlier has made a
-// compare-and-set promise and lacks them. Until the next checkpoint, only this process knows which
-// records are in doubt. A cautious checkpoint is therefore saved before such a pull. After a crash,
-// that checkpoint causes the earlier owners to be compared again.
+// A pull can bring records that an old owner from an earlier pull lacks. If that owner has made a
+// compare-and-set promise, those records are in doubt. Until the next checkpoint, only this process
+// knows which records are in doubt. A cautious checkpoint is therefore saved before such a pull.
+// After a crash, that checkpoint causes the earlier owners to be compared again.
 func (f *Filler) note(w *filling, at *stage, cautious bool) {
 	p := progress{Of: at.of, Done: at.machine.Note(cautious)}
 	var err error
 	if at.heir != nil {
 		p.Promised = at.heir.Promised
-		err = w.to.Promises().TakeOver(&at.heir.Heir) // persist the doubts found so far
+		err = w.to.Promises().TakeOver(&at.heir.Heir) // persist which objects are in doubt so far
 	}
 	var text []byte
 	if err == nil {

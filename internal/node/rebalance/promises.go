@@ -26,9 +26,9 @@ func (h *heir) brought(id foci.ID, e *record.Entry) {
 	}
 }
 
-// given finishes a pull in the merge stage. If the old owner has made promises, given records the
-// objects that still differ. After a complete pull, those are the objects for which the old owner
-// lacks local records.
+// given finishes a pull in the merge stage. If the old owner has made compare-and-set promises, this
+// method records the objects that still differ. After a complete pull, those are the objects of
+// which the local backend has records that the old owner lacks.
 func (p *puller) given(ctx context.Context) error {
 	if p.promised.IsZero() {
 		return nil

@@ -76,7 +76,7 @@ func (p *puller) run(ctx context.Context) (moved int, err error) {
 	return int(p.moved.Load()), err
 }
 
-// differing invokes the callback found with batches of the cells whose sums differ.
+// differing invokes the callback with batches of the cells whose sums differ.
 func (p *puller) differing(ctx context.Context, found func(level int, cells []uint32) error) error {
 	cells, level, err := p.descend(ctx, descentInto(p.ranges))
 	for len(cells) > 0 && err == nil {
@@ -181,8 +181,8 @@ func (p *puller) bring(ctx context.Context, level int, cells []uint32) error {
 	return err
 }
 
-// lacking invokes the callback found, one page at a time, with the objects for which the source may
-// have records that are missing locally. If the parameter both is true, it also includes the objects
+// lacking invokes the callback, one page at a time, with the objects for which the source may have
+// records that are missing locally. If the argument named both is true, it also includes the objects
 // for which the source lacks records.
 func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bool, found func([]foci.ID)) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Level: uint8(level), Cells: cells, Set: p.set}

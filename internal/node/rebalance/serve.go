@@ -68,7 +68,7 @@ func part(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, r
 }
 
 // whole reads an object's log, starting at the given version. It stops before the first payload that
-// does not fit into the remaining room bytes.
+// does not fit. The room argument is the number of payload bytes that the response can still hold.
 func whole(b *store.Backend, id foci.ID, from foci.Version, room int) (wire.FetchReply, []byte, error) {
 	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: enoughHeads / foci.MaxMetaLen, MaxBytes: uint32(room)}, nil)
 	if err != nil {

@@ -111,7 +111,8 @@ func newOwn(b *store.Backend, dir string) *own {
 }
 
 // Add registers a backend that the node opened after startup, and reports it to the other nodes. If
-// lost is set, the directory replaces a lost directory, and the caller must claim it in the layout.
+// the lost argument is true, the directory replaces a lost directory, and the caller must record the
+// new directory's disk generation in the layout.
 func (r *Detector) Add(b *store.Backend, dir string, lost bool) {
 	o := newOwn(b, dir)
 	if o == nil {

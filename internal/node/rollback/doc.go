@@ -2,10 +2,10 @@
 // emptied, or restored from an older copy. Its replica could otherwise deny writes that it had
 // acknowledged.
 //
-// Storage nodes report to each other the disk generation (the Birth) and the log position of each
+// Storage nodes report to each other the disk generation ([foci.Birth]) and the log position of each
 // backend. Each node persists those reports in lives.json in its directory, and responds to a report
-// with the state that it had recorded earlier. A response that contradicts the local directory reveals
-// the loss. Package diskgen has the rules.
+// with the state that it had recorded earlier. A response that contradicts the local directory
+// reveals the loss. Package diskgen has the rules.
 //
 // Goroutines: [Detector.Run] acts on the verdicts. It starts one goroutine that reports to each other
 // storage node, one that writes the file, and one that watches for new log segments. Detector.mu

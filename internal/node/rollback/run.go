@@ -186,7 +186,7 @@ func (r *Detector) act(ctx context.Context, id foci.BackendID, o *own) {
 }
 
 // rebirth gives a lost directory a new disk generation. Otherwise the backend would join quorums at
-// the next start, before another node could contradict it.
+// the next start, before another node could report that the directory is lost.
 func (r *Detector) rebirth(id foci.BackendID, o *own) bool {
 	if err := o.Directory().Rebirth(); err != nil {
 		r.cfg.Log.Warn("cannot mark a backend as lost: it would count toward quorums at the next start", "backend", id.Short(), "err", err)

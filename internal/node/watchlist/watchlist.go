@@ -42,8 +42,8 @@ type Waiting struct {
 // New returns a Room that holds at most the given number of requests.
 func New(most int64) *Room { return &Room{slots: share.New(most), byID: map[foci.ID][]*Waiting{}} }
 
-// Enter registers a request that waits until the object has a transaction newer than the version in
-// after, or until the duration wait has passed. The callback answer is called exactly once, with the
+// Enter registers a request that waits until the object has a transaction newer than the given
+// version, or until the given duration has passed. The callback is called exactly once, with the
 // result or with an error.
 func (r *Room) Enter(who share.Who, id foci.ID, after foci.Version, wait time.Duration, answer func(newest foci.Version, err error)) *Waiting {
 	w := &Waiting{room: r, id: id, after: after, answer: answer}
