@@ -26,15 +26,16 @@ const (
 type cluster struct {
 	peer     *peer.Peer
 	patience time.Duration
-	extends  bool // extends reports whether progress restarts the timeout of a long record.
+	extends  bool // progress restarts the timeout of a record with a large payload
 }
 
 func of(c *client.Client, o *Options) *cluster {
 	return &cluster{peer: peerclient.Peer(c), patience: o.Patience, extends: o.defaultPatience}
 }
 
-// retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience.
-// f receives the number of earlier attempts. what describes the object for error messages.
+// retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience. f
+// receives the number of earlier attempts. The what function returns a description of the object
+// for error messages.
 func (c *cluster) retry(ctx context.Context, what func() string, f func(attempt int) error) error {
 	began := time.Now()
 	for n, pause := 0, firstPause; ; n, pause = n+1, min(2*pause, longestPause) {
@@ -110,8 +111,9 @@ func ask[A any, PA interface {
 	return a, body, nil
 }
 
-// fetch reads records of an object or chunk from one of groups or, if groups is nil, from the
-// nearest group that has them. It fails with NotFound if no group has the first record.
+// fetch reads records of an object or chunk from one of the given groups. If the list is nil, it
+// reads from the nearest group that has the records. It fails with NotFound if no group has the
+// first record.
 func (c *cluster) fetch(ctx context.Context, bucket string, scope wire.Scope, f wire.Fetch, groups []foci.Group) (*wire.FetchReply, []byte, error) {
 	cfg, err := c.peer.Config(bucket, f.ID, foci.One, c.peer.Now()+requestTimeout)
 	if err != nil {

@@ -13,12 +13,14 @@
 //  3. It compares them with the other owners' outlines (logs without payloads).
 //  4. If they differ, it reads the object record by record, each from an owner that has it.
 //
-// The chunks of a large object are read right after its head, not with their own token range. A
-// backup therefore cannot miss chunks that were written after their range was read.
+// The chunks of a large object are read together with the record that references them, not with
+// their own token range. A backup therefore cannot miss chunks that were written after their range
+// was read.
 //
 // # Goroutines
 //
-// Save and Restore work on several ranges or files in parallel, and return when all goroutines
-// have ended. Each file has its own goroutine. Locks guard only the lists of finished and
-// damaged files.
+// Save and Restore work on several ranges or files in parallel, and return when all goroutines have
+// ended. Each range or file has its own goroutine, which starts further goroutines to read chunks
+// or store records. Locks guard only the lists of finished and damaged files and the progress of a
+// restore.
 package backup

@@ -39,8 +39,8 @@ func newLoader(ctx context.Context, c *cluster) *loader {
 	return l
 }
 
-// store starts to store a record. A head waits for all earlier records, so that no reader sees
-// it without its chunks.
+// store starts to store a record. A record that references chunks waits until all earlier records
+// are stored, so that no reader sees the record without its chunks.
 func (l *loader) store(r *record.Record) error {
 	if r.Manifest {
 		l.storing.Wait()
@@ -93,8 +93,9 @@ func (l *loader) one(r *record.Record, payload *peer.Payload) error {
 	return err
 }
 
-// extendOnProgress lets a long record run past the deadline in cfg while it makes progress, or
-// is queued behind records that do. It returns the timeout for the operation.
+// extendOnProgress lets the write of a large record run past the deadline in cfg, as long as the
+// write makes progress or is queued behind writes that make progress. It returns the timeout for
+// the operation.
 func (c *cluster) extendOnProgress(cfg *quorum.Config, length uint32) peer.ProgressTimeout {
 	if !c.extends || length <= operation.LongPayload {
 		return peer.ProgressTimeout{}

@@ -16,8 +16,8 @@ type log struct {
 	whole   bool // the log is complete, and no other queried owner has more
 }
 
-// logs reads the logs of a non-empty prefix of ids, which must be ascending. The log of a chunk
-// is empty.
+// logs reads the logs of the first few of the given ids, at least one. The ids must be ascending.
+// The log of a chunk is empty.
 func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 	o := r.owners(ids[0].Prefix())
 	if n := slices.IndexFunc(ids, func(id foci.ID) bool { return id.Prefix() > o.tokenRange.Last }); n > 0 {
@@ -64,7 +64,7 @@ func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 	return all, nil
 }
 
-// compare marks a log as incomplete if another owner has records that it lacks.
+// compare marks a log as incomplete if another owner has records that the log lacks.
 func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 	for len(all) > 0 {
 		q := wire.Pull{Target: at, Part: wire.PullOutline}
@@ -95,8 +95,8 @@ func outlineOf(l *wire.FetchReply) []wire.FetchedEntry {
 	return l.Entries
 }
 
-// has reports whether l contains all entries of other. It returns false if exactly one of them
-// is empty, because the object may have been destroyed between the two responses.
+// has reports whether l contains all the given entries. It returns false if only one of the two
+// lists is empty, because the object may have been destroyed between the two responses.
 func (l *log) has(other []wire.FetchedEntry) bool {
 	if (len(other) == 0) != (len(l.records) == 0) {
 		return false

@@ -26,7 +26,7 @@ type listed struct {
 	in []foci.Group
 }
 
-// object writes an object's records one by one, starting at the version from. It handles objects
+// object writes an object's records one by one, starting at the given version. It handles objects
 // that have many records, and objects whose owners hold different records.
 //
 // If the object is replaced while it is read, compaction may drop records that have not been
@@ -50,8 +50,8 @@ func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error
 	}
 }
 
-// pass is one reading of an object's log. The pass ends at the record that was the newest at its
-// start, because an object may be written faster than it is read.
+// pass is one reading of an object's log. The pass ends at the record that was the newest when the
+// pass started, because an object may be written faster than it is read.
 type pass struct {
 	id   foci.ID
 	name foci.Name
@@ -73,8 +73,8 @@ func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
 		now, err = s.current(ctx, p.id, o.name)
 		p.name, p.newest = o.name, now.Newest
 		if err == nil && o.more {
-			// A late append may have been stored in this part just now. Later parts
-			// may hold records that were written after it, so list this part again.
+			// A delayed append may have arrived in this part after the part was listed. Later parts
+			// may hold records that were written after that append, so list this part again.
 			p.listings++
 			o, err = s.settled(ctx, p.id, p.from)
 		}
@@ -116,7 +116,8 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 	}
 }
 
-// current returns the newest base and the newest version that enough owners of an object hold.
+// current returns the newest base and the newest version that any of the queried owners of an
+// object holds.
 func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now record.ReplicaState, err error) {
 	o := s.owners(id.Prefix())
 	for i := range o.all {
@@ -165,7 +166,8 @@ func (s *saver) settled(ctx context.Context, id foci.ID, from foci.Version) (out
 	}
 }
 
-// end removes the entries after version last. more is whether the log continues after last.
+// end removes the entries after the given version. The more argument says whether the log continues
+// after that version.
 func (o *outline) end(last foci.Version, more bool) {
 	n := len(o.entries)
 	if n == 0 || o.more && o.entries[n-1].Version.Less(last) {
@@ -180,8 +182,8 @@ func (o *outline) alike(owners int) bool {
 	return !slices.ContainsFunc(o.entries, func(e listed) bool { return len(e.in) != owners })
 }
 
-// within reports whether before contains every entry of o. before may have more, because old
-// versions get dropped.
+// within reports whether an earlier outline contains every entry of o. The earlier outline may have
+// more entries, because old versions get dropped.
 func (o *outline) within(before *outline) bool {
 	rest := before.entries
 	for i := range o.entries {
@@ -249,7 +251,7 @@ func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.
 	return next, nil
 }
 
-// inRow reads consecutive records of an outline, starting at index at, from one group. It
+// inRow reads consecutive records of an outline, starting at the given index, from one group. It
 // returns as many as fit in one response.
 func (s *saver) inRow(ctx context.Context, id foci.ID, o *outline, at, attempt int) ([]record.Record, error) {
 	rest := o.entries[at:]

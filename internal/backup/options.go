@@ -16,8 +16,8 @@ type Options struct {
 	// FileBytes is the size at which a new backup file is started. An object is never split
 	// across files. The default is 1 GiB.
 	FileBytes int64
-	// Patience is how long a request is retried after temporary errors. The default is 2
-	// minutes. If Patience is not set, a restore also waits indefinitely for a long record that
+	// Patience is how long a request is retried after temporary errors. The default is 2 minutes.
+	// If Patience is not set, a restore also waits indefinitely for a large record whose transfer
 	// makes progress.
 	Patience time.Duration
 	// Progress is kept up to date if it is not nil.

@@ -45,7 +45,8 @@ type owners struct {
 	sets       [][]uint32 // for each owner, the sets of groups that it stores; see [layout.Snapshot.SharedSets]
 }
 
-// owners chooses owners for the range from prefix first up to the next change of ownership.
+// owners chooses owners for the range that starts at the given id prefix and ends at the next
+// change of ownership.
 func (r *reader) owners(first uint64) owners {
 	l := r.peer.Layout()
 	o := owners{epoch: l.Epoch, tokenRange: l.Ring.Alike(first)}
@@ -56,7 +57,8 @@ func (r *reader) owners(first uint64) owners {
 	return o
 }
 
-// enough chooses n−q+1 groups from each set of groups that stores buckets.
+// enough chooses n−q+1 groups from each set of groups that stores buckets, where n is the size of
+// the set and q is its quorum. See the package comment.
 func (r *reader) enough(l *layout.Snapshot, prefix uint64) (chosen []foci.Group) {
 	order := slices.Collect(l.Ring.Groups())
 	place := make(map[foci.Group]int, len(order))

@@ -59,10 +59,10 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 
 // finish ends a restore whose files are all loaded.
 //
-// A backup has the records of the parts of open S3 uploads, but not their chunks, which no object
-// names yet. finish removes these records, because completing such an upload would create an
-// unreadable object. The removal lowers the number of objects, so a repeated run must not check
-// that number again.
+// A backup has the records of the parts of open S3 uploads, but not their chunks, because no object
+// references those chunks yet. finish removes these records, because completing such an upload
+// would create an unreadable object. The removal lowers the number of objects, so a repeated run
+// must not check that number again.
 func (r *restoring) finish(ctx context.Context) error {
 	if !r.done.Counted {
 		if err := r.count(ctx); err != nil {

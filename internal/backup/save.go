@@ -192,7 +192,7 @@ func (s *saver) end(last uint64) error {
 	return nil
 }
 
-// some writes a non-empty prefix of ids and returns its length.
+// some writes the objects of the first few ids, at least one, and returns how many ids it handled.
 func (s *saver) some(ctx context.Context, ids []foci.ID) (int, error) {
 	var all []log
 	err := s.read(ctx, func() string { return "objects from " + hex(ids[0].Prefix()) + " on" }, func() (err error) {
@@ -220,7 +220,7 @@ func (s *saver) some(ctx context.Context, ids []foci.ID) (int, error) {
 	return len(all), nil
 }
 
-// divide starts a new file at prefix next if the current file is large enough.
+// divide starts a new file at the given id prefix if the current file is large enough.
 func (s *saver) divide(next uint64) error {
 	if s.file.Size() < s.of.FileBytes || next == s.last.Prefix() {
 		return nil

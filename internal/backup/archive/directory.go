@@ -31,7 +31,8 @@ func Clean(fs vfs.FS, dir string) ([]string, error) {
 	return names, nil
 }
 
-// Gaps returns the parts of within that no file covers. files must be sorted by range.
+// Gaps returns the parts of the given token range that no file covers. The files must be sorted by
+// range.
 func Gaps(files []File, within wire.TokenRange) (gaps []wire.TokenRange) {
 	next := within.First
 	for i := range files {

@@ -2,10 +2,10 @@
 // lists them. docs/internals/storage-format.md describes the format. Package backup moves the
 // data between these files and a cluster.
 //
-// A file holds the objects of its range in id order, each with its records in version order.
-// The chunks of a large object precede the first record that references them, regardless of
-// their own ids. [Writer] and [Reader] share the code that enforces this order, and both reject
-// a head without its chunks.
+// A file holds the objects of its range in id order, each with its records in version order. The
+// chunks of a large object precede the first record that references them, regardless of their own
+// ids. [Writer] and [Reader] share the code that enforces this order, and both reject a record that
+// references missing chunks.
 //
 // The package has no goroutines or locks. A Writer or Reader is not safe for concurrent use.
 package archive

@@ -63,7 +63,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendFrame encodes a frame without its payload and checksum; head appends its head.
+// appendFrame encodes a frame without its payload and checksum; the head function appends the
+// frame's head.
 func appendFrame(b []byte, kind byte, payload int, head func([]byte) []byte) []byte {
 	b = append(b[:0], kind, 0, 0, 0, 0, 0, 0, 0, 0)
 	b = head(b)

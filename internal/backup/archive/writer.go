@@ -87,7 +87,7 @@ func (w *Writer) Chunks(id foci.UploadID) int { return w.tally.held(id) }
 // Size is the number of bytes so far.
 func (w *Writer) Size() int64 { return w.size }
 
-// Finish completes the file, whose range ends at prefix last. It returns when the file is
+// Finish completes the file, whose range ends at the given id prefix. It returns when the file is
 // durable under its final name.
 func (w *Writer) Finish(last uint64) (File, error) {
 	w.tally.finish()

@@ -66,8 +66,8 @@ func (l *List) find(segment uint64, offset uint32) (int, bool) {
 	return slices.BinarySearchFunc(l.records, 0, func(r Record, _ int) int { return r.at(segment, offset) })
 }
 
-// Replace replaces the entries in the range [from, to) of a segment with bad. It returns the
-// records that were not listed before.
+// Replace replaces the entries in the range [from, to) of a segment with the given records. It
+// returns the records that were not listed before.
 func (l *List) Replace(segment uint64, from, to uint32, bad []Record) (added []Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,8 +99,9 @@ func (l *List) Repaired(segment uint64, offset uint32) {
 	}
 }
 
-// ForgetNameless removes the damaged ranges that have no known transaction. Call it after all
-// index rows have been checked, which proves that no row points into them.
+// ForgetNameless removes the damaged ranges that have no known transaction. Call it after all index
+// rows have been checked, because that check lists the transaction of every row that points into
+// such a range.
 func (l *List) ForgetNameless() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -79,8 +79,9 @@ func (*scheduler) Started()                                          {}
 func (*scheduler) MeasureCPU(pebble.CompactionGoroutineKind)         {}
 func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 
-// throttledFS limits the write rate of Pebble's compactions. An fsync of the log waits for
-// earlier writes to the disk, which could otherwise be tens of MiB. Use it as a pointer.
+// throttledFS limits the write rate of Pebble's compactions. An fsync of the log waits for earlier
+// writes to the same disk, and without the limit those writes could amount to tens of MiB. Use it
+// as a pointer.
 type throttledFS struct {
 	vfs.FS
 	rest func()

@@ -12,6 +12,7 @@ import (
 // ErrDamaged marks damage that affects only the index, and that a rebuild repairs.
 var ErrDamaged = errors.New("the index is damaged")
 
+// Damaged wraps err in a Corrupt error that matches [ErrDamaged]. It returns nil if err is nil.
 func Damaged(err error) error {
 	if err == nil {
 		return nil

@@ -9,9 +9,9 @@ import (
 )
 
 // idFilter identifies ids that have no object, so that the put of a new object needs no index
-// search. It is a list of in-memory Bloom filters. Each filter is twice as large as the previous
-// one. The size is capped at mostIDs, because the last filter may stay nearly empty. Ids are never
-// removed.
+// search. It is a list of in-memory Bloom filters. Each filter holds twice as many ids as the
+// previous one, up to mostIDs. The cap limits wasted memory, because the last filter may stay
+// nearly empty. Ids are never removed.
 //
 // Commits add their ids before the rows become visible. [Index.collectIDs] adds the ids that
 // existed at startup; until it finishes, the filter rules nothing out.

@@ -11,9 +11,9 @@ import (
 // maxForkBytes bounds what an index holds in memory while the disk is full.
 const maxForkBytes = 256 << 20
 
-// OpenFork opens a copy of the index whose changes stay in memory, for a backend with a full
-// disk. files belongs to an [Open] that is running concurrently. An unusable index is replaced
-// by an empty one.
+// OpenFork opens a copy of the index whose changes stay in memory, for a backend with a full disk.
+// The files argument is the file system of an [Open] call that is running concurrently. An unusable
+// index is replaced by an empty one.
 func OpenFork(o *Options, files *vfs.Waiting) (*Index, error) {
 	if _, err := o.FS.Stat(o.note()); err == nil {
 		return RebuildFork(o, files, errors.New("it was found to be damaged"))

@@ -59,9 +59,9 @@ type Range struct {
 // Keys calls yield for the keys in r, in order, from one snapshot of the index. The Listing is
 // valid only during the call, but its strings may be retained.
 //
-// For a common prefix, yield receives the first key. It returns Skip to pass over the rest of
-// the prefix with a single search, or Next to see the next key, for example because this key is
-// deleted.
+// For a common prefix, yield receives the first key. The yield function returns Skip to pass over
+// the rest of the prefix with a single search, or Next to see the next key, for example because
+// this key is deleted.
 func (x *Index) Keys(r Range, yield func(*Listing) Step) error {
 	lower, upper := keyBounds(r.Bucket, r.Prefix, r.After)
 	skip := len(nameKey(nil, r.Bucket, ""))
@@ -85,8 +85,8 @@ func (x *Index) Keys(r Range, yield func(*Listing) Step) error {
 	})
 }
 
-// Buckets calls yield, in order, for each bucket that sorts after above and has a name row,
-// until yield returns false. Each bucket costs one search.
+// Buckets calls yield, in order, for each bucket that sorts after the given name and has a name
+// row, until yield returns false. Each bucket costs one search.
 func (x *Index) Buckets(above string, yield func(bucket string) bool) error {
 	lower := []byte{rowName}
 	if above != "" {
@@ -99,8 +99,8 @@ func (x *Index) Buckets(above string, yield func(bucket string) bool) error {
 	})
 }
 
-// commonPrefix returns the common prefix of a key. If it equals last, the previous result, last
-// is returned.
+// commonPrefix returns the common prefix of a key. The last argument is the previous result, which
+// is reused if the two are equal.
 func commonPrefix(key, prefix, delimiter, last string) string {
 	if delimiter == "" {
 		return ""

@@ -20,8 +20,8 @@ type order struct {
 	runs [][]uint32 // neither a run nor this slice is ever changed, only replaced
 }
 
-// sorted returns sorted runs that contain at least the keys in arrived. keys and arrived must
-// come from the same snapshot of the table.
+// sorted returns sorted runs that contain at least the keys that the arrived argument lists. Both
+// arguments must come from the same snapshot of the table.
 func (o *order) sorted(keys []tableKey, arrived []uint32) [][]uint32 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -117,8 +117,9 @@ const (
 	longPage  = 64
 )
 
-// newWalk starts a walk over a snapshot of the rows below upper. It returns nil if the table has no
-// rows of that kind. The caller must hold Index.mu and must close the walk.
+// newWalk starts a walk over a snapshot of the rows of one kind, up to the exclusive bound upper.
+// It returns nil if the table has no rows of that kind. The caller must hold Index.mu and must
+// close the walk.
 func (t *table) newWalk(mu *sync.RWMutex, kind int, upper []byte) *walk {
 	if t == nil || len(t.kinds[kind].arrived) == 0 {
 		return nil

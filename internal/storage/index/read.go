@@ -85,8 +85,8 @@ func (x *Index) Version(id *foci.ID, v foci.Version) (p Placed, ok bool, err err
 	return p, err == nil, err
 }
 
-// Versions calls yield, in order, for an object's version rows starting at from, until yield
-// returns false.
+// Versions calls yield, in order, for an object's version rows starting at the given version, until
+// yield returns false.
 func (x *Index) Versions(id *foci.ID, from foci.Version, yield func(Placed) bool) error {
 	lower := versionKey(nil, id, from)
 	upper := append(append([]byte{}, lower[:1+keyLen]...), 0xff) // no version begins with 0xff
@@ -129,8 +129,8 @@ func (x *Index) Hint(g foci.Group, id *foci.ID) ([]byte, error) {
 	return x.get([]byte{}, hintKey(nil, g, id))
 }
 
-// Hints calls yield for the hints that sort after (g, after), ordered by group and id, until
-// yield returns false.
+// Hints calls yield for the hints that follow the given group and id, ordered by group and id,
+// until yield returns false.
 func (x *Index) Hints(g foci.Group, after *foci.ID, yield func(g foci.Group, id foci.ID, row []byte) bool) error {
 	return x.each(append(hintKey(nil, g, after), 0), []byte{rowHint + 1}, func(key, row []byte) (bool, error) {
 		g, id, ok := parseHintKey(key)

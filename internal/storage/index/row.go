@@ -61,8 +61,9 @@ func parseHintKey(b []byte) (g foci.Group, id foci.ID, ok bool) {
 	return foci.Group(binary.BigEndian.Uint32(b[1:])), id, true
 }
 
-// appendRest encodes the part of the id that is not in the key. If the name is shorter, it
-// stores the name instead, from which the id can be computed. n is empty for chunks.
+// appendRest encodes the part of the id that is not in the key. If the object's name is shorter
+// than that part, appendRest stores the name instead, from which the id can be computed. n is empty
+// for chunks.
 func appendRest(b []byte, id *foci.ID, n foci.Name) []byte {
 	length := len(n.Bucket) + 1 + len(n.Key)
 	if n == (foci.Name{}) || length >= idLen-keyLen {

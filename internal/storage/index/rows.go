@@ -47,7 +47,8 @@ func (r *Rows) Close() error {
 // when the disk is full. It fails with [ErrGone] if the index has failed.
 func (r *Rows) Commit() error { return r.x.commit(r) }
 
-// set adds a row. b is r.memory extended by the key, which ends at offset row, and the value.
+// set adds a row. b is r.memory with the key and the value appended, and the row argument is the
+// offset in b at which the value starts.
 func (r *Rows) set(row int, b []byte) error {
 	r.changes = append(r.changes, change{key: len(r.memory), row: row, end: len(b)})
 	r.memory = b

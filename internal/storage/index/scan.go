@@ -152,7 +152,7 @@ func (x *Index) Ascending() (*Ascending, error) {
 	return &Ascending{objects, versions}, nil
 }
 
-// Object is [Index.Object].
+// Object is like [Index.Object] but reads the snapshot.
 func (a *Ascending) Object(id *foci.ID) (s Summary, ok bool, err error) {
 	var buf [1 + keyLen]byte
 	key := objectKey(buf[:0], id)
@@ -162,7 +162,7 @@ func (a *Ascending) Object(id *foci.ID) (s Summary, ok bool, err error) {
 	return parseObject(id, a.objects.row)
 }
 
-// Versions is [Index.Versions].
+// Versions is like [Index.Versions] but reads the snapshot.
 func (a *Ascending) Versions(id *foci.ID, from foci.Version, yield func(Placed) bool) error {
 	var buf [1 + keyLen + 16]byte
 	key := versionKey(buf[:0], id, from)

@@ -144,8 +144,9 @@ func (x *Index) unmerged() bool {
 	return n >= maxUnmerged
 }
 
-// ingest atomically and durably adds a frozen table to Pebble. Atomicity matters: replay would
-// count rows without their cursor twice, and a cursor without its rows would lose them.
+// ingest atomically and durably adds a frozen table to Pebble. Atomicity matters. If rows were
+// stored without their cursor, replay would count their records twice. If a cursor were stored
+// without its rows, replay would skip their records.
 func (x *Index) ingest(t *table) error {
 	path := x.fs.PathJoin(x.dir, spillName)
 	if err := x.writeSpill(path, t); err != nil {

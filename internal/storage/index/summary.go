@@ -30,7 +30,7 @@ type Placed struct {
 // A state is the encoding that object rows and name rows share. Its first byte holds these
 // flags.
 const (
-	stateSole    = 1 << iota // the content is one record, whose entry and place follow
+	stateSole    = 1 << iota // the content is one record, whose entry and location follow
 	stateDerived             // the replica state is derived from that entry
 	stateNewest              // the newest version is that of the base
 	stateEntry               // the entry's version is that of the base
@@ -126,7 +126,7 @@ func (s *Summary) appendSet(b []byte) []byte {
 }
 
 // parseObject decodes the object row found for id. ok is false if the row belongs to another id
-// with the same key prefix, which a client can request on purpose.
+// with the same key prefix. A client can cause this on purpose by requesting a made-up id.
 func parseObject(id *foci.ID, row []byte) (s Summary, ok bool, err error) {
 	rest, named, b, ok := takeRest(row)
 	var key [1 + keyLen]byte

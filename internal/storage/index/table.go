@@ -159,8 +159,8 @@ func (t *table) keep(b []byte) []byte {
 	return kept
 }
 
-// spareTime is how long a spilled table's memory is kept for reuse. Growing a table takes as
-// long as filling it.
+// spareTime is how long a spilled table's memory is kept for reuse. Reuse matters because growing a
+// new table takes as long as filling it.
 const spareTime = 5 * time.Second
 
 // keep saves t as the next active table, for up to spareTime.

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// MaxWatermarks bounds the number of watermark ranges. It leaves ample room for a backend's
-// ring points before and after layout changes.
+// MaxWatermarks bounds the number of watermark ranges. It leaves ample room for one range per token
+// that the backend has on the ring, before and after layout changes.
 const MaxWatermarks = 1 << 16
 
 // WatermarkRange is the watermark of the ids whose prefixes are From..To, inclusive.

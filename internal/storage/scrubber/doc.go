@@ -7,8 +7,8 @@
 // rebuilds the index.
 //
 // One step reads about 1 MiB of the log or checks about a thousand rows. A log step evicts the
-// pages that it loaded into the page cache. The position is saved every few minutes; if that
-// file is lost, the pass restarts.
+// pages that it loaded into the page cache. The position is saved to a file every few minutes; if
+// that file is lost, the pass restarts.
 //
 // A Scrubber runs one goroutine from Start to Stop. Scrubber.mu is held briefly, and no other
 // lock is taken under it.

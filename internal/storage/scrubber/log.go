@@ -87,8 +87,8 @@ func (s *Scrubber) acquire(number uint64) (*segment.Reading, error) {
 	return s.cfg.Files.Acquire(number)
 }
 
-// read verifies records up to offset length or the step limit. It leaves p.at at the start of
-// the next step.
+// read verifies records until it reaches the given offset or the step limit. It leaves p.at at the
+// start of the next step.
 func (p *part) read(length uint32) {
 	var err error
 	if p.file, err = p.s.acquire(p.number); err == nil {
@@ -205,7 +205,7 @@ func (s *Scrubber) dropped(id *foci.ID, e *record.Entry, at segment.Loc) bool {
 	return dropped || err != nil
 }
 
-// row is the row of a transaction.
+// row looks up a transaction in the index.
 func (s *Scrubber) row(id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
 	x := s.cfg.Index()
 	sum, found, err := x.Object(id)

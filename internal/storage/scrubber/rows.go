@@ -21,7 +21,7 @@ type row struct {
 	index.Placed
 }
 
-// checkRows verifies that the rows starting at from point to the right records.
+// checkRows verifies that the rows from the given cursor on point to the right records.
 func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outcome) {
 	rows, to, more, err := s.rows(from)
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outc
 	return to, scrub.Outcome{Cost: int64(len(rows)) * lookCost, Last: !more}
 }
 
-// rows returns the rows starting at the cursor from, and the cursor for the next step.
+// rows returns the rows starting at the given cursor, and the cursor for the next step.
 func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more bool, err error) {
 	x := s.cfg.Index()
 	add := func(id *foci.ID, p *index.Placed) bool {

@@ -15,7 +15,8 @@ type Batch struct {
 	parts   [][]byte // slices of buf and of the foreign payloads, set during a write
 }
 
-// foreign is a payload that is written after the first `after` bytes of buf.
+// foreign is a payload that stays in the caller's memory. The field after is the offset in
+// Batch.buf at which the payload belongs.
 type foreign struct {
 	after   int
 	payload []byte
@@ -69,9 +70,9 @@ func (b *Batch) End() Pos { return Pos{Segment: b.header.Number, Offset: b.pos} 
 // Empty reports whether nothing has been appended.
 func (b *Batch) Empty() bool { return b.pos == b.start }
 
-// bulkPayload is the size above which a payload bypasses the page cache. Such payloads would
-// evict the index and small objects, and allocating their pages costs more than writing them.
-// For smaller payloads, one disk read costs more than the pages do.
+// bulkPayload is the size above which a payload bypasses the page cache. Such payloads would evict
+// the index and small objects, and allocating their pages costs more than writing them. Smaller
+// payloads are cached, because reading one from the disk costs more than allocating its pages.
 const bulkPayload = 256 << 10
 
 // bulk reports whether most of the batch consists of payloads above bulkPayload.

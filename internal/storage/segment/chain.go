@@ -235,17 +235,17 @@ func (c *Chain) Newest() uint64 { return c.list.newest().Number }
 // new segment before they become visible, because an fsync proves nothing about bytes whose
 // earlier fsync failed.
 type Tail struct {
-	Proven uint32 // sealed length of the newest segment
+	Proven uint32 // the newest segment is known to be synced up to this offset
 	Whole  []Loc  // complete records after Proven
 }
 
-// Replay calls fn, in order, for every record at or after from that is known to be synced, and
-// returns the tail. fn must not retain any part of h.
+// Replay calls fn, in order, for every record that is known to be synced, starting at the given
+// position. It returns the tail. fn must not retain any part of h.
 //
-// For damage in synced data, Replay calls bad with the range that has no valid record, and
-// continues after it. It fails with Corrupt if from is beyond the end of the log. It fails with
-// [ErrRemoved] if the segment of from has been removed, which means that the caller's state
-// predates the removal.
+// For damage in synced data, Replay calls the bad function with the range that has no valid record,
+// and continues after that range. It fails with Corrupt if the start position is beyond the end of
+// the log. It fails with [ErrRemoved] if the segment of the start position has been removed, which
+// means that the caller's state predates the removal.
 func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, bad func(segment uint64, from, to uint32) error) (Tail, error) {
 	if from.Segment == 0 {
 		from = c.begin()

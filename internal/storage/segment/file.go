@@ -63,8 +63,8 @@ type Lender interface {
 // does not match loc is Corrupt.
 func (s *File) Read(loc Loc) (*Head, error) { return s.ReadLent(loc, nil) }
 
-// ReadLent is like Read but borrows the record's memory from a Lender. If from is nil, it
-// allocates.
+// ReadLent is like Read but borrows the record's memory from a Lender. If the Lender is nil,
+// ReadLent allocates the memory.
 func (s *File) ReadLent(loc Loc, from Lender) (*Head, error) {
 	h, b, err := s.head(loc, loc.Length, from)
 	if err != nil {
@@ -136,7 +136,7 @@ func (s *File) AppendRange(dst []byte, h *Head, off, n uint32) ([]byte, error) {
 // that appending many small payloads does not copy b for each of them.
 func grow(b []byte, n int) []byte { return slices.Grow(b, n)[:len(b)+n] }
 
-// verify checks b, which holds whole payload blocks starting at block number first.
+// verify checks b, which holds whole payload blocks starting at the given block number.
 func (s *File) verify(h *Head, b []byte, first uint32) error {
 	if !h.intact(b, first) {
 		return s.damaged(h.Offset, "its payload does not match its checksum")

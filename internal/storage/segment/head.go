@@ -23,8 +23,8 @@ func (h *Head) Loc(segment uint64) Loc {
 
 func (h *Head) end() uint32 { return h.Loc(0).end() }
 
-// intact reports whether b matches its checksums. b holds whole payload blocks starting at
-// block number first.
+// intact reports whether b matches its checksums. b holds whole payload blocks starting at the
+// given block number.
 func (h *Head) intact(b []byte, first uint32) bool {
 	if len(h.crcs) == 0 {
 		return len(b) == 0 || record.ContentHash(h.Op, h.Manifest, h.Meta, b) == h.Hash
@@ -56,10 +56,10 @@ func (g *Header) magic() []byte {
 	return binary.LittleEndian.AppendUint32(nil, g.Salt)
 }
 
-// parseHead decodes the head at the start of b, which was read at offset. ok is false unless
-// the head is complete and valid. It builds no error, because a search after damage calls it
-// for every candidate position. Meta and Extension alias b. Name, and an id derived from it,
-// are set only if names is true.
+// parseHead decodes the head at the start of b, which was read at offset. ok is false unless the
+// head is complete and valid. It builds no error, because a search after damage calls it for every
+// candidate position. Meta and Extension alias b. Name, and an id derived from Name, are set only
+// if the names argument is true.
 func (g *Header) parseHead(b []byte, offset uint32, names bool) (h Head, ok bool) {
 	if g.Format < 3 {
 		return g.parseOldHead(b, offset, names)

@@ -23,11 +23,11 @@ type Header struct {
 	Number  uint64 // from 1
 	Prev    uint64 // always Number-1, because the newest segment is never removed; 0 for the first segment
 	PrevLen uint32 // sealed length of Prev; later bytes were never acknowledged
-	Synced  uint32 // this segment was synced up to here before it got its name
+	Synced  uint32 // offset up to which this segment was synced before it was renamed to its final name
 }
 
-// NewHeader is the header of the segment that follows prev, whose valid bytes
-// end at prevLen.
+// NewHeader returns the header of the segment that follows segment number prev. prevLen is the
+// sealed length of that previous segment.
 func NewHeader(backend foci.BackendID, prev uint64, prevLen uint32) Header {
 	var salt [4]byte
 	_, _ = rand.Read(salt[:]) // never fails

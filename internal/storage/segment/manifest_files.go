@@ -86,9 +86,10 @@ func (m *Manifest) Add(number uint64, sealed uint32) error {
 	})
 }
 
-// MarkRemoving records that a segment is no longer needed, so that later starts do not replay
-// it. dropped describes any history that is dropped with the segment. The newest segment cannot
-// be removed, which ensures that segment n always seals segment n-1.
+// MarkRemoving records that a segment is no longer needed, so that later starts do not replay it.
+// The dropped argument describes any history that is dropped with the segment. The newest segment
+// cannot be removed, which ensures that the header of a new segment n always holds the sealed
+// length of segment n-1.
 func (m *Manifest) MarkRemoving(number uint64, dropped ...Horizon) error {
 	return m.changes(dropped, func(l []Entry) ([]Entry, error) {
 		i, ok := find(l, number)

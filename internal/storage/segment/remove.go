@@ -11,12 +11,12 @@ import (
 // ErrRemoved is returned for a position in a segment that compaction has removed.
 var ErrRemoved = errors.New("the segment was removed by compaction")
 
-// Remove deletes a segment, durably, when it has no readers any more. It waits for
-// them, or fails with Closed once stop is closed. Afterwards Acquire fails with
-// [ErrRemoved].
+// Remove deletes a segment, durably, when it has no readers any more. It waits for the readers, or
+// fails with Closed once the stop channel is closed. Afterwards Acquire fails with [ErrRemoved].
 //
-// The caller must have marked the segment as being removed. No index row may point into it, and
-// every reader that saw such a row must already have acquired or pinned the segment.
+// The caller must have marked the segment as being removed. No index row may point into the
+// segment. A reader that saw such a row earlier, but has not yet acquired or pinned the segment,
+// gets ErrRemoved and must look the record up again.
 func (c *Files) Remove(number uint64, stop <-chan struct{}) error {
 	for {
 		idle, file, err := c.retire(number)
@@ -75,11 +75,12 @@ func (c *Files) unlink(number uint64) error {
 // Done on the result. To read the segment, use a separate Reading from Acquire.
 func (c *Files) Pin(number uint64) (*Reading, error) { return c.enter(number) }
 
-// Walk calls fn for the head of each record between from and end. end must be the sealed length
-// or a record boundary. fn must not retain any part of h.
+// Walk calls fn for the head of each record in the offset range [from, end). The end offset must be
+// the sealed length or a record boundary. fn must not retain any part of h.
 //
-// For a range without a valid record, Walk calls bad and continues after the range. It stops
-// with the error that bad returns, or with Corrupt if bad is nil.
+// For a range without a valid record, Walk calls the bad function and continues after the range. If
+// that function returns an error, Walk stops with the error. If the function is nil, Walk stops
+// with Corrupt.
 func (s *File) Walk(from, end uint32, fn func(h *Head, loc Loc) error, bad func(from, to uint32) error) error {
 	info, err := s.f.Stat()
 	if err != nil {

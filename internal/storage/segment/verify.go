@@ -31,8 +31,8 @@ func (s *File) ReadAhead(h *Head, off, n uint32) {
 // DropCache drops a range from the page cache.
 func (s *File) DropCache(from, to uint32) { vfs.DropCache(s.f, int64(from), int64(to)-int64(from)) }
 
-// Time measures how long the disk takes to read the bytes from a position on. It reads
-// fewer at the end of the file.
+// Time measures how long the disk takes to fill buf from the given offset, after evicting that
+// range from the page cache. It reads fewer bytes at the end of the file.
 func (s *File) Time(at uint32, buf []byte) (n int, took time.Duration, err error) {
 	s.DropCache(at, at+uint32(len(buf)))
 	began := time.Now()

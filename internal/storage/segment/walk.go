@@ -59,7 +59,8 @@ func (w *walker) read(at, n uint32) ([]byte, error) {
 	return b[:min(int(n), len(b))], err
 }
 
-// peek returns the buffered bytes from offset at: at least n, or fewer at the end of the file.
+// peek returns the buffered bytes that start at the given offset. It returns at least n bytes,
+// except at the end of the file.
 func (w *walker) peek(at, n uint32) ([]byte, error) {
 	if at < w.base || at+n > w.base+uint32(len(w.buf)) && w.base+uint32(len(w.buf)) < w.size {
 		if w.buf == nil {
@@ -77,8 +78,8 @@ func (w *walker) peek(at, n uint32) ([]byte, error) {
 	return w.buf[at-w.base:], nil
 }
 
-// all calls fn for every record up to the end, and calls bad for each damaged range between
-// records.
+// all calls fn for every record up to the end, and calls the bad function for each damaged range
+// between records.
 func (w *walker) all(fn func(h *Head, loc Loc) error, bad func(from, to uint32) error) error {
 	number := w.file.header.Number
 	for {
@@ -106,8 +107,8 @@ func (w *walker) all(fn func(h *Head, loc Loc) error, bad func(from, to uint32) 
 	}
 }
 
-// search moves to the first valid head at or after at, even beyond w.end, and reports whether
-// it found one. It may read the rest of the file.
+// search moves to the first valid head at or after the given offset, even beyond w.end, and reports
+// whether it found one. It may read the rest of the file.
 func (w *walker) search(at uint32) bool {
 	magic := w.file.header.magic()
 	for at < w.size && w.err == nil {
@@ -139,8 +140,8 @@ func (w *walker) search(at uint32) bool {
 	return false
 }
 
-// laterClaim returns the highest synced offset stored in any record after the first damaged
-// one. It reads the rest of the file, which is non-empty only after a crash.
+// laterClaim returns the highest synced offset stored in any record after the first damaged record.
+// It reads the rest of the file; a cleanly closed, intact segment has nothing there.
 func (w *walker) laterClaim() (uint32, error) {
 	claim, end := uint32(0), w.at
 	for at := end; w.search(at); at = w.at + 1 {
@@ -150,7 +151,7 @@ func (w *walker) laterClaim() (uint32, error) {
 	return claim, w.err
 }
 
-// wholeFrom returns the records starting at offset proven, up to the first record whose payload
+// wholeFrom returns the records starting at the given offset, up to the first record whose payload
 // fails its checksums. The file may be truncated or torn at any point.
 func (w *walker) wholeFrom(proven uint32) ([]Loc, error) {
 	var whole []Loc

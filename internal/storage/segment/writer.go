@@ -15,7 +15,7 @@ type Writer struct {
 	file   vfs.File
 	pos    uint32 // offset up to which data is written
 	synced uint32 // offset up to which data is fsynced
-	zeros  uint32 // the file has zeros between pos and here
+	zeros  uint32 // the file holds zeros from pos up to this offset
 	direct vfs.Direct
 }
 
@@ -26,9 +26,9 @@ type SyncError struct{ Err error }
 func (e *SyncError) Error() string { return "fsync failed: " + e.Err.Error() }
 func (e *SyncError) Unwrap() error { return e.Err }
 
-// Create makes the segment that h describes, with first as its first records.
-// The segment gets its name only when they are durable, so that a named segment
-// always has a whole header. Create fails when the segment exists.
+// Create creates the segment that h describes and writes the given batch to it. The file is renamed
+// to its final name only when the header and the batch are durable, so a segment always has a
+// complete header. Create fails when the segment exists.
 func Create(fs vfs.FS, dir string, h Header, first *Batch) (*Writer, error) {
 	h.Synced = first.pos
 	tmp := fs.PathJoin(dir, fileName(h.Number)+".tmp")

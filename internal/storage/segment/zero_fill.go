@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// Bounds on the zeros that Ahead writes at a time. Within the bounds, it writes as many
+	// Bounds on the zeros that Ahead writes at a time. Within the bounds, Ahead writes as many
 	// bytes as the segment already has. Each extension costs one slow sync.
 	leastZeros = 256 << 10
 	mostZeros  = 1 << 20
@@ -19,10 +19,11 @@ const (
 
 var zeros [mostZeros]byte
 
-// Ahead fills the space for the next short batches with zeros, up to offset limit. Those
-// batches then overwrite allocated blocks, so their syncs do not have to write the file
-// system's journal. Call Ahead before [Writer.Write]. It does nothing for a long batch. It
-// ignores errors such as a full disk, which the write of the batch reports.
+// Ahead fills the space for the next short batches with zeros, without passing the offset that
+// limit gives. Those batches then overwrite allocated blocks, so their syncs do not have to write
+// the file system's journal. Call Ahead before [Writer.Write]. It does nothing for a batch that
+// exceeds shortBatch or has a payload above copyLimit. It ignores errors such as a full disk, which
+// the write of the batch reports.
 func (w *Writer) Ahead(b *Batch, limit int64) {
 	n := min(limit-int64(b.pos), max(int64(b.pos), leastZeros), mostZeros)
 	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.foreign) > 0 || n <= 0 {

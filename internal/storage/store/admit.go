@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// admit validates one item in log order, and either adds it to the batch or answers its caller.
+// admit validates one item in log order, and either adds the item to the batch or calls the item's
+// done callback.
 func (c *committer) admit(batch *commitBatch, it *item) {
 	switch {
 	case it.erase:
@@ -77,7 +78,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) error {
 	c.b.promises.addEvidence(s)
 	err := object.Admit(s, replicaState.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
-	if err == nil { // replay skips this check, because compaction can move a base behind its appends
+	if err == nil { // replay skips this check: compaction can move a base record after its appends in the log
 		err = object.Fits(replicaState, &s.Record.Entry)
 	}
 	if err == nil {
@@ -103,8 +104,8 @@ func (c *committer) open(it *item, id *foci.ID) *pendingObject {
 	return o
 }
 
-// relocate adds a compaction copy or drop to the batch. It does nothing if the record is no
-// longer at the location where compaction found it.
+// relocate adds a compaction copy or drop to the batch. If the record has left the location where
+// compaction found it, relocate changes nothing and reports a duplicate.
 func (c *committer) relocate(batch *commitBatch, it *item) {
 	r := &it.rec.Record
 	o := c.open(it, &r.ID)

@@ -26,7 +26,7 @@ type commitBatch struct {
 	live       []segmentLive    // new live counts of the segments that the batch changes
 	changes    []digest.Change  // changes to the digest sums
 	erases     bool             // the batch erases objects
-	forgets    bool             // an erased object is not a tombstone covered by the watermark
+	forgets    bool             // the batch erases an object other than a lone tombstone that the watermark covers
 	watermarks index.Watermarks // the watermarks after this batch
 	epoch      foci.Epoch
 
@@ -77,9 +77,9 @@ func (batch *commitBatch) release() {
 	batch.items, batch.taken, batch.again = batch.items[:0], batch.taken[:0], batch.again[:0]
 }
 
-// pace waits until the callers of the previous batch have been answered, unless at least as
-// many records are already queued. Without this wait, sequential writers split into two
-// alternating groups, which halves the records per fsync.
+// pace waits until the callers of the previous batch have been answered, unless the queue already
+// holds at least as many records as that batch had. Without this wait, sequential writers split
+// into two alternating groups, which halves the records per fsync.
 func (c *committer) pace() {
 	for c.moving() > 0 && c.b.queue.ready() < c.last {
 		c.reclaim(<-c.back)

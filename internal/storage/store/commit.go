@@ -13,7 +13,7 @@ import (
 
 const (
 	movingBatches     = 3 // one being written, one waiting for the index, one being applied
-	rememberedBatches = 5 // applied batches that stay in the plan, because a caller's lookup may predate them
+	rememberedBatches = 5 // applied batches that stay in the plan, because a queued item's cached row may predate them
 )
 
 // committer writes the log. The worker that holds turn has exclusive use of all fields except
@@ -42,7 +42,7 @@ type committer struct {
 	watermarks index.Watermarks // watermarks after the last batch, whether or not that batch is visible yet
 	epoch      foci.Epoch
 	adopted    seal
-	unsure     bool // records have been written since the last mark
+	unsure     bool // records have been written that no later Mark record proves to be synced
 
 	entries entries // has a lock of its own
 }
@@ -103,7 +103,7 @@ func (c *committer) commit(batch *commitBatch) bool {
 	if err == nil && batch.forgets {
 		err = c.noteErased(batch)
 	}
-	if err == nil && !c.log.Empty() { // dropped records are not in the log
+	if err == nil && !c.log.Empty() { // drops and promises write nothing to the log
 		err = c.write(batch)
 		c.unsure = true
 	}
@@ -252,8 +252,8 @@ func (c *committer) broken(err error) error {
 	return e
 }
 
-// fail rejects all items of a batch that could not be committed, and discards the plan. It
-// answers the callers before it waits for earlier batches, because those may be blocked on disk
+// fail rejects all items of a batch that could not be committed, and discards the plan. It answers
+// the callers before it waits for earlier batches, because those batches may be waiting for disk
 // space.
 func (c *committer) fail(batch *commitBatch, err error) {
 	refused := batch.taken
@@ -279,8 +279,9 @@ func (b *Backend) refuse(items []item, err error) {
 	}
 }
 
-// mark writes the last record of a clean shutdown and closes the log. The mark proves that all
-// earlier records were synced, so recovery does not mistake damage to them for a torn write.
+// mark writes a [segment.Mark] record as the last record of a clean shutdown, and closes the log.
+// The Mark record proves that all earlier records were synced, so recovery does not mistake damage
+// to them for a torn write.
 func (c *committer) mark() {
 	if c.created != nil {
 		_ = c.created.Close() // the segment is empty

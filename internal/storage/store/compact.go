@@ -17,7 +17,7 @@ type sweep struct {
 	sealed       uint32
 	file         *segment.Reading
 	classifier   classifier
-	dispositions []disposition // outcome of each record in log order, one byte each
+	dispositions []disposition // what to do with each record, in log order; one byte each
 	record       int           // index of the record that walk is visiting
 
 	keep    uint64 // bytes of the records that must be rewritten, including control records
@@ -28,7 +28,7 @@ type sweep struct {
 	// The kinds of control records that the segment has:
 	epoch, watermark bool
 	hints            map[Hint]bool
-	settled          bool // no Unhint record was rewritten for a deleted hint, because no older segment can contain the hint
+	settled          bool // the sweep omitted an Unhint record, so the hint's deletion must be flushed to the index
 
 	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
 	// extend the backend's retention during the sweep.
@@ -64,7 +64,8 @@ func (k *compactor) compact(s compaction.Segment) error {
 }
 
 // finish removes a segment whose live records have been copied. The manifest already marks the
-// segment as being removed, so after an error resume or the next start completes the removal.
+// segment as being removed, so after an error, [compactor.resume] or the next start completes the
+// removal.
 func (w *sweep) finish() error {
 	if w.drops {
 		file, err := w.k.b.files.Acquire(w.number)
@@ -115,8 +116,8 @@ func (w *sweep) copyAll(s compaction.Segment) error {
 	return errors.Join(err, w.k.flight.wait())
 }
 
-// copy rewrites a record at the end of the log if the index still points at it. The whole
-// record is verified first.
+// copy rewrites a record at the end of the log if the index still points at the record. It verifies
+// the record's head and payload first.
 func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	if h.Kind != segment.Object {
 		return nil

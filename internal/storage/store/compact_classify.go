@@ -15,7 +15,7 @@ const (
 	unknown disposition = iota // not classified yet
 	dead                       // no index row points to the record
 	copied                     // the record is current content or retained history
-	waits                      // the record is copied only because an older record of its object still exists
+	waits                      // the record is expired history, but is copied because an older record of its object still exists
 	dropped                    // the record is history beyond the retention
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// carryControl carries the segment's control records: it rewrites those that are still needed
-// (hints, the epoch and watermarks) at the end of the log.
+// carryControl rewrites the segment's control records (hints, the epoch and watermarks) at the end
+// of the log, if they are still needed. This file calls such a rewrite "carrying" the record.
 func (w *sweep) carryControl() error {
 	if !w.control {
 		return nil
@@ -53,9 +53,10 @@ func (w *sweep) first(h *segment.Head) bool {
 	return true
 }
 
-// carries returns the bytes needed to carry a control record. If these bytes were not counted,
-// a segment of control records would look like pure garbage, and so would its copy. The epoch
-// and the watermarks are counted once per segment.
+// carries returns the bytes needed to carry a control record. If these bytes were not counted, a
+// segment of control records would look like pure garbage. So would the segment that receives the
+// copies, and compaction would rewrite them endlessly. The epoch and the watermarks are counted
+// once per segment.
 func (w *sweep) carries(h *segment.Head, loc segment.Loc) (bytes uint64, err error) {
 	switch h.Kind {
 	case segment.Epoch:
@@ -185,7 +186,8 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 }
 
 // forgetRemoving completes the segment removals that a crash or shutdown interrupted. These
-// segments were not replayed. Any row that still points into one belongs to a dropped record.
+// segments were not replayed. Any row that still points into such a segment belongs to a dropped
+// record.
 func (r *replayer) forgetRemoving(m *segment.Manifest, fs vfs.FS) error {
 	for _, s := range m.Entries() {
 		if s.State != segment.Removing {

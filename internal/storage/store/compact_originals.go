@@ -17,9 +17,9 @@ const (
 	maxCopiedBytes = 4 << 20
 )
 
-// originals tracks the segments that may still hold records that were copied elsewhere, because
-// a compaction was abandoned or a record was repaired. If such a copy is dropped later, no row
-// refers to the original, but an index rebuild would restore it. While any such segment exists,
+// originals tracks the segments that may still hold records that were copied elsewhere, because a
+// compaction was abandoned or a record was repaired. If such a copy is dropped later, no row refers
+// to the original, but an index rebuild would restore the original. While any such segment exists,
 // a tombstone therefore cannot be assumed to be its object's only record.
 type originals struct {
 	b        *Backend

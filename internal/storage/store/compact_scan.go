@@ -69,8 +69,8 @@ func (w *sweep) drop() error {
 	return errors.Join(err, w.k.flight.wait())
 }
 
-// except returns the dispositions f, which a walk may skip. It returns nil if the argument none is
-// true.
+// except returns the dispositions f, which a walk may skip. It returns nil, so that the walk skips
+// nothing, if the first argument is true.
 func except(none bool, f ...disposition) []disposition {
 	if none {
 		return nil
@@ -78,7 +78,8 @@ func except(none bool, f ...disposition) []disposition {
 	return f
 }
 
-// walk calls fn for each record of the segment whose disposition is not in but.
+// walk calls fn for each record of the segment, except for records that have one of the listed
+// dispositions.
 func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...disposition) error {
 	w.record = -1
 	return w.file.Walk(segment.HeaderSize, w.sealed, func(h *segment.Head, loc segment.Loc) error {
@@ -106,9 +107,9 @@ const (
 	headsAtATime = 1 << 8
 )
 
-// walkByID is like walk but passes object records to fn in batches sorted by id. Neighboring
-// ids share index blocks, and reading a block costs more than all other work on a record. If
-// each is not nil, it first receives every record in log order.
+// walkByID is like walk but passes object records to fn in batches sorted by id. Neighboring ids
+// share index blocks, and reading a block costs more than all other work on a record. The optional
+// callback named each receives every record first, in log order.
 func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segment.Loc) error, but ...disposition) error {
 	var all []headAt
 	sorted := func() error {
@@ -143,7 +144,8 @@ func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segmen
 	return sorted()
 }
 
-// some calls fn for each record in all, which must be sorted by id.
+// some opens an index snapshot and calls fn for each of the given records, which must be sorted by
+// id.
 func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
 	if w.classifier.ids, err = w.k.b.inOrder(); err != nil {
 		return err
@@ -174,7 +176,7 @@ func (o *inOrder) look(id *foci.ID) (s sighting, err error) {
 	return s, err
 }
 
-// placeOf is [Backend.placeOf].
+// placeOf is like [Backend.placeOf] but reads the snapshot.
 func (o *inOrder) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
 	if seen, err = o.look(id); err == nil {
 		p, found, err = o.placeIn(&seen.sum, id, v)
@@ -204,5 +206,6 @@ func (w *sweep) look() error {
 	return nil
 }
 
-// lookCost is the number of bytes that an index lookup is charged, to account for its CPU time.
+// lookCost is the number of bytes that the rate limiter charges for an index lookup, to account for
+// the lookup's CPU time.
 const lookCost = 512

@@ -82,8 +82,8 @@ type pace struct {
 // of compaction as well as its I/O.
 const busyRest = 7
 
-// wait sleeps until the given number of bytes may be copied. It returns false if stop is
-// closed.
+// wait sleeps until the given number of bytes may be copied. It returns false if the stop channel
+// is closed meanwhile.
 func (p *pace) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
 	rate := p.rate.Load()
 	if rate < 0 || p.urgent {

@@ -200,8 +200,9 @@ func (k *compactor) all() error {
 	}
 }
 
-// attempt runs work on a segment. It returns shutdown and temporary errors. After any other
-// error, such as a read error, it marks the segment as skipped and returns nil.
+// attempt calls the work function, which processes the given segment. It returns shutdown and
+// temporary errors. After any other error, such as a read error, it marks the segment as skipped
+// and returns nil.
 func (k *compactor) attempt(number uint64, work func() error) error {
 	k.note(func(c *CompactionStats) { c.Running = number })
 	k.pace.resume()

@@ -28,7 +28,7 @@ type Content struct {
 	head  *segment.Head  // head of the current part; nil until it is read
 	block []byte         // verified bytes that come next
 	sum   uint32         // checksum of the block that was loaded last
-	known bool           // sum covers exactly the bytes that ReadAt returned last
+	known bool           // the field sum covers exactly the bytes that ReadAt returned last
 	spare *buffer.Buffer // memory of block
 }
 
@@ -107,8 +107,8 @@ func (c *Content) all(dst []byte) ([]byte, error) {
 	return dst, err
 }
 
-// next reads and verifies the next block, directly into p if p is long enough. It returns io.EOF
-// after the last block.
+// next reads and verifies the next block. It reads directly into p if p is long enough. It returns
+// io.EOF after the last block.
 func (c *Content) next(p []byte) error {
 	if c.part >= len(c.parts) {
 		return io.EOF

@@ -36,10 +36,10 @@ func (b *Backend) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 // commit writes all ranges to the index.
 const maxRaised = 16
 
-// raised returns the prefix range whose watermark must rise before the tombstones are
-// destroyed. A raise restarts the repairs of old records in its range, so the range normally
-// spans only the given ids, which the collector picks close together. Once there are maxRaised
-// ranges, it spans all ids, which merges the ranges that have older watermarks.
+// raised returns the prefix range whose watermark must rise before the tombstones are destroyed. A
+// raise restarts the repairs of old records in its range, so the range normally spans only the
+// given ids, which the garbage collector picks close together. Once there are maxRaised watermark
+// ranges, the result spans all ids, which merges the ranges that have older watermarks.
 func (b *Backend) raised(ids []foci.ID) (from, to uint64) {
 	if len(b.watermarks.Load().Ranges()) >= maxRaised {
 		return 0, math.MaxUint64
@@ -51,10 +51,10 @@ func (b *Backend) raised(ids []foci.ID) (from, to uint64) {
 	return from, to
 }
 
-// Destroy deletes tombstones. It first raises the watermark of their range to the newest
-// tombstone, so that a late repair cannot bring back deleted data. gone reports which objects
-// no longer exist; an object that has received another record is kept. If the index is rebuilt,
-// a destroyed tombstone reappears until compaction removes its segment.
+// Destroy deletes tombstones. It first raises the watermark of their id range to the version of the
+// newest tombstone, so that a late repair cannot bring back deleted data. gone reports which
+// objects no longer exist; an object that has received another record is kept. If the index is
+// rebuilt, a destroyed tombstone reappears until compaction removes its segment.
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Closed.
 func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {

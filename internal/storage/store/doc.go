@@ -75,6 +75,7 @@
 //	sightingSlot.mu    one slot of the lookup cache
 //	Directory.fileMu   writes to backend.json and left.json
 //
-// Everything else belongs to one goroutine, is set before the backend is shared, or
+// None of these locks is taken under the compactor's locks (compactor.mu, flight.mu and
+// originals.mu). Everything else belongs to one goroutine, is set before the backend is shared, or
 // is atomic.
 package store

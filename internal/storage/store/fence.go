@@ -6,9 +6,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// addFenced adds the newest record with fencing tokens below a plain (non-ballot) base to a
-// Prepare response. Such a record arrives only through a range transfer or a repair; see
-// [promise.Fenced]. The history is therefore read only for plain bases, and is short.
+// addFenced completes a Prepare response for an object whose base was not written by a
+// compare-and-set. It adds the newest record that has fencing tokens and is older than that base.
+// Such a record arrives only through a range transfer or a repair; see [promise.Fenced]. addFenced
+// therefore reads the history only for such a base, and that history is short.
 func (b *Backend) addFenced(id foci.ID, rep *wire.PrepareReply) error {
 	base := &rep.ReplicaState
 	if base.BaseOp == 0 || base.BaseOp.IsBallot() {

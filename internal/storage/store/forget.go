@@ -19,12 +19,13 @@ const forgetStep = 256
 // Hints for them are kept. Use it for ranges that have moved to other backends: it writes no
 // tombstones and raises no watermark. Compaction reclaims the space later.
 //
-// Forget works in steps. After each step it calls pace, which may block, with the number of
-// objects deleted. An object that receives a record during its deletion is kept.
+// Forget works in steps. After each step it calls the pace function, which may block, with the
+// number of objects deleted in that step. An object that receives a record during its deletion is
+// kept.
 //
-// After a successful call, neither a restart nor an index rebuild brings the objects back,
-// because replay ignores records in these ranges whose epoch is lower than before. A layout of
-// epoch before or later may assign the ranges to the backend again.
+// After a successful call, neither a restart nor an index rebuild brings the objects back, because
+// replay ignores the records in these ranges whose epoch is lower than the before argument. A
+// layout of that epoch or a later one may assign the ranges to the backend again.
 //
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.
@@ -157,8 +158,8 @@ func (f *forgetting) send(it item) error {
 	}
 }
 
-// anyRecord returns the head of any record of an object, for its name, and the object's
-// row. It returns nil if there is no such object.
+// anyRecord returns the object's row and the head of any of its records. Callers need the head for
+// the object's name. r is nil if there is no such object.
 func (b *Backend) anyRecord(id *foci.ID) (r *record.Record, seen sighting, err error) {
 	if err := b.enterUse(); err != nil {
 		return nil, seen, err

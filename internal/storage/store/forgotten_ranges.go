@@ -119,8 +119,8 @@ func (r *Ranges) readLeft() (*left, error) {
 	return l, nil
 }
 
-// noteLeft adds an entry to left.json unless the entry exists. It does so even if this run
-// deleted nothing, because an earlier run may have stopped before writing the file.
+// noteLeft adds an entry to left.json unless the entry exists. It does so even if this call of
+// Forget deleted nothing, because an earlier call may have stopped before writing the file.
 func (r *Ranges) noteLeft(tokenRanges []ring.TokenRange, before foci.Epoch) error {
 	r.dir.fileMu.Lock()
 	defer r.dir.fileMu.Unlock()

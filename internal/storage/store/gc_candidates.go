@@ -11,12 +11,12 @@ import (
 // gcStep is the maximum number of rows that one call of GCCandidates scans.
 const gcStep = 16 << 10
 
-// GCCandidates returns the heads of garbage collection candidates: non-empty chunks no newer than
-// chunks, and lone tombstones no newer than tombstones. Both times are in Unix nanoseconds.
-// Unreadable records are skipped.
+// GCCandidates returns the heads of garbage collection candidates: non-empty chunks, and tombstones
+// that are their object's only record. The chunks and tombstones arguments give the latest version
+// time to include for each kind, in Unix nanoseconds. Unreadable records are skipped.
 //
-// One call scans a limited number of rows in (after, last]. Call GCCandidates again with next as after
-// until next equals last.
+// One call scans a limited number of rows in (after, last]. To continue, pass the result next as
+// the after argument of another call. The scan is complete when next equals the last argument.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (b *Backend) GCCandidates(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {

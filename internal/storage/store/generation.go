@@ -72,8 +72,8 @@ func (d *Directory) updateIdentity(change func(*identity) error) error {
 }
 
 // LogEndAtOpen returns the end of the log at the time of Open, or zero if the log is damaged. The
-// position is never before a LogEnd from an earlier run, unless the directory was rolled back to
-// an older copy.
+// position is never before a position that LogEnd returned in an earlier run, unless the directory
+// was rolled back to an older copy.
 func (d *Directory) LogEndAtOpen() (segment uint64, offset int64) { return place(d.began.Load()) }
 
 // LogEnd returns a position that the log has durably reached. It never decreases for a given

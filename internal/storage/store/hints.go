@@ -157,7 +157,8 @@ func (h *HintStore) write(k Hint, by share.Who) {
 	}
 }
 
-// kept runs the callbacks that wait for a hint. anew means that the hint had no row before.
+// kept runs the callbacks that wait for a hint. anew is true if the hint had no index row until
+// this call.
 func (h *HintStore) kept(k Hint, anew bool, err error) {
 	h.mu.Lock()
 	m := h.moving[k]
@@ -189,9 +190,10 @@ func (h *HintStore) note(k Hint, m object.Missed, anew bool) {
 	}
 }
 
-// BeginDelivery starts the delivery of a hint. The group has missed nothing older than from. The
-// caller must call end afterwards. Passing true means that the group now has everything since
-// from, and deletes the hint.
+// BeginDelivery starts the delivery of a hint. The result from is the oldest version that the group
+// may have missed, or zero if that is unknown. The caller must call the end function afterwards.
+// Passing true reports that the group has received everything from that version on, and deletes the
+// hint.
 //
 // end is nil if another operation is using the hint, or if the hint has been deleted since it
 // was listed.
@@ -252,7 +254,8 @@ func (h *HintStore) endDelivery(k Hint, m *movingHint, brought bool) {
 	}
 }
 
-// endDeletion finishes a deletion. It stores the hint again if it arrived during the deletion.
+// endDeletion finishes a deletion. If the same hint arrived during the deletion, endDeletion stores
+// the hint again.
 func (h *HintStore) endDeletion(k Hint, m *movingHint, err error) {
 	h.mu.Lock()
 	wanted, by := len(m.waiting) > 0, m.by
@@ -269,8 +272,8 @@ func (h *HintStore) endDeletion(k Hint, m *movingHint, err error) {
 	}
 }
 
-// carry reserves a hint so that compaction can rewrite it or its deletion. moving reports that
-// another operation is using the hint.
+// carry reserves a hint so that compaction can rewrite it or its deletion. The result moving is
+// true, and nothing is reserved, if another operation is using the hint.
 func (h *HintStore) carry(k Hint) (m *movingHint, moving bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -310,7 +313,7 @@ func (h *HintStore) List(after Hint, limit int) (list []GivenHint, err error) {
 	return list, err
 }
 
-// Exceeds reports whether an object has more than n transactions at or after version from.
+// Exceeds reports whether an object has more than n transactions at or after the given version.
 // These are the transactions that a hint delivery compares.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.

@@ -38,9 +38,9 @@ func (b *Backend) horizons() (cuts []compaction.Cut) {
 }
 
 // cut returns the version below which an object's history may be dropped: the newest version that
-// any of the cuts in usual selects. It returns zero if from is not in the object's history. If the
-// bucket has its own retention, cut uses only that retention, because it has applied since the
-// object's first record.
+// is selected by any of the history cutoffs that the usual function returns. It returns zero unless
+// the from argument is older than the object's base. If the bucket has its own retention, cut uses
+// only that retention, because that retention has applied since the object's first record.
 func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
 	s, ok, err := b.index.Object(id)
 	if err != nil || !ok || !from.Less(s.ReplicaState.Base) {

@@ -32,7 +32,7 @@ type identity struct {
 	Format  int            `json:"format"`
 	Backend foci.BackendID `json:"backend"`
 	Cluster string         `json:"cluster"`
-	Birth   foci.Birth     `json:"birth,omitzero"` // disk generation; zero if created by a release without them
+	Birth   foci.Birth     `json:"birth,omitzero"` // disk generation; zero if the directory predates disk generations
 	New     bool           `json:"new,omitempty"`  // see [Directory.IsNew]
 
 	// KeepHistory is the durable form of [Directory.KeepsHistory].

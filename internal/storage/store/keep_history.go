@@ -46,8 +46,8 @@ func (d *Directory) KeepHistory() error {
 	return err
 }
 
-// keeping returns the identity with KeepHistory set to history, and with the directory format that
-// matches.
+// keeping returns the identity with KeepHistory set to the given value, and with the matching
+// directory format.
 func (id identity) keeping(history bool) identity {
 	if id.Format, id.KeepHistory = dirFormat, history; history {
 		id.Format = keepingFormat
@@ -62,9 +62,9 @@ func (d *Directory) decideHistory(chain *segment.Chain) {
 	}
 }
 
-// migrate updates backend.json before the first segment of the current format is written and
-// before compaction starts. Existing segments are not changed. The manifest has been written
-// already; if the process ends before backend.json is replaced, the next start writes it again.
+// migrate updates backend.json before the first segment of the current format is written and before
+// compaction starts. Existing segments are not changed. The manifest has been written already; if
+// the process ends before backend.json is replaced, the next start writes the manifest again.
 func (d *Directory) migrate(fs vfs.FS) error {
 	was := *d.identity.Load()
 	id, path := was.keeping(d.KeepsHistory()), fs.PathJoin(d.opts.Dir, IdentityFile)

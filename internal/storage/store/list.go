@@ -39,8 +39,9 @@ func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
 	return rep, err
 }
 
-// describe adds metadata to the keys in the given share. It skips keys that cannot be read or
-// have changed since they were listed; the requester reads those from a quorum.
+// describe adds metadata to the listed keys that belong to the given [wire.Share]. It skips keys
+// that cannot be read or have changed since they were listed; the requester reads the metadata of
+// those keys from a quorum.
 func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 	size := 0
 	for i := range p.Keys {
@@ -64,9 +65,9 @@ func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 	}
 }
 
-// base returns an object's base record without its payload, or nil if it cannot be read. at is
-// the location that the listing saw. If at is unknown or the record has moved, base looks it up
-// in the index, which takes three times as long.
+// base returns an object's base record without its payload, or nil if it cannot be read. The at
+// argument is the location that the listing saw. If that location is zero or the record has moved,
+// base looks the record up in the index, which takes three times as long.
 func (b *Backend) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record.Record) {
 	if at != (segment.Loc{}) {
 		if h, err := b.head(id, at); err == nil && h.Version == v {
@@ -83,8 +84,8 @@ func (b *Backend) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record
 	return rec
 }
 
-// Buckets calls yield, in order, for each bucket that sorts after above and has a key here,
-// including deleted keys. It stops when yield returns false.
+// Buckets calls yield, in order, for each bucket that sorts after the given name and has a key on
+// this backend. Deleted keys count. It stops when yield returns false.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Buckets(above string, yield func(bucket string) bool) error {
@@ -161,8 +162,8 @@ func (b *Backend) states(from, to foci.ID, yield func(foci.ID, uint32, *record.R
 func (b *Backend) Sums(set uint32) *sums.Keeper { return b.sums.Of(set) }
 
 // Histories calls fn for every object and chunk with from ≤ id ≤ to, in order, until fn returns
-// false. earlier reports that the object belongs to set and has records older than its current
-// content.
+// false. The earlier argument of fn is true if the object belongs to the given set of groups and
+// has records older than its current content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, earlier bool) bool) error {
@@ -175,8 +176,8 @@ func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, ea
 	})
 }
 
-// Scan calls fn for every object and chunk with from ≤ id ≤ to, in order,
-// until it returns false. It reads a snapshot of the backend.
+// Scan calls fn for every object and chunk with from ≤ id ≤ to, in order, until fn returns false.
+// Scan reads a snapshot of the backend.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Scan(from, to foci.ID, fn func(id foci.ID, v record.ReplicaState) bool) error {

@@ -98,7 +98,8 @@ func (s *sharedLive) clone() map[uint64]index.Live {
 	return maps.Clone(s.by)
 }
 
-// move updates a transaction's location. from is the old location and at is the new one.
+// move changes a transaction's location. The from argument is the old location, and the at argument
+// holds the new location.
 func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, from segment.Loc, at placed) error {
 	if !r.Version.Less(o.sum.ReplicaState.Base) {
 		p.live.ends(from)
@@ -120,7 +121,8 @@ func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, from s
 	return setListed(rows, r, &o.sum)
 }
 
-// remove deletes the rows of a transaction below the object's base. at is the result of find.
+// remove deletes the rows of a transaction below the object's base. The at argument is the result
+// of [plan.find].
 func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, at placed, t *index.Totals) error {
 	invariant.Check(r.Version.Less(o.sum.ReplicaState.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--

@@ -94,9 +94,9 @@ type noRemoveFS struct{ vfs.FS }
 func (noRemoveFS) Remove(string) error { return nil }
 
 // replayInMemory replays the log into an in-memory index. It makes the tail durable in place,
-// because there is no space for a copy. files belongs to the attempt, which can resume at any time.
-// replayInMemory freezes files so that the attempt cannot create a segment between the directory
-// listing and the read of the manifest.
+// because there is no space for a copy. The files argument is the file system of the background
+// [attempt], which can resume at any time. replayInMemory freezes that file system so that the
+// attempt cannot create a segment between the directory listing and the read of the manifest.
 func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	var chain *segment.Chain
 	err := files.Freeze(func() (err error) {

@@ -19,7 +19,7 @@ type plan struct {
 	objects map[foci.ID]*pendingObject
 	spare   []*pendingObject
 	live    living
-	stale   []index.Placed // records that the last call of next found to be superseded
+	stale   []index.Placed // records that the last call of plan.next found superseded, or that plan.all collected
 
 	setOf func(bucket string) uint32
 
@@ -32,8 +32,9 @@ type pendingObject struct {
 	sum     index.Summary
 	entries []placed // pending transactions, oldest first
 
-	// first is the transaction that used to be the object's only one. It may have been in the
-	// index for a long time, but its version row is pending. It is zero if there is none.
+	// first is set when an object gets its second transaction, and holds the earlier one. An object
+	// with one transaction has no version row, so the version row of the earlier transaction is
+	// pending too. Otherwise first is zero.
 	first placed
 }
 
@@ -176,8 +177,8 @@ func entriesOf(all iter.Seq[index.Placed]) iter.Seq[record.Entry] {
 	}
 }
 
-// since iterates over the object's transactions at or after from, with their latest locations,
-// in no particular order.
+// since iterates over the object's transactions at or after the given version, with their latest
+// locations, in no particular order.
 func (p *plan) since(o *pendingObject, id *foci.ID, from foci.Version, failed *error) iter.Seq[index.Placed] {
 	return func(yield func(index.Placed) bool) {
 		seen := make(map[foci.Version]bool, 1+len(o.entries))
@@ -210,7 +211,8 @@ func (p *plan) since(o *pendingObject, id *foci.ID, from foci.Version, failed *e
 	}
 }
 
-// add writes the rows of a new record and sets the object's state to after, the result of next.
+// add writes the rows of a new record and replaces the object's summary with the after argument,
+// which must be the result of [plan.next].
 func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, after index.Summary, at placed, t *index.Totals) error {
 	before := &o.sum
 	t.Records++

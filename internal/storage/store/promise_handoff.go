@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// HandoffState returns the compare-and-set promises that the next owner of tokenRanges
-// must honor. If all is true, it includes per-object state.
+// HandoffState returns the compare-and-set promises that the next owner of tokenRanges must honor.
+// If the all argument is true, the result includes the promises for individual objects.
 func (p *PromiseStore) HandoffState(tokenRanges []wire.TokenRange, all bool) (q wire.HandoffState) {
 	if p.any.Load() {
 		p.mu.Lock()
@@ -34,8 +34,9 @@ func (p *PromiseStore) Inherit(q *wire.HandoffState) error {
 	return err
 }
 
-// TakeOver records which records a previous owner may have promised to reject. Call it before
-// the backend joins quorums for the transferred ranges. It returns when the change is durable.
+// TakeOver notes which of the transferred records a previous owner may have promised to reject.
+// Call TakeOver before the backend joins quorums for the transferred ranges. It returns when the
+// change is durable.
 //
 // Kinds of errors: ReadOnly.
 func (p *PromiseStore) TakeOver(h *promise.Heir) error {
@@ -49,7 +50,8 @@ func (p *PromiseStore) TakeOver(h *promise.Heir) error {
 }
 
 // disowned returns an error if the backend must not acknowledge a version, even though the backend
-// stores that version.
+// stores that version. This happens if the record came from a range transfer and a previous owner
+// may have promised to reject it.
 func (p *PromiseStore) disowned(id foci.ID, op record.Op, v foci.Version) error {
 	if !p.any.Load() {
 		return nil

@@ -42,7 +42,7 @@ type promisesText struct {
 	Mark   int64          `json:"mark"`             // nanoseconds since 1970
 	Ahead  []promisedText `json:"ahead"`            // by id
 	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Estate]
-	Doubts []byte         `json:"doubts,omitempty"` // in wire encoding
+	Doubts []byte         `json:"doubts,omitempty"` // encoded [wire.Doubt] values: token ranges whose records may not have taken effect
 	summed
 }
 
@@ -128,8 +128,9 @@ func (p *PromiseStore) validate(s *wire.Store) error {
 	return err
 }
 
-// addEvidence adds the time of the object's promised ballot to the clock evidence of s. The ballot
-// can be trusted, because it needed evidence itself when it was promised.
+// addEvidence adds the time of the object's promised ballot to the clock evidence of s. The
+// ballot's time can be trusted, because that time passed the same clock check when the ballot was
+// promised.
 func (p *PromiseStore) addEvidence(s *wire.Store) {
 	if !p.any.Load() {
 		return

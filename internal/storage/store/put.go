@@ -50,9 +50,9 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	return b.queue.put(it)
 }
 
-// look reads an object's row, or the zero Summary if there is none, together with the number of
-// a batch that the row is known to include. absent is a hint that the object probably does not
-// exist.
+// look reads an object's row, or the zero Summary if there is none, together with the number of a
+// batch that the row is known to include. Set absent if the object probably does not exist, which
+// selects a lookup that is faster for that case.
 func (b *Backend) look(id *foci.ID, absent bool) (s sighting, err error) {
 	s.batch = b.visibleBatch.Load()
 	if absent {

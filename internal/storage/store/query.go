@@ -10,17 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Query returns this replica's state of an object. If the content is a single put or restore of
-// at most inline bytes, Query also returns that record. If inline is 0, rec is always nil, even
-// for empty content.
+// Query returns this replica's state of an object. If the content is a single put or restore whose
+// payload size does not exceed the inline argument, Query also returns that record. If inline is 0,
+// rec is always nil, even for empty content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Query(id foci.ID, inline uint32) (v record.ReplicaState, rec *record.Record, err error) {
 	return b.QueryLent(id, inline, nil)
 }
 
-// QueryLent is like Query but borrows the memory for rec from a Lender. If from is nil, it
-// allocates.
+// QueryLent is like Query but borrows the memory for rec from a Lender. If the Lender is nil,
+// QueryLent allocates the memory.
 func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, nil, err
@@ -33,8 +33,8 @@ func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v r
 	return v, rec, err
 }
 
-// again calls read, and retries if compaction removed a segment between the index lookup and
-// the read. The retry finds the record's new location.
+// again calls the read function, and retries if compaction removed a segment between the index
+// lookup and the read. The retry finds the record's new location.
 func again(read func() error) (err error) {
 	for range maxMoves {
 		if err = read(); !errors.Is(err, segment.ErrRemoved) {
@@ -128,8 +128,8 @@ func (b *Backend) head(id *foci.ID, at segment.Loc) (*segment.Head, error) {
 	return h, err
 }
 
-// replicaState returns the replica state and caches the row. absent is a hint that the object probably
-// does not exist.
+// replicaState returns the replica state and caches the row. Set absent if the object probably does
+// not exist; see [Backend.look].
 func (b *Backend) replicaState(id *foci.ID, absent bool, seen *sighting) (v record.ReplicaState, err error) {
 	if *seen, err = b.look(id, absent); err != nil {
 		return v, err

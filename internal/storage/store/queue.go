@@ -16,7 +16,7 @@ type item struct {
 	rec     *segment.Record // set for copies, drops, erases and control records
 	from    segment.Loc     // current location of the record to copy or drop
 	drop    bool            // drop the record; nothing is written to the log
-	erase   bool            // forget all records of the object; a commit batch writes one mark for them
+	erase   bool            // delete all rows of the object; a batch writes one Mark record for all its erases
 	seal    *seal           // set for an epoch record
 	prepare *preparing      // promise a ballot; nothing is written to the log
 	bytes   int64           // size in the log and in the queue; set by queue.put
@@ -84,8 +84,8 @@ func newQueue(o *Options) *queue {
 	return q
 }
 
-// put queues all items or none, and fails with Busy or Closed. A seal is exempt from the
-// limits, because it must get through while writes keep the queue full. Each caller has only
+// put queues all items or none, and fails with Busy or Closed. A [seal] is exempt from the limits,
+// because a layout change must get through while writes keep the queue full. Each caller has only
 // one seal queued at a time.
 func (q *queue) put(items ...item) error {
 	bytes := int64(0)

@@ -158,9 +158,9 @@ func (b *Backend) install(r *replayer, segments int) {
 	b.hints.mu.Unlock()
 }
 
-// rewrite copies the tail of the log into a new segment and indexes it there. The old
-// bytes cannot be trusted: an fsync of them may have failed before the restart, and
-// the operating system does not remember that.
+// rewrite copies the tail of the log into a new segment and indexes it there. The old bytes cannot
+// be trusted: an fsync of them may have failed before the restart, and the operating system does
+// not report that failure again.
 func (c *committer) rewrite(r *replayer, chain *segment.Chain, tail segment.Tail, fs vfs.FS) error {
 	h := segment.NewHeader(c.b.id, c.prev, c.sealed)
 	var first segment.Batch
@@ -208,8 +208,8 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 
 // bad records a synced range of the log that holds no valid record. The affected objects are
 // unknown, so no replica state of this backend can be trusted. The rest of the log is still
-// indexed. The cursor stays before the range, and the next start rebuilds the index, so the damage
-// is found again.
+// indexed. The index cursor stays before the damaged range, and the next start rebuilds the index,
+// so the damage is found again.
 func (r *replayer) bad(number uint64, from, to uint32) error {
 	if r.lost == nil {
 		r.index.Distrust(r.b.indexOptions())

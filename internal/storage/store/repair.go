@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Repairable returns the damaged records that can be repaired, because their transaction is known.
-// more reports that the list overflowed; a scrub lists the remaining records once some have
-// been repaired.
+// Repairable returns the damaged records whose id and version are known, which a repair requires.
+// more reports that the list overflowed; a scrub lists the remaining records once some have been
+// repaired.
 func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 	listed, over := g.bad.All()
 	known = listed[:0]
@@ -48,7 +48,7 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 	return nil
 }
 
-// replace stores a transaction again, replacing its record at location from.
+// replace stores a transaction again, replacing its record at the given location.
 func (g *Integrity) replace(r *record.Record, from segment.Loc, seen sighting) error {
 	if k := g.compaction.running.Load(); k != nil {
 		if err := k.copied.note(from.Segment); err != nil {

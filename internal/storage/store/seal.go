@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// seal is the layout against which the committer validates writes. Every write admitted before
-// the seal precedes the layout's epoch record in the log.
+// seal is the cutoff by which the committer rejects writes that were routed by an outdated layout.
+// Every write admitted before the seal takes effect precedes the layout's epoch record in the log.
 type seal struct {
 	epoch foci.Epoch                     // epoch of the layout
 	since func(prefix uint64) foci.Epoch // returns the epoch in which the owners of an id prefix last changed
@@ -37,10 +37,10 @@ func (s *seal) refuses(m *wire.Store) error {
 	return &foci.Error{Kind: foci.StaleLayout, Msg: fmt.Sprintf("the write request uses the layout of epoch %d", m.Epoch), Err: Sealed(s.epoch)}
 }
 
-// Adopt switches the backend to the layout of epoch e. From then on, a write whose epoch is
-// below since(prefix of its id) fails with StaleLayout and [Sealed]. When Adopt returns, the
-// epoch is durable and every write admitted earlier is visible. A reader therefore sees
-// everything that older layouts will ever store here.
+// Adopt switches the backend to the layout of epoch e. From then on, a write fails with StaleLayout
+// and [Sealed] if its epoch is lower than the epoch that the since function returns for the prefix
+// of its id. When Adopt returns, the epoch is durable and every write admitted earlier is visible.
+// A reader therefore sees everything that older layouts will ever store here.
 //
 // Adopting the current epoch writes no record, and adopting a lower epoch changes nothing.
 // Between startup and the first call, the epoch in the log applies to all ids. Adopt may use

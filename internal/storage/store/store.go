@@ -212,9 +212,9 @@ func (b *Backend) NewestWatermark(tokenRanges []ring.TokenRange) foci.Version {
 	return b.watermarks.Load().Newest(tokenRanges)
 }
 
-// RaiseWatermarks raises the watermark to v in the given token ranges where it is lower. It
-// also raises the gaps between them: a backend has many ranges, and raising each separately
-// would cost an fsync and a watermark range.
+// RaiseWatermarks raises the watermark to v in those parts of the token ranges that have a lower
+// watermark. It also raises the gaps between those parts: a backend has many ranges, and raising
+// each separately would cost an fsync and a watermark range.
 func (b *Backend) RaiseWatermarks(tokenRanges []ring.TokenRange, v foci.Version) error {
 	below := b.watermarks.Load().Below(tokenRanges, v)
 	if len(below) == 0 {
@@ -306,8 +306,8 @@ func (b *Backend) Close() error {
 	return errors.Join(b.files.Close(), b.lock.Close())
 }
 
-// awaitEnd waits until the committer has stopped. It abandons the index if a full disk blocks
-// it.
+// awaitEnd waits until the committer has stopped. It abandons the index if a full disk blocks the
+// index.
 func (b *Backend) awaitEnd() {
 	for {
 		b.life.RLock()

@@ -66,7 +66,8 @@ func (c *committer) watch() {
 }
 
 // fullLook is how long the index may wait for disk space before callers get an error. The delay
-// gives the index a chance to recover. Later checks use longer intervals.
+// gives the index a chance to recover. If no batch has callers left to answer, relieve waits 20
+// times as long.
 const fullLook = time.Millisecond
 
 const indexWaits = "the disk is full, the index waits for space"
@@ -87,9 +88,10 @@ func (c *committer) relieve() {
 	}
 }
 
-// refuseBehind fails all pending batches and queued records if batch number stuck is still the
-// oldest, which means that the index has made no progress. stuck is 0 if all batches had been
-// answered; records may have been queued since then.
+// refuseBehind fails all pending batches and queued records if the index has made no progress. The
+// stuck argument is the number of the oldest unanswered batch at the previous check, which must
+// still be the oldest. It is 0 if all batches had been answered; records may have been queued since
+// then.
 func (c *committer) refuseBehind(stuck uint64) {
 	if now := c.entries.oldest(); now != stuck || !c.b.index.IsFull() || c.entries.none() {
 		return
@@ -139,7 +141,8 @@ func (e *entries) begin(batch *commitBatch) error {
 	return e.err
 }
 
-// end records the result of applying a batch. It returns false if fail has taken the batch.
+// end records the result of applying a batch. It returns false if [entries.fail] has taken the
+// batch.
 func (e *entries) end(batch *commitBatch, err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -43,7 +43,7 @@ func (k *Keeper) path() string {
 	return k.cfg.FS.PathJoin(k.cfg.Dir, name)
 }
 
-// load returns the saved sums if they match log position at, and nil otherwise. The zero
+// load returns the saved sums if they match the given log position, and nil otherwise. The zero
 // position never matches.
 func (k *Keeper) load(at segment.Pos) *digest.Tree {
 	if at == (segment.Pos{}) {

@@ -104,7 +104,7 @@ func (k *Keeper) awaited() bool {
 	return k.tree == nil && time.Since(k.asked) < atOnce
 }
 
-// read adds the objects of step leaves, starting at leaf i, to the tree being built.
+// read adds the objects of the leaves [i, i+step) to the tree being built.
 func (k *Keeper) read(i, step, depth int) error {
 	select {
 	case k.gate <- struct{}{}:

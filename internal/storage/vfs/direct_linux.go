@@ -31,8 +31,9 @@ type Direct struct {
 	usable  bool
 }
 
-// Append is like [WriteAll] for a file whose offset is at. It returns the end of the zero
-// padding. It falls back to WriteAll where direct writes are unsafe or rejected.
+// Append is like [WriteAll]. The at argument must be the file's current offset. Append returns the
+// offset at which the zero padding ends. It falls back to WriteAll where direct writes are unsafe
+// or rejected.
 func (d *Direct) Append(f File, at int64, parts [][]byte) (zeros int64, err error) {
 	if !d.checked {
 		d.checked, d.usable = true, coherent(f)
@@ -90,7 +91,7 @@ type stage struct {
 	b    []byte // page-aligned in memory; its capacity is a multiple of the page size
 }
 
-// bypassing calls write while the file bypasses the page cache.
+// bypassing calls the write function while the file bypasses the page cache.
 func (s *stage) bypassing(write func() error) error {
 	if _, err := unix.FcntlInt(uintptr(s.fd), unix.F_SETFL, unix.O_DIRECT); err != nil {
 		return os.NewSyscallError("fcntl", err)

@@ -18,7 +18,7 @@ import (
 // Limits of a fork.
 const (
 	maxForkFiles = 4096     // files of the original that the fork keeps open
-	maxForkCopy  = 64 << 20 // bytes copied when the fork is made
+	maxForkCopy  = 64 << 20 // largest file that the fork copies into memory
 )
 
 // Fork is a copy-on-write view of a directory. Its changes stay in memory, and it
@@ -39,9 +39,9 @@ type original struct {
 	info pebblevfs.FileInfo
 }
 
-// NewFork forks a directory, whose files must not change meanwhile. Files for
-// which copied is true are copied into memory. The others stay on the disk and
-// must not change later, but may be removed. A missing directory counts as empty.
+// NewFork forks a directory, whose files must not change meanwhile. Files for which the copied
+// function returns true are copied into memory. The others stay on the disk and must not change
+// later, but may be removed. A missing directory counts as empty.
 func NewFork(from FS, dir string, copied func(name string) bool) (*Fork, error) {
 	mem := pebblevfs.NewMem()
 	f := &Fork{FS: mem, mem: mem, dir: dir, under: map[string]*original{}}

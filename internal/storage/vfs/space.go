@@ -56,9 +56,9 @@ func newWaiting(fs FS, s *space) *Waiting {
 func (w *Waiting) Child() *Waiting { return newWaiting(w.FS, w.space) }
 
 // OnLost sets a function to call when a file's fsync fails for lack of space, or a directory's
-// fsync fails for any reason. The goroutine that called fsync then blocks forever, because
-// Pebble would retry the first failure endlessly and panic on the second. Without OnLost, the
-// fsync returns its error.
+// fsync fails for any reason. The goroutine that called fsync then blocks forever, because Pebble
+// would retry a file's fsync endlessly and panic on a directory's. Without OnLost, the fsync
+// returns its error.
 func (w *Waiting) OnLost(lost func(error)) { w.lost.Store(&lost) }
 
 // Full returns a channel that is closed while a change is waiting for disk space.
@@ -78,8 +78,8 @@ func (w *Waiting) IsFull() bool {
 	}
 }
 
-// Stuck makes the disk count as full until over is called. Use it while retrying changes that fail
-// for a reason other than a full disk.
+// Stuck makes the disk count as full until the returned function is called. Use it while retrying
+// changes that fail for a reason other than a full disk.
 func (w *Waiting) Stuck() (over func()) {
 	w.space.wait(+1)
 	return func() { w.space.wait(-1) }
@@ -108,7 +108,7 @@ func (s *space) settle() {
 // Plain makes every further change fail at once when the disk is full.
 func (w *Waiting) Plain() { w.plain.Store(true) }
 
-// Freeze calls fn while no change is running in w or in its children.
+// Freeze calls fn while no change is running in any Waiting that shares w's disk state.
 func (w *Waiting) Freeze(fn func() error) error {
 	w.space.gate.Lock()
 	defer w.space.gate.Unlock()
