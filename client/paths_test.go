@@ -1,11 +1,14 @@
 package client
 
 import (
+	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestProbePaths has nodes in one and in two tables try each other's addresses, for several who
@@ -21,6 +24,11 @@ func TestProbePaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	// Dial returns with the first link, possibly before the nodes have connected to each other.
+	testwait.True(t, time.Minute, "the client reaches every node", func() bool {
+		nodes, err := c.Nodes(t.Context())
+		return err == nil && len(nodes) == 3 && !slices.ContainsFunc(nodes, func(n NodeStatus) bool { return n.Node == nil })
+	})
 	var asking sync.WaitGroup
 	for range 3 {
 		asking.Go(func() {
