@@ -122,7 +122,7 @@ has no [[backend]] entries, the backend is created inside the node's directory.
 	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
 		n, err := findNode(l, args[0])
 		if err == nil && group == 0 {
-			err = usagef("--group is missing: give the group that the backend joins; foci layout show lists them")
+			err = usagef("--group is missing: give the group that the backend joins; run foci layout show to list the groups")
 		}
 		if err != nil {
 			return nil, err
@@ -207,7 +207,7 @@ its weight.
 	}, func(b *client.LayoutBackend, q *request, args []string) error {
 		var w weightFlag
 		if err := w.Set(args[0]); err != nil {
-			return usagef("weight %.80q: %w; foci backend remove removes a backend", args[0], err)
+			return usagef("weight %.80q: %w; to remove a backend, use foci backend remove", args[0], err)
 		}
 		q.Weights = map[foci.BackendID]uint32{b.ID: uint32(w)}
 		return nil

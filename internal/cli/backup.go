@@ -125,7 +125,7 @@ func (a *app) backUp(c *cobra.Command, f *backupFlags, done string, do func(cont
 	return a.print(r, func() error {
 		kept := ""
 		if r.Kept > 0 {
-			kept = fmt.Sprintf(" (%d of an earlier run)", r.Kept)
+			kept = fmt.Sprintf(" (%d kept from an earlier run)", r.Kept)
 		}
 		return a.line("%s %d objects, %d of them removed, with %d versions: %v in %d files%s, in %s",
 			done, r.Objects, r.Objects-r.Live, r.Records, settings.Size(r.Size), r.Files, kept, formatAge(time.Since(began)))

@@ -106,7 +106,7 @@ func validLoad(size settings.Size, count int64, concurrency int) error {
 	case concurrency < 1 || concurrency > mostConcurrency:
 		return usagef("--concurrency %d: want 1 to %d", concurrency, mostConcurrency)
 	case int64(size)*int64(concurrency) > 4<<30:
-		return usagef("--size %v with --concurrency %d holds over 4GiB in memory; lower one of them", size, concurrency)
+		return usagef("--size %v with --concurrency %d needs more than 4GiB of memory; lower --size or --concurrency", size, concurrency)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func benchMeshCommand(a *app) *cobra.Command {
 		Long: `Benchmark a link between two endpoints in this process, over loopback TCP. The benchmark covers
 small requests, large bodies, ping latency during large transfers, and the loss of a connection
 under load. The machine's performance without the mesh is measured in the same run and printed as
-the limit. No cluster is needed.
+the baseline. No cluster is needed.
 
   # Measure each row for five seconds, and print JSON
   foci bench mesh --time 5s --json`,
@@ -237,5 +237,5 @@ func (a *app) printMeshBench(rows []bench.Row) error {
 			r.What, fmt.Sprintf("%.4g", r.Value), r.Unit, fmt.Sprintf("%.4g", r.Limit), r.Of, r.Wanted, map[bool]string{true: "yes", false: "no"}[r.Reached],
 		})
 	}
-	return a.table("WHAT VALUE UNIT LIMIT OF WANTED REACHED", lines)
+	return a.table("MEASUREMENT VALUE UNIT BASELINE BASELINE-IS TARGET MET", lines)
 }

@@ -103,7 +103,7 @@ func (a *app) printAll(r *bench.AllReport) error {
 	for i := range r.Rows {
 		w := &r.Rows[i]
 		if w.FirstErr != "" {
-			a.message("first error of %s of %v: %s", w.Op, settings.Size(w.Size), w.FirstErr)
+			a.message("first error of %s with size %v: %s", w.Op, settings.Size(w.Size), w.FirstErr)
 		}
 		rows = append(rows, []string{
 			w.Op, settings.Size(w.Size).String(), strconv.Itoa(w.Concurrency), formatFigure(w.PerSecond, 0), formatFigure(w.Bytes/1e6, 1),
@@ -111,7 +111,7 @@ func (a *app) printAll(r *bench.AllReport) error {
 			formatFigure(w.Resident/(1<<20), 0), formatFigure(w.Ratio, 2), w.LimitOf,
 		})
 	}
-	return a.table("OP SIZE CALLERS OPS/S MB/S P50ms P99ms P99/P50 CPU-CLIENTµs CPU-NODESµs NODE-MiB RATIO TO", rows)
+	return a.table("OP SIZE CALLERS OPS/S MB/S P50ms P99ms P99/P50 CPU-CLIENTµs CPU-NODESµs NODE-MiB RATIO LIMIT", rows)
 }
 
 // showStep displays a command's current step on a terminal. Without a terminal, step is nil.

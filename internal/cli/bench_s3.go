@@ -57,7 +57,7 @@ func benchS3Command(a *app) *cobra.Command {
 			o.Endpoint = strings.TrimSuffix(cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL"), "http://127.0.0.1:9000"), "/")
 			switch {
 			case o.AccessKey == "" || o.SecretKey == "":
-				return usagef("$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY are not set: foci user add prints a key pair")
+				return usagef("$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY are not set: set them to an S3 key pair, which foci user add creates")
 			case o.Callers < 1 || o.Callers > 1024:
 				return usagef("--concurrency %d: want 1 to 1024", o.Callers)
 			case put > 1<<30:
@@ -99,7 +99,7 @@ func (a *app) benchS3(ctx context.Context, s *client.Session, o *bench.S3Options
 			return err
 		}
 		return a.print(r, func() error {
-			return a.table("KEYS KEYS/S PAGE-P50ms PAGE-P99ms FOLDERSms NODE-MiB-BEFORE AFTER", [][]string{{
+			return a.table("KEYS KEYS/S PAGE-P50ms PAGE-P99ms FOLDERSms NODE-MiB-BEFORE NODE-MiB-AFTER", [][]string{{
 				strconv.FormatInt(r.Keys, 10), formatFigure(r.Walk, 0), formatFigure(r.PageP50, 1), formatFigure(r.PageP99, 1), formatFigure(r.Folders, 1), mib(r.Before), mib(r.After),
 			}})
 		})
@@ -154,5 +154,5 @@ func (a *app) printS3Comparison(all []bench.Doors) error {
 			formatFigure(d.Client.P50/1e3, 2), formatFigure(d.S3.P50/1e3, 2), formatFigure(d.Client.CPU, 0), formatFigure(d.S3.CPU, 0), formatFigure(d.More, 0),
 		})
 	}
-	return a.table("OP SIZE CLIENT/S S3/S RATIO P50ms S3-P50ms CPUµs S3-CPUµs MOREµs", rows)
+	return a.table("OP SIZE CLIENT/S S3/S RATIO P50ms S3-P50ms CPUµs S3-CPUµs EXTRA-CPUµs", rows)
 }

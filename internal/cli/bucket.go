@@ -128,7 +128,7 @@ func bucketName(s string) (string, error) {
 func groupsFlag(all []uint) (groups []foci.Group, err error) {
 	for _, g := range all {
 		if g == 0 || g > 1<<31 {
-			return nil, usagef("--groups: group %d: groups count from 1; foci layout show lists them", g)
+			return nil, usagef("--groups: group %d: group numbers start at 1; run foci layout show to list the groups", g)
 		}
 		groups = append(groups, foci.Group(g))
 	}
@@ -228,7 +228,7 @@ lists every object to count them, so it takes as long as foci ls -r.
 					}
 				}
 				if info.Objects == 0 && !info.Creating && !s.Client().HasBucket(name) {
-					return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "foci bucket ls lists them"}
+					return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"}
 				}
 				return a.print(info, func() error {
 					return a.columns([][]string{

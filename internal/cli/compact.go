@@ -88,7 +88,7 @@ func (a *app) compactRow(node string, r *client.CompactionReport) []string {
 	case r.Segment > 0:
 		state = "segment " + strconv.FormatUint(r.Segment, 10)
 	case r.Asked:
-		state = "asked"
+		state = "requested"
 	}
 	size := func(n uint64) string { return settings.Size(n).String() }
 	return []string{

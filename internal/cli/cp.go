@@ -122,11 +122,11 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	})
 	finish()
 	if many && ctx.Err() != nil { // After cancellation, print one message instead of an error for each file.
-		a.message("%v: files in progress may or may not have been copied; run it again to copy the rest", context.Cause(ctx))
+		a.message("%v: files in progress may or may not have been copied; run the command again to copy the rest", context.Cause(ctx))
 	}
 	err = a.print(sum, func() error {
 		if o.DryRun {
-			return a.line("nothing was changed: %s to copy, %d to remove, %d the same", plural(int(sum.Files), "file"), sum.Removed, sum.Same)
+			return a.line("nothing was changed: %s to copy, %d to remove, %d unchanged", plural(int(sum.Files), "file"), sum.Removed, sum.Same)
 		}
 		return a.line("%s", copied(sum))
 	})
@@ -145,7 +145,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 func copied(s transfer.Summary) string {
 	synced := ""
 	if s.Same+s.Removed > 0 {
-		synced = fmt.Sprintf(", %d the same, %d removed", s.Same, s.Removed)
+		synced = fmt.Sprintf(", %d unchanged, %d removed", s.Same, s.Removed)
 	}
 	return fmt.Sprintf("%s, %v%s, %d skipped, %s in %.1f s (%v/s)",
 		plural(int(s.Files), "file"), settings.Size(s.Bytes), synced, s.Skipped, plural(int(s.Errors), "error"), s.Took.Seconds(), settings.Size(float64(s.Bytes)/max(s.Took.Seconds(), 1e-3)))

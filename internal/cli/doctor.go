@@ -77,7 +77,7 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 		return errReported
 	}
 	if !a.json {
-		return a.line("nothing is wrong with %d nodes and their networks", len(l.Nodes))
+		return a.line("no problems found in %d nodes and their networks", len(l.Nodes))
 	}
 	return nil
 }

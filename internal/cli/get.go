@@ -117,7 +117,7 @@ func (r *byteRange) String() string {
 
 // Set parses a byte range.
 func (r *byteRange) Set(s string) error {
-	bad := foci.Errorf(foci.Invalid, "range %q: want FIRST-LAST or FIRST-, in bytes from 0", s)
+	bad := foci.Errorf(foci.Invalid, "range %q: want FIRST-LAST or FIRST-, as byte offsets counted from 0", s)
 	first, last, ok := strings.Cut(s, "-")
 	if !ok {
 		return bad
@@ -148,7 +148,7 @@ func parseVersion(s string) (foci.Version, error) {
 		return v, usage(err)
 	}
 	if v.IsZero() {
-		return v, usagef("--version %s: no object has this version; leave --version out for the newest", s)
+		return v, usagef("--version %s: no object has this version; omit --version to use the latest version", s)
 	}
 	return v, nil
 }

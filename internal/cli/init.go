@@ -72,7 +72,7 @@ type initFlags struct {
 func (i *initFlags) run(a *app) error {
 	switch {
 	case i.nodes == "":
-		return usagef("--nodes is missing: the file that lists the nodes; see foci help init")
+		return usagef("--nodes is missing: give the file that lists the nodes; see foci help init")
 	case i.tls && i.out == "":
 		return usagef("--tls needs --out: certificates are written beside the layout")
 	}

@@ -89,7 +89,7 @@ func (a *app) readText(path string, limit int64) (text []byte, err error) {
 	}
 	switch {
 	case errors.Is(err, files.ErrTooLong):
-		return nil, foci.Errorf(foci.TooLarge, "%s: over %d bytes", path, limit)
+		return nil, foci.Errorf(foci.TooLarge, "%s is larger than the limit of %d bytes", path, limit)
 	case foci.KindOf(err) == foci.Invalid:
 		return nil, foci.Errorf(foci.Invalid, "%s: %w", path, err)
 	}
@@ -118,7 +118,7 @@ func openInput(ctx context.Context, path string) (*os.File, error) {
 		}
 		if info, err := o.f.Stat(); err == nil && info.IsDir() {
 			o.f.Close()
-			return nil, usagef("%s is a folder; foci cp -r copies folders", path)
+			return nil, usagef("%s is a folder; use foci cp -r to copy folders", path)
 		}
 		return o.f, nil
 	case <-ctx.Done():

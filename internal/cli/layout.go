@@ -211,6 +211,6 @@ func moveState(m *client.MoveReport) string {
 // warnAboutMove prints why a move is blocked, if it is.
 func (a *app) warnAboutMove(node string, m *client.MoveReport) {
 	if m.Why != "" {
-		a.message("backend %s of node %s, group %d: waits: %s", m.Backend.Short(), node, m.Group, m.Why)
+		a.message("backend %s of node %s, group %d: the move is blocked: %s", m.Backend.Short(), node, m.Group, m.Why)
 	}
 }

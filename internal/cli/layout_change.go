@@ -103,7 +103,7 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 	if err != nil {
 		return err
 	}
-	if err := a.printPlan(l, done, "moves now"); err != nil || !s.wait {
+	if err := a.printPlan(l, done, "will move in the background"); err != nil || !s.wait {
 		return err
 	}
 	return a.awaitMoves(ctx, cl, s, done, q)
@@ -150,7 +150,7 @@ func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, moves stri
 		if err := a.table("GROUP FROM TO SHARE OBJECTS BYTES", rows); err != nil {
 			return err
 		}
-		return a.line("about %d objects, %v, %s; it takes some %s; layout epoch %d", objects, settings.Size(bytes), moves, formatAge(estimateDuration(l, p)), p.Epoch)
+		return a.line("about %d objects, %v, %s; estimated time %s; layout epoch %d", objects, settings.Size(bytes), moves, formatAge(estimateDuration(l, p)), p.Epoch)
 	})
 }
 
@@ -198,7 +198,7 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 		l, err := s.layout(ctx, cl)
 		switch {
 		case ctx.Err() != nil:
-			return foci.Errorf(foci.Canceled, "given up: %w; the moves continue in the background: see foci layout show", context.Cause(ctx))
+			return foci.Errorf(foci.Canceled, "the command was stopped: %w; the moves continue in the background: see foci layout show", context.Cause(ctx))
 		case err != nil && !isTransient(err):
 			return err
 		case err == nil && l.Epoch >= done.Epoch:
@@ -250,7 +250,7 @@ func findNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
 	if len(found) == 1 {
 		return found[0], nil
 	}
-	return nil, lookupError("node", text, len(found), "foci layout show lists the nodes; foci node add adds one")
+	return nil, lookupError("node", text, len(found), "run foci layout show to list the nodes, or foci node add to add one")
 }
 
 // findBackend finds a backend in the layout by a unique prefix of its ID.
@@ -264,7 +264,7 @@ func findBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, er
 	if len(found) == 1 {
 		return found[0], nil
 	}
-	return nil, lookupError("backend", text, len(found), "foci backend ls lists the backends")
+	return nil, lookupError("backend", text, len(found), "run foci backend ls to list the backends")
 }
 
 // hasIDPrefix reports whether text is a prefix of id, ignoring hyphens and the case of text.

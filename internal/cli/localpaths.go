@@ -36,7 +36,7 @@ func directoryArg(c *cobra.Command, args []string) error {
 // argument what names the path in the error.
 func checkLocalPath(what, path string) error {
 	if scheme := transfer.SchemeOf(path); scheme != "" {
-		return usagef("%s must be a local path, and %.40s is a URL scheme; if a local folder has that name, put ./ before it", what, scheme)
+		return usagef("%s must be a local path, but %.40s starts a URL; for a local folder with that name, start the path with ./", what, scheme)
 	}
 	return nil
 }

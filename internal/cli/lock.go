@@ -190,7 +190,7 @@ func onTerminal() bool {
 type childExit int
 
 func (e childExit) Error() string {
-	return fmt.Sprintf("the command has ended with status %d", int(e))
+	return fmt.Sprintf("the command exited with status %d", int(e))
 }
 
 func childStatus(e *exec.ExitError) int {

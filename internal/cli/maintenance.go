@@ -61,7 +61,7 @@ func (t *task[R]) once(ctx context.Context, s *taskFlags, start bool) ([]client.
 	all, err := t.ask(one, start)
 	switch {
 	case ctx.Err() != nil:
-		return nil, foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx))
+		return nil, foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx))
 	case errors.Is(err, context.DeadlineExceeded):
 		return all, nil
 	}
@@ -111,7 +111,7 @@ func (t *task[R]) explain(first, last []client.ProcessStatus[[]R]) {
 	for id, now := range t.backends(last) {
 		switch was, answered := before[id]; {
 		case !answered:
-			*now.why = "the backend did not receive the request: " + cmp.Or(silent[now.node], "its node is new")
+			*now.why = "the backend did not receive the request: " + cmp.Or(silent[now.node], "its node joined after the request was sent")
 		case *was.why != "":
 			*now.why = *was.why
 		case was.asked && now.ended.Equal(was.ended):
@@ -151,7 +151,7 @@ func (t *task[R]) incompleteError(all []client.ProcessStatus[[]R]) error {
 	}
 	switch {
 	case silent > 0:
-		return foci.Errorf(foci.Unreachable, "%d of %d nodes gave no report", silent, len(all))
+		return foci.Errorf(foci.Unreachable, "%d of %d nodes did not report", silent, len(all))
 	case idle > 0:
 		return foci.Errorf(foci.NotReady, "%d backends did not complete the task", idle)
 	}

@@ -146,7 +146,7 @@ const meshHeader = "FROM TO CLASS N TABLE STATE P50 ~P99 ~QUEUED ~IN-FLIGHT ~SEN
 
 func meshRows(p *client.ProcessStatus[client.MeshStatus], names map[foci.NodeID]string) [][]string {
 	if p.Is == nil {
-		return [][]string{{p.Name, "-", "-", "-", "-", "no answer", "-", "-", "-", "-", "-", "-", "-", "-", "-", p.Error}}
+		return [][]string{{p.Name, "-", "-", "-", "-", "no response", "-", "-", "-", "-", "-", "-", "-", "-", "-", p.Error}}
 	}
 	var rows [][]string
 	slices.SortStableFunc(p.Is.Links, func(a, b client.LinkStatus) int {

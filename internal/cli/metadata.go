@@ -45,7 +45,7 @@ func (d *description) encode() ([]byte, error) {
 		size += len(name) + len(value)
 	}
 	if size > maxMetadata {
-		return nil, usagef("--meta: %d bytes of names and values, at most %d", size, maxMetadata)
+		return nil, usagef("--meta: the names and values total %d bytes; the limit is %d", size, maxMetadata)
 	}
 	return a.Encode()
 }

@@ -91,7 +91,7 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 			case known != nil:
 				return nil, &foci.Error{Kind: foci.Conflict, Where: "node " + known.Name, Msg: "is in the layout already", Fix: "run foci backend add to give the node a backend"}
 			case r.Role != foci.RoleData:
-				return nil, &foci.Error{Kind: foci.Invalid, Where: "node " + r.ID.Short(), Msg: "runs with the role client, which stores nothing", Fix: "start it with --role data"}
+				return nil, &foci.Error{Kind: foci.Invalid, Where: "node " + r.ID.Short(), Msg: "runs with the role client, which stores nothing", Fix: "start the node with --role data"}
 			default:
 				found = append(found, r)
 			}
@@ -112,7 +112,7 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 }
 
 func notMemberError(text string, others []client.Route) error {
-	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is not a member of the cluster", Fix: "start it with foci serve --seed and the address of another node; see foci help node add"}
+	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is not a member of the cluster", Fix: "start the node with foci serve --seed and the address of another node; see foci help node add"}
 	for i, r := range others {
 		if i == 0 {
 			e.Msg += "; the members that can be added are at"

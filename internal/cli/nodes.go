@@ -90,7 +90,7 @@ func (a *app) nodes(ctx context.Context, c *client.Client) error {
 		}
 	}
 	if down > 0 {
-		return foci.Errorf(foci.Unreachable, "%d of %d nodes do not answer", down, stores)
+		return foci.Errorf(foci.Unreachable, "%d of %d nodes do not respond", down, stores)
 	}
 	return nil
 }

@@ -111,14 +111,14 @@ func (a *app) recoverLayout(ctx context.Context, cl *client.Client, s *changeFla
 		case err != nil:
 			return err
 		case s.dry:
-			return a.printRecovery(plan, "would begin")
+			return a.printRecovery(plan, "would start")
 		case !a.interactive():
 			return usagef("recovery discards layout changes that only the lost keepers know: pass --yes to confirm, or --dry-run for details")
 		}
-		if err := a.printRecovery(plan, "will begin"); err != nil {
+		if err := a.printRecovery(plan, "will start"); err != nil {
 			return err
 		}
-		if err := a.confirm(ctx, "The keepers that are lost must not come back"); err != nil {
+		if err := a.confirm(ctx, "this replaces the keepers, and is safe only if the lost keepers never return"); err != nil {
 			return err
 		}
 	}
@@ -126,7 +126,7 @@ func (a *app) recoverLayout(ctx context.Context, cl *client.Client, s *changeFla
 	if err != nil {
 		return err
 	}
-	return a.printRecovery(done, "begin")
+	return a.printRecovery(done, "start")
 }
 
 func (a *app) printRecovery(r *client.Recovery, begin string) error {
@@ -134,6 +134,6 @@ func (a *app) printRecovery(r *client.Recovery, begin string) error {
 		if len(r.Silent) > 0 {
 			a.message("these nodes do not respond: %s; layout changes that only they know are discarded", strings.Join(r.Silent, ", "))
 		}
-		return a.line("keepers %s %s with the layout of node %s, epoch %d; its epoch is then %d", strings.Join(r.Keepers, ", "), begin, r.From, r.Base, r.Epoch)
+		return a.line("keepers %s %s from the layout of node %s, epoch %d; the new layout has epoch %d", strings.Join(r.Keepers, ", "), begin, r.From, r.Base, r.Epoch)
 	})
 }

@@ -198,7 +198,7 @@ func (r *remoteFlags) dial(ctx context.Context) (*client.Client, error) {
 	c, err := client.Dial(ctx, cfg)
 	switch {
 	case r.nowhere && foci.KindOf(err) == foci.Unreachable:
-		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no cluster is selected, and none runs at " + defaultRemote, Fix: "run foci up to start a local cluster, or foci context to select another", Err: foci.Cause(err)}
+		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no cluster is selected, and no node responds at " + defaultRemote, Fix: "run foci up to start a local cluster, or foci context to select another", Err: foci.Cause(err)}
 	case err != nil && r.used.Name != "":
 		return nil, fmt.Errorf("context %s: %w", r.used.Name, err)
 	case err != nil && r.damaged != nil:
@@ -219,7 +219,7 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 	}
 	defer func() { _ = closeClient(ctx, c) }()
 	if r.ack.Level == foci.One {
-		a.message("--ack one: this write may be lost with one disk, and reads may miss it for a while")
+		a.message("--ack one: this write can be lost if a single disk fails, and reads may miss it for a while")
 	}
 	if r.read.Level == foci.One {
 		a.message("--read one: the result may be stale")

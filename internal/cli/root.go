@@ -196,7 +196,7 @@ func (b buildInfo) String() string {
 		s += " revision " + b.Revision
 	}
 	if b.Modified {
-		s += " with changes"
+		s += " with uncommitted changes"
 	}
 	return s + " " + b.Go + " protocol " + b.Protocols.String()
 }

@@ -90,14 +90,14 @@ func (a *app) warnAboutScrub(node string, r *client.ScrubReport) {
 		}
 	}
 	if r.Late {
-		a.message("node %s, group %d: the limit of %s a second is too low to finish the scrub on schedule: increase rate or every in [scrub]", node, r.Group, settings.Size(r.Limit))
+		a.message("node %s, group %d: the limit of %s per second is too low to finish the scrub on schedule: increase scrub.rate or scrub.every in foci.toml", node, r.Group, settings.Size(r.Limit))
 	}
 }
 
 func scrubRow(node string, r *client.ScrubReport) []string {
 	state := r.Phase
 	if r.Asked && state == "idle" {
-		state = "asked"
+		state = "requested"
 	}
 	return []string{
 		node, strconv.Itoa(int(r.Group)), strconv.FormatUint(r.Pass, 10), state, settings.Size(r.Done).String(), settings.Size(r.Total).String(),
@@ -143,12 +143,12 @@ func corruptionError(all scrubs) error {
 		}
 		for _, r := range *all[i].Is {
 			if bad += uint64(len(r.Bad)) + r.MoreBad; r.IndexWrong != "" {
-				return foci.Errorf(foci.Corrupt, "an index is wrong: restart its node, which rebuilds it from the log")
+				return foci.Errorf(foci.Corrupt, "a backend's index does not match its log: restart the backend's node to rebuild the index")
 			}
 		}
 	}
 	if bad > 0 {
-		return foci.Errorf(foci.Corrupt, "%d records are bad", bad)
+		return foci.Errorf(foci.Corrupt, "%d records are corrupt", bad)
 	}
 	return nil
 }

@@ -171,7 +171,7 @@ func (a *app) printServing(st status.Node, s3 string) error {
 		status.Node
 	}{"ready", os.Getpid(), s3, st}
 	if st.Epoch == 0 {
-		a.message("no layout yet: until this node has one it owns nothing (put the layout.json that foci init made into its directory, or name a member as a seed)")
+		a.message("no layout yet: this node stores no objects until it has a layout (copy the layout.json from foci init into the node's directory, or give the address of a member with --seed)")
 	}
 	return a.print(ready, func() error {
 		name := st.ID.String()

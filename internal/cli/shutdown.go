@@ -50,7 +50,7 @@ func (e *shutdown) follow(ctx context.Context, within func() time.Duration) (sto
 	return context.AfterFunc(ctx, func() {
 		time.AfterFunc(within(), func() {
 			select {
-			case e.abandon <- foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx)):
+			case e.abandon <- foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx)):
 			default: // An earlier reason takes precedence.
 			}
 		})

@@ -34,7 +34,7 @@ func TestStuckCommandIsAbandoned(t *testing.T) {
 	code := testwait.Return(t, soon, "the command's end", func() int {
 		return run(ctx, &app{stdin: silent, stdout: io.Discard, stderr: &stderr}, []string{"init", "--nodes", "-"})
 	})
-	if code != statusFailed || stderr.String() != "foci: given up: interrupt signal received\n" {
+	if code != statusFailed || stderr.String() != "foci: the command was stopped: interrupt signal received\n" {
 		t.Fatalf("status %d, %q", code, stderr.String())
 	}
 }

@@ -215,7 +215,7 @@ func (m *moving) show(left []client.MoveReport) {
 		moved += left[i].Objects
 		state = moveState(&left[i])
 		if left[i].Why != "" {
-			state += ", waits: " + escapeText(left[i].Why)
+			state += ", blocked: " + escapeText(left[i].Why)
 		}
 	}
 	m.state.Store(&state)

@@ -101,7 +101,7 @@ func (a *app) txns(all []client.ProcessStatus[client.TxnStatus]) error {
 	for i := range all {
 		p := &all[i]
 		if p.Is == nil {
-			totals = append(totals, []string{p.Name, "no answer: " + p.Error})
+			totals = append(totals, []string{p.Name, "no response: " + p.Error})
 			continue
 		}
 		k := &p.Is.Counters

@@ -185,7 +185,7 @@ func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bo
 		case respawns:
 			a.message("node %s (pid %d) died: %s", n.Name, n.PID, line.Reason)
 		default:
-			a.message("node %s (pid %d) died: %s (foci serve --config %s starts it again)", n.Name, n.PID, line.Reason, relativePath(filepath.Join(n.Dir, settings.File)))
+			a.message("node %s (pid %d) died: %s (restart it with foci serve --config %s)", n.Name, n.PID, line.Reason, relativePath(filepath.Join(n.Dir, settings.File)))
 		}
 		return nil
 	})
@@ -195,7 +195,7 @@ func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bo
 func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 	switch {
 	case !l.Key:
-		a.message("this cluster has no key: every user of this machine may read and write everything, and join it; a new --dir gets one")
+		a.message("this cluster has no key: every user of this machine can join it, and read and write all objects; to create a cluster with a key, use a new --dir without --insecure")
 	case e.Unknown != nil:
 		a.message("cannot save a context for this cluster (%v): connect with -R %s --credential %s", e.Unknown, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
 	}

@@ -51,7 +51,7 @@ func (a *app) printS3(s *s3Access, wanted string) error {
 	case s == nil && wanted == "":
 		return nil
 	case s == nil:
-		return a.line("S3 is not served, because %s is in use: --s3 names another address", wanted)
+		return a.line("S3 is not served, because %s is in use: choose another address with --s3", wanted)
 	}
 	for _, line := range []string{
 		"",
@@ -61,7 +61,7 @@ func (a *app) printS3(s *s3Access, wanted string) error {
 		"  export AWS_ACCESS_KEY_ID=%[2]s",
 		"  export AWS_SECRET_ACCESS_KEY=%[3]s",
 		"",
-		"aws (from version 2.13) and the SDKs take these variables; rclone and mc do by",
+		"The aws CLI (2.13 or later) and the SDKs read these variables. For rclone and mc, also run:",
 		"",
 		"  rclone config create foci s3 provider=Other env_auth=true \\",
 		"    endpoint=$AWS_ENDPOINT_URL",

@@ -53,7 +53,7 @@ func TestLocalConfigIsComplete(t *testing.T) {
 func TestDeathOfANode(t *testing.T) {
 	died := localcluster.Event{Kind: localcluster.Exit, Nodes: []localcluster.Node{{Name: "n1", PID: 7, Dir: "/srv/n1"}}, Err: errors.New("killed")}
 	for respawns, want := range map[bool]string{
-		false: "foci: node n1 (pid 7) died: killed (foci serve --config /srv/n1/foci.toml starts it again)\n",
+		false: "foci: node n1 (pid 7) died: killed (restart it with foci serve --config /srv/n1/foci.toml)\n",
 		true:  "foci: node n1 (pid 7) died: killed\n",
 	} {
 		var errs bytes.Buffer

@@ -233,7 +233,7 @@ func (c *call) fail(err error) {
 	}
 	// A refusal by admission control is routine, and a warning for each would flood the log.
 	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != s3err.SlowDown {
-		c.cfg.Log.Warn("an S3 request has failed", "id", c.id, "method", c.r.Method, "path", foci.Clip(c.r.URL.Path), "err", err)
+		c.cfg.Log.Warn("an S3 request failed", "id", c.id, "method", c.r.Method, "path", foci.Clip(c.r.URL.Path), "err", err)
 	}
 	if f.Status == http.StatusNotModified {
 		c.w.WriteHeader(f.Status)

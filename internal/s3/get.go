@@ -57,7 +57,7 @@ func (c *call) send(status int, size int64, from io.Reader) {
 	c.w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	c.w.WriteHeader(status)
 	if n, err := io.Copy(c.w, from); err != nil || n != size {
-		c.cfg.Log.Debug("the download of an S3 object ended early", "id", c.id, "sent", n, "size", size, "err", err)
+		c.cfg.Log.Debug("an S3 download ended before the whole object was sent", "id", c.id, "sent", n, "size", size, "err", err)
 	}
 }
 

@@ -60,7 +60,7 @@ func (c *call) removeLeftovers(ctx context.Context, found *leftovers) error {
 		}
 	}
 	if len(found.uploads) == maxLeftoverUploads {
-		return foci.Errorf(foci.Busy, "an earlier bucket %s left more open uploads than one request can abort; send the request again", c.bucket)
+		return foci.Errorf(foci.Busy, "a deleted bucket named %s left more multipart uploads than one request can abort; send the request again", c.bucket)
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (d *document) put(c *call) error {
 		return err
 	}
 	if in.size > maxDocument {
-		return s3err.MalformedXML.With("over %d bytes", maxDocument)
+		return s3err.MalformedXML.With("the request body is larger than %d bytes", maxDocument)
 	}
 	text, err := io.ReadAll(in)
 	if err == nil {

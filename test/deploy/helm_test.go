@@ -35,7 +35,7 @@ func TestChart(t *testing.T) {
 		t.Error("the service is not headless")
 	}
 	_, plan, _ := strings.Cut(renderFile(t, "NOTES.txt", set), "nodes.toml:\n")
-	plan, _, _ = strings.Cut(plan, "and with it")
+	plan, _, _ = strings.Cut(plan, "Then create the layout")
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "nodes.toml"), plan)
 	write(t, filepath.Join(dir, "secret/metrics.token"), strings.Repeat("x", 32))

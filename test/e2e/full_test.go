@@ -31,7 +31,7 @@ func TestFullDisk(t *testing.T) {
 	d.fill(t) // while the node runs
 	d.serves(t, 20)
 	d.refuses(t)
-	if found, _, _ := c.run(nil, "doctor"); !strings.Contains(found, "disk: n1 ") || !strings.Contains(found, "it takes no writes") {
+	if found, _, _ := c.run(nil, "doctor"); !strings.Contains(found, "disk: n1 ") || !strings.Contains(found, "the backend rejects writes") {
 		t.Errorf("foci doctor does not find the full disk: %s", found)
 	}
 	d.free(t)

@@ -108,7 +108,7 @@ func (w *work) measure(ctx context.Context, s *client.Session, all *AllOptions, 
 	var rows []Work
 	row := func(op string, count int64, do func(context.Context, int64) error) error {
 		if all.Progress != nil {
-			all.Progress(fmt.Sprintf("run %d of %d: %s of %d KiB, %d at a time", run+1, all.Runs, op, o.Size>>10, o.Concurrency))
+			all.Progress(fmt.Sprintf("run %d of %d: %s, %d KiB objects, %d concurrent", run+1, all.Runs, op, o.Size>>10, o.Concurrency))
 		}
 		o.Mode, o.Count = op, count
 		if all.Count > 0 {

@@ -105,7 +105,7 @@ func (m *meter) quiet(ctx context.Context) (nodeReports, error) {
 		select {
 		case <-look.C:
 		case <-ctx.Done():
-			return nil, foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx))
+			return nil, foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx))
 		}
 		var now nodeReports
 		if now, err = m.reports(ctx); err != nil {

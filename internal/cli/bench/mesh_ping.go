@@ -55,9 +55,9 @@ func meshIsolation(ctx context.Context, d time.Duration) ([]Row, error) {
 		return nil, unmeasured("pings on one shared connection", err)
 	}
 	return []Row{
-		atMost("ping p99 beside bulk, processors not full", at(some, 0.99), at(idle, 0.99), "us", "idle p99", 2),
-		atMost("ping p50 beside bulk, processors full", at(full, 0.5), at(shared, 0.5), "us", "p50 on one shared connection", 0.1),
-		atMost("ping max beside bulk, processors full", at(full, 1), 25e3, "us", "figure", 1),
+		atMost("ping p99 during light bulk traffic", at(some, 0.99), at(idle, 0.99), "us", "idle p99", 2),
+		atMost("ping p50 during bulk traffic that saturates the CPUs", at(full, 0.5), at(shared, 0.5), "us", "p50 on one shared connection", 0.1),
+		atMost("ping max during bulk traffic that saturates the CPUs", at(full, 1), 25e3, "us", "fixed target", 1),
 	}, nil
 }
 

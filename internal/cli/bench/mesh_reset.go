@@ -43,9 +43,9 @@ func meshReset(ctx context.Context, d time.Duration) ([]Row, error) {
 	slices.Sort(quiet)
 	slices.Sort(cut)
 	return []Row{
-		atMost("requests that fail when one connection is reset", float64(failed), 0, "", "figure", 1),
-		atMost("other connections that are closed then", float64(closed), 0, "", "figure", 1),
-		atMost("p99 with one reset, median of five", cut[2], quiet[2], "us", "p99 without", 1.5),
+		atMost("requests that fail when one connection is reset", float64(failed), 0, "", "fixed target", 1),
+		atMost("other connections that the reset closes", float64(closed), 0, "", "fixed target", 1),
+		atMost("p99 with one reset, median of five", cut[2], quiet[2], "us", "p99 without a reset", 1.5),
 	}, nil
 }
 

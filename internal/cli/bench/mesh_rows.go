@@ -36,8 +36,8 @@ func meshRequests(ctx context.Context, d time.Duration) ([]Row, error) {
 	}
 	n := float64(len(took))
 	return []Row{
-		ratioRow("small requests, one connection, 256 callers", n/seconds, 500e3, "1/s", "figure", 1),
-		atMost("allocations of a request, both sides", float64(after.Mallocs-before.Mallocs)/n, 4, "", "figure", 1),
+		ratioRow("small requests, one connection, 256 callers", n/seconds, 500e3, "1/s", "fixed target", 1),
+		atMost("allocations per request, client and server", float64(after.Mallocs-before.Mallocs)/n, 4, "", "fixed target", 1),
 	}, nil
 }
 

@@ -100,7 +100,7 @@ func (t *target) measure(ctx context.Context, o *Options, ops []Op) (*Report, er
 		return nil, err
 	}
 	if ctx.Err() != nil {
-		return nil, foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx))
+		return nil, foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx))
 	}
 	after, err := p.measure(ctx)
 	if err != nil {

@@ -62,7 +62,7 @@ func S3Large(ctx context.Context, s *client.Session, size int64, o *S3Options) (
 			return nil, err
 		}
 		if o.Progress != nil {
-			o.Progress(step.op + " by " + []string{"the Go client", "S3"}[i%2])
+			o.Progress(step.op + " through " + []string{"the Go client", "S3"}[i%2])
 		}
 		began := time.Now()
 		if err := step.do(); err != nil {

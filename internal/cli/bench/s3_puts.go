@@ -60,7 +60,7 @@ func S3Puts(ctx context.Context, s *client.Session, size int64, o *S3Options) (*
 		load.Count = math.MaxInt32
 	}
 	if o.Progress != nil {
-		o.Progress("putting")
+		o.Progress("uploading objects")
 	}
 	r := &S3PutsReport{Size: size, Concurrency: o.Callers, Result: load.Run(ctx)[0]}
 	r.SlowDowns = slowDowns.Load()

@@ -38,9 +38,9 @@ func (c *Context) Validate() error {
 	case len(c.Remotes) == 0 || len(c.Remotes) > maxRemotes:
 		return foci.Errorf(foci.Invalid, "context %s: %d remotes; want 1 to %d", c.Name, len(c.Remotes), maxRemotes)
 	case len(c.Members) > maxMembers:
-		return foci.Errorf(foci.Invalid, "context %s: %d members; at most %d", c.Name, len(c.Members), maxMembers)
+		return foci.Errorf(foci.Invalid, "context %s: %d members; the limit is %d", c.Name, len(c.Members), maxMembers)
 	case len(c.Cluster) > maxText || len(c.Tables) > maxText:
-		return foci.Errorf(foci.Invalid, "context %s: its cluster or tables are longer than %d bytes", c.Name, maxText)
+		return foci.Errorf(foci.Invalid, "context %s: the cluster name or the list of route tables is longer than %d bytes", c.Name, maxText)
 	case c.Credential != "" && (!filepath.IsAbs(c.Credential) || len(c.Credential) > maxPath || strings.ContainsRune(c.Credential, 0)):
 		return foci.Errorf(foci.Invalid, "context %s: credential %q: want the absolute path of a file", c.Name, foci.Clip(c.Credential))
 	}

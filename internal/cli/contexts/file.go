@@ -58,7 +58,7 @@ func load(path string) (*All, error) {
 	refuse := func(err error) error {
 		return &foci.Error{
 			Kind: foci.Invalid, Op: "contexts", Where: path, Msg: "cannot be used", Err: vfs.Cause(err),
-			Fix: "remove it, then recreate it with foci up or foci context add, or specify the cluster with --remote and --credential",
+			Fix: "remove the file, then recreate it with foci up or foci context add, or specify the cluster with --remote and --credential",
 		}
 	}
 	f, err := os.OpenFile(path, os.O_RDONLY|noFollow|syscall.O_NONBLOCK, 0)
@@ -74,7 +74,7 @@ func load(path string) (*All, error) {
 	}
 	text, err := files.ReadText(f, maxFile)
 	if errors.Is(err, files.ErrTooLong) {
-		err = fmt.Errorf("over %d bytes", maxFile)
+		err = fmt.Errorf("the file is larger than %d bytes", maxFile)
 	}
 	if err != nil {
 		return nil, refuse(err)
@@ -98,7 +98,7 @@ func parse(text []byte) (*All, error) {
 		return nil, errors.New("unexpected data after the JSON value")
 	}
 	if len(a.Contexts) > maxAll {
-		return nil, fmt.Errorf("%d contexts, at most %d", len(a.Contexts), maxAll)
+		return nil, fmt.Errorf("the file has %d contexts; the limit is %d", len(a.Contexts), maxAll)
 	}
 	for i := range a.Contexts {
 		if err := a.Contexts[i].Validate(); err != nil {
@@ -116,7 +116,7 @@ func checkOwn(f *os.File) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return errors.New("it is not a regular file")
+		return errors.New("the path is not a regular file")
 	}
 	return checkPrivate(f, info)
 }

@@ -53,7 +53,7 @@ func TestContextsAreTheirUsersOnly(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := testwait.Return(t, time.Second, "loading "+name, func() error { _, err := load(path); return err })
-		if foci.KindOf(err) != foci.Invalid || err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "remove it") {
+		if foci.KindOf(err) != foci.Invalid || err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "remove the file") {
 			t.Errorf("%s: %v", name, err)
 		}
 		if err := os.RemoveAll(path); err != nil {
@@ -108,7 +108,7 @@ func TestHostileContexts(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, maxFile+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := load(path); err == nil || !strings.Contains(err.Error(), "over") {
+	if _, err := load(path); err == nil || !strings.Contains(err.Error(), "is larger than") {
 		t.Errorf("too large: %v", err)
 	}
 }

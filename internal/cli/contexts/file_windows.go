@@ -27,7 +27,7 @@ func lockForReading(path string) (unlock func()) {
 func checkPrivate(f *os.File, _ fs.FileInfo) error {
 	exposure, err := files.Exposed(f, f.Name())
 	if exposure != nil {
-		return fmt.Errorf("other users can reach it (%s)", exposure.Detail)
+		return fmt.Errorf("other users can access the file (%s)", exposure.Detail)
 	}
 	return err
 }

@@ -47,7 +47,7 @@ func ForCluster(l *layout.Layout, tls bool, now time.Time) ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
-	use := `every node: key = "cluster.key" in foci.toml; every process with the key is a member`
+	use := `every node: key = "cluster.key" in foci.toml; any process that has this key can join the cluster`
 	if tls {
 		use = `every node, for multicast only: key = "cluster.key" in foci.toml`
 	}
@@ -74,7 +74,7 @@ func ForCluster(l *layout.Layout, tls bool, now time.Time) ([]File, error) {
 	}
 	files = append(append(files, clients...),
 		File{caFile, `every node: ca = "ca.pem" under [tls] in foci.toml`, ca.Cert(), 0o644},
-		File{caKeyFile, "one node or a few: issuing_key = \"ca.key\" under [tls], to renew certificates, which end after 90 days; foci credential makes further ones with it", secret, 0o600},
+		File{caKeyFile, "at least one node: issuing_key = \"ca.key\" under [tls], to renew certificates, which expire after 90 days; foci credential also needs this key", secret, 0o600},
 	)
 	for i := range l.Nodes {
 		n := &l.Nodes[i]
@@ -96,7 +96,7 @@ func ForClients(ca *auth.Authority, now time.Time) ([]File, error) {
 		rights          rights.Rights
 	}{
 		{ClientFile, firstClient, "clients: --credential FILE or FOCI_CREDENTIAL=FILE", rights.Data()},
-		{AdminFile, firstAdmin, "the cluster's administrator, in the same way", rights.Full()},
+		{AdminFile, firstAdmin, "administrators: --credential FILE or FOCI_CREDENTIAL=FILE", rights.Full()},
 	} {
 		text, err := ca.Client(c.name, c.rights, now)
 		if err != nil {

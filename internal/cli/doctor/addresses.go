@@ -14,7 +14,7 @@ import (
 func (e *examination) silent() {
 	for i := range e.reports {
 		if r := &e.reports[i]; !r.Self && e.isSilent(r.ID) {
-			e.add(Silent, r.Name, "it does not answer, by any of its addresses: "+r.Error, "start the node, or check its log")
+			e.add(Silent, r.Name, "the node does not respond at any of its addresses: "+r.Error, "start the node, or check its log")
 		}
 	}
 }
@@ -55,11 +55,11 @@ func (e *examination) addresses() {
 		}
 		name, others := e.name(t.Node), ""
 		if len(t.answered) > 0 {
-			others = ", though it answers " + strings.Join(t.answered, ", ")
+			others = " (but can be reached from " + strings.Join(t.answered, ", ") + ")"
 		}
 		e.add(Address, t.Addr,
-			fmt.Sprintf("%s advertises it, but it does not answer %s%s: %s", name, strings.Join(t.refused, ", "), others, t.why),
-			fmt.Sprintf("correct the address or its table in the foci.toml of %s, or open port %s in the firewall or NAT in front of that node", name, port(t.Addr)))
+			fmt.Sprintf("%s advertises this address, which cannot be reached from %s%s: %s", name, strings.Join(t.refused, ", "), others, t.why),
+			fmt.Sprintf("correct the address or its route table in the foci.toml of %s, or open port %s in the firewall or NAT in front of that node", name, port(t.Addr)))
 	}
 }
 
@@ -80,8 +80,8 @@ func (e *examination) packets() {
 	}
 	for _, t := range slices.Sorted(maps.Keys(paths)) {
 		e.add(Packets, fmt.Sprintf("table %d", t),
-			fmt.Sprintf("small packets are answered and large ones seem to be lost, %s: %s", strings.Join(paths[t], ", "), whys[t]),
-			"set the interfaces of these nodes to the MTU of that network (ip link set dev … mtu …), or let ICMP \"fragmentation needed\" pass")
+			fmt.Sprintf("small packets arrive, but large packets seem to be lost from %s: %s", strings.Join(paths[t], ", "), whys[t]),
+			"set the interfaces of these nodes to the MTU of that network (ip link set dev … mtu …), or allow ICMP \"fragmentation needed\" messages through the firewall")
 	}
 }
 

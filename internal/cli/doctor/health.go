@@ -51,9 +51,9 @@ func (e *examination) clock(n *client.NodeStatus) {
 		way = "behind"
 	}
 	if n.Node.NotVoting != "" {
-		states = ", so it takes no part in reads and writes"
+		states = ", so the node takes no part in reads and writes"
 	}
-	e.add(Clock, n.Name, fmt.Sprintf("its clock is %v %s the others%s", off.Abs().Round(time.Millisecond), way, states),
+	e.add(Clock, n.Name, fmt.Sprintf("the node's clock is %v %s the other nodes%s", off.Abs().Round(time.Millisecond), way, states),
 		"set the clock, and run a time service on that machine (chrony, systemd-timesyncd)")
 }
 
@@ -66,8 +66,8 @@ func (e *examination) keepers(l *client.LayoutStatus) {
 		}
 	}
 	if 2*len(down) >= len(l.Keepers) && len(down) > 0 {
-		e.add(Layout, "keepers", fmt.Sprintf("%d of %d are down (%s): the layout cannot be changed, and buckets cannot be created", len(down), len(l.Keepers), strings.Join(down, ", ")),
-			"start them; if they are permanently lost, replace them with foci layout recover")
+		e.add(Layout, "keepers", fmt.Sprintf("%d of %d keepers are down (%s): the layout cannot be changed, and buckets cannot be created", len(down), len(l.Keepers), strings.Join(down, ", ")),
+			"start these keepers; if they are permanently lost, replace them with foci layout recover")
 	}
 }
 
@@ -78,7 +78,7 @@ func (e *examination) epoch(n *client.NodeStatus, l *client.LayoutStatus) {
 	case n.Node.NotVoting != "" && n.Node.ClockOff == 0:
 		e.add(Layout, n.Name, n.Node.NotVoting, "see foci layout show and foci layout history")
 	case n.Node.Epoch < l.Epoch:
-		e.add(Layout, n.Name, fmt.Sprintf("it works by layout %d, the newest is %d", n.Node.Epoch, l.Epoch),
+		e.add(Layout, n.Name, fmt.Sprintf("the node uses layout epoch %d, but the latest epoch is %d", n.Node.Epoch, l.Epoch),
 			"if this persists, the node is not receiving updates from the keepers: see foci mesh --node "+n.Name)
 	}
 }
@@ -90,11 +90,11 @@ func (e *examination) disks(n *client.NodeStatus) {
 		switch free, used := float64(b.Free), float64(b.LogBytes); {
 		case b.Hung: // reported by hungDisks
 		case b.NotReady != "":
-			e.add(Disk, thing, "it is not served: "+b.NotReady, "mount or repair the disk and restart the node; replace a lost disk with foci backend add and foci backend remove")
+			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "mount or repair the disk and restart the node; replace a lost disk with foci backend add and foci backend remove")
 		case b.ReadOnly != "":
-			e.add(Disk, thing, "it takes no writes: "+b.ReadOnly, "if the disk is full make room: foci compact, foci rm, or foci backend add on another disk; otherwise replace the disk")
+			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, free space with foci compact or foci rm, or add a disk with foci backend add; otherwise replace the disk")
 		case free > 0 && free/(free+used) < fullest:
-			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), "make room: foci compact, foci rm, or foci backend add on another disk")
+			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), "free space with foci compact or foci rm, or add a disk with foci backend add")
 		}
 		if b.Damaged > 0 || b.IndexWrong != "" {
 			e.add(Disk, thing, fmt.Sprintf("the disk returned corrupt data: %d damaged records", b.Damaged), "the records are repaired from other replicas; if the count grows, replace the disk: see foci scrub --status")
@@ -107,8 +107,8 @@ func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
 	if ends.IsZero() || ends.Sub(now) > certLeft {
 		return
 	}
-	e.add(Certificate, n.Name, fmt.Sprintf("its certificate ends %s, and was not renewed", ends.Local().Format("2006-01-02 15:04")),
-		"see foci events; with [tls] a node with issuing_key must be up, or replace the file")
+	e.add(Certificate, n.Name, fmt.Sprintf("the node's certificate has not been renewed and expires at %s", ends.Local().Format("2006-01-02 15:04")),
+		"run foci events to see why renewal fails; with [tls], start a node that has issuing_key, or replace the certificate file")
 }
 
 func (e *examination) files(n *client.NodeStatus) {
@@ -116,8 +116,8 @@ func (e *examination) files(n *client.NodeStatus) {
 	if limit == 0 || limit >= fewFiles && float64(open) < manyFiles*float64(limit) {
 		return
 	}
-	e.add(Files, n.Name, fmt.Sprintf("it has %d files and connections open, and may have %d", open, limit),
-		"raise the limit: LimitNOFILE=65536 in its systemd unit, or ulimit -n 65536 before foci serve")
+	e.add(Files, n.Name, fmt.Sprintf("the node has %d files and connections open, and its limit is %d", open, limit),
+		"raise the limit: set LimitNOFILE=65536 in the node's systemd unit, or run ulimit -n 65536 before foci serve")
 }
 
 // versions finds an upgrade that was not finished.
@@ -146,5 +146,5 @@ func (e *examination) versions(nodes []client.NodeStatus) {
 	for _, b := range builds {
 		parts = append(parts, b+" on "+strings.Join(with[b], ", "))
 	}
-	e.add(Version, "nodes", "they run different versions: "+strings.Join(parts, "; "), "finish the upgrade, node by node")
+	e.add(Version, "nodes", "the nodes run different versions: "+strings.Join(parts, "; "), "finish the upgrade, node by node")
 }

@@ -32,21 +32,21 @@ func TestHealth(t *testing.T) {
 	}{
 		"nothing":        {func(*client.NodeReport, *client.LayoutStatus) {}, ""},
 		"small offset":   {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = time.Second / 2 }, ""},
-		"clock":          {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = -5 * time.Second }, "clock n2|5s behind the others|chrony"},
+		"clock":          {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = -5 * time.Second }, "clock n2|5s behind the other nodes|chrony"},
 		"very wrong":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff, n.NotVoting = time.Hour, "x" }, "clock n2|takes no part"},
 		"full":           {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ReadOnly = "no space" }, "disk n2 /disk|no space|foci compact"},
 		"nearly full":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Free = 10 }, "disk n2 /disk|only 0 MiB are free"},
 		"failed":         {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].NotReady = "gone" }, "disk n2 /disk|not served: gone"},
 		"wrong bytes":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Damaged = 3 }, "disk n2 /disk|3 damaged"},
-		"certificate":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|ends|issuing_key"},
+		"certificate":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|expires|issuing_key"},
 		"no certificate": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = time.Time{} }, ""},
-		"few files":      {func(n *client.NodeReport, _ *client.LayoutStatus) { n.MaxFiles = 1024 }, "open files n2|may have 1024|LimitNOFILE"},
+		"few files":      {func(n *client.NodeReport, _ *client.LayoutStatus) { n.MaxFiles = 1024 }, "open files n2|its limit is 1024|LimitNOFILE"},
 		"many files":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.OpenFiles = 19000 }, "open files n2|19000"},
 		"upgrade":        {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Build = "v2" }, "versions nodes|v1 on n1, n3; v2 on n2"},
-		"old layout":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Epoch = 3 }, "layout n2|works by layout 3"},
+		"old layout":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Epoch = 3 }, "layout n2|uses layout epoch 3"},
 		"other layout":   {func(n *client.NodeReport, _ *client.LayoutStatus) { n.NotVoting = "its layout" }, "layout n2|its layout"},
 		"a keeper down":  {func(_ *client.NodeReport, l *client.LayoutStatus) { l.Keepers[1].Up = false }, ""},
-		"two keepers":    {func(_ *client.NodeReport, l *client.LayoutStatus) { l.Keepers[1].Up, l.Keepers[2].Up = false, false }, "layout keepers|2 of 3 are down (n2, n3)|recover"},
+		"two keepers":    {func(_ *client.NodeReport, l *client.LayoutStatus) { l.Keepers[1].Up, l.Keepers[2].Up = false, false }, "layout keepers|2 of 3 keepers are down (n2, n3)|recover"},
 	} {
 		nodes, l := well()
 		c.spoil(nodes[1].Node, l)

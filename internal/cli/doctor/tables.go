@@ -39,7 +39,7 @@ func (e *examination) unreachable() {
 				continue
 			}
 			e.add(Unreachable, n.Name,
-				fmt.Sprintf("no client of table %d can reach it: it has addresses in %s only, and no node can relay between there and table %d", t, list(n.Tables), t),
+				fmt.Sprintf("clients in table %d cannot reach this node: the node has addresses only in %s, and no other node can relay to it from table %d", t, list(n.Tables), t),
 				fmt.Sprintf("give %s an address in table %d, or give a node that is on both networks an address in each", n.Name, t))
 		}
 	}
@@ -54,8 +54,8 @@ func (e *examination) lone() {
 		}
 		name := tables[t][0].Name
 		e.add(Lone, fmt.Sprintf("table %d", t),
-			fmt.Sprintf("%s alone has an address in it: no other node uses this table, and its clients reach all other nodes through %s", name, name),
-			fmt.Sprintf("give other nodes an address in table %d; or correct the number after the dash in the address of %s", t, name))
+			fmt.Sprintf("only %s has an address in this route table, so the table connects no nodes, and its clients reach all other nodes through %s", name, name),
+			fmt.Sprintf("give other nodes an address in table %d; or correct the table number after the dash in the address of %s", t, name))
 	}
 }
 
@@ -76,8 +76,8 @@ func (e *examination) classes() {
 				continue
 			}
 			e.add(Class, "class "+p.class.String(),
-				fmt.Sprintf("it prefers %s on %s, but %s has addresses in %s only: traffic to that node uses another table", list(p.tables), strings.Join(p.on, ", "), n.Name, list(n.Tables)),
-				fmt.Sprintf("give %s an address in table %d, or add one of its tables to [class.%v] tables", n.Name, p.tables[0], p.class))
+				fmt.Sprintf("the class prefers %s on %s, but %s has addresses only in %s, so traffic to that node uses another table", list(p.tables), strings.Join(p.on, ", "), n.Name, list(n.Tables)),
+				fmt.Sprintf("give %s an address in table %d, or add one of that node's route tables to the tables setting in [class.%v]", n.Name, p.tables[0], p.class))
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (c *child) awaitReady(ctx context.Context) error {
 	case <-c.ready:
 		return nil
 	case <-c.ended:
-		return &foci.Error{Kind: foci.Internal, Op: "up", Where: c.node.Name, Msg: "the node ended before it was ready: " + Reason(c.err)}
+		return &foci.Error{Kind: foci.Internal, Op: "up", Where: c.node.Name, Msg: "the node exited before it was ready: " + Reason(c.err)}
 	case <-ctx.Done():
 		return &foci.Error{Kind: foci.Internal, Op: "up", Where: c.node.Name, Msg: "the node was not ready in time", Err: context.Cause(ctx)}
 	}
@@ -104,7 +104,7 @@ func (c *child) awaitReady(ctx context.Context) error {
 // Reason describes how a process ended, given the error from [exec.Cmd.Wait].
 func Reason(err error) string {
 	if err == nil {
-		return "it stopped"
+		return "exit status 0"
 	}
 	return err.Error()
 }

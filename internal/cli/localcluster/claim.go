@@ -45,7 +45,7 @@ func (l *Spec) claim(ready func() error) error {
 		l.Key = false // the cluster was created without a key, and no key is added later
 	}
 	if old != *l {
-		return refuse("holds cluster %s of %d nodes in %d groups from port %d, not %s of %d in %d from %d",
+		return refuse("holds a cluster created with --cluster %s --nodes %d --groups %d --port %d, but this command has --cluster %s --nodes %d --groups %d --port %d",
 			old.Cluster, old.Nodes, old.Groups, old.Port, l.Cluster, l.Nodes, l.Groups, l.Port)
 	}
 	if err := writable(l.Dir, refuse); err != nil {
@@ -60,13 +60,13 @@ func (l *Spec) claimEmpty(ready func() error, refuse func(string, ...any) error)
 		return refuse("%v", err)
 	}
 	if len(entries) > 0 {
-		return refuse("is not empty, and not a cluster that foci up made")
+		return refuse("is not empty, and does not hold a cluster that foci up created")
 	}
 	if err := ready(); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
-		return refuse("the directory cannot be made: %v", err)
+		return refuse("the directory cannot be created: %v", err)
 	}
 	text, err := json.Marshal(l)
 	if err != nil {

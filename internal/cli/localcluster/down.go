@@ -47,7 +47,7 @@ func (l *Spec) lock(f *os.File) error {
 	if locked(f) {
 		return nil
 	}
-	return &foci.Error{Kind: foci.Busy, Op: "up", Where: l.Dir, Msg: "its cluster runs already, by process " + strconv.Itoa(runner(f)), Fix: "foci down ends it"}
+	return &foci.Error{Kind: foci.Busy, Op: "up", Where: l.Dir, Msg: "the cluster in this directory is already running as process " + strconv.Itoa(runner(f)), Fix: "stop it with foci down"}
 }
 
 func write(f *os.File, text string) error {
@@ -70,7 +70,7 @@ func runner(f *os.File) int {
 //
 // It returns a NotFound error if no cluster is running there.
 func Down(ctx context.Context, dir string) error {
-	none := &foci.Error{Kind: foci.NotFound, Op: "down", Where: dir, Msg: "no cluster of foci up runs here", Fix: "pass the cluster's directory with --dir"}
+	none := &foci.Error{Kind: foci.NotFound, Op: "down", Where: dir, Msg: "foci up is not running a cluster in this directory", Fix: "pass the cluster's directory with --dir"}
 	f, err := os.OpenFile(filepath.Join(dir, runFile), os.O_RDWR|noFollow|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return none
@@ -84,7 +84,7 @@ func Down(ctx context.Context, dir string) error {
 		return none
 	}
 	if err := terminate(pid); err != nil {
-		return foci.Errorf(foci.Denied, "process %d of %s: %w", pid, dir, err)
+		return foci.Errorf(foci.Denied, "cannot stop process %d, which runs the cluster in %s: %w", pid, dir, err)
 	}
 	for again := time.NewTicker(50 * time.Millisecond); !locked(f); {
 		select {

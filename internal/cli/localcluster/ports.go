@@ -15,13 +15,13 @@ func portsFree(nodes []Node) error {
 		if pid := serves(n.Dir); err != nil && pid > 0 {
 			return &foci.Error{
 				Kind: foci.Busy, Op: "up", Where: n.Dir, Err: foci.Cause(err),
-				Msg: "node " + n.Name + " runs already, by process " + strconv.Itoa(pid), Fix: "it was started manually: stop it, then run foci up again",
+				Msg: "node " + n.Name + " is already running as process " + strconv.Itoa(pid), Fix: "stop this manually started node, then run foci up again",
 			}
 		}
 		if err != nil {
 			return &foci.Error{
 				Kind: foci.Invalid, Op: "up", Where: n.Addr.HostPort(), Err: err,
-				Msg: "node " + n.Name + " cannot listen here", Fix: "stop the process that uses the port, or give another --port; a cluster on other ports needs its own --dir",
+				Msg: "node " + n.Name + " cannot listen on this address", Fix: "stop the process that uses the port, or give another --port; a cluster on other ports needs its own --dir",
 			}
 		}
 		l.Close()

@@ -184,14 +184,14 @@ func TestUpRefuses(t *testing.T) {
 	}
 	defer taken.Close()
 	for want, l := range map[string]Spec{
-		"holds cluster c":   other,
-		"is not empty":      full,
-		"cannot listen":     good,
-		"--nodes 0":         {Groups: 1, Port: 1},
-		"needs a node":      {Nodes: 2, Groups: 3, Port: 1},
-		"need ports up to":  {Nodes: 3, Groups: 3, Port: 65534},
-		"not a directory":   {Cluster: "c", Nodes: 1, Groups: 1, Port: port, Dir: filepath.Join(full.Dir, "thesis.txt", "x")},
-		"--groups 16: want": {Nodes: 20, Groups: 16, Port: 1},
+		"created with --cluster c": other,
+		"is not empty":             full,
+		"cannot listen":            good,
+		"--nodes 0":                {Groups: 1, Port: 1},
+		"needs a node":             {Nodes: 2, Groups: 3, Port: 1},
+		"need ports up to":         {Nodes: 3, Groups: 3, Port: 65534},
+		"not a directory":          {Cluster: "c", Nodes: 1, Groups: 1, Port: port, Dir: filepath.Join(full.Dir, "thesis.txt", "x")},
+		"--groups 16: want":        {Nodes: 20, Groups: 16, Port: 1},
 	} {
 		if err := prepare(l); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", l, err, want)

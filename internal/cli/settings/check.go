@@ -84,13 +84,13 @@ func (c *Node) checkSpace() error {
 	case age > 0 && age < minAge, age > maxAge:
 		return foci.Errorf(foci.Invalid, "retention.age = %v: want \"%v\" to \"%v\", or \"-1s\" to keep no versions by age", age, minAge, maxAge)
 	case r.Uploads > 0 && time.Duration(r.Uploads) < time.Minute, time.Duration(r.Uploads) > maxAge:
-		return foci.Errorf(foci.Invalid, "retention.uploads = %v: want \"%v\" to \"%v\", or \"-1s\" for never", time.Duration(r.Uploads), time.Minute, maxAge)
+		return foci.Errorf(foci.Invalid, "retention.uploads = %v: want \"%v\" to \"%v\", or \"-1s\" to never free abandoned uploads", time.Duration(r.Uploads), time.Minute, maxAge)
 	case k.Garbage != 0 && (k.Garbage < 5 || k.Garbage > 95):
-		return foci.Errorf(foci.Invalid, "compaction.garbage = %d: want 5 to 95, or 0 for 40", k.Garbage)
+		return foci.Errorf(foci.Invalid, "compaction.garbage = %d: want 5 to 95, or 0 for the default of 40", k.Garbage)
 	case k.Segment != 0 && (k.Segment < 64<<10 || k.Segment > segment.MaxSize):
-		return foci.Errorf(foci.Invalid, "compaction.segment = %v: want 64KiB to 1GiB, or 0 for 256MiB", k.Segment)
+		return foci.Errorf(foci.Invalid, "compaction.segment = %v: want 64KiB to 1GiB, or 0 for the default of 256MiB", k.Segment)
 	case k.Rate < 0 || k.Rate > maxScrubRate:
-		return foci.Errorf(foci.Invalid, "compaction.rate = %v: want up to 1TiB, or 0 for 32MiB", k.Rate)
+		return foci.Errorf(foci.Invalid, "compaction.rate = %v: want up to 1TiB, or 0 for the default of 32MiB", k.Rate)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (r *Repair) check() error {
 	case every > 0 && every < time.Second, every > maxScrubEvery:
 		return foci.Errorf(foci.Invalid, "repair.every = %v: want 1s to %v, or -1s for manual runs only", every, maxScrubEvery)
 	case r.Rate < 0 || r.Rate > maxScrubRate:
-		return foci.Errorf(foci.Invalid, "repair.rate = %v: want up to 1TiB, or 0 for an eighth of the time", r.Rate)
+		return foci.Errorf(foci.Invalid, "repair.rate = %v: want up to 1TiB, or 0 to transfer data for an eighth of the time", r.Rate)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (c *Node) checkMulticast() error {
 		return err
 	}
 	if c.Key == "" {
-		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: foci init makes one; set key in foci.toml or pass --key")
+		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: set key in foci.toml, or pass --key, to the cluster.key file from foci init")
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (c *Node) checkBackends() error {
 		case b.Dir == "":
 			return foci.Errorf(foci.Invalid, "[[backend]] number %d has no dir", i+1)
 		case seen[filepath.Clean(b.Dir)]:
-			return foci.Errorf(foci.Invalid, "[[backend]] number %d: dir %.200q is another's; give each backend its own directory", i+1, b.Dir)
+			return foci.Errorf(foci.Invalid, "[[backend]] number %d: dir %.200q is already used by another backend; give each backend its own directory", i+1, b.Dir)
 		}
 		seen[filepath.Clean(b.Dir)] = true
 	}
@@ -179,7 +179,7 @@ func (t *Txn) check() error {
 	case stall != 0 && (stall < MinStall || stall > MaxStall):
 		return foci.Errorf(foci.Invalid, "txn.stall = %v: want %v to %v", stall, MinStall, MaxStall)
 	case t.Resends < -1 || t.Resends > MaxResends:
-		return foci.Errorf(foci.Invalid, "txn.resends = %d: want 1 to %d, -1 for never, or 0 for the default of 5", t.Resends, MaxResends)
+		return foci.Errorf(foci.Invalid, "txn.resends = %d: want 1 to %d, -1 to disable resends, or 0 for the default of 5", t.Resends, MaxResends)
 	case deadline != 0 && (deadline < MinStall || deadline > maxDeadline):
 		return foci.Errorf(foci.Invalid, "txn.deadline = %v: want %v to %v", deadline, MinStall, maxDeadline)
 	}

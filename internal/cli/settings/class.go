@@ -68,7 +68,7 @@ func ranked(list []any) (foci.Tables, error) {
 			rank = append(rank, foci.Table(n))
 		}
 		if len(rank) == 0 {
-			return nil, foci.Errorf(foci.Invalid, "tables: a list is empty")
+			return nil, foci.Errorf(foci.Invalid, "tables: a nested list is empty; remove it or add a route table")
 		}
 		all = append(all, rank)
 	}

@@ -15,7 +15,7 @@ type Disk struct {
 
 func (d *Disk) check() error {
 	if after := time.Duration(d.HungAfter); after != 0 && (after < time.Second || after > time.Hour) {
-		return foci.Errorf(foci.Invalid, "disk.hung_after = %v: want 1s to 1h, or leave it out for 10s", after)
+		return foci.Errorf(foci.Invalid, "disk.hung_after = %v: want 1s to 1h, or omit it for the default of 10s", after)
 	}
 	return nil
 }

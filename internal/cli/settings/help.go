@@ -38,7 +38,7 @@ foci.toml; every setting is optional:
   pprof = false               # true: serve /debug/pprof/ at the metrics address; requires the token
   traces = "http://127.0.0.1:4318"  # OpenTelemetry collector (OTLP over HTTP) for S3 calls with a sampled traceparent
 
-  [s3]                        # serve S3 clients; foci credential --s3 makes their keys
+  [s3]                        # serve S3 clients; create their keys with foci credential --s3
   listen = "127.0.0.1:9000"   # or :9000 for all addresses; default: off
   domain = "s3.example.org"   # photos.s3.example.org names the bucket photos; default: path-style requests only
   cert = "s3.pem"             # certificate for HTTPS; default: plain HTTP

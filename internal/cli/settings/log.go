@@ -75,7 +75,7 @@ func (c *Node) checkSeen() error {
 	case c.LogFormat != "" && c.LogFormat != "text" && c.LogFormat != "json":
 		return foci.Errorf(foci.Invalid, "log_format %.80q: want text or json", c.LogFormat)
 	case c.Profiles && (c.Metrics == "" || c.MetricsToken == ""):
-		return foci.Errorf(foci.Invalid, "pprof needs metrics, the address at which profiles are served, and metrics_token, which guards them")
+		return foci.Errorf(foci.Invalid, "pprof needs metrics and metrics_token: profiles are served at the metrics address and require the token")
 	}
 	return nil
 }

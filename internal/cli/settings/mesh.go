@@ -63,7 +63,7 @@ func (c *Node) checkMesh() error {
 		return foci.Errorf(foci.Invalid, "mesh.%w", err)
 	}
 	if r := time.Duration(c.Mesh.Return); r != 0 && (r < minReturn || r > maxReturn) {
-		return foci.Errorf(foci.Invalid, "mesh.return = %v: want \"%v\" to \"%v\", or 0 for 10 s", r, minReturn, maxReturn)
+		return foci.Errorf(foci.Invalid, "mesh.return = %v: want \"%v\" to \"%v\", or 0 for the default of 10s", r, minReturn, maxReturn)
 	}
 	_, err := c.Classes.mesh()
 	return err

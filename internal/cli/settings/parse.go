@@ -21,7 +21,7 @@ const maxConfig = 1 << 20
 func Read(path string) (Node, error) {
 	text, err := files.ReadTextFile(files.OS(), path, maxConfig)
 	if errors.Is(err, files.ErrTooLong) {
-		return Node{}, foci.Errorf(foci.TooLarge, "%s: over %d bytes: this is no configuration file", path, maxConfig)
+		return Node{}, foci.Errorf(foci.TooLarge, "%s: the file is larger than %d bytes, the limit for a configuration file", path, maxConfig)
 	}
 	if err != nil {
 		return Node{}, &foci.Error{Kind: foci.Invalid, Op: "config", Where: path, Err: vfs.Cause(err), Msg: "cannot be read"}
@@ -37,7 +37,7 @@ func Read(path string) (Node, error) {
 // Parse parses the text of foci.toml. Its errors include the line number and the key.
 func Parse(text []byte) (Node, error) {
 	if len(text) > maxConfig {
-		return Node{}, foci.Errorf(foci.TooLarge, "over %d bytes: this is no configuration file", maxConfig)
+		return Node{}, foci.Errorf(foci.TooLarge, "the text is larger than %d bytes, the limit for a configuration file", maxConfig)
 	}
 	var c Node
 	dec := toml.NewDecoder(strings.NewReader(string(text)))

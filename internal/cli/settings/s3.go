@@ -29,13 +29,13 @@ type S3 struct {
 func (s *S3) check(proved bool) error {
 	switch host, port, err := net.SplitHostPort(s.Listen); {
 	case s.Listen == "" && *s != (S3{}):
-		return foci.Errorf(foci.Invalid, "[s3] has no listen: want IP:port, like 127.0.0.1:9000")
+		return foci.Errorf(foci.Invalid, "[s3] has no listen address: set listen to IP:port, like 127.0.0.1:9000")
 	case s.Listen == "":
 		return nil
 	case err != nil || !isPort(port) || host != "" && !isIP(host):
 		return foci.Errorf(foci.Invalid, "s3.listen %.80q: want IP:port, like 127.0.0.1:9000, or :port", s.Listen)
 	case (s.Cert == "") != (s.Key == ""):
-		return foci.Errorf(foci.Invalid, "[s3] needs both cert and key, or none")
+		return foci.Errorf(foci.Invalid, "[s3] needs both cert and key, or neither")
 	case !proved && !netip.MustParseAddr(hostOr(host, "0.0.0.0")).Unmap().IsLoopback():
 		return foci.Errorf(foci.Denied, "s3.listen %s can be reached from other machines, and there is no cluster key to authenticate clients: set key, or set insecure to allow anyone access", s.Listen)
 	}

@@ -204,7 +204,7 @@ type Duration time.Duration
 func (d *Duration) UnmarshalText(text []byte) error {
 	v, err := time.ParseDuration(string(text))
 	if err != nil {
-		return foci.Errorf(foci.Invalid, "%.80q: want a time span like \"2s\" or \"500ms\"", text)
+		return foci.Errorf(foci.Invalid, "%.80q: want a duration like \"2s\" or \"500ms\"", text)
 	}
 	*d = Duration(v)
 	return nil

@@ -53,7 +53,7 @@ func (b *Size) Set(s string) error {
 	}
 	v, err := strconv.ParseFloat(number, 64)
 	if err != nil || v < 0 || v*float64(factor) >= math.MaxInt64 || math.IsNaN(v) {
-		return foci.Errorf(foci.Invalid, "size %q: want a number of bytes, or with KiB, MiB, GiB or TiB", s)
+		return foci.Errorf(foci.Invalid, "size %q: want a number of bytes, optionally followed by KiB, MiB, GiB or TiB", s)
 	}
 	*b = Size(v * float64(factor))
 	return nil

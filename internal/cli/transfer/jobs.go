@@ -99,7 +99,7 @@ func some(jobs iter.Seq[job], from Place) (all iter.Seq[job], stop func(), err e
 	first, found := next()
 	if !found {
 		stop()
-		return nil, nil, &foci.Error{Kind: foci.NotFound, Op: "cp", Where: Scheme + from.Bucket + "/" + from.Prefix(), Msg: "no key begins with this prefix", Fix: "foci ls shows keys"}
+		return nil, nil, &foci.Error{Kind: foci.NotFound, Op: "cp", Where: Scheme + from.Bucket + "/" + from.Prefix(), Msg: "no key begins with this prefix", Fix: "run foci ls to list the keys"}
 	}
 	return func(yield func(job) bool) {
 		defer stop()

@@ -41,7 +41,7 @@ func ParsePlace(s string) (Place, error) {
 			return Place{}, badArgument("empty path: want foci://bucket/prefix or a local path")
 		}
 		if scheme := SchemeOf(s); scheme != "" {
-			return Place{}, badArgument("%.40s is unknown here: want foci://bucket/prefix or a local path; if a local folder has that name, put ./ before it", scheme)
+			return Place{}, badArgument("%.40s is not a supported URL scheme: want foci://bucket/prefix or a local path; for a local folder with that name, start the path with ./", scheme)
 		}
 		return Place{Path: s}, nil
 	}
@@ -91,13 +91,13 @@ func (p Place) fileFor(key string) (string, error) {
 // would either escape the folder or share a file with another key, as "a//b" and "a/b" do.
 func safeRelative(rel string) error {
 	refuse := func(why string) error {
-		return foci.Errorf(foci.Invalid, "%s; get it with foci get and -o", why)
+		return foci.Errorf(foci.Invalid, "the key %s; download the object with foci get KEY -o FILE", why)
 	}
 	if rel == "" || strings.HasSuffix(rel, "/") {
-		return refuse("names no file, only a folder")
+		return refuse("names a folder, not a file")
 	}
 	if strings.IndexByte(rel, 0) >= 0 {
-		return refuse("contains NUL")
+		return refuse("contains a NUL byte")
 	}
 	for part := range strings.SplitSeq(rel, "/") {
 		switch part {

@@ -40,7 +40,7 @@ func New(ctx context.Context, o Options) (*Copy, error) {
 	case o.From.Remote && o.To.Remote:
 		err = c.planWithin(ctx, &o)
 	case o.Move:
-		err = badArgument("both SRC and DST must be %sbucket/key: files are copied, not moved", Scheme)
+		err = badArgument("both SRC and DST must be %sbucket/key: foci mv does not move local files; use foci cp", Scheme)
 	case o.To.Remote:
 		err = c.planUpload(&o)
 	case o.Recursive:
@@ -57,7 +57,7 @@ func (c *Copy) planUpload(o *Options) error {
 	case err != nil:
 		return err
 	case info.IsDir() && !o.Recursive:
-		return badArgument("%s is a folder; -r copies folders", o.From.Path)
+		return badArgument("%s is a folder; use -r to copy folders", o.From.Path)
 	case !info.IsDir() && !info.Mode().IsRegular():
 		return notRegular(o.From.Path, info.Mode())
 	}

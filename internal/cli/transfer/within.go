@@ -27,7 +27,7 @@ func (c *Copy) planWithin(ctx context.Context, o *Options) error {
 		return nil
 	}
 	if o.From.Bucket == o.To.Bucket && strings.HasPrefix(o.To.Prefix(), o.From.Prefix()) {
-		return badArgument("DST is below SRC: the copies would be copied again")
+		return badArgument("DST is inside SRC, so the copy would never end: choose a DST outside SRC")
 	}
 	jobs, _, err := some(listed(ctx, o.Objects, o.From), o.From)
 	c.jobs = renamed(jobs, o.To)

@@ -59,7 +59,7 @@ func (u Users) sealingKey(ctx context.Context) ([]byte, error) {
 			return n.Node.SealingKey, nil
 		}
 	}
-	return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that secrets are sealed with")
+	return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that encrypts the secrets of S3 users")
 }
 
 func sealGateway(pair hpke.PrivateKey, sealing []byte) (gatewayKey, error) {
@@ -96,7 +96,7 @@ func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, e
 	for _, s := range user.Secrets {
 		text, err := auth.Unseal(key, purpose(name), s.Sealed)
 		if err != nil {
-			return nil, foci.Errorf(foci.Corrupt, "the secret of user %s cannot be opened: %w", name, err)
+			return nil, foci.Errorf(foci.Corrupt, "the secret of user %s cannot be decrypted: %w", name, err)
 		}
 		secrets = append(secrets, string(text))
 	}
@@ -137,7 +137,7 @@ func (b *Book) Keep(ctx context.Context, now time.Time) (hpke.PrivateKey, error)
 		return pair, nil
 	}
 	return nil, &foci.Error{
-		Kind: foci.NotReady, Msg: "the secrets of S3 users are sealed with another cluster key",
+		Kind: foci.NotReady, Msg: "the secrets of S3 users are encrypted with a different cluster key",
 		Fix: "put the old cluster key on the second line of cluster.key and keep it there for a few minutes",
 	}
 }

@@ -74,7 +74,7 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 		return err
 	}
 	if old != nil && len(old.Secrets) > 0 {
-		return &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "exists already", Fix: "foci user key " + name + " makes a new secret"}
+		return &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "the user already exists", Fix: "run foci user key " + name + " to give the user a new secret key"}
 	}
 	return u.renew(ctx, &User{Name: name, Rights: r.String()}, secret, version)
 }

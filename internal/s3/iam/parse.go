@@ -18,7 +18,7 @@ const MaxPolicy = 20 << 10
 // and names the cause, unless every element can be enforced as AWS documents it.
 func ParsePolicy(bucket string, text []byte) (*Policy, error) {
 	if len(text) > MaxPolicy {
-		return nil, malformed("The policy has over %d bytes", MaxPolicy)
+		return nil, malformed("The policy is larger than %d bytes", MaxPolicy)
 	}
 	p := parser{bucket: bucket}
 	policy := p.policy(text)

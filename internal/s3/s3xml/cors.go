@@ -27,13 +27,13 @@ func ReadCORS(r io.Reader) ([]CORSRule, error) {
 	var rules []CORSRule
 	err := read(r, "CORSConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
 		if len(rules) == maxRules {
-			return s3err.MalformedXML.With("over %d rules", maxRules)
+			return s3err.MalformedXML.With("the CORS configuration has more than %d rules", maxRules)
 		}
 		rules = append(rules, CORSRule{})
 		return x.DecodeElement(&rules[len(rules)-1], e)
 	})
 	if err == nil && len(rules) == 0 {
-		err = s3err.MalformedXML.Because(errors.New("no rules"))
+		err = s3err.MalformedXML.Because(errors.New("the CORS configuration has no rules"))
 	}
 	for i := range rules {
 		if err == nil {

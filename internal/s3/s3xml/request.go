@@ -41,7 +41,7 @@ func ReadDelete(r io.Reader) (*Delete, error) {
 			return x.DecodeElement(&d.Quiet, e)
 		case "Object":
 			if len(d.Objects) == MaxDeletes {
-				return s3err.MalformedXML.With("over %d keys", MaxDeletes)
+				return s3err.MalformedXML.With("the request has more than %d keys", MaxDeletes)
 			}
 			d.Objects = append(d.Objects, Victim{})
 			return x.DecodeElement(&d.Objects[len(d.Objects)-1], e)
@@ -66,13 +66,13 @@ func ReadComplete(r io.Reader, limit int) ([]Part, error) {
 			return x.Skip()
 		}
 		if len(parts) == limit {
-			return s3err.MalformedXML.With("over %d parts", limit)
+			return s3err.MalformedXML.With("the request has more than %d parts", limit)
 		}
 		parts = append(parts, Part{})
 		return x.DecodeElement(&parts[len(parts)-1], e)
 	})
 	if err == nil && len(parts) == 0 {
-		err = s3err.MalformedXML.Because(errors.New("no parts"))
+		err = s3err.MalformedXML.Because(errors.New("the request lists no parts"))
 	}
 	return parts, err
 }
@@ -104,7 +104,7 @@ func read(r io.Reader, root string, each func(*xml.Decoder, *xml.StartElement) e
 	var known *s3err.Fault
 	switch {
 	case limited.N == 0:
-		return s3err.MalformedXML.With("over %d bytes", maxBody)
+		return s3err.MalformedXML.With("the XML body is larger than %d bytes", maxBody)
 	case err == nil || errors.As(err, &known):
 		return err
 	}
@@ -143,7 +143,7 @@ type shallow struct {
 	depth int
 }
 
-var errDeep = errors.New("nested too deep")
+var errDeep = errors.New("the XML elements are nested too deeply")
 
 // Token implements xml.TokenReader.
 func (s *shallow) Token() (xml.Token, error) {

@@ -39,7 +39,7 @@ func ReadTagging(r io.Reader) (url.Values, error) {
 			return err
 		}
 		if len(set.Tag) > maxTags {
-			return s3err.MalformedXML.With("over %d tags", maxTags)
+			return s3err.MalformedXML.With("the request has more than %d tags", maxTags)
 		}
 		for _, t := range set.Tag {
 			tags.Add(t.Key, t.Value)

@@ -177,7 +177,7 @@ func (d *chunks) line() (string, error) {
 	return "", errLong
 }
 
-var errLong = errors.New("a line is too long")
+var errLong = errors.New("a line of the chunked body is too long")
 
 // bad returns the error for malformed chunked encoding.
 func bad(what string, err error) error {

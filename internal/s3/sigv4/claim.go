@@ -100,7 +100,7 @@ func (c *Claim) checkPayload() error {
 	switch {
 	case c.payload == unsigned, c.payload == unsignedTrailer, c.payload == signedChunks, c.payload == signedWithTrails:
 	case strings.HasPrefix(c.payload, streaming):
-		return s3err.NotImplemented("a payload of " + strconv.Quote(c.payload))
+		return s3err.NotImplemented("the payload encoding " + strconv.Quote(c.payload))
 	case !isHash(c.payload):
 		return s3err.Argument("x-amz-content-sha256", c.payload, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD, STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD-TRAILER or a valid sha256 value.")
 	}

@@ -54,7 +54,7 @@ func parseHeader(text string) (*Claim, error) {
 		return nil, headerWrong("%s", wrong)
 	}
 	if len(c.headers) > maxSigned {
-		return nil, headerWrong("over %d signed headers.", maxSigned)
+		return nil, headerWrong("the request has more than %d signed headers.", maxSigned)
 	}
 	return c, nil
 }
@@ -86,7 +86,7 @@ func parseQuery(q url.Values) (*Claim, time.Duration, error) {
 	case seconds > maxExpires:
 		return nil, 0, queryWrong("X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than %d seconds", maxExpires)
 	case len(c.headers) > maxSigned:
-		return nil, 0, queryWrong("over %d signed headers", maxSigned)
+		return nil, 0, queryWrong("the request has more than %d signed headers", maxSigned)
 	}
 	return c, time.Duration(seconds) * time.Second, nil
 }

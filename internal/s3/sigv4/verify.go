@@ -57,7 +57,7 @@ func (c *Claim) mismatch(text string) error {
 // does, and could have been added in transit.
 func (c *Claim) checkSigned(r *http.Request) error {
 	if !slices.Contains(c.headers, "host") {
-		return s3err.AccessDenied.With("the header host is not signed")
+		return s3err.AccessDenied.With("the Host header is not signed")
 	}
 	var free []string
 	for name := range r.Header {
