@@ -98,7 +98,7 @@ func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 	if b == nil {
 		return
 	}
-	q := digest.Question{From: int(m.From), To: int(m.To), Cells: m.Cells}
+	q := digest.Request{From: int(m.From), To: int(m.To), Cells: m.Cells}
 	sums, depth, err := b.Sums(m.Set).Answer(which(&m.Compared), &q, m.TokenRanges)
 	if err != nil {
 		in.Fail(err)

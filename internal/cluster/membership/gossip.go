@@ -120,7 +120,7 @@ func (g *gossip) Leave() {
 
 // flush removes the pending gossip and returns the recipients and their
 // messages.
-func (v *view) flush(self foci.NodeID, epoch foci.Epoch) ([]route.Tell, []wire.Routes) {
+func (v *view) flush(self foci.NodeID, epoch foci.Epoch) ([]route.Gossip, []wire.Routes) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	tells := v.spread.Flush(self, rand.IntN)

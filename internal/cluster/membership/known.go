@@ -100,7 +100,7 @@ func (v *view) known() []KnownRoute {
 	defer v.mu.Unlock()
 	var all []KnownRoute
 	for _, r := range v.routes.Present() {
-		all = append(all, KnownRoute{r, v.routes.ToldBy(r.Node)})
+		all = append(all, KnownRoute{r, v.routes.LearnedFrom(r.Node)})
 	}
 	return all
 }

@@ -63,10 +63,10 @@ func (a *Requester) deny(n *wire.Need, bucket string) error {
 		return nil
 	}
 	e := &foci.Error{Kind: foci.Denied}
-	has := " (it has " + a.text() + ")"
+	has := " (it has " + a.rightsText() + ")"
 	switch {
 	case n.Op == rights.Admin || rights.IsReserved(bucket):
-		e.Msg = a.name() + " lacks the admin right to " + n.Verb + about(bucket) + has
+		e.Msg = a.name() + " lacks the admin right to " + n.Verb + bucketSuffix(bucket) + has
 		e.Fix = "use the credential of an administrator"
 	case bucket == "":
 		e.Msg = a.name() + " lacks the right to " + verb(n.Op) + " all buckets, needed to " + n.Verb + has
@@ -80,7 +80,7 @@ func (a *Requester) deny(n *wire.Need, bucket string) error {
 
 // unnamed returns the error for a request whose bucket cannot be determined.
 func (a *Requester) unnamed(why string) error {
-	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (it has " + a.text() + "): " + why, Fix: "upgrade the client to protocol 2"}
+	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (it has " + a.rightsText() + "): " + why, Fix: "upgrade the client to protocol 2"}
 }
 
 func (a *Requester) name() string {
@@ -90,14 +90,14 @@ func (a *Requester) name() string {
 	return string(a.Principal)
 }
 
-func (a *Requester) text() string {
+func (a *Requester) rightsText() string {
 	if s := a.Rights.String(); s != "" {
 		return foci.Clip(s)
 	}
 	return "none"
 }
 
-func about(bucket string) string {
+func bucketSuffix(bucket string) string {
 	if bucket == "" {
 		return ""
 	}

@@ -6,25 +6,25 @@ package compaction
 // garbage in the background. One segment's worth of old garbage is also removed at the full rate,
 // because otherwise the backlog would grow with every restart.
 type Backlog struct {
-	least uint64 // lowest garbage level in bytes since crossing the threshold
-	much  bool
+	lowest        uint64 // lowest garbage level in bytes since crossing the threshold
+	overThreshold bool
 }
 
-// muchGarbage is the threshold for pending garbage, as a percentage of live bytes. It excludes
+// backlogPercent is the threshold for pending garbage, as a percentage of live bytes. It excludes
 // garbage in segments that are not worth compacting yet.
-const muchGarbage = 5
+const backlogPercent = 5
 
-// Presses reports whether compaction must run at its full rate. The arguments are the pending
+// Urgent reports whether compaction must run at its full rate. The arguments are the pending
 // garbage, the live data and the segment size, in bytes.
-func (b *Backlog) Presses(pending, live, segment uint64) bool {
-	bound := max(live*muchGarbage/100, segment/2)
+func (b *Backlog) Urgent(pending, live, segment uint64) bool {
+	bound := max(live*backlogPercent/100, segment/2)
 	if pending <= bound {
-		b.least, b.much = bound, true
+		b.lowest, b.overThreshold = bound, true
 		return false
 	}
-	if !b.much {
-		b.least, b.much = pending-segment, true
+	if !b.overThreshold {
+		b.lowest, b.overThreshold = pending-segment, true
 	}
-	b.least = min(b.least, pending)
-	return pending > b.least
+	b.lowest = min(b.lowest, pending)
+	return pending > b.lowest
 }

@@ -28,8 +28,8 @@ type Chooser struct {
 	// doubles each time, up to a day.
 	Recheck time.Duration
 
-	left    map[uint64]string
-	skipped map[uint64]skipped
+	excluded map[uint64]string
+	skipped  map[uint64]skipped
 }
 
 // skipped describes a segment that was examined and skipped. Either most of its garbage is
@@ -43,32 +43,32 @@ type skipped struct {
 	needs   uint64 // free bytes required to compact it; 0 if space is not the obstacle
 }
 
-// tightLeast is the garbage threshold, in percent, on a nearly full disk. A lower threshold would
+// tightGarbagePercent is the garbage threshold, in percent, on a nearly full disk. A lower threshold would
 // free hardly more space than the copied records use.
-const tightLeast = 5
+const tightGarbagePercent = 5
 
-// lookLeast is the percentage of a segment that must become garbage before a skipped segment is
+// recheckGarbagePercent is the percentage of a segment that must become garbage before a skipped segment is
 // examined again.
-const lookLeast = 5
+const recheckGarbagePercent = 5
 
 const maxRecheck = 24 * time.Hour
 
-// Choose returns the segment to compact, or false if none is worth compacting. The pending result is
+// Choose returns the segment to compact, or false if none is worth compacting. The pendingBytes result is
 // the total garbage in all eligible segments.
-func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Segment, pending uint64, ok bool) {
+func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Segment, pendingBytes uint64, ok bool) {
 	for _, s := range all {
 		if !c.eligible(now, &s, space) {
 			continue
 		}
-		if pending += s.garbage(); s.Live <= space.Free && (!ok || s.Live*best.Bytes < best.Live*s.Bytes) {
+		if pendingBytes += s.garbage(); s.Live <= space.Free && (!ok || s.Live*best.Bytes < best.Live*s.Bytes) {
 			best, ok = s, true
 		}
 	}
-	return best, pending, ok
+	return best, pendingBytes, ok
 }
 
 func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
-	if !c.enough(s.garbage(), s.Bytes, space.Tight) || c.left[s.Number] != "" {
+	if !c.enough(s.garbage(), s.Bytes, space.Tight) || c.excluded[s.Number] != "" {
 		return false
 	}
 	b, looked := c.skipped[s.Number]
@@ -78,59 +78,59 @@ func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
 	// Examine the segment again early if enough new garbage has appeared, and that garbage
 	// plus what was droppable last time makes compaction worthwhile.
 	since := s.garbage() - min(b.garbage, s.garbage())
-	return since > 0 && since*100 >= lookLeast*s.Bytes && c.enough(b.drops+since, s.Bytes, space.Tight)
+	return since > 0 && since*100 >= recheckGarbagePercent*s.Bytes && c.enough(b.drops+since, s.Bytes, space.Tight)
 }
 
 func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
 	least := c.Least
 	if tight {
-		least = min(least, tightLeast)
+		least = min(least, tightGarbagePercent)
 	}
 	return garbage*100 >= uint64(least)*bytes
 }
 
-// Looked reports whether a segment is worth compacting and the disk has room for the copy. If Looked
-// returns false, the segment is skipped for a while. The keep argument is the number of bytes to
-// copy, including history. The waits argument is how many of those bytes could be dropped if an
-// older segment were gone.
-func (c *Chooser) Looked(now time.Duration, s Segment, keep, waits uint64, space Space) bool {
-	worth := c.enough(s.Bytes-min(keep, s.Bytes), s.Bytes, space.Tight)
-	if worth && keep <= space.Free {
+// Examined reports whether a segment is worth compacting and the disk has room for the copy. If
+// Examined returns false, the segment is skipped for a while. The keepBytes argument is the number
+// of bytes to copy, including history. The blockedBytes argument is how many of those bytes could
+// be dropped if an older segment were gone.
+func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes uint64, space Space) bool {
+	worth := c.enough(s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space.Tight)
+	if worth && keepBytes <= space.Free {
 		delete(c.skipped, s.Number)
 		return true
 	}
 	if c.skipped == nil {
 		c.skipped = map[uint64]skipped{}
 	}
-	b := skipped{wait: max(c.Recheck, min(2*c.skipped[s.Number].wait, maxRecheck)), garbage: s.garbage(), drops: s.Bytes - min(keep, s.Bytes)}
+	b := skipped{wait: max(c.Recheck, min(2*c.skipped[s.Number].wait, maxRecheck)), garbage: s.garbage(), drops: s.Bytes - min(keepBytes, s.Bytes)}
 	b.until = now + b.wait
-	b.waits = c.enough(s.Bytes-min(keep-waits, s.Bytes), s.Bytes, space.Tight)
+	b.waits = c.enough(s.Bytes-min(keepBytes-blockedBytes, s.Bytes), s.Bytes, space.Tight)
 	if worth {
-		b.needs = keep
+		b.needs = keepBytes
 	}
 	c.skipped[s.Number] = b
 	return false
 }
 
-// Leave excludes an unreadable segment from compaction.
-func (c *Chooser) Leave(number uint64, why string) {
-	if c.left == nil {
-		c.left = map[uint64]string{}
+// Exclude excludes an unreadable segment from compaction.
+func (c *Chooser) Exclude(number uint64, why string) {
+	if c.excluded == nil {
+		c.excluded = map[uint64]string{}
 	}
-	c.left[number] = why
+	c.excluded[number] = why
 }
 
-// Left returns the excluded segments, with the reason for each.
-func (c *Chooser) Left() map[uint64]string { return c.left }
+// Excluded returns the excluded segments, with the reason for each.
+func (c *Chooser) Excluded() map[uint64]string { return c.excluded }
 
-// Again makes all excluded and skipped segments eligible again. It is called when an operator
+// Reconsider makes all excluded and skipped segments eligible again. It is called when an operator
 // requests a compaction.
-func (c *Chooser) Again() { c.left, c.skipped = nil, nil }
+func (c *Chooser) Reconsider() { c.excluded, c.skipped = nil, nil }
 
 // Removed forgets a deleted segment. Newer segments that were waiting for the deletion of an older
 // segment become eligible again.
 func (c *Chooser) Removed(number uint64) {
-	delete(c.left, number)
+	delete(c.excluded, number)
 	delete(c.skipped, number)
 	maps.DeleteFunc(c.skipped, func(n uint64, b skipped) bool { return b.waits && n > number })
 }

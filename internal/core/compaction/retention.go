@@ -93,17 +93,17 @@ func (f *Fenced) Add(e *record.Entry) {
 // object's transactions below the cut in version order, so that Reach can find the oldest
 // transaction that will remain after the segment is deleted.
 type Reach struct {
-	cut    foci.Version
-	fenced foci.Version
-	left   foci.Version
-	any    bool
+	cut        foci.Version
+	fenced     foci.Version
+	oldestKept foci.Version
+	hasKept    bool
 }
 
-// Add processes the next transaction. The here argument reports whether the transaction is in the
+// Add processes the next transaction. The inSegment argument reports whether the transaction is in the
 // segment.
-func (r *Reach) Add(e *record.Entry, here bool) {
-	if !r.any && e.Op != record.OpVoid && e.Version != r.fenced && !(here && r.droppable(e)) { // a void record holds no content
-		r.left, r.any = e.Version, true
+func (r *Reach) Add(e *record.Entry, inSegment bool) {
+	if !r.hasKept && e.Op != record.OpVoid && e.Version != r.fenced && !(inSegment && r.droppable(e)) { // a void record holds no content
+		r.oldestKept, r.hasKept = e.Version, true
 	}
 }
 
@@ -124,5 +124,5 @@ func (r *Reach) Drops(e *record.Entry) bool {
 	if !r.droppable(e) {
 		return false
 	}
-	return !e.Op.IsBase() || !r.any || e.Version.Less(r.left) || mutant.On(mutant.BaseBeforeOlder)
+	return !e.Op.IsBase() || !r.hasKept || e.Version.Less(r.oldestKept) || mutant.On(mutant.BaseBeforeOlder)
 }

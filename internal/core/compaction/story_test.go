@@ -56,15 +56,15 @@ func (p *player) event(words []string) []string {
 			p.all = append(p.all, s)
 		}
 	case "leave":
-		p.c.Leave(p.number(words[1]), "it cannot be read")
+		p.c.Exclude(p.number(words[1]), "it cannot be read")
 	case "removed":
 		p.c.Removed(p.number(words[1]))
 	case "again":
-		p.c.Again()
+		p.c.Reconsider()
 	case "retention":
 		p.r = Retention{Versions: int(p.number(words[1])), Age: p.duration(words[2])}
 	case "garbage":
-		if p.backlog.Presses(p.number(words[1]), p.number(words[3]), p.number(words[5])) {
+		if p.backlog.Urgent(p.number(words[1]), p.number(words[3]), p.number(words[5])) {
 			return []string{"the full rate"}
 		}
 		return []string{"beside regular work"}
@@ -90,7 +90,7 @@ func (p *player) timed(now time.Duration, words []string) []string {
 		if k := slices.Index(words, "free"); k > 0 {
 			space.Free = p.number(words[k+1])
 		}
-		if p.c.Looked(now, p.all[i], p.number(words[3]), p.number(words[5]), space) {
+		if p.c.Examined(now, p.all[i], p.number(words[3]), p.number(words[5]), space) {
 			return []string{"worth it"}
 		}
 		return []string{"not worth it"}

@@ -12,14 +12,14 @@ import (
 const (
 	step = 4 // levels descended per request, which splits each cell into 16
 
-	// MaxAsked is the maximum number of cells in one request.
-	MaxAsked = wire.MaxCells
+	// MaxRequestCells is the maximum number of cells in one request.
+	MaxRequestCells = wire.MaxCells
 )
 
-// Question requests the sums of all level-To cells within some level-From cells. A cell of
+// Request requests the sums of all level-To cells within some level-From cells. A cell of
 // level n is the set of IDs that share an n-bit prefix. The leaves are the cells of the last
 // level.
-type Question struct {
+type Request struct {
 	From, To int      // From and To are tree levels.
 	Cells    []uint32 // Cells are indexes of cells at level From.
 }
@@ -34,7 +34,7 @@ type Part struct {
 // Answer returns the requested sums, in order, restricted to the IDs in ranges. The sums exclude
 // the returned parts, whose objects the caller must add. Answer fails with Invalid for a
 // request that no [Descent] would make.
-func (t *Tree) Answer(w Which, q *Question, ranges []ring.TokenRange) (sums []record.Sum, parts []Part, err error) {
+func (t *Tree) Answer(w Which, q *Request, ranges []ring.TokenRange) (sums []record.Sum, parts []Part, err error) {
 	if err := q.check(t.depth); err != nil {
 		return nil, nil, err
 	}
@@ -52,8 +52,8 @@ func (t *Tree) Answer(w Which, q *Question, ranges []ring.TokenRange) (sums []re
 	return sums, parts, nil
 }
 
-func (q *Question) check(depth int) error {
-	if q.From < 0 || q.To < q.From || q.To > depth || q.To-q.From > step || len(q.Cells) > MaxAsked {
+func (q *Request) check(depth int) error {
+	if q.From < 0 || q.To < q.From || q.To > depth || q.To-q.From > step || len(q.Cells) > MaxRequestCells {
 		return foci.Errorf(foci.Invalid, "invalid request for the checksums of %d cells from level %d to %d: the tree has %d levels", len(q.Cells), q.From, q.To, depth)
 	}
 	for _, i := range q.Cells {
@@ -66,7 +66,7 @@ func (q *Question) check(depth int) error {
 
 // Count computes, directly from the objects, the sums that a tree of the given depth would return.
 // The callback named each must call add for every object in the compared ranges, in any order.
-func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.Sum)) error) ([]record.Sum, error) {
+func (q *Request) Count(depth int, scan func(add func(prefix uint64, s record.Sum)) error) ([]record.Sum, error) {
 	if err := q.check(depth); err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.S
 	for i, cell := range q.Cells {
 		places[uint64(cell)] = append(places[uint64(cell)], i)
 	}
-	err := each(func(prefix uint64, s record.Sum) {
+	err := scan(func(prefix uint64, s record.Sum) {
 		cell := prefix >> (64 - q.To) // 0 at the root
 		for _, i := range places[cell>>width] {
 			at := &sums[i<<width|int(cell&(1<<width-1))]
@@ -87,7 +87,7 @@ func (q *Question) Count(depth int, each func(add func(prefix uint64, s record.S
 
 // sum adds up the leaves that lie entirely in a range, and calls part for partial leaves.
 func (t *Tree) sum(w Which, a ring.TokenRange, part func(ring.TokenRange)) (sum record.Sum) {
-	from, to := t.Holder(a.First), t.Holder(a.Last)
+	from, to := t.LeafIndex(a.First), t.LeafIndex(a.Last)
 	if leaf := Span(t.depth, uint32(from)); leaf.First < a.First || leaf.Last > a.Last {
 		part(ring.TokenRange{First: a.First, Last: min(leaf.Last, a.Last)})
 		from++
@@ -130,31 +130,31 @@ func Within(ranges []ring.TokenRange, span ring.TokenRange) (in []ring.TokenRang
 // Descent compares the trees of two replicas, from the root down. The trees may differ in depth.
 // The comparison ends at the leaves of the shallower tree.
 type Descent struct {
-	depth int // depth is the level at which the comparison ends.
-	level int // level is the level of the entries in cells.
-	cells []uint32
-	cut   bool
+	depth     int // depth is the level at which the comparison ends.
+	level     int // level is the level of the entries in cells.
+	cells     []uint32
+	truncated bool
 }
 
 // NewDescent starts a comparison at the root. It descends at most depth levels.
 func NewDescent(depth int) *Descent { return &Descent{depth: depth, cells: []uint32{0}} }
 
-// NewDescentFrom starts a comparison at the given cells of a level. Pass at most [MaxAsked] cells.
+// NewDescentFrom starts a comparison at the given cells of a level. Pass at most [MaxRequestCells] cells.
 func NewDescentFrom(level int, cells []uint32, depth int) *Descent {
 	return &Descent{depth: depth, level: level, cells: cells}
 }
 
 // Next returns the next request for both trees, or nil when the comparison is complete.
-func (d *Descent) Next() *Question {
+func (d *Descent) Next() *Request {
 	if d.level >= d.depth || len(d.cells) == 0 {
 		return nil
 	}
-	return &Question{From: d.level, To: min(d.level+step, d.depth), Cells: d.cells}
+	return &Request{From: d.level, To: min(d.level+step, d.depth), Cells: d.cells}
 }
 
 // Observe compares the two trees' responses to q. depth is the depth of the shallower tree.
 // Observe fails with Protocol if a response has the wrong length.
-func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) error {
+func (d *Descent) Observe(q *Request, depth int, ours, theirs []record.Sum) error {
 	width := q.To - q.From
 	if want := len(q.Cells) << width; len(ours) != want || len(theirs) != want || depth < q.To {
 		return foci.Errorf(foci.Protocol, "received %d checksums for a tree of %d levels, want %d", len(theirs), depth, want)
@@ -165,8 +165,8 @@ func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) err
 		if ours[i] == theirs[i] {
 			continue
 		}
-		if len(d.cells) == MaxAsked {
-			d.cut = true
+		if len(d.cells) == MaxRequestCells {
+			d.truncated = true
 			break
 		}
 		d.cells = append(d.cells, q.Cells[i>>width]<<width|uint32(i)&(1<<width-1))
@@ -174,7 +174,9 @@ func (d *Descent) Observe(q *Question, depth int, ours, theirs []record.Sum) err
 	return nil
 }
 
-// Different returns the indexes of the leaves that differ, and their prefix length. The more result
+// Different returns the indexes of the leaves that differ, and their prefix length. The truncated result
 // reports that the list was truncated. A later comparison finds the remaining leaves once the listed
 // leaves are repaired.
-func (d *Descent) Different() (leaves []uint32, depth int, more bool) { return d.cells, d.depth, d.cut }
+func (d *Descent) Different() (leaves []uint32, depth int, truncated bool) {
+	return d.cells, d.depth, d.truncated
+}

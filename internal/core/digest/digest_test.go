@@ -111,7 +111,7 @@ func TestLoneTombstone(t *testing.T) {
 		t.Errorf("after a removal: %+v", tree.root)
 	}
 	for w, want := range map[Which]record.Sum{Live: {}, All: tree.root.All} {
-		if sums, _, err := tree.Answer(w, &Question{Cells: []uint32{0}}, whole); err != nil || sums[0] != want {
+		if sums, _, err := tree.Answer(w, &Request{Cells: []uint32{0}}, whole); err != nil || sums[0] != want {
 			t.Errorf("answer %d is %v, %v, want %v", w, sums, err, want)
 		}
 	}
@@ -144,7 +144,7 @@ func TestDepth(t *testing.T) {
 }
 
 // ask answers a question, the parts of leaves included.
-func ask(t *testing.T, tree *Tree, objects []wire.ObjectSum, q *Question, ranges []ring.TokenRange) []record.Sum {
+func ask(t *testing.T, tree *Tree, objects []wire.ObjectSum, q *Request, ranges []ring.TokenRange) []record.Sum {
 	t.Helper()
 	sums, parts, err := tree.Answer(Live, q, ranges)
 	if err != nil {
@@ -234,7 +234,7 @@ func TestComparisonIsBounded(t *testing.T) {
 		a.Apply(&Change{Prefix: i << 48, Node: Node{1, record.Sum{Lo: 1, Hi: i}, record.Sum{Lo: 1, Hi: i}}})
 	}
 	leaves, _, _, more := compare(t, a, b)
-	if len(leaves) != MaxAsked || !more {
+	if len(leaves) != MaxRequestCells || !more {
 		t.Errorf("%d leaves, more %v", len(leaves), more)
 	}
 }
@@ -242,13 +242,13 @@ func TestComparisonIsBounded(t *testing.T) {
 // TestForeignQuestions fails what a peer must not ask, or answer.
 func TestForeignQuestions(t *testing.T) {
 	tree := New(MinDepth)
-	for _, q := range []Question{
+	for _, q := range []Request{
 		{From: 0, To: 5, Cells: []uint32{0}},
 		{From: 8, To: 12, Cells: []uint32{0}},
 		{From: 4, To: 8, Cells: []uint32{16}},
 		{From: 4, To: 3, Cells: []uint32{0}},
 		{From: -1, To: 3, Cells: []uint32{0}},
-		{From: 4, To: 8, Cells: make([]uint32, MaxAsked+1)},
+		{From: 4, To: 8, Cells: make([]uint32, MaxRequestCells+1)},
 	} {
 		if _, _, err := tree.Answer(All, &q, whole); !errors.Is(err, foci.Invalid) {
 			t.Errorf("%+v: %v", q, err)

@@ -9,20 +9,22 @@ import (
 
 // Pairing compares two replicas' objects in the same ID range. Both lists must ascend by ID.
 type Pairing struct {
-	theirs []wire.ObjectSum // theirs holds the other replica's objects that remain to be compared.
-	lacks  bool             // lacks means that objects that only the local replica has are ignored.
-	most   int
-	found  []foci.ID
+	theirs          []wire.ObjectSum // theirs holds the other replica's objects that remain to be compared.
+	ignoreLocalOnly bool             // ignoreLocalOnly means that objects that only the local replica has are ignored.
+	maxDiffs        int
+	found           []foci.ID
 }
 
-// Pair starts a comparison with the other replica's objects. The most argument is the maximum number
+// Pair starts a comparison with the other replica's objects. The maxDiffs argument is the maximum number
 // of differences to find.
-func Pair(theirs []wire.ObjectSum, most int) *Pairing { return &Pairing{theirs: theirs, most: most} }
+func Pair(theirs []wire.ObjectSum, maxDiffs int) *Pairing {
+	return &Pairing{theirs: theirs, maxDiffs: maxDiffs}
+}
 
 // PairLacking is like [Pair], but has no limit and ignores objects that only the local
 // replica has.
 func PairLacking(theirs []wire.ObjectSum) *Pairing {
-	return &Pairing{theirs: theirs, lacks: true, most: len(theirs) + 1}
+	return &Pairing{theirs: theirs, ignoreLocalOnly: true, maxDiffs: len(theirs) + 1}
 }
 
 // Own compares the next local object. It returns false when the limit on differences is reached.
@@ -38,7 +40,7 @@ func (p *Pairing) Own(o *wire.ObjectSum) bool {
 		p.theirs = p.theirs[1:]
 		return same || p.differs(o.ID)
 	}
-	return p.lacks || p.differs(o.ID)
+	return p.ignoreLocalOnly || p.differs(o.ID)
 }
 
 // End returns the objects that differ. Call it after passing all local objects to Own.
@@ -54,8 +56,8 @@ func (p *Pairing) End() []foci.ID {
 
 // differs records a difference, and reports whether there is room for more.
 func (p *Pairing) differs(id foci.ID) bool {
-	if len(p.found) < p.most {
+	if len(p.found) < p.maxDiffs {
 		p.found = append(p.found, id)
 	}
-	return len(p.found) < p.most
+	return len(p.found) < p.maxDiffs
 }

@@ -52,12 +52,12 @@ func (t *Tree) Clone() *Tree {
 	return &Tree{depth: t.depth, root: t.root, leaves: slices.Clone(t.leaves)}
 }
 
-// Holder returns the index of the leaf that holds the IDs with the given prefix.
-func (t *Tree) Holder(prefix uint64) int { return int(prefix >> (64 - t.depth)) }
+// LeafIndex returns the index of the leaf that holds the IDs with the given prefix.
+func (t *Tree) LeafIndex(prefix uint64) int { return int(prefix >> (64 - t.depth)) }
 
 // Apply adds a change to the tree's sums.
 func (t *Tree) Apply(c *Change) {
-	i := t.Holder(c.Prefix)
+	i := t.LeafIndex(c.Prefix)
 	t.leaves[i] = t.leaves[i].Add(c.Node)
 	t.root = t.root.Add(c.Node)
 }

@@ -8,9 +8,9 @@ const (
 	Ceiling = 6 * Patience
 	// probeAfter is how long a disk may go without a sync before it is probed.
 	probeAfter = 4
-	// waited is the minimum age at which a call has certainly waited for the disk. A younger read or
+	// minDiskWait is the minimum age at which a call has certainly waited for the disk. A younger read or
 	// write may have been served by the page cache, which works even when the disk is hung.
-	waited = 2
+	minDiskWait = 2
 )
 
 // Op is a kind of I/O call.
@@ -68,7 +68,7 @@ func (m *Machine) End(t Ticket) {
 	if c.Op == Sync {
 		m.synced, m.writeProgress = now, now
 	}
-	if age >= waited {
+	if age >= minDiskWait {
 		m.readProgress = now
 		if c.Op != Read {
 			m.writeProgress = now

@@ -51,11 +51,11 @@ func (m *Machine) Opened(out []Effect, now time.Duration, where Slot, attempt ui
 		s.free()
 	}
 	m.incarnation = inc
-	*s = slot{conn: conn, dialing: s.dialing, dialledAt: s.dialledAt, dialled: s.dialled, addr: addr, incarnation: inc, born: now, wanted: s.wanted}
+	*s = slot{conn: conn, dialing: s.dialing, dialledAt: s.dialledAt, dialled: s.dialled, addr: addr, incarnation: inc, openedAt: now, wanted: s.wanted}
 	m.open++
 	m.failures = 0
 	*m.addrs.Backoff(addr.Table) = path.Backoff{}
-	m.still, m.quiet = 0, 0
+	m.silentBeats, m.unansweredBeats = 0, 0
 	out = m.become(out, Up, nil)
 	out = m.flushShare(out, where.Class)
 	return m.dial(out, now), nil
@@ -97,7 +97,7 @@ func (m *Machine) drop(out []Effect, now time.Duration, where Slot, s *slot, why
 		m.open--
 	}
 	s.free()
-	if s.wanted = true; now-s.born < m.t.Steady {
+	if s.wanted = true; now-s.openedAt < m.t.Steady {
 		m.addrs.Failed(s.addr, now)
 		m.failed(now, s.addr.Table, why)
 	}

@@ -10,15 +10,15 @@ import (
 )
 
 // Backoff returns the delay after a number of consecutive failures. The delay is 0 if there were
-// none. Otherwise the delay lies between the low argument and a ceiling that doubles with each
-// failure, up to the high argument. The argument r is a random number in 0..1 that selects the
+// none. Otherwise the delay lies between the minDelay argument and a ceiling that doubles with each
+// failure, up to the maxDelay argument. The argument r is a random number in 0..1 that selects the
 // delay.
-func Backoff(failures int, low, high time.Duration, r float64) time.Duration {
+func Backoff(failures int, minDelay, maxDelay time.Duration, r float64) time.Duration {
 	if failures <= 0 {
 		return 0
 	}
-	ceiling := min(high, low<<min(failures, 20))
-	return low + time.Duration(r*float64(ceiling-min(low, ceiling)))
+	ceiling := min(maxDelay, minDelay<<min(failures, 20))
+	return minDelay + time.Duration(r*float64(ceiling-min(minDelay, ceiling)))
 }
 
 // SetAddrs replaces the peer's addresses, in the order in which to dial them: see
@@ -63,8 +63,8 @@ func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect 
 	return out
 }
 
-// superseded is the age at which a dial in progress may be abandoned for a new one.
-const superseded = 200 * time.Millisecond
+// staleDialAge is the age at which a dial in progress may be abandoned for a new one.
+const staleDialAge = 200 * time.Millisecond
 
 // Revive records that the peer is alive, so that the next dial happens without delay. If a dial in
 // progress fails afterwards, it counts as the first failure.
@@ -72,7 +72,7 @@ func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	m.addrs.Backoffs(func(b *path.Backoff) { b.RetryAt, b.Failures = min(b.RetryAt, now), min(b.Failures, 1) })
 	m.failures = min(m.failures, 1)
 	for i := range m.slots[foci.Ping] {
-		if s := &m.slots[foci.Ping][i]; s.dialing != 0 && now-s.dialledAt > superseded {
+		if s := &m.slots[foci.Ping][i]; s.dialing != 0 && now-s.dialledAt > staleDialAge {
 			s.dialing = 0 // the dial may hang; if it succeeds, its channel is still used
 		}
 	}
@@ -147,8 +147,8 @@ func (m *Machine) choose(where Slot, now time.Duration) (route.Address, bool) {
 	return m.addrs.Choose(where.Class, where.Index, now)
 }
 
-// Undialled records that a dial failed.
-func (m *Machine) Undialled(out []Effect, now time.Duration, where Slot, attempt uint64, err error) []Effect {
+// DialFailed records that a dial failed.
+func (m *Machine) DialFailed(out []Effect, now time.Duration, where Slot, attempt uint64, err error) []Effect {
 	s := m.at(where)
 	if s == nil || s.dialing != attempt || m.removed {
 		return out
@@ -157,7 +157,7 @@ func (m *Machine) Undialled(out []Effect, now time.Duration, where Slot, attempt
 	m.addrs.Failed(s.dialled, now)
 	m.failed(now, s.dialled.Table, err)
 	if mutant.On(mutant.LoseWaiting) && m.open > 0 {
-		m.waits -= len(m.waiting[where.Class])
+		m.numWaiting -= len(m.waiting[where.Class])
 		m.waiting[where.Class] = nil
 	}
 	if m.open == 0 && m.state != Down && m.allTried() {

@@ -7,7 +7,7 @@
 //
 //  1. Call [New] and [Machine.SetAddrs]. Call [Machine.Member] to keep the link up while idle.
 //  2. Carry out the effects of every call, in order. Report the result of each [Dial] with
-//     [Machine.Opened] or [Machine.Undialled].
+//     [Machine.Opened] or [Machine.DialFailed].
 //  3. Call [Machine.Submit] for a request whose class has no open channel.
 //  4. When a channel closes, call [Machine.Lost], and then [Machine.Move] for each of its
 //     unanswered requests.

@@ -19,7 +19,7 @@ func (m *Machine) check() {
 		waits += len(m.waiting[c])
 	}
 	invariant.Check(open == m.open, "%d channels are open, %d are counted", open, m.open)
-	invariant.Check(waits == m.waits, "%d requests wait, %d are counted", waits, m.waits)
+	invariant.Check(waits == m.numWaiting, "%d requests wait, %d are counted", waits, m.numWaiting)
 	invariant.Check((m.state == Up) == (open > 0), "the peer is %v with %d channels", m.state, open)
 	invariant.Check(m.state != Down || waits == 0, "%d requests wait for a peer that is down", waits)
 }

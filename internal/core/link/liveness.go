@@ -35,31 +35,31 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 			continue
 		}
 		if where.Class == foci.Ping {
-			m.addrs.Pinged(s.addr.Table, s.pings, p.Pings, p.Heard != s.heard, now)
+			m.addrs.Pinged(s.addr.Table, s.pings, p.Pings, p.Heard != s.receivedBytes, now)
 			s.pings = p.Pings
 		}
 		if s.idle++; p.Load > 0 {
 			s.idle = 0
 		}
-		if p.Heard != s.heard {
-			s.heard, s.quiet, s.still = p.Heard, 0, 0
+		if p.Heard != s.receivedBytes {
+			s.receivedBytes, s.unansweredBeats, s.silentBeats = p.Heard, 0, 0
 			alive = true
 			continue
 		}
-		s.still++
-		if s.quiet++; !p.Asked {
-			s.quiet = 0
+		s.silentBeats++
+		if s.unansweredBeats++; !p.Asked {
+			s.unansweredBeats = 0
 		}
 		asked = asked || p.Asked
 	}
-	m.still++
-	if asked || m.quiet > 0 { // a ping lost with its channel stays unanswered
-		m.quiet++
+	m.silentBeats++
+	if asked || m.unansweredBeats > 0 { // a ping lost with its channel stays unanswered
+		m.unansweredBeats++
 	}
 	if alive {
-		m.still, m.quiet = 0, 0
+		m.silentBeats, m.unansweredBeats = 0, 0
 	}
-	if m.silent(m.still, m.quiet) {
+	if m.silent(m.silentBeats, m.unansweredBeats) {
 		m.lastErr = foci.Errorf(foci.Unreachable, "no answer to recent pings on any channel")
 		if out = m.closeAll(out, m.lastErr); m.state == Up { // the state is not Up if all channels were draining
 			out = m.suspect(out, now)
@@ -70,7 +70,7 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 	}
 	for c := range m.waiting {
 		if len(m.waiting[c]) > 0 && m.usable(foci.Class(c)) {
-			out = m.flush(out, foci.Class(c)) // retry the requests that Again queued because no channel had room
+			out = m.flush(out, foci.Class(c)) // retry the requests that Requeue queued because no channel had room
 		}
 	}
 	return m.Tick(out, now)
@@ -79,7 +79,7 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 // measure samples each route table's throughput since the last beat. It counts only busy channels of
 // classes that use several tables together.
 func (m *Machine) measure(now time.Duration, pulses []Pulse) {
-	in := now - m.beatAt
+	interval := now - m.beatAt
 	m.beatAt = now
 	if !m.shares {
 		return
@@ -90,38 +90,38 @@ func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 		if s == nil || m.cfg.Tables.Widest(where.Class) < 2 {
 			continue
 		}
-		was, moved := s.busy, p.Heard+p.Sent-s.moved
-		s.busy, s.moved = p.Load > 0, p.Heard+p.Sent
-		if was && s.busy {
+		wasBusy, moved := s.busy, p.Heard+p.Sent-s.totalBytes
+		s.busy, s.totalBytes = p.Load > 0, p.Heard+p.Sent
+		if wasBusy && s.busy {
 			carried[m.addrs.Place(s.addr.Table)] += moved
 		}
 	}
 	for i, bytes := range carried {
 		if id, _ := m.addrs.Table(i); bytes > 0 {
-			m.addrs.Carried(id, bytes, in, now)
+			m.addrs.Carried(id, bytes, interval, now)
 		}
 	}
 }
 
-// silent reports whether a channel or peer counts as dead. The still argument is the number of beats
-// without a received byte, and the quiet argument is how many of those beats had a ping outstanding.
+// silent reports whether a channel or peer counts as dead. The silentBeats argument is the number of beats
+// without a received byte, and the unansweredBeats argument is how many of those beats had a ping outstanding.
 // The limit for the second count is a third lower than for the first, because that much time may
 // pass between the last byte and the first ping.
-func (m *Machine) silent(still, quiet int) bool {
-	return still >= m.t.Quiet && quiet >= m.t.Quiet-m.t.Quiet/3
+func (m *Machine) silent(silentBeats, unansweredBeats int) bool {
+	return silentBeats >= m.t.Quiet && unansweredBeats >= m.t.Quiet-m.t.Quiet/3
 }
 
 // closeSilent closes individual silent channels while the peer still responds on other channels.
 func (m *Machine) closeSilent(out []Effect, now time.Duration) []Effect {
 	var dead []foci.Table
 	m.each(func(where Slot, s *slot) {
-		if where.Class == foci.Ping && s.conn != 0 && m.silent(s.still, s.quiet) {
+		if where.Class == foci.Ping && s.conn != 0 && m.silent(s.silentBeats, s.unansweredBeats) {
 			dead = append(dead, s.addr.Table)
 		}
 	})
 	why := foci.Errorf(foci.Unreachable, "no answer to recent pings on this channel, although other channels of the link respond")
 	close := func(where Slot, s *slot) bool {
-		if s.conn == 0 || !m.silent(s.still, s.quiet) && (s.still < m.t.Quiet || !slices.Contains(dead, s.addr.Table)) {
+		if s.conn == 0 || !m.silent(s.silentBeats, s.unansweredBeats) && (s.silentBeats < m.t.Quiet || !slices.Contains(dead, s.addr.Table)) {
 			return false
 		}
 		out = append(out, Effect{Do: Close, Conn: s.conn, Slot: where, Err: why})
@@ -132,7 +132,7 @@ func (m *Machine) closeSilent(out []Effect, now time.Duration) []Effect {
 			return
 		}
 		if !slices.Contains(dead, s.addr.Table) {
-			m.addrs.Stalled(s.addr, s.born, now)
+			m.addrs.Stalled(s.addr, s.openedAt, now)
 		}
 		out = m.drop(out, now, where, s, why)
 	})
@@ -182,7 +182,7 @@ func (m *Machine) become(out []Effect, s State, why error) []Effect {
 		return out
 	}
 	m.state = s
-	return append(out, Effect{Do: Tell, State: s, Err: why})
+	return append(out, Effect{Do: Report, State: s, Err: why})
 }
 
 // failMoved fails the waiting requests whose channel was lost.
@@ -196,7 +196,7 @@ func (m *Machine) failMoved(out []Effect, now time.Duration) []Effect {
 			}
 			out = append(out, Effect{Do: Fail, Request: r, Err: m.unreachable(now)})
 		}
-		m.waits -= len(m.waiting[c]) - len(kept)
+		m.numWaiting -= len(m.waiting[c]) - len(kept)
 		clear(m.waiting[c][len(kept):])
 		m.waiting[c] = kept
 	}

@@ -94,11 +94,11 @@ type Do uint8
 
 // The effects.
 const (
-	Dial  Do = iota // dial Addr for Slot, then call Opened or Undialled with Attempt
-	Close           // close Conn because of Err, and pass its unanswered requests to Move
-	Send            // send Request
-	Fail            // fail Request with Err
-	Tell            // report the peer's new State; Err is the cause
+	Dial   Do = iota // dial Addr for Slot, then call Opened or DialFailed with Attempt
+	Close            // close Conn because of Err, and pass its unanswered requests to Move
+	Send             // send Request
+	Fail             // fail Request with Err
+	Report           // report the peer's new State; Err is the cause
 )
 
 // Effect is an action for the shell. The effects of one event must be carried out in order.
@@ -123,21 +123,21 @@ type Machine struct {
 	retired []retired // channels that were replaced but are still open
 	waiting [foci.NumClasses][]Request
 
-	state       State
-	until       time.Duration // when the Suspect state ends
-	open        int           // channels that accept requests
-	waits       int           // number of queued requests, over all classes
-	incarnation foci.Incarnation
-	attempts    uint64
-	failures    int           // failed dials in a row
-	lastErr     error         // lastErr is the error of the last lost channel or failed dial.
-	still       int           // beats since a byte was last received from the peer
-	quiet       int           // how many of those beats had a ping outstanding
-	beatAt      time.Duration // time of the last beat
-	inbound     int           // channels that the peer has opened to this process
-	member      bool          // the peer is a member, so its ping and state channels are kept open
-	shares      bool          // a class uses several route tables together
-	removed     bool
+	state           State
+	until           time.Duration // when the Suspect state ends
+	open            int           // channels that accept requests
+	numWaiting      int           // number of queued requests, over all classes
+	incarnation     foci.Incarnation
+	attempts        uint64
+	failures        int           // failed dials in a row
+	lastErr         error         // lastErr is the error of the last lost channel or failed dial.
+	silentBeats     int           // beats since a byte was last received from the peer
+	unansweredBeats int           // how many of those beats had a ping outstanding
+	beatAt          time.Duration // time of the last beat
+	inbound         int           // channels that the peer has opened to this process
+	member          bool          // the peer is a member, so its ping and state channels are kept open
+	shares          bool          // a class uses several route tables together
+	removed         bool
 }
 
 // New returns a link without addresses.
@@ -207,7 +207,7 @@ func (m *Machine) NextWake() (time.Duration, bool) {
 		by(m.until)
 	}
 	for c := range m.waiting {
-		if len(m.waiting[c]) > 0 && m.impatient() {
+		if len(m.waiting[c]) > 0 && m.waitsExpire() {
 			by(m.waiting[c][0].Since + m.t.Patience)
 		}
 	}
@@ -237,7 +237,7 @@ func (m *Machine) Failures() int { return m.failures }
 func (m *Machine) LastErr() error { return m.lastErr }
 
 // Waiting is the number of requests that wait for a channel.
-func (m *Machine) Waiting() int { return m.waits }
+func (m *Machine) Waiting() int { return m.numWaiting }
 
 // OneWay reports whether the peer has channels to this process, but this process
 // cannot open one to the peer. LastErr says why.

@@ -38,7 +38,7 @@ func (m *Machine) migrate(out []Effect, now time.Duration) []Effect {
 		switch {
 		case where.Class == foci.Ping:
 		case s.dialing != 0:
-			if !s.usable() && now-s.dialledAt > superseded && m.addrs.Hangs(where.Class, s.dialled, now) {
+			if !s.usable() && now-s.dialledAt > staleDialAge && m.addrs.Hangs(where.Class, s.dialled, now) {
 				s.dialing = 0 // abandon the dial; if it still succeeds, its channel is used
 			}
 		case s.usable():
@@ -51,12 +51,12 @@ func (m *Machine) migrate(out []Effect, now time.Duration) []Effect {
 }
 
 // replaces reports whether a new channel should replace the channel that is in the slot.
-func (m *Machine) replaces(where Slot, by route.Address, now time.Duration) bool {
+func (m *Machine) replaces(where Slot, addr route.Address, now time.Duration) bool {
 	if where.Class == foci.Ping {
 		return false
 	}
 	better, ok := m.addrs.Better(where.Class, where.Index, m.at(where).addr.Table, now)
-	return ok && better.Table == by.Table
+	return ok && better.Table == addr.Table
 }
 
 // retire takes the channel out of its slot.

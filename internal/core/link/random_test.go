@@ -65,7 +65,7 @@ func (w *world) finish() {
 		case w.cut[e.Addr.Table] && age < 5*time.Second, age < 20*time.Millisecond:
 			w.dials, w.begun = append(w.dials, e), append(w.begun, begun[i])
 		case w.cut[e.Addr.Table], w.closed[e.Addr.Table], !slices.Contains(w.addrs, e.Addr):
-			w.carryOut(w.m.Undialled(nil, w.now, e.Slot, e.Attempt, errors.New("no")))
+			w.carryOut(w.m.DialFailed(nil, w.now, e.Slot, e.Attempt, errors.New("no")))
 		default:
 			w.next++
 			c := &worldConn{addr: e.Addr, pulse: Pulse{Conn: w.next}}

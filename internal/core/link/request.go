@@ -24,16 +24,16 @@ func (m *Machine) Submit(out []Effect, now time.Duration, r Request) (_ []Effect
 }
 
 // Move finds a new channel for a request whose channel was lost before the response arrived. The
-// parameter "of" is the peer's incarnation on the lost channel. Call Move after Lost. The results
+// parameter incarnation is the peer's incarnation on the lost channel. Call Move after Lost. The results
 // mean the same as for Submit. The caller increments r.Moves when it sends the request.
-func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incarnation, why error) (_ []Effect, waits bool, err error) {
+func (m *Machine) Move(out []Effect, now time.Duration, r Request, incarnation foci.Incarnation, why error) (_ []Effect, waits bool, err error) {
 	lost := &foci.Error{
 		Kind: foci.Unreachable, Where: "node " + m.cfg.Node.Short(), Msg: "the channel was lost", Err: why,
 	}
 	switch {
 	case m.removed:
 		return out, false, lost
-	case of != m.incarnation && !mutant.On(mutant.KeepStale): // the peer restarted and lost its work on the request
+	case incarnation != m.incarnation && !mutant.On(mutant.KeepStale): // the peer restarted and lost its work on the request
 		return out, false, lost
 	case r.Fixed && !mutant.On(mutant.MoveFixed), m.cfg.Linked, m.open == 0, mutant.On(mutant.FailAtOnce):
 		return out, false, lost
@@ -49,8 +49,8 @@ func (m *Machine) Move(out []Effect, now time.Duration, r Request, of foci.Incar
 	return m.wait(out, now, r)
 }
 
-// Again queues a moved request when no open channel had room for it.
-func (m *Machine) Again(out []Effect, now time.Duration, r Request) (_ []Effect, waits bool, err error) {
+// Requeue queues a moved request when no open channel had room for it.
+func (m *Machine) Requeue(out []Effect, now time.Duration, r Request) (_ []Effect, waits bool, err error) {
 	switch {
 	case m.removed:
 		return out, false, m.closedErr()
@@ -71,7 +71,7 @@ func (m *Machine) wait(out []Effect, now time.Duration, r Request) ([]Effect, bo
 	if r.Since == 0 {
 		r.Since = max(now, 1)
 	}
-	m.waits++
+	m.numWaiting++
 	m.waiting[r.Class] = append(m.waiting[r.Class], r)
 	for i := len(m.waiting[r.Class]) - 1; i > 0 && m.waiting[r.Class][i-1].Since > r.Since; i-- {
 		w := m.waiting[r.Class]
@@ -93,7 +93,7 @@ func (m *Machine) Forget(unwanted func(ref any) bool) {
 			}
 		}
 		clear(m.waiting[c][len(kept):])
-		m.waits -= len(m.waiting[c]) - len(kept)
+		m.numWaiting -= len(m.waiting[c]) - len(kept)
 		m.waiting[c] = kept
 	}
 }
@@ -126,21 +126,21 @@ func (m *Machine) flushSome(out []Effect, class foci.Class, n int) []Effect {
 	if m.waiting[class] = nil; n < len(list) {
 		m.waiting[class] = slices.Clone(list[n:])
 	}
-	m.waits -= n
+	m.numWaiting -= n
 	for _, r := range list[:n] {
 		out = append(out, Effect{Do: Send, Request: r})
 	}
 	return out
 }
 
-// impatient reports whether waiting requests expire after Patience. If no channel is open, the
+// waitsExpire reports whether waiting requests expire after Patience. If no channel is open, the
 // link's state decides when they fail instead.
-func (m *Machine) impatient() bool { return m.open > 0 || m.addrs.Len() == 0 }
+func (m *Machine) waitsExpire() bool { return m.open > 0 || m.addrs.Len() == 0 }
 
 // expire fails the requests that have waited too long for a channel of their class
 // while others were open.
 func (m *Machine) expire(out []Effect, now time.Duration) []Effect {
-	if !m.impatient() {
+	if !m.waitsExpire() {
 		return out
 	}
 	for c := range m.waiting {
@@ -153,7 +153,7 @@ func (m *Machine) expire(out []Effect, now time.Duration) []Effect {
 			n++
 		}
 		m.waiting[c] = append(m.waiting[c][:0], m.waiting[c][n:]...)
-		m.waits -= n
+		m.numWaiting -= n
 	}
 	return out
 }
@@ -166,6 +166,6 @@ func (m *Machine) failAll(out []Effect, why error) []Effect {
 		}
 		m.waiting[c] = nil
 	}
-	m.waits = 0
+	m.numWaiting = 0
 	return out
 }

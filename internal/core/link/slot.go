@@ -10,24 +10,24 @@ import (
 
 // slot holds the state of one channel position in a link.
 type slot struct {
-	conn        Conn   // the open channel; 0: none
-	dialing     uint64 // the attempt in progress; 0: none
-	dialledAt   time.Duration
-	dialled     route.Address // dialled is the address of the last dial.
-	addr        route.Address // addr is the address of the open channel.
-	wanted      bool
-	tried       bool // a dial failed since the peer became suspect
-	draining    bool // draining means that the peer will close the channel.
-	doomed      bool // doomed means that the channel was closed, and a call to Lost will follow.
-	incarnation foci.Incarnation
-	born        time.Duration
-	pings       path.Pings // ping statistics as of the last beat
-	heard       int64      // bytes received, at the last beat
-	moved       int64      // bytes received and sent, at the last beat
-	busy        bool       // the channel had a request at the last beat
-	quiet       int        // beats without a byte while a ping is unanswered
-	still       int        // beats without a byte
-	idle        int        // beats without a request
+	conn            Conn   // the open channel; 0: none
+	dialing         uint64 // the attempt in progress; 0: none
+	dialledAt       time.Duration
+	dialled         route.Address // dialled is the address of the last dial.
+	addr            route.Address // addr is the address of the open channel.
+	wanted          bool
+	tried           bool // a dial failed since the peer became suspect
+	draining        bool // draining means that the peer will close the channel.
+	doomed          bool // doomed means that the channel was closed, and a call to Lost will follow.
+	incarnation     foci.Incarnation
+	openedAt        time.Duration
+	pings           path.Pings // ping statistics as of the last beat
+	receivedBytes   int64      // bytes received, at the last beat
+	totalBytes      int64      // bytes received and sent, at the last beat
+	busy            bool       // the channel had a request at the last beat
+	unansweredBeats int        // beats without a byte while a ping is unanswered
+	silentBeats     int        // beats without a byte
+	idle            int        // beats without a request
 }
 
 // usable reports whether the channel accepts requests.
@@ -82,7 +82,7 @@ func (m *Machine) wants(where Slot, s *slot) bool {
 		if _, present := m.addrs.Table(m.tableOf(where)); !present && m.addrs.Tables() > 0 {
 			return false // the peer has no address in that table any more
 		}
-		if m.member || m.state != Unknown || m.waits > 0 {
+		if m.member || m.state != Unknown || m.numWaiting > 0 {
 			return true
 		}
 	}

@@ -124,7 +124,7 @@ func (s *player) simple(w []string) []Effect {
 	case "remove":
 		return s.m.Remove(nil, errors.New("it was removed"))
 	case "undialled":
-		return s.m.Undialled(nil, s.Now, s.slot(w[1]), uint64(s.Number(w[2])), errors.New(strings.Join(w[3:], " ")))
+		return s.m.DialFailed(nil, s.Now, s.slot(w[1]), uint64(s.Number(w[2])), errors.New(strings.Join(w[3:], " ")))
 	case "lost":
 		return s.m.Lost(nil, s.Now, Conn(s.Number(w[1])), errors.New(strings.Join(w[2:], " ")))
 	case "draining":

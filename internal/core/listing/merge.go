@@ -23,29 +23,29 @@ type entry struct {
 	skips        bool   // a backend skipped the prefix's remaining keys after this key
 }
 
-// mention is one occurrence of a key in one backend's page.
-type mention struct {
+// occurrence is one occurrence of a key in one backend's page.
+type occurrence struct {
 	*wire.Listed
 	group foci.Group
 }
 
 // merge combines the pages returned for one request. The pages come from all backends of the given
-// number of groups. If any backend has more keys, the more result is true, and the until result is
+// number of groups. If any backend has more keys, the truncated result is true, and the endKey result is
 // the earliest end of such a backend's page. The entries stop at that key, so that no key is
 // skipped.
-func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry, until string, more bool) {
-	var runs [][]mention
+func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry, endKey string, truncated bool) {
+	var runs [][]occurrence
 	total := 0
 	for i := range pages {
 		p := &pages[i]
 		if p.More {
-			if end := p.end(prefix, delimiter); !more || end < until {
-				until, more = end, true
+			if end := p.end(prefix, delimiter); !truncated || end < endKey {
+				endKey, truncated = end, true
 			}
 		}
-		run := make([]mention, len(p.Keys))
+		run := make([]occurrence, len(p.Keys))
 		for k := range p.Keys {
-			run[k] = mention{&p.Keys[k], p.Group}
+			run[k] = occurrence{&p.Keys[k], p.Group}
 		}
 		runs = append(runs, run)
 		total += len(run)
@@ -57,7 +57,7 @@ func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry,
 		for n < len(all) && all[n].Key == all[0].Key {
 			n++
 		}
-		if more && all[0].Key > until && !mutant.On(mutant.PagesUnbounded) {
+		if truncated && all[0].Key > endKey && !mutant.On(mutant.PagesUnbounded) {
 			break
 		}
 		e := fold(all[:n], groups)
@@ -70,7 +70,7 @@ func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry,
 		entries = append(entries, e)
 		all = all[n:]
 	}
-	return entries, until, more
+	return entries, endKey, truncated
 }
 
 // end returns the last key that the page covers.
@@ -87,14 +87,14 @@ func (p *Page) end(prefix, delimiter string) string {
 
 // fold combines all backends' entries for one key. A group that omits the key counts as
 // reporting that the object does not exist.
-func fold(same []mention, groups int) entry {
+func fold(same []occurrence, groups int) entry {
 	e := entry{Listed: same[0].Listed, skips: same[0].Skips}
 	agreed, replicas := true, 1
 	for i := 1; i < len(same); i++ {
 		m := &same[i]
 		agreed = agreed && m.ReplicaState.Same(&same[0].ReplicaState)
 		e.skips = e.skips || m.Skips
-		if !slices.ContainsFunc(same[:i], func(o mention) bool { return o.group == m.group }) {
+		if !slices.ContainsFunc(same[:i], func(o occurrence) bool { return o.group == m.group }) {
 			replicas++
 		}
 		// Among equal replica states, prefer the entry with metadata, which only one replica sends.
@@ -108,9 +108,9 @@ func fold(same []mention, groups int) entry {
 }
 
 // sorted merges sorted runs pairwise into one run.
-func sorted(runs [][]mention) []mention {
+func sorted(runs [][]occurrence) []occurrence {
 	for len(runs) > 1 {
-		var next [][]mention
+		var next [][]occurrence
 		for i := 0; i+1 < len(runs); i += 2 {
 			next = append(next, join(runs[i], runs[i+1]))
 		}
@@ -126,8 +126,8 @@ func sorted(runs [][]mention) []mention {
 }
 
 // join merges two sorted runs.
-func join(a, b []mention) []mention {
-	out := make([]mention, 0, len(a)+len(b))
+func join(a, b []occurrence) []occurrence {
+	out := make([]occurrence, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		if strings.Compare(a[0].Key, b[0].Key) <= 0 {
 			out, a = append(out, a[0]), a[1:]

@@ -40,7 +40,7 @@ func Check(m *wire.ListReply, asked *wire.List) error {
 	after, skipped := asked.After, ""
 	for i := range m.Keys {
 		k := m.Keys[i].Key
-		if err := next(k, after, asked.Prefix); err != nil {
+		if err := checkKey(k, after, asked.Prefix); err != nil {
 			return err
 		}
 		p, grouped := CommonPrefix(k, asked.Prefix, asked.Delimiter)
@@ -56,16 +56,16 @@ func Check(m *wire.ListReply, asked *wire.List) error {
 	}
 	switch {
 	case m.Until != "" && m.More:
-		return next(m.Until, after, asked.Prefix)
+		return checkKey(m.Until, after, asked.Prefix)
 	case m.More && len(m.Keys) == 0:
 		return foci.Errorf(foci.Protocol, "received an empty page of keys that is not the last page")
 	}
 	return nil
 }
 
-// next validates one key, or the end of a page.
-func next(key, after, prefix string) error {
-	if key <= after || !strings.HasPrefix(key, prefix) {
+// checkKey validates one key, or the end of a page.
+func checkKey(key, previous, prefix string) error {
+	if key <= previous || !strings.HasPrefix(key, prefix) {
 		return foci.Errorf(foci.Protocol, "key %q was not requested, or is out of order", foci.Clip(key))
 	}
 	return foci.ValidateKey(key)

@@ -59,20 +59,20 @@ type Walk struct {
 // level is a walk over the keys of one prefix.
 type level struct {
 	prefix, delimiter string
-	at                string  // at holds the key after which the next page starts.
+	startKey          string  // startKey holds the key after which the next page starts.
 	last              bool    // there is no next page
 	queue             []entry // entries of the page that are still to be processed
-	// first is the earliest witness (see the package comment) of the current common prefix that turned
+	// resumeKey is the earliest witness (see the package comment) of the current common prefix that turned
 	// out to be removed and whose backend skipped the keys after it. The field is empty if there is no
 	// such witness.
-	first string
+	resumeKey string
 }
 
 // New begins a listing.
 func New(o Options) *Walk {
-	w := &Walk{o: o, outer: level{prefix: o.Prefix, delimiter: o.Delimiter, at: o.After}}
+	w := &Walk{o: o, outer: level{prefix: o.Prefix, delimiter: o.Delimiter, startKey: o.After}}
 	if p, ok := CommonPrefix(o.After, o.Prefix, o.Delimiter); ok && p == o.After {
-		w.outer.at = Behind(p)
+		w.outer.startKey = Behind(p)
 	}
 	return w
 }
@@ -119,7 +119,7 @@ func (w *Walk) ask(l *level) *wire.List {
 	}
 	w.asked++
 	q := &wire.List{
-		Bucket: w.o.Bucket, Prefix: l.prefix, After: l.at, Limit: uint32(limit),
+		Bucket: w.o.Bucket, Prefix: l.prefix, After: l.startKey, Limit: uint32(limit),
 		Delimiter: l.delimiter, Removed: w.o.Removed && l.delimiter != "",
 	}
 	if w.o.Describe && w.inner == nil {
@@ -132,7 +132,7 @@ func (w *Walk) ask(l *level) *wire.List {
 func (w *Walk) Pages(pages []Page, groups int) {
 	l := w.level()
 	var more bool
-	l.queue, l.at, more = merge(pages, groups, l.prefix, l.delimiter)
+	l.queue, l.startKey, more = merge(pages, groups, l.prefix, l.delimiter)
 	l.last = !more
 }
 
@@ -156,12 +156,12 @@ func (w *Walk) decided(e *entry) bool {
 // undecided returns the upcoming keys on which the groups disagree, and which must be read. For
 // a common prefix it considers only the first key.
 func (w *Walk) undecided(l *level) (keys []string) {
-	most := MaxReads
+	maxKeys := MaxReads
 	if left := w.o.Limit - w.count; w.o.Limit > 0 {
-		most = min(most, left)
+		maxKeys = min(maxKeys, left)
 	}
 	if w.inner != nil {
-		most = min(most, fewKeys) // one live key is enough to confirm the prefix
+		maxKeys = min(maxKeys, fewKeys) // one live key is enough to confirm the prefix
 	}
 	prefix := ""
 	for i := range l.queue {
@@ -169,7 +169,7 @@ func (w *Walk) undecided(l *level) (keys []string) {
 		if !e.settled && (e.prefix == "" || e.prefix != prefix) {
 			keys = append(keys, e.Key)
 		}
-		if prefix = e.prefix; len(keys) == most {
+		if prefix = e.prefix; len(keys) == maxKeys {
 			break
 		}
 	}
@@ -210,26 +210,26 @@ func (w *Walk) show(it Item) {
 // search continues after a witness that turned out to be removed. If that was the prefix's last
 // witness and a backend skipped keys, search starts listing the keys under the prefix.
 func (w *Walk) search(l *level, e *entry) {
-	if e.skips && l.first == "" {
-		l.first = e.Key
+	if e.skips && l.resumeKey == "" {
+		l.resumeKey = e.Key
 	}
 	switch {
 	case len(l.queue) > 0 && l.queue[0].prefix == e.prefix:
-	case l.first != "" && !mutant.On(mutant.WitnessOnly):
-		w.inner = &level{prefix: e.prefix, at: l.first}
-		l.first = ""
+	case l.resumeKey != "" && !mutant.On(mutant.WitnessOnly):
+		w.inner = &level{prefix: e.prefix, startKey: l.resumeKey}
+		l.resumeKey = ""
 	default:
-		l.first = ""
+		l.resumeKey = ""
 	}
 }
 
 // pass skips the remaining keys of a common prefix.
 func (l *level) pass(prefix string) {
-	l.first = ""
+	l.resumeKey = ""
 	for len(l.queue) > 0 && l.queue[0].prefix == prefix {
 		l.queue = l.queue[1:]
 	}
-	if !l.last && strings.HasPrefix(l.at, prefix) {
-		l.at = Behind(prefix)
+	if !l.last && strings.HasPrefix(l.startKey, prefix) {
+		l.startKey = Behind(prefix)
 	}
 }

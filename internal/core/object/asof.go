@@ -35,7 +35,7 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 		if err != nil {
 			return err
 		}
-		if w.takes(a.state.Newest, a.state.Base) {
+		if w.removes(a.state.Newest, a.state.Base) {
 			a.void = e.Version
 		}
 		if w.Version == a.at {

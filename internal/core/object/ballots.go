@@ -15,17 +15,17 @@ type ballot struct {
 	record.Lineage
 }
 
-// mostBallots bounds a history's memory. Old ballots can be dropped because voids usually
+// maxBallots bounds a history's memory. Old ballots can be dropped because voids usually
 // target recent versions.
-const mostBallots = 1 << 10
+const maxBallots = 1 << 10
 
 func (b *ballots) add(e *record.Entry, meta []byte) error {
 	l, err := record.LineageOf(meta)
 	if err != nil {
 		return foci.Errorf(foci.Corrupt, "version %v: a %v record has invalid compare-and-set metadata", e.Version, e.Op)
 	}
-	if len(*b) == 2*mostBallots {
-		*b = slices.Delete(*b, 0, mostBallots)
+	if len(*b) == 2*maxBallots {
+		*b = slices.Delete(*b, 0, maxBallots)
 	}
 	*b = append(*b, ballot{e.Version, l})
 	return nil
@@ -43,9 +43,9 @@ func (b ballots) counted(e *record.Entry) bool {
 	return true
 }
 
-// of returns the newest transaction of the content that ballot v confirmed. It returns zero if v is
+// confirmedVersion returns the newest transaction of the content that ballot v confirmed. It returns zero if v is
 // a real change rather than a confirmation.
-func (b ballots) of(v foci.Version) foci.Version {
+func (b ballots) confirmedVersion(v foci.Version) foci.Version {
 	i, found := slices.BinarySearchFunc(b, v, func(b ballot, v foci.Version) int { return b.version.Compare(v) })
 	if !found {
 		return foci.Version{}
@@ -61,7 +61,7 @@ func (h *History) confirmed(i int) (first, last int) {
 	if i < 0 {
 		return i, i
 	}
-	if of := h.ballots.of(h.all[i].Version); !of.IsZero() {
+	if of := h.ballots.confirmedVersion(h.all[i].Version); !of.IsZero() {
 		if last, found := h.find(of); found {
 			first, _ := h.find(h.base(last))
 			return first, last

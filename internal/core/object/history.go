@@ -17,21 +17,21 @@ type Voids struct{ all []voiding }
 // voiding is one record that removes a version.
 type voiding struct {
 	record.Void
-	by       foci.Version
-	replaces bool // the record replaced the current content
+	recordVersion foci.Version
+	replaces      bool // the record replaced the current content
 }
 
-// takes reports whether w removes transaction v. The base argument is as in [record.Void.Covers].
+// removes reports whether w removes transaction v. The base argument is as in [record.Void.Covers].
 //
 // If w replaced the current content, it also removes all appends between the voided version and w.
 // Any base in that interval arrived after w was written, and does not protect those appends. A
 // transaction newer than w is never removed: it belongs to another base, even if that base has
 // since been destroyed.
-func (w *voiding) takes(v, base foci.Version) bool {
-	if w.by.Less(v) {
+func (w *voiding) removes(v, base foci.Version) bool {
+	if w.recordVersion.Less(v) {
 		return false
 	}
-	late := w.replaces && w.Above && w.Version.Less(v) && v.Less(w.by) && v != base
+	late := w.replaces && w.Above && w.Version.Less(v) && v.Less(w.recordVersion) && v != base
 	return late || w.Covers(v, base)
 }
 
@@ -63,8 +63,8 @@ func voidOf(e *record.Entry, meta []byte) (voiding, error) {
 // [record.Void.Covers].
 func (s *Voids) By(v, base foci.Version) (by foci.Version) {
 	for i := range s.all {
-		if w := &s.all[i]; w.takes(v, base) {
-			by = w.by
+		if w := &s.all[i]; w.removes(v, base) {
+			by = w.recordVersion
 		}
 	}
 	return by

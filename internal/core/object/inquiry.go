@@ -12,12 +12,12 @@ import (
 // version that the replica holds. The replica queries the object's other owners, and accepts
 // the record if any of them holds an equally high timestamp.
 type Inquiry struct {
-	at     int64 // timestamp of the record's version
-	owners int   // number of owners asked
-	open   int   // owners without a response
-	silent int   // owners that could not be reached
-	held   int64 // held is the highest reported timestamp that justifies the record.
-	found  bool
+	at          int64 // timestamp of the record's version
+	owners      int   // number of owners asked
+	open        int   // owners without a response
+	unreachable int   // owners that could not be reached
+	held        int64 // held is the highest reported timestamp that justifies the record.
+	found       bool
 }
 
 // NewInquiry begins an inquiry; owners is the number of owners asked.
@@ -31,7 +31,7 @@ func (q *Inquiry) Answer(seen *foci.Version) {
 	q.open--
 	switch {
 	case seen == nil:
-		q.silent++
+		q.unreachable++
 	case version.Explains(seen.Time, q.at):
 		q.found, q.held = true, max(q.held, seen.Time)
 	}
@@ -50,9 +50,9 @@ func (q *Inquiry) Result(now int64) (held int64, err error) {
 	switch {
 	case q.found:
 		return q.held, nil
-	case q.silent > 0 && !mutant.On(mutant.SilenceIsNo):
+	case q.unreachable > 0 && !mutant.On(mutant.SilenceIsNo):
 		return 0, &foci.Error{
-			Kind: foci.Busy, RetryAfter: askAgain, Fix: "synchronize the clocks; see foci nodes for what is down",
+			Kind: foci.Busy, RetryAfter: resendDelay, Fix: "synchronize the clocks; see foci nodes for what is down",
 			Msg: "the version is " + ahead.String() + " ahead of this replica's clock, and some owners of the object could not be asked whether they hold a version that high",
 		}
 	default:
@@ -63,5 +63,5 @@ func (q *Inquiry) Result(now int64) (held int64, err error) {
 	}
 }
 
-// askAgain is the delay before a sender should resend its record, which may be large.
-const askAgain = 500 * time.Millisecond
+// resendDelay is the delay before a sender should resend its record, which may be large.
+const resendDelay = 500 * time.Millisecond

@@ -30,11 +30,11 @@ type Attempt struct {
 	delivered bool
 
 	// The remaining fields track the progress of long attempts: see Look.
-	sent   time.Duration // sent is when the attempt was sent.
-	last   time.Duration // when the moved field last changed; initially the send time
-	moved  int64         // bytes that this attempt had transferred at the last Progress call
-	others int64         // bytes that the attempts ahead of it had transferred at the last Progress call
-	place  int           // index in watch.all, or -1 if the attempt is not watched
+	sent       time.Duration // sent is when the attempt was sent.
+	last       time.Duration // when the moved field last changed; initially the send time
+	moved      int64         // bytes that this attempt had transferred at the last Progress call
+	aheadBytes int64         // bytes that the attempts ahead of it had transferred at the last Progress call
+	place      int           // index in watch.all, or -1 if the attempt is not watched
 }
 
 // send creates an attempt for an effect of the transaction machine.
@@ -57,9 +57,9 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 		a.Avoid = m.cfg.Channel(l.open[n-1])
 	}
 	m.txns.Sent(l.id, a.Number, 0, 0) // from this point on, the attempt may reach the replica
-	m.replace(l)
+	m.cancelEarlier(l)
 	l.open = append(l.open, a)
-	l.op.out++
+	l.op.openAttempts++
 	if l.long {
 		if l.op.answered && a.Number == 1 { // the request left the send window after the caller got its result
 			l.op.progress = true
@@ -70,11 +70,11 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 	m.out = append(m.out, Effect{Do: Send, Attempt: a})
 }
 
-// replace cancels the earlier attempts of a query that is being resent. Those attempts made no
+// cancelEarlier cancels the earlier attempts of a query that is being resent. Those attempts made no
 // progress for a whole stall time, and the peer executes every copy, so each copy slows a busy
 // peer further. Attempts of a mutation are not canceled, because the peer applies a mutation
 // only once.
-func (m *Machine) replace(l *request) {
+func (m *Machine) cancelEarlier(l *request) {
 	if l.mutation || mutant.On(mutant.ResendsFeed) {
 		return
 	}
@@ -91,11 +91,11 @@ func (m *Machine) cancel(a *Attempt) {
 }
 
 // Sent records the channel and route table that an attempt used, so that the next attempt can avoid
-// that channel. The others argument has the same meaning as in Progress. The shell may call Sent
+// that channel. The aheadBytes argument has the same meaning as in Progress. The shell may call Sent
 // late or not at all.
-func (m *Machine) Sent(a *Attempt, ch txn.Channel, table foci.Table, others int64) {
+func (m *Machine) Sent(a *Attempt, ch txn.Channel, table foci.Table, aheadBytes int64) {
 	m.txns.Sent(a.request.id, a.Number, ch, table)
-	a.others = others
+	a.aheadBytes = aheadBytes
 }
 
 // Delivered records the outcome of an attempt. The shell calls it exactly once for each Send
@@ -108,12 +108,12 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, a *Attempt, d *txn.
 	if at := slices.Index(l.open, a); at >= 0 {
 		l.open = slices.Delete(l.open, at, at+1)
 	}
-	l.op.out--
+	l.op.openAttempts--
 	m.long.remove(a)
 	if !a.canceled || d.AttemptOutcome == txn.Answered || foci.KindOf(d.Err) != foci.Canceled {
 		m.work = m.txns.Delivered(m.work, m.now, l.id, a.Number, d)
 		if m.closing && l.op.answered {
-			m.settle(l.op, false) // the request may have learnt that its node is unreachable
+			m.cancelUnneeded(l.op, false) // the request may have learnt that its node is unreachable
 		}
 		m.drain()
 	}

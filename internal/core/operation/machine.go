@@ -158,7 +158,7 @@ func (m *Machine) Closing(out []Effect, now time.Duration) []Effect {
 	m.closing = true
 	for _, o := range m.wakes.heap {
 		if o.answered {
-			m.settle(o, false)
+			m.cancelUnneeded(o, false)
 		}
 	}
 	return m.leave()

@@ -44,7 +44,7 @@ func TestEndedLegsAreForgotten(t *testing.T) {
 	if len(out) != 2 || out[0].Do != Answer || out[1].Do != Idle {
 		t.Fatalf("%+v", out)
 	}
-	if len(o.requests) > 0 || cap(o.requests) > legsPerAlloc || len(m.work) > 0 {
+	if len(o.requests) > 0 || cap(o.requests) > requestsPerAlloc || len(m.work) > 0 {
 		t.Errorf("%d legs are kept, room for %d, %d effects", len(o.requests), cap(o.requests), len(m.work))
 	}
 }

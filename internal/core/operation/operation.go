@@ -32,18 +32,18 @@ type Op struct {
 // Operation is a running operation.
 type Operation struct {
 	Op
-	requests []*request             // open requests
-	few      [legsPerAlloc]*request // few is the initial backing array of requests.
-	out      int                    // number of attempts that were sent and have no outcome yet
-	answered bool                   // the Answer effect was emitted
-	idle     bool
-	progress bool          // an attempt made progress since the last wake of the quorum machine
-	arrives  bool          // part of a response has arrived since the quorum machine was last woken
-	wake     time.Duration // time of the next wake; 0 = none
-	wanted   time.Duration // wanted is when the quorum machine wants to be woken; 0 = never
-	acks     int           // acks counts the replicas that have acknowledged the long payload that was sent last
-	lingers  time.Duration // lingers is the latest time until which requests that make progress may continue. It is set when the result is returned.
-	place    int           // index in the wakes heap, or -1 if the operation is not in it
+	requests       []*request                 // open requests
+	inlineRequests [requestsPerAlloc]*request // inlineRequests is the initial backing array of requests.
+	openAttempts   int                        // number of attempts that were sent and have no outcome yet
+	answered       bool                       // the Answer effect was emitted
+	idle           bool
+	progress       bool          // an attempt made progress since the last wake of the quorum machine
+	arrives        bool          // part of a response has arrived since the quorum machine was last woken
+	wake           time.Duration // time of the next wake; 0 = none
+	quorumWake     time.Duration // quorumWake is when the quorum machine wants to be woken; 0 = never
+	acks           int           // acks counts the replicas that have acknowledged the long payload that was sent last
+	lingerUntil    time.Duration // lingerUntil is the latest time until which requests that make progress may continue. It is set when the result is returned.
+	heapIndex      int           // index in the wakes heap, or -1 if the operation is not in it
 }
 
 // Start begins an operation.
@@ -55,7 +55,7 @@ func (m *Machine) Start(out []Effect, now time.Duration, op Op) ([]Effect, *Oper
 // Begin is like Start for an Operation that the caller allocated. o.Op must be set.
 func (m *Machine) Begin(out []Effect, now time.Duration, o *Operation) []Effect {
 	m.enter(out, now)
-	o.place, o.requests = -1, o.few[:0]
+	o.heapIndex, o.requests = -1, o.inlineRequests[:0]
 	m.event(o, o.Quorum.Start(m.now))
 	return m.leave()
 }
@@ -81,7 +81,7 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 		invariant.Check(!o.answered, "an operation is answered once")
 		o.answered = true
 		m.lingering++
-		o.progress, o.lingers = false, m.now+maxLingerFactor*m.cfg.Linger
+		o.progress, o.lingerUntil = false, m.now+maxLingerFactor*m.cfg.Linger
 		m.out = append(m.out, Effect{Do: Answer, Op: o})
 	}
 	m.ask(o, q.Asks)
@@ -91,11 +91,11 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 	case q.Done:
 		m.wakes.set(o, q.Wake)
 	case !o.answered:
-		o.wanted = q.Wake
+		o.quorumWake = q.Wake
 		m.wakes.set(o, o.nextWake(m.now))
 	}
 	if q.Done {
-		m.settle(o, false)
+		m.cancelUnneeded(o, false)
 	}
 	m.checkIdle(o)
 	switch {
@@ -129,12 +129,12 @@ func (m *Machine) expire(o *Operation) {
 // already returned its result.
 func (m *Machine) woken(o *Operation) {
 	if o.answered {
-		if (o.progress || m.Queued(o)) && m.now < o.lingers && !m.closing && !mutant.On(mutant.SlowIsMissed) {
+		if (o.progress || m.Queued(o)) && m.now < o.lingerUntil && !m.closing && !mutant.On(mutant.SlowIsMissed) {
 			o.progress = false
 			m.wakes.set(o, m.now+m.cfg.Linger)
 			return
 		}
-		m.settle(o, true)
+		m.cancelUnneeded(o, true)
 		return
 	}
 	if o.Timeout.Length > 0 && m.checkProgress(o) {
@@ -157,13 +157,13 @@ func (m *Machine) woken(o *Operation) {
 	m.event(o, o.Quorum.Wake(m.now))
 }
 
-// settle cancels the requests that are not needed once the result is returned: queries, and writes to
+// cancelUnneeded cancels the requests that are not needed once the result is returned: queries, and writes to
 // a node that is unreachable or far behind. Such a node gets a hint instead (hinted handoff).
-// If the all argument is true, settle cancels the other writes too. Requests that store hints have
+// If the includeWrites argument is true, settle cancels the other writes too. Requests that store hints have
 // their own deadline and are never canceled here.
-func (m *Machine) settle(o *Operation, all bool) {
+func (m *Machine) cancelUnneeded(o *Operation, includeWrites bool) {
 	for _, l := range o.requests {
-		if !l.hint && (all || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id)) {
+		if !l.hint && (includeWrites || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id)) {
 			m.work = m.txns.Cancel(m.work, m.now, l.id)
 		}
 	}
@@ -171,7 +171,7 @@ func (m *Machine) settle(o *Operation, all bool) {
 
 // checkIdle emits Idle once an operation has no open request or attempt.
 func (m *Machine) checkIdle(o *Operation) {
-	if o.idle || !o.answered || o.out > 0 || !o.Quorum.Idle() {
+	if o.idle || !o.answered || o.openAttempts > 0 || !o.Quorum.Idle() {
 		return
 	}
 	invariant.Check(len(o.requests) == 0, "an idle operation has %d open legs", len(o.requests))

@@ -81,15 +81,15 @@ func (w *watch) woken(now time.Duration) []*Attempt {
 // attempt alive. The limit is needed because the peer may never serve that attempt.
 const queueStalls = 8
 
-// Progress records transferred bytes. The own argument counts the attempt's request and response
-// bodies. The others argument counts the bytes of the attempts ahead of this attempt on its
+// Progress records transferred bytes. The ownBytes argument counts the attempt's request and response
+// bodies. The aheadBytes argument counts the bytes of the attempts ahead of this attempt on its
 // channel, and is 0 if this attempt is not queued.
 //
 // Growth of the first count shows that the attempt is alive. Growth of the second count shows this
 // only for a limited time, and never for a version query, whose response is usually small.
-func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
+func (m *Machine) Progress(now time.Duration, a *Attempt, ownBytes, aheadBytes int64) {
 	stall := cmp.Or(a.Op.Stall, m.cfg.Txn.Stall)
-	if own != a.moved {
+	if ownBytes != a.moved {
 		a.last = now
 		a.Op.arrives = true
 		if a.request.transfers() && now-a.sent >= quickRefusal {
@@ -97,11 +97,11 @@ func (m *Machine) Progress(now time.Duration, a *Attempt, own, others int64) {
 		}
 	}
 	if a.Method == wire.MethodQuery {
-		others = 0
+		aheadBytes = 0
 	}
-	alive := own != a.moved ||
-		others != a.others && others != 0 && now-a.last < queueStalls*stall && !mutant.On(mutant.QueueIsSilence)
-	a.moved, a.others = own, others
+	alive := ownBytes != a.moved ||
+		aheadBytes != a.aheadBytes && aheadBytes != 0 && now-a.last < queueStalls*stall && !mutant.On(mutant.QueueIsSilence)
+	a.moved, a.aheadBytes = ownBytes, aheadBytes
 	if alive {
 		a.Op.progress = true
 		m.txns.Progress(now, a.request.id, a.Number)

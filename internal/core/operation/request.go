@@ -28,23 +28,23 @@ type request struct {
 	one   [1]*Attempt // initial backing array of open
 }
 
-// legsPerAlloc is the maximum number of requests in one allocation. A finished request and its
+// requestsPerAlloc is the maximum number of requests in one allocation. A finished request and its
 // payload stay in memory until the others in its allocation finish, so requests of different
 // phases never share an allocation.
-const legsPerAlloc = 3
+const requestsPerAlloc = 3
 
-// short is the largest body, in bytes, for which progress is not tracked.
-const short = 64 << 10
+// maxShortBody is the largest body, in bytes, for which progress is not tracked.
+const maxShortBody = 64 << 10
 
 // ask submits the quorum machine's requests to the transaction machine.
 func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
-	var room []request
+	var batch []request
 	for i := range asks {
-		if len(room) == 0 {
-			room = make([]request, min(len(asks)-i, legsPerAlloc))
+		if len(batch) == 0 {
+			batch = make([]request, min(len(asks)-i, requestsPerAlloc))
 		}
-		l := &room[0]
-		room = room[1:]
+		l := &batch[0]
+		batch = batch[1:]
 		target := l.init(o, &asks[i])
 		if l.transfers() {
 			o.acks = 0
@@ -78,9 +78,9 @@ func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 	l.open = l.one[:0]
 	switch m := q.(type) {
 	case *wire.Query:
-		l.long = m.Inline > short
+		l.long = m.Inline > maxShortBody
 	case *wire.Fetch:
-		l.long = m.MaxBytes > short
+		l.long = m.MaxBytes > maxShortBody
 	case *wire.List:
 		l.long = true
 	case *wire.Hint:
@@ -90,7 +90,7 @@ func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 		if l.rereads() {
 			l.size = o.Reread
 		}
-		l.long = l.size > short
+		l.long = l.size > maxShortBody
 	}
 	return txn.Target{Group: to.Group, Backend: to.Backend, ID: q.About()}
 }

@@ -192,7 +192,7 @@ func (s *player) attempt(verb, name string, words []string) []Effect {
 		s.m.Progress(s.Now, a, a.moved+1, 0)
 		return nil
 	case "waits": // for others on its channel, which move
-		s.m.Progress(s.Now, a, a.moved, a.others+1)
+		s.m.Progress(s.Now, a, a.moved, a.aheadBytes+1)
 		return nil
 	case "ok":
 		d = txn.Delivery{AttemptOutcome: txn.Answered, Msg: s.reply(a.Msg)}

@@ -20,7 +20,7 @@ type ProgressTimeout struct {
 }
 
 // LongPayload is the length in bytes above which the transfer progress of a payload is tracked.
-const LongPayload = short
+const LongPayload = maxShortBody
 
 const (
 	// checksPerTimeout is the number of progress checks in one timeout period.
@@ -45,13 +45,13 @@ func (o *Operation) end() time.Duration {
 // nextWake returns when to wake an operation that has no result yet, or 0 for never.
 func (o *Operation) nextWake(now time.Duration) time.Duration {
 	if o.Timeout.Length == 0 {
-		return o.wanted
+		return o.quorumWake
 	}
 	check := min(o.Timeout.Ends, now+max(o.Timeout.Length/checksPerTimeout, 1))
-	if o.wanted == 0 {
+	if o.quorumWake == 0 {
 		return check
 	}
-	return min(o.wanted, check)
+	return min(o.quorumWake, check)
 }
 
 // acknowledged counts a replica that has stored the long payload. When Need replicas have stored
@@ -80,7 +80,7 @@ func (m *Machine) checkProgress(o *Operation) bool {
 	switch {
 	case m.now >= o.Timeout.Ends:
 		m.giveUp(o)
-	case o.wanted == 0 || m.now < o.wanted:
+	case o.quorumWake == 0 || m.now < o.quorumWake:
 		m.wakes.set(o, o.nextWake(m.now))
 	default:
 		return false

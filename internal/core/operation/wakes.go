@@ -23,11 +23,11 @@ func (w *wakes) set(o *Operation, at time.Duration) {
 	o.wake = at
 	switch {
 	case at == 0:
-		heap.Remove(&w.heap, o.place)
-	case o.place < 0:
+		heap.Remove(&w.heap, o.heapIndex)
+	case o.heapIndex < 0:
 		heap.Push(&w.heap, o)
 	default:
-		heap.Fix(&w.heap, o.place)
+		heap.Fix(&w.heap, o.heapIndex)
 	}
 }
 
@@ -57,12 +57,12 @@ func (h wakeHeap) Len() int           { return len(h) }
 func (h wakeHeap) Less(i, j int) bool { return h[i].wake < h[j].wake }
 func (h wakeHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].place, h[j].place = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
 func (h *wakeHeap) Push(x any) {
 	o := x.(*Operation)
-	o.place = len(*h)
+	o.heapIndex = len(*h)
 	*h = append(*h, o)
 }
 
@@ -71,6 +71,6 @@ func (h *wakeHeap) Pop() any {
 	o := old[len(old)-1]
 	old[len(old)-1] = nil
 	*h = old[:len(old)-1]
-	o.place = -1
+	o.heapIndex = -1
 	return o
 }

@@ -39,8 +39,8 @@ type Reader struct {
 	groups int
 	// skip is the number of content bytes from the start of records[0] to the next byte to return.
 	skip int64
-	// left is the number of bytes that are still to be returned.
-	left int64
+	// remaining is the number of bytes that are still to be returned.
+	remaining int64
 
 	// nextSpan is the index of the snapshot's next span (one page of its listing).
 	nextSpan int
@@ -59,9 +59,9 @@ type Reader struct {
 	listing *listing
 	// single reports that the next record must be requested alone.
 	single bool
-	// passed counts the groups that were moved to the end of the request order because their
+	// demoted counts the groups that were moved to the end of the request order because their
 	// replies were wrong.
-	passed int
+	demoted int
 }
 
 // listing is the state of listing a span again.
@@ -80,7 +80,7 @@ type listing struct {
 func (s *Snapshot) Reader(offset, length int64, groups int, cached *Listed) Reader {
 	at := s.spanAt(offset)
 	return Reader{
-		snapshot: s, groups: groups, skip: offset - s.spans[at].offset, left: max(min(length, s.Size()-offset), 0),
+		snapshot: s, groups: groups, skip: offset - s.spans[at].offset, remaining: max(min(length, s.Size()-offset), 0),
 		nextSpan: at, listed: cached, page: s.first,
 	}
 }
@@ -94,16 +94,16 @@ func (r *Reader) Listed() *Listed { return r.listed }
 // Request returns the request of a [Fetch] step. The nearest group is asked first, even if it is
 // not one of [Object.Holders]: the reply is verified, and the holders may have gone down.
 func (r *Reader) Request() Request {
-	return Request{Fetch: r.request, passed: r.passed}
+	return Request{Fetch: r.request, demoted: r.demoted}
 }
 
 // Next returns the next step. It fails with Corrupt if a record contradicts itself.
 func (r *Reader) Next() (Step, error) {
-	for r.left > 0 {
+	for r.remaining > 0 {
 		switch {
 		case r.chunks.more():
-			c := r.chunks.next(r.left)
-			r.left -= int64(c.Length)
+			c := r.chunks.next(r.remaining)
+			r.remaining -= int64(c.Length)
 			return Step{Do: FetchChunk, Chunk: c}, nil
 		case len(r.records) == 0:
 			if !r.enterSpan() {
@@ -174,14 +174,14 @@ func (r *Reader) deliver() Step {
 		r.requestPayload(uint32(r.skip), r.budget())
 		return Step{Do: Fetch}
 	}
-	data = data[:min(int64(len(data)), r.left)]
+	data = data[:min(int64(len(data)), r.remaining)]
 	r.skip += int64(len(data))
-	r.left -= int64(len(data))
+	r.remaining -= int64(len(data))
 	return Step{Do: Deliver, Data: data}
 }
 
 // budget returns how much payload to ask for.
-func (r *Reader) budget() uint32 { return Prefetch(r.snapshot.cfg, r.left) }
+func (r *Reader) budget() uint32 { return Prefetch(r.snapshot.cfg, r.remaining) }
 
 // Prefetch returns how much payload to ask for when length bytes of content are wanted.
 func Prefetch(cfg Config, length int64) uint32 {
@@ -227,7 +227,7 @@ func (r *Reader) Add(reply *wire.FetchReply, body []byte) (kept bool, err error)
 		// The group lacks the record and sent later ones. When a request names only
 		// that record, such a group has nothing to send, and the next group is asked.
 		r.single = true
-		r.passed++
+		r.demoted++
 	}
 	return kept, nil
 }
@@ -244,7 +244,7 @@ func (r *Reader) addListing(entries []wire.FetchedEntry, more bool) error {
 		r.listed, r.listing = &l.Listed, nil
 	case l.tries+1 < r.groups:
 		r.listing = &listing{Listed: Listed{span: r.nextSpan}, from: s.from, tries: l.tries + 1}
-		r.passed++
+		r.demoted++
 	default:
 		return foci.Errorf(foci.Gone, "version %v was partly destroyed or changed during the read; read the object again", r.snapshot.object.ReplicaState.Newest)
 	}

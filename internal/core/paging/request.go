@@ -55,14 +55,14 @@ type Request struct {
 	// anyGroup reports that a wrong reply is detected at once, so that groups outside [Object.Holders]
 	// may be asked.
 	anyGroup bool
-	// passed is the number of groups that are asked last because they returned a wrong reply.
-	passed int
+	// demoted is the number of groups that are asked last because they returned a wrong reply.
+	demoted int
 }
 
 // Groups returns the groups to ask. The argument lists all of the bucket's groups, nearest first.
 func (q *Request) Groups(all []foci.Group) []foci.Group {
 	if len(q.holders) == 0 {
-		return Rotate(all, q.passed)
+		return Rotate(all, q.demoted)
 	}
 	if !q.anyGroup {
 		return q.holders
@@ -75,7 +75,7 @@ func (q *Request) Groups(all []foci.Group) []foci.Group {
 			}
 		}
 	}
-	return Rotate(groups, q.passed)
+	return Rotate(groups, q.demoted)
 }
 
 // Rotate returns groups with the first n moved to the end. It does not modify groups.

@@ -13,31 +13,31 @@ import (
 // of each route table. [Addresses.Choose] selects the address to dial, and [Addresses.Better]
 // decides whether an open channel should be replaced.
 type Addresses struct {
-	classes Classes
-	back    time.Duration // how long a failure counts against a table or address
-	list    []address
-	tables  []table       // a table's index never changes
-	proven  route.Address // proven is the address of the last successful dial, or zero.
+	classes     Classes
+	returnDelay time.Duration // how long a failure counts against a table or address
+	list        []address
+	tables      []table       // a table's index never changes
+	proven      route.Address // proven is the address of the last successful dial, or zero.
 }
 
 type address struct {
 	route.Address
-	old      bool // the peer does not currently advertise the address
-	failed   bool // the last dial failed
-	failedAt time.Duration
+	unadvertised bool // the peer does not currently advertise the address
+	failed       bool // the last dial failed
+	failedAt     time.Duration
 
 	stall   time.Duration // duration for which the address was avoided after its last stall; 0 if it never stalled
 	stalled time.Duration // time until which the address is avoided
 }
 
 // NewAddresses returns an empty address list. The classes argument gives each class's route table
-// preferences. The back argument is how long a failed route table must be healthy before classes
+// preferences. The returnDelay argument is how long a failed route table must be healthy before classes
 // return to it, and how long a failed dial counts against an address. Zero selects [DefaultReturn].
-func NewAddresses(classes Classes, back time.Duration) *Addresses {
-	if back == 0 {
-		back = DefaultReturn
+func NewAddresses(classes Classes, returnDelay time.Duration) *Addresses {
+	if returnDelay == 0 {
+		returnDelay = DefaultReturn
 	}
-	return &Addresses{classes: classes, back: back}
+	return &Addresses{classes: classes, returnDelay: returnDelay}
 }
 
 // Prefer replaces the route tables that each class prefers.
@@ -57,7 +57,7 @@ func (a *Addresses) Set(addrs []route.Address, connected bool) (added bool) {
 		v := address{Address: addr}
 		if old := a.find(addr); old != nil {
 			v = *old
-			v.old = false
+			v.unadvertised = false
 		} else {
 			added = true
 		}
@@ -69,7 +69,7 @@ func (a *Addresses) Set(addrs []route.Address, connected bool) (added bool) {
 		if connected {
 			at = 0
 		}
-		next = slices.Insert(next, at, address{Address: p, old: true})
+		next = slices.Insert(next, at, address{Address: p, unadvertised: true})
 		a.addTable(p.Table)
 	}
 	a.list = next
@@ -96,7 +96,7 @@ func (a *Addresses) Opened(addr route.Address) {
 	if addr.Host == "" {
 		return // this process did not dial the channel
 	}
-	a.list = slices.Insert(a.list, 0, address{Address: addr, old: true})
+	a.list = slices.Insert(a.list, 0, address{Address: addr, unadvertised: true})
 	a.list = a.list[:min(len(a.list), foci.MaxAddrs)]
 	a.addTable(addr.Table)
 }
@@ -107,7 +107,7 @@ func (a *Addresses) Opened(addr route.Address) {
 func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 	if known := a.find(addr); known != nil {
 		known.failed, known.failedAt = true, now
-		if known.old && a.proven != addr {
+		if known.unadvertised && a.proven != addr {
 			a.drop(addr)
 		}
 	}
@@ -123,13 +123,13 @@ const maxStall = 5 * time.Minute
 // argument is when the channel was opened. If the channel was opened recently, the path probably
 // drops large packets, so the address is avoided for a while. The penalty doubles each time the
 // stall recurs soon after the previous penalty ended.
-func (a *Addresses) Stalled(addr route.Address, born, now time.Duration) {
+func (a *Addresses) Stalled(addr route.Address, openedAt, now time.Duration) {
 	v := a.find(addr)
-	if v == nil || now-born >= a.back || now < v.stalled {
+	if v == nil || now-openedAt >= a.returnDelay || now < v.stalled {
 		return
 	}
 	if v.stall = min(2*v.stall, maxStall); v.stall == 0 || now-v.stalled >= v.stall {
-		v.stall = a.back
+		v.stall = a.returnDelay
 	}
 	v.failedAt, v.stalled = now, now+v.stall
 }
@@ -174,8 +174,8 @@ func (a *Addresses) ChooseIn(id foci.Table, now time.Duration) (route.Address, b
 }
 
 // pick is like choose, but returns only the address.
-func (a *Addresses) pick(class foci.Class, n int, now time.Duration, may func(*table) bool) (route.Address, bool) {
-	best, _ := a.choose(class, n, now, may)
+func (a *Addresses) pick(class foci.Class, n int, now time.Duration, eligible func(*table) bool) (route.Address, bool) {
+	best, _ := a.choose(class, n, now, eligible)
 	if best == nil {
 		return route.Address{}, false
 	}
@@ -211,11 +211,11 @@ func (a *Addresses) Hangs(class foci.Class, dialled route.Address, now time.Dura
 }
 
 // NextDial returns the earliest time at which an address in the given route table may be dialled. If
-// the all argument is true, NextDial considers every table. It returns false if there is no such
+// the anyTable argument is true, NextDial considers every table. It returns false if there is no such
 // address.
-func (a *Addresses) NextDial(id foci.Table, all bool) (at time.Duration, ok bool) {
+func (a *Addresses) NextDial(id foci.Table, anyTable bool) (at time.Duration, ok bool) {
 	for i := range a.list {
-		if t := a.table(a.list[i].Table); t != nil && (all || t.id == id) && (!ok || t.RetryAt < at) {
+		if t := a.table(a.list[i].Table); t != nil && (anyTable || t.id == id) && (!ok || t.RetryAt < at) {
 			at, ok = t.RetryAt, true
 		}
 	}
@@ -223,11 +223,11 @@ func (a *Addresses) NextDial(id foci.Table, all bool) (at time.Duration, ok bool
 }
 
 // choose picks among the addresses in the route tables that the callback accepts.
-func (a *Addresses) choose(class foci.Class, n int, now time.Duration, may func(*table) bool) (best *address, is health) {
+func (a *Addresses) choose(class foci.Class, n int, now time.Duration, eligible func(*table) bool) (best *address, is health) {
 	bestRank := 0
 	for i := range a.list {
 		v := &a.list[i]
-		if t := a.table(v.Table); t == nil || !may(t) {
+		if t := a.table(v.Table); t == nil || !eligible(t) {
 			continue
 		}
 		h, rank := a.health(v, now), a.classes[class].Rank(v.Table)
@@ -239,7 +239,7 @@ func (a *Addresses) choose(class foci.Class, n int, now time.Duration, may func(
 		}
 	}
 	if best != nil && is == healthy {
-		best = a.home(class, n, best, now, may)
+		best = a.assignTable(class, n, best, now, eligible)
 	}
 	return best, is
 }

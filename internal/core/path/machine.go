@@ -85,7 +85,7 @@ func (m *Machine) Up(node foci.NodeID) {
 	m.peer(node).up = true
 	m.changes++
 	for _, t := range m.targets {
-		delete(t.resting, node)
+		delete(t.backoffs, node)
 	}
 }
 

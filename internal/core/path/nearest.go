@@ -22,13 +22,13 @@ const (
 const (
 	// halfLife is the time in which a node's measured excess response time decays by half.
 	halfLife = 2 * time.Second
-	// nearness is the width of the first distance step: all nodes that respond faster count as
+	// distanceStep is the width of the first distance step: all nodes that respond faster count as
 	// equally near. Each further step is twice as wide. The value exceeds the delay that a
 	// busy CPU or disk adds, so that neighbouring nodes share the load.
-	nearness = 8 * time.Millisecond
+	distanceStep = 8 * time.Millisecond
 )
 
-// These penalties are added to a node's distance. Their unit is the distance step: see [nearness].
+// These penalties are added to a node's distance. Their unit is the distance step: see [distanceStep].
 const (
 	behindRelay = 32 // added for a node behind a relay
 	noPath      = 64 // distance of a node that has no path
@@ -97,8 +97,8 @@ type ranked struct {
 // picks the same one, so that the object is cached on one node instead of all. The other
 // replicas follow in random order, so that a repeated read uses a different quorum.
 func (m *Machine) Order(point uint64, replicas []Replica, now time.Duration) (hedge time.Duration) {
-	var room [foci.MaxGroups]ranked
-	list := room[:0]
+	var buf [foci.MaxGroups]ranked
+	list := buf[:0]
 	for _, r := range replicas {
 		step, late := m.distance(r.Node, now)
 		list = append(list, ranked{r, step, late, m.affinity(point, r)})
@@ -156,5 +156,5 @@ func (m *Machine) distance(node foci.NodeID, now time.Duration) (step int, late 
 		t = p.timing
 	}
 	mean, late := t.estimate(rtt, now)
-	return beyond + bits.Len64(uint64(mean/nearness)), late
+	return beyond + bits.Len64(uint64(mean/distanceStep)), late
 }

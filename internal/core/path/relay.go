@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// Rest is how long a relay that refused a request for a node gets no requests for
-	// that node. It doubles with each further refusal, up to MaxRest.
-	Rest    = time.Second
-	MaxRest = 8 * time.Second
+	// RelayBackoff is how long a relay that refused a request for a node gets no requests for
+	// that node. It doubles with each further refusal, up to MaxRelayBackoff.
+	RelayBackoff    = time.Second
+	MaxRelayBackoff = 8 * time.Second
 	// A relay choice is cached for at most choiceTime and choiceUses requests. Consecutive
 	// requests thus share a path, while load is still spread.
 	choiceTime = 100 * time.Millisecond
 	choiceUses = 64
-	// spill is how many more bytes the current relay may have in flight than the least loaded relay
+	// maxExcessLoad is how many more bytes the current relay may have in flight than the least loaded relay
 	// before the current relay is replaced.
-	spill = 1 << 20
+	maxExcessLoad = 1 << 20
 )
 
 // relayState indicates whether requests to a node can be relayed.
@@ -34,17 +34,17 @@ const (
 
 // target holds the relay choice for a node that has no direct path.
 type target struct {
-	relay   foci.NodeID
-	state   relayState
-	changes uint64        // value of Machine.changes when the choice was made
-	until   time.Duration // when the choice expires
-	uses    int
-	resting map[foci.NodeID]*resting // relays that refused a request and are in backoff
+	relay    foci.NodeID
+	state    relayState
+	changes  uint64        // value of Machine.changes when the choice was made
+	until    time.Duration // when the choice expires
+	uses     int
+	backoffs map[foci.NodeID]*relayBackoff // relays that refused a request and are in backoff
 }
 
-// resting is the backoff state of a relay that refused a request. When the backoff ends, a
+// relayBackoff is the backoff state of a relay that refused a request. When the backoff ends, a
 // single request probes the relay.
-type resting struct {
+type relayBackoff struct {
 	until   time.Duration
 	next    time.Duration // duration of the next backoff
 	probing bool          // the probe is in flight
@@ -89,7 +89,7 @@ func (m *Machine) choose(node foci.NodeID, t *target, now time.Duration) (foci.N
 			continue
 		}
 		state = max(state, relaysUnreachable)
-		if r := t.resting[id]; p.up && (r == nil || r.until <= now) {
+		if r := t.backoffs[id]; p.up && (r == nil || r.until <= now) {
 			usable = append(usable, candidate{id, m.cfg.Network.Load(id)})
 		}
 	}
@@ -106,7 +106,7 @@ func draw(usable []candidate, last foci.NodeID, random uint64) foci.NodeID {
 		least = min(least, c.load)
 	}
 	for _, c := range usable {
-		if c.node == last && c.load-least <= spill {
+		if c.node == last && c.load-least <= maxExcessLoad {
 			return last
 		}
 	}
@@ -123,11 +123,11 @@ func shareTable(a, b []foci.Table) bool {
 }
 
 // use counts a request sent through the relay. The first request after a backoff is the probe.
-// No other request follows until the probe gets a response or another Rest has passed.
+// No other request follows until the probe gets a response or another RelayBackoff has passed.
 func (t *target) use(now time.Duration) {
 	t.uses++
-	if r := t.resting[t.relay]; r != nil && !mutant.On(mutant.ManyProbes) {
-		r.until, r.probing, t.uses = now+Rest, true, choiceUses
+	if r := t.backoffs[t.relay]; r != nil && !mutant.On(mutant.ManyProbes) {
+		r.until, r.probing, t.uses = now+RelayBackoff, true, choiceUses
 	}
 }
 
@@ -135,7 +135,7 @@ func (t *target) use(now time.Duration) {
 // in backoff.
 func (t *target) retryAfter(now time.Duration) time.Duration {
 	var after time.Duration
-	for _, r := range t.resting {
+	for _, r := range t.backoffs {
 		if left := r.until - now; left > 0 && (after == 0 || left < after) {
 			after = left
 		}
@@ -145,13 +145,13 @@ func (t *target) retryAfter(now time.Duration) time.Duration {
 
 // refused records a relay's refusal and starts its backoff.
 func (t *target) refused(relay foci.NodeID, now time.Duration) {
-	r := t.resting[relay]
+	r := t.backoffs[relay]
 	if r == nil {
-		r = &resting{next: Rest}
-		if t.resting == nil {
-			t.resting = map[foci.NodeID]*resting{}
+		r = &relayBackoff{next: RelayBackoff}
+		if t.backoffs == nil {
+			t.backoffs = map[foci.NodeID]*relayBackoff{}
 		}
-		t.resting[relay] = r
+		t.backoffs[relay] = r
 	}
 	t.until = now
 	if r.until > now && !r.probing {
@@ -162,16 +162,16 @@ func (t *target) refused(relay foci.NodeID, now time.Duration) {
 		return
 	}
 	r.until = now + r.next
-	r.next = min(2*r.next, MaxRest)
+	r.next = min(2*r.next, MaxRelayBackoff)
 }
 
 // Reachable records a report that a node is reachable again: relays that refused requests for it
 // may be used again. It reports whether there were any such relays.
 func (m *Machine) Reachable(node foci.NodeID) bool {
 	t := m.targets[node]
-	if t == nil || len(t.resting) == 0 {
+	if t == nil || len(t.backoffs) == 0 {
 		return false
 	}
-	t.resting, t.until = nil, 0
+	t.backoffs, t.until = nil, 0
 	return true
 }

@@ -18,8 +18,8 @@ func TestDraw(t *testing.T) {
 		want   foci.NodeID
 	}{
 		"the only one":               {usable: []candidate{{a, 1 << 40}}, want: a},
-		"the last one again":         {usable: []candidate{{a, 0}, {b, spill}}, last: b, want: b},
-		"not when it is much busier": {usable: []candidate{{a, 0}, {b, spill + 1}}, last: b, random: 1, want: a},
+		"the last one again":         {usable: []candidate{{a, 0}, {b, maxExcessLoad}}, last: b, want: b},
+		"not when it is much busier": {usable: []candidate{{a, 0}, {b, maxExcessLoad + 1}}, last: b, random: 1, want: a},
 		"the less busy of the two":   {usable: []candidate{{a, 2}, {b, 1}}, random: 1 << 32, want: b},
 		"a last one that left":       {usable: []candidate{{a, 0}}, last: c, want: a},
 	} {
@@ -52,24 +52,24 @@ func TestJudge(t *testing.T) {
 	for _, v := range []struct {
 		author foci.NodeID
 		kind   foci.Kind
-		want   works
+		want   relayStatus
 		means  foci.Kind
 	}{
-		{owner, foci.StaleLayout, relays, foci.StaleLayout},
-		{owner, foci.NoRoute, relays, foci.NoRoute},
-		{self, foci.Unreachable, nothing, foci.Unreachable},
-		{relay, foci.Busy, nothing, foci.Busy},
-		{relay, foci.Unreachable, refuses, foci.Unreachable},
-		{relay, foci.NoRoute, refuses, foci.NoRoute},
-		{relay, foci.Denied, refuses, foci.NoRoute},       // it was not passed on
-		{relay, foci.Internal, refuses, foci.Unreachable}, // perhaps it was
+		{owner, foci.StaleLayout, relayWorks, foci.StaleLayout},
+		{owner, foci.NoRoute, relayWorks, foci.NoRoute},
+		{self, foci.Unreachable, relayUnknown, foci.Unreachable},
+		{relay, foci.Busy, relayUnknown, foci.Busy},
+		{relay, foci.Unreachable, relayRefuses, foci.Unreachable},
+		{relay, foci.NoRoute, relayRefuses, foci.NoRoute},
+		{relay, foci.Denied, relayRefuses, foci.NoRoute},       // it was not passed on
+		{relay, foci.Internal, relayRefuses, foci.Unreachable}, // perhaps it was
 	} {
 		got, works := classify(relay, v.author, foci.Errorf(v.kind, "no"))
 		if works != v.want || foci.KindOf(got.Err) != v.means || got.ByRelay != (v.author == relay) || got.NotSent && got.Lost {
 			t.Errorf("%v of %v: %v, %+v", v.kind, v.author.Short(), works, got)
 		}
 	}
-	if got, works := classify(relay, self, nil); works != relays || got != (Verdict{}) {
+	if got, works := classify(relay, self, nil); works != relayWorks || got != (Verdict{}) {
 		t.Error(works, got)
 	}
 }

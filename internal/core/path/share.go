@@ -39,10 +39,10 @@ func (r *rate) at(now time.Duration) float64 {
 }
 
 // Carried records how many bytes a table transferred, in both directions, while large requests were
-// in flight. The parameter "in" is the length of the measured interval.
-func (a *Addresses) Carried(id foci.Table, bytes int64, in, now time.Duration) {
-	if t := a.table(id); t != nil && in > 0 {
-		t.rate.add(float64(bytes)/in.Seconds(), now)
+// in flight. The parameter interval is the length of the measured interval.
+func (a *Addresses) Carried(id foci.Table, bytes int64, interval, now time.Duration) {
+	if t := a.table(id); t != nil && interval > 0 {
+		t.rate.add(float64(bytes)/interval.Seconds(), now)
 	}
 }
 
@@ -53,18 +53,18 @@ type Lane struct {
 }
 
 // Lanes returns the route tables that should receive a class's requests, with their throughput. It
-// chooses among the tables in the open argument. It omits failed tables and tables that the class
+// chooses among the tables in the openTables argument. It omits failed tables and tables that the class
 // does not use together with others. It returns nil if there is no choice to make.
-func (a *Addresses) Lanes(class foci.Class, open []foci.Table, now time.Duration) []Lane {
+func (a *Addresses) Lanes(class foci.Class, openTables []foci.Table, now time.Duration) []Lane {
 	var lanes []Lane
-	for _, id := range open {
+	for _, id := range openTables {
 		t := a.table(id)
 		if t == nil || t.broken(now) && !mutant.On(mutant.BadTableShares) || a.classes.alike(class, id) == nil {
 			continue
 		}
 		lanes = append(lanes, Lane{Table: id, Rate: t.rate.at(now)})
 	}
-	if len(open) < 2 {
+	if len(openTables) < 2 {
 		return nil
 	}
 	return lanes
@@ -104,18 +104,18 @@ func Pick(lanes []Lane, load []int, turn uint32) int {
 	return -1
 }
 
-// home returns the address for the n-th channel of a class. Channels are assigned round-robin to the
+// assignTable returns the address for the n-th channel of a class. Channels are assigned round-robin to the
 // healthy route tables that the class uses together with the table of the given best address. When a
 // table fails, only its own channels move.
-func (a *Addresses) home(class foci.Class, n int, best *address, now time.Duration, may func(*table) bool) *address {
+func (a *Addresses) assignTable(class foci.Class, n int, best *address, now time.Duration, eligible func(*table) bool) *address {
 	alike := a.classes.alike(class, best.Table)
 	if alike == nil {
 		return best
 	}
-	var room [foci.MaxAddrs]*address
-	healthyOnes := room[:0]
+	var buf [foci.MaxAddrs]*address
+	healthyOnes := buf[:0]
 	for i, id := range alike {
-		v := a.healthyIn(id, now, may)
+		v := a.healthyIn(id, now, eligible)
 		switch {
 		case v == nil:
 		case i == n%len(alike):
@@ -128,9 +128,9 @@ func (a *Addresses) home(class foci.Class, n int, best *address, now time.Durati
 }
 
 // healthyIn returns the first healthy address in a table, or nil if there is none.
-func (a *Addresses) healthyIn(id foci.Table, now time.Duration, may func(*table) bool) *address {
+func (a *Addresses) healthyIn(id foci.Table, now time.Duration, eligible func(*table) bool) *address {
 	t := a.table(id)
-	if t == nil || !may(t) {
+	if t == nil || !eligible(t) {
 		return nil
 	}
 	for i := range a.list {
@@ -144,9 +144,9 @@ func (a *Addresses) healthyIn(id foci.Table, now time.Duration, may func(*table)
 // Spread returns how many route tables a class can use together to reach this peer. The class needs
 // one channel in each. Spread returns 1 if the class uses a single table.
 func (a *Addresses) Spread(class foci.Class) int {
-	most := 1
+	widest := 1
 	if !shares(class) {
-		return most
+		return widest
 	}
 	for _, alike := range a.classes[class] {
 		n := 0
@@ -155,7 +155,7 @@ func (a *Addresses) Spread(class foci.Class) int {
 				n++
 			}
 		}
-		most = max(most, n)
+		widest = max(widest, n)
 	}
-	return most
+	return widest
 }

@@ -35,7 +35,7 @@ func (a *Addresses) Status(now time.Duration) []TableStatus {
 		case t.up && (!t.failed || a.returned(t, now)):
 		case t.up:
 			s.State = "returning"
-			s.Why = fmt.Sprintf("%s; healthy for %v of %v", t.why, (now - t.since).Round(time.Second), a.back)
+			s.Why = fmt.Sprintf("%s; healthy for %v of %v", t.why, (now - t.since).Round(time.Second), a.returnDelay)
 		case t.failed:
 			s.State, s.Why, s.Loss = "failed", t.why, 1
 		default:

@@ -15,11 +15,11 @@ const (
 	// dialGrace is how long a table counts as healthy after dialling starts, so that other channels
 	// need not wait for its ping channel.
 	dialGrace = 100 * time.Millisecond
-	// lossy is the share of late pings at which a path counts as failed.
-	lossy = 0.5
-	// dropping is the fraction of slow pings at which a path fails, provided that another path
+	// maxLateFraction is the share of late pings at which a path counts as failed.
+	maxLateFraction = 0.5
+	// maxSlowFraction is the fraction of slow pings at which a path fails, provided that another path
 	// loses far fewer packets. A path with 5% packet loss stays below it.
-	dropping = 0.15
+	maxSlowFraction = 0.15
 )
 
 // table is the path to one peer in one route table. Its health is that of the table's ping channel,
@@ -128,26 +128,26 @@ func (a *Addresses) Pinging(id foci.Table, open bool, now time.Duration) {
 	}
 }
 
-// Pinged records the ping statistics of one of a table's channels. The last argument holds the
-// totals at the previous call, and p holds the current totals. The heard argument reports whether
+// Pinged records the ping statistics of one of a table's channels. The previous argument holds the
+// totals at the previous call, and p holds the current totals. The received argument reports whether
 // anything was received in between.
-func (a *Addresses) Pinged(id foci.Table, last, p Pings, heard bool, now time.Duration) {
+func (a *Addresses) Pinged(id foci.Table, previous, p Pings, received bool, now time.Duration) {
 	t := a.table(id)
 	if t == nil {
 		return
 	}
-	if heard {
+	if received {
 		t.heard = now
 	}
-	if sent, late := p.Sent-last.Sent, p.Late-last.Late; sent > 0 {
+	if sent, late := p.Sent-previous.Sent, p.Late-previous.Late; sent > 0 {
 		t.loss += (float64(late)/float64(sent) - t.loss) * min(float64(sent)/8, 1)
-		t.slow += (float64(p.Slow-last.Slow)/float64(sent) - t.slow) * min(float64(sent)/32, 1)
+		t.slow += (float64(p.Slow-previous.Slow)/float64(sent) - t.slow) * min(float64(sent)/32, 1)
 	}
 	if p.RTT > 0 {
 		t.rtt = p.RTT
 	}
 	switch {
-	case t.loss >= lossy:
+	case t.loss >= maxLateFraction:
 		t.failed, t.since, t.why = true, now, "pings were answered late"
 	case a.drops(t):
 		t.failed, t.since, t.why = true, now, "high packet loss"
@@ -158,7 +158,7 @@ func (a *Addresses) Pinged(id foci.Table, last, p Pings, heard bool, now time.Du
 // tables look alike, the cause is a busy peer or process rather than the path. A failed table
 // must get below half the limit to recover.
 func (a *Addresses) drops(t *table) bool {
-	limit := dropping
+	limit := maxSlowFraction
 	if t.failed {
 		limit /= 2
 	}
@@ -196,7 +196,7 @@ func (t *table) broken(now time.Duration) bool { return t.failed || !t.up && now
 // returned reports whether a table that failed has since been healthy for long enough to be used
 // again.
 func (a *Addresses) returned(t *table, now time.Duration) bool {
-	return t.up && (now-t.since >= a.back || mutant.On(mutant.HastyReturn))
+	return t.up && (now-t.since >= a.returnDelay || mutant.On(mutant.HastyReturn))
 }
 
 // health ranks addresses for dialling. Lower is better.
@@ -211,7 +211,7 @@ const (
 
 // health returns the state of an address and its table.
 func (a *Addresses) health(v *address, now time.Duration) health {
-	if v.failed && now-v.failedAt < a.back || now < v.stalled {
+	if v.failed && now-v.failedAt < a.returnDelay || now < v.stalled {
 		return refusing
 	}
 	t := a.table(v.Table)

@@ -17,49 +17,49 @@ type Verdict struct {
 	Again bool
 }
 
-// Relayed records the result of a request sent through a relay. The author argument is the node that
+// Relayed records the result of a request sent through a relay. The errSource argument is the node that
 // returned err, or zero for a local error such as a lost channel.
-func (m *Machine) Relayed(relay, node, author foci.NodeID, err error, now time.Duration) Verdict {
-	v, works := classify(relay, author, err)
+func (m *Machine) Relayed(relay, node, errSource foci.NodeID, err error, now time.Duration) Verdict {
+	v, works := classify(relay, errSource, err)
 	t := m.targets[node]
 	switch {
 	case t == nil:
-	case works == refuses:
+	case works == relayRefuses:
 		t.refused(relay, now)
-	case works == relays:
-		if v.Again = t.resting[relay] != nil; v.Again {
-			delete(t.resting, relay)
+	case works == relayWorks:
+		if v.Again = t.backoffs[relay] != nil; v.Again {
+			delete(t.backoffs, relay)
 			t.until = now
 		}
 	}
 	return v
 }
 
-// works describes the state of a relay, as inferred from a response.
-type works uint8
+// relayStatus describes the state of a relay, as inferred from a response.
+type relayStatus uint8
 
 const (
-	nothing works = iota // the relay is busy, or its response was lost
-	relays               // the relay has a channel to the node
-	refuses              // the relay has no such channel, or does not relay for this process
+	relayUnknown relayStatus = iota // the relay is busy, or its response was lost
+	relayWorks                      // the relay has a channel to the node
+	relayRefuses                    // the relay has no such channel, or does not relay for this process
 )
 
 // classify interprets the error of a relayed request. An error from the destination is the
 // request's result. An error from the relay itself concerns only the path, so another relay may
 // work.
-func classify(relay, author foci.NodeID, err error) (Verdict, works) {
-	v := Verdict{Err: err, ByRelay: err != nil && author == relay}
+func classify(relay, errSource foci.NodeID, err error) (Verdict, relayStatus) {
+	v := Verdict{Err: err, ByRelay: err != nil && errSource == relay}
 	switch {
 	case err == nil:
-		return v, relays
-	case author.IsZero():
-		return v, nothing
-	case author != relay:
-		return v, relays
+		return v, relayWorks
+	case errSource.IsZero():
+		return v, relayUnknown
+	case errSource != relay:
+		return v, relayWorks
 	}
 	switch foci.KindOf(err) {
 	case foci.Busy, foci.Canceled:
-		return v, nothing
+		return v, relayUnknown
 	case foci.NoRoute:
 		v.NotSent = true
 	case foci.Protocol, foci.Invalid, foci.Denied, foci.TooLarge:
@@ -69,5 +69,5 @@ func classify(relay, author foci.NodeID, err error) (Verdict, works) {
 	default:
 		v.Lost, v.Err = true, foci.Errorf(foci.Unreachable, "%w", err)
 	}
-	return v, refuses
+	return v, relayRefuses
 }

@@ -17,7 +17,7 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
 	for _, v := range p.sent {
 		switch p.union.outcomeOf(v, c.If.isNone(), mutant.On(mutant.BlindByBallot)) {
-		case took:
+		case applied:
 			p.version = v
 			return p.confirm(now)
 		case unknown:
@@ -100,7 +100,7 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 	case err == nil: // the decided result is confirmed
 		return p.End()
 	case w.Outbid():
-		return p.again(now, p.ballot)
+		return p.retry(now, p.ballot)
 	case !changes && len(p.sent) == 0: // the record only confirmed other clients' changes
 		err = &foci.Error{Kind: foci.NoQuorum, Msg: "the object's current state could not be confirmed", Err: err}
 	}

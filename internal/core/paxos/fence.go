@@ -14,13 +14,13 @@ import (
 // It does not matter whether that record took effect. Its token was granted, so the holder of a
 // smaller token has lost the lock.
 func (u *union) fence(p *quorum.Promise) error {
-	told := !p.ReplicaState.BaseOp.IsFenced()
+	hasTokens := !p.ReplicaState.BaseOp.IsFenced()
 	for i := range p.Entries {
 		e := &p.Entries[i]
 		if !e.Op.IsFenced() || p.ReplicaState.Base.Less(e.Version) {
 			continue
 		}
-		told = told || e.Version == p.ReplicaState.Base
+		hasTokens = hasTokens || e.Version == p.ReplicaState.Base
 		if e.Version.Less(u.fenced) {
 			continue
 		}
@@ -30,7 +30,7 @@ func (u *union) fence(p *quorum.Promise) error {
 		}
 		u.fenced, u.fences = e.Version, l.Fences
 	}
-	if !told {
+	if !hasTokens {
 		return foci.Errorf(foci.Protocol, "a promise omits the fencing tokens of the base version %v", p.ReplicaState.Base)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (p *Proposer) Last() Last { return p.last }
 func (p *Proposer) begin(now time.Duration) quorum.Out {
 	l, c := p.change.Last, &p.change
 	if l.Lost && l.Ballot.IsZero() && now-l.Began < maxAge {
-		return p.look(now)
+		return p.peek(now)
 	}
 	if len(l.Promises) == 0 || c.If.isNone() || !c.Tried.IsZero() || c.Record.Op == 0 {
 		return p.propose(now)
@@ -61,7 +61,7 @@ func (p *Proposer) begin(now time.Duration) quorum.Out {
 		p.err = p.refusal()
 		return p.End()
 	case !holds: // taking a new ballot would stop the next change from skipping the prepare phase
-		return p.look(now)
+		return p.peek(now)
 	}
 	return p.propose(now)
 }

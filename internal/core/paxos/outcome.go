@@ -11,7 +11,7 @@ type outcome uint8
 
 const (
 	lost    outcome = iota // the change did not take effect, and never will if the next ballot is stored
-	took                   // the change took effect
+	applied                // the change took effect
 	unknown                // the lineage does not reach back far enough
 )
 
@@ -25,18 +25,18 @@ const (
 func (u *union) outcomeOf(v foci.Version, unconditional, byBallot bool) outcome {
 	l := &u.lineage
 	if u.has(v) || slices.Contains(l.Done, v) {
-		return took
+		return applied
 	}
 	base := u.base()
 	if base == nil || base.Version.Less(v) {
-		if u.gone.Less(v) {
+		if u.watermark.Less(v) {
 			return lost
 		}
 		return unknown
 	}
 	if !base.Op.IsBallot() {
 		if unconditional && isBlind(base.Op) {
-			return took
+			return applied
 		}
 		return unknown
 	}
@@ -46,7 +46,7 @@ func (u *union) outcomeOf(v foci.Version, unconditional, byBallot bool) outcome 
 	}
 	switch {
 	case unconditional && v.Less(blind):
-		return took
+		return applied
 	case l.Since.Less(v):
 		return lost
 	}

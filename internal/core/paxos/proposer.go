@@ -40,7 +40,7 @@ type Proposer struct {
 	clock     int64            // the replicas' time if they rejected the caller's clock as too far ahead; otherwise 0
 	limit     uint32           // limit is the maximum number of entries in a promise.
 	outbid    int              // number of times the proposer was outbid
-	rests     int              // rests counts the pauses that let other proposers go first.
+	backoffs  int              // backoffs counts the pauses that let other proposers go first.
 	promises  []quorum.Promise // the promises for the current ballot
 	sent      []foci.Version
 	last      Last
@@ -140,9 +140,9 @@ func (p *Proposer) prepare(now time.Duration) quorum.Out {
 		case err != nil:
 			return p.fail(err)
 		case !outbid.IsZero():
-			return p.again(now, outbid)
+			return p.retry(now, outbid)
 		case p.mayInclude(m.Refused()):
-			return p.again(now, m.Refused())
+			return p.retry(now, m.Refused())
 		}
 		return p.promised(now, promises)
 	})
@@ -171,37 +171,37 @@ func (p *Proposer) askClocks(now time.Duration) quorum.Out {
 	})
 }
 
-// again retries with a ballot higher than the given version. After repeated conflicts it backs
+// retry retries with a ballot higher than the given version. After repeated conflicts it backs
 // off first, because proposers that retry at once keep outbidding each other.
-func (p *Proposer) again(now time.Duration, above foci.Version) quorum.Out {
+func (p *Proposer) retry(now time.Duration, above foci.Version) quorum.Out {
 	if p.seen.Less(above) {
 		p.seen = above
 	}
 	p.outbid++
 	if p.outbid == 1 || len(p.sent) > 0 && !p.change.If.isNone() {
-		return p.look(now)
+		return p.peek(now)
 	}
 	unit := max(p.cfg.Hedge, 2*time.Millisecond)
-	return p.rest(now, min(unit<<min(p.outbid, 8), max(4*unit, maxBackoff)))
+	return p.backOff(now, min(unit<<min(p.outbid, 8), max(4*unit, maxBackoff)))
 }
 
 // maxBackoff is the longest backoff when replicas are near.
 const maxBackoff = 200 * time.Millisecond
 
-// rest waits for a random time below the given limit, and then calls [Proposer.look].
-func (p *Proposer) rest(now, most time.Duration) quorum.Out {
-	rest := time.Duration(p.cfg.Nonce() % uint64(most))
-	return p.Begin(now, &pause{until: min(now+rest, p.cfg.Deadline)}, p.look)
+// backOff waits for a random time below the given limit, and then calls [Proposer.peek].
+func (p *Proposer) backOff(now, maxDelay time.Duration) quorum.Out {
+	delay := time.Duration(p.cfg.Nonce() % uint64(maxDelay))
+	return p.Begin(now, &pause{until: min(now+delay, p.cfg.Deadline)}, p.peek)
 }
 
-// look reads the replica states without a ballot, so that it outbids nobody, and checks whether
+// peek reads the replica states without a ballot, so that it outbids nobody, and checks whether
 // the condition still holds. Of many proposers with the same condition, all but one end here. If
 // the caller's previous change was refused too and the object accepts only compare-and-set, the
 // proposer takes a ballot anyway, for use by the next change: see [Last].
 //
 // A change whose record was refused also learns its outcome here. It must do so soon, because
 // the lineage forgets the outcome after [record.MaxDone] other changes.
-func (p *Proposer) look(now time.Duration) quorum.Out {
+func (p *Proposer) peek(now time.Duration) quorum.Out {
 	if p.change.If.isNone() || len(p.sent) > 0 && p.outbid == 1 || now >= p.cfg.Deadline {
 		return p.propose(now)
 	}
@@ -223,18 +223,18 @@ func (p *Proposer) look(now time.Duration) quorum.Out {
 			p.err, p.last = p.refusal(), p.unchanged()
 			return p.End()
 		case p.isUnderWay(states):
-			if p.rests++; len(p.sent) > 0 {
-				p.rests = 1 // check again soon, before other clients have made many changes
+			if p.backoffs++; len(p.sent) > 0 {
+				p.backoffs = 1 // check again soon, before other clients have made many changes
 			}
-			return p.rest(now, courtesy/16<<min(p.rests, 6))
+			return p.backOff(now, yieldTime/16<<min(p.backoffs, 6))
 		}
 		return p.propose(now)
 	})
 }
 
-// courtesy is how long [Proposer.look] waits before outbidding another proposer that has just
+// yieldTime is how long [Proposer.peek] waits before outbidding another proposer that has just
 // obtained a promise.
-const courtesy = 40 * time.Millisecond
+const yieldTime = 40 * time.Millisecond
 
 // isUnderWay reports whether another proposer has just obtained a promise and has not stored
 // its record yet. Outbidding it would cost both proposers another attempt.
@@ -249,7 +249,7 @@ func (p *Proposer) isUnderWay(states []quorum.Promise) bool {
 	case p.union.replicaState.Newest, p.ballot, p.change.Last.Ballot: // the newest ballot is already stored, or belongs to this proposer
 		return false
 	}
-	return time.Duration(p.cfg.Clock()-newest.Time).Abs() < courtesy
+	return time.Duration(p.cfg.Clock()-newest.Time).Abs() < yieldTime
 }
 
 // promised continues once a quorum has promised the ballot.
@@ -263,7 +263,7 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 		p.known[promises[i].Group] = promises[i].ReplicaState.Watermark
 	}
 	switch {
-	case u.cut && (!u.agreed || p.change.Record.Op == record.OpAppend):
+	case u.truncated && (!u.agreed || p.change.Record.Op == record.OpAppend):
 		if p.limit == wire.MaxFetchEntries {
 			return p.fail(foci.Errorf(foci.TooLarge, "the object has over %d appends: replace it with a put", wire.MaxFetchEntries))
 		}

@@ -10,28 +10,28 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// fold fetches the current content so that it can be stored as one record. The parameter "with" is
+// fold fetches the current content so that it can be stored as one record. The parameter appended is
 // an optional append to include. fold passes the content's records and the base's metadata to the
-// callback "then".
-func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Duration, []record.Record, []byte) quorum.Out) quorum.Out {
+// callback onFetched.
+func (p *Proposer) fold(now time.Duration, appended record.Entry, onFetched func(time.Duration, []record.Record, []byte) quorum.Out) quorum.Out {
 	var parts []record.Entry
 	for _, e := range p.union.entries {
 		if e.Op != record.OpVoid && !e.Op.IsTombstone() {
 			parts = append(parts, e)
 		}
 	}
-	if err := object.Joinable(append(parts[:len(parts):len(parts)], with)); err != nil {
+	if err := object.Joinable(append(parts[:len(parts):len(parts)], appended)); err != nil {
 		return p.fail(err)
 	}
 	if len(parts) == 0 {
-		return then(now, nil, nil)
+		return onFetched(now, nil, nil)
 	}
 	g := quorum.NewGather(p.cfg, p.change.Record.ID, parts, p.union.holders)
 	return p.Begin(now, g, func(now time.Duration) quorum.Out {
 		recs, err := g.Result()
 		switch {
 		case err != nil && foci.KindOf(err) == foci.NotFound: // a newer record has replaced the content
-			return p.again(now, p.ballot)
+			return p.retry(now, p.ballot)
 		case err != nil:
 			return p.fail(err)
 		}
@@ -39,7 +39,7 @@ func (p *Proposer) fold(now time.Duration, with record.Entry, then func(time.Dur
 		if first := &recs[0]; first.Op.IsBase() {
 			meta = record.ContentMeta(first.Op, first.Meta)
 		}
-		return then(now, recs, meta)
+		return onFetched(now, recs, meta)
 	})
 }
 
@@ -74,10 +74,10 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, recs []record.Record, meta []byte, changes bool) quorum.Out {
 	c := &p.change.Record
 	rec := record.Record{Entry: record.Entry{Op: l.Op(tombstone, c.Name), Version: p.ballot}, ID: c.ID, Name: c.Name, Meta: l.Append(nil)}
-	most := foci.MaxMetaLen - len(rec.Meta)
+	maxMeta := foci.MaxMetaLen - len(rec.Meta)
 	rec.Meta = append(rec.Meta, meta...)
-	if len(meta) > most {
-		return p.fail(foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit with compare-and-set is %d", len(meta), most))
+	if len(meta) > maxMeta {
+		return p.fail(foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit with compare-and-set is %d", len(meta), maxMeta))
 	}
 	if err := object.Join(&rec, recs); err != nil {
 		return p.fail(err)

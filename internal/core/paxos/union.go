@@ -13,13 +13,13 @@ import (
 // other record older than the ballot can take effect any more.
 type union struct {
 	replicaState record.ReplicaState
-	entries      []record.Entry // entries is ordered oldest first. It is complete unless cut is set.
-	cut          bool           // a response was truncated
+	entries      []record.Entry // entries is ordered oldest first. It is complete unless truncated is set.
+	truncated    bool           // a response was truncated
 	holders      map[foci.Version][]foci.Group
 	meta         []byte // meta is the base's metadata, which holds its lineage.
 	lineage      record.Lineage
 	agreed       bool         // all replicas have the same state, and enough of them did not merely inherit it in a range transfer
-	gone         foci.Version // the highest watermark: records up to it may have been destroyed
+	watermark    foci.Version // the highest watermark: records up to it may have been destroyed
 	fenced       foci.Version // the newest base that has fencing tokens
 	fences       record.Fences
 	nearest      record.Fences // nearest holds a single replica's fencing tokens. Only mutation tests use it.
@@ -32,7 +32,7 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 	base, sure := foci.Version{}, 0
 	for i := range promises {
 		p := &promises[i]
-		u.cut = u.cut || p.More
+		u.truncated = u.truncated || p.More
 		u.agreed = u.agreed && p.ReplicaState.Same(&promises[0].ReplicaState)
 		if err := u.fence(p); err != nil {
 			return nil, err
@@ -40,14 +40,14 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 		if i == 0 {
 			u.nearest = u.fences
 		}
-		if !p.Doubts(p.ReplicaState.Base) {
+		if !p.IsUnconfirmed(p.ReplicaState.Base) {
 			sure++
 		}
 		if base.Less(p.ReplicaState.Base) {
 			base = p.ReplicaState.Base
 		}
-		if w := p.ReplicaState.Watermark.Version; u.gone.Less(w) {
-			u.gone = w
+		if w := p.ReplicaState.Watermark.Version; u.watermark.Less(w) {
+			u.watermark = w
 		}
 	}
 	u.agreed = u.agreed && (sure == len(promises) || sure >= cfg.Holders() || mutant.On(mutant.InheritedCounts))
@@ -105,12 +105,12 @@ func (u *union) base() *record.Entry {
 
 // settled reports whether the union is safe from a race with garbage collection. A replica may lack
 // a record because the replica destroyed the record in response to a tombstone, while the other
-// replicas received that tombstone only after they had promised. The known argument holds the
+// replicas received that tombstone only after they had promised. The watermarks argument holds the
 // watermarks that were reported before these promises were requested.
-func (u *union) settled(promises []quorum.Promise, known map[foci.Group]record.Watermark) bool {
+func (u *union) settled(promises []quorum.Promise, watermarks map[foci.Group]record.Watermark) bool {
 	for i := range promises {
 		p := &promises[i]
-		if w, ok := known[p.Group]; ok && w == p.ReplicaState.Watermark {
+		if w, ok := watermarks[p.Group]; ok && w == p.ReplicaState.Watermark {
 			continue
 		}
 		for k := range u.entries {
@@ -134,7 +134,7 @@ func (u *union) has(v foci.Version) bool { return u.holders[v] != nil }
 
 // next returns the lineage for a record that replaces the union's content.
 func (u *union) next(unlisted bool) record.Lineage {
-	l := record.Lineage{Since: u.gone}
+	l := record.Lineage{Since: u.watermark}
 	switch b := u.base(); {
 	case b == nil:
 	case b.Op.IsBallot():

@@ -13,13 +13,13 @@ import (
 // record or is slow. It reports the record as missing only if every group lacks it.
 type Any struct {
 	op
-	fetch  wire.Fetch
-	asked  int
-	open   int
-	lack   int
-	hedge  time.Duration
-	spared int // how often hedging was postponed since the last request
-	answer Answer
+	fetch      wire.Fetch
+	asked      int
+	open       int
+	lack       int
+	hedge      time.Duration
+	hedgeSkips int // how often hedging was postponed since the last request
+	answer     Answer
 }
 
 // maxHedgeSkips limits how many hedging delays are skipped while a response is arriving. It bounds
@@ -67,7 +67,7 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	case y.lack == len(y.cfg.Plan.Groups):
 		y.finish(foci.Errorf(foci.NotFound, "no group has it"))
 	default:
-		y.finish(y.why(foci.NoQuorum, "no group could serve it", "see foci nodes for what is down"))
+		y.finish(y.explain(foci.NoQuorum, "no group could serve it", "see foci nodes for what is down"))
 	}
 	return y.output()
 }
@@ -76,8 +76,8 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 // postponed, because a second copy from the next group would slow both down. The shell calls
 // Arriving before Wake.
 func (y *Any) Arriving(now time.Duration) {
-	if now >= y.hedge && y.spared < maxHedgeSkips && !mutant.On(mutant.ArrivingIsLate) {
-		y.spared++
+	if now >= y.hedge && y.hedgeSkips < maxHedgeSkips && !mutant.On(mutant.ArrivingIsLate) {
+		y.hedgeSkips++
 		y.hedge = now + y.cfg.Hedge
 	}
 }
@@ -87,7 +87,7 @@ func (y *Any) Wake(now time.Duration) Out {
 	switch {
 	case y.done || y.awaiting != 0 && !y.expired(now):
 	case y.expired(now):
-		y.finish(y.why(foci.NoQuorum, "no group could serve it in time", "see foci nodes for what is down"))
+		y.finish(y.explain(foci.NoQuorum, "no group could serve it in time", "see foci nodes for what is down"))
 	case now >= y.hedge && y.asked < len(y.cfg.Plan.Groups):
 		y.askNext(now)
 	}
@@ -115,7 +115,7 @@ func (y *Any) askNext(now time.Duration) {
 	y.ask(g, &f)
 	y.asked++
 	y.open++
-	y.hedge, y.spared = now+y.cfg.Hedge, 0
+	y.hedge, y.hedgeSkips = now+y.cfg.Hedge, 0
 }
 
 func (y *Any) output() Out {

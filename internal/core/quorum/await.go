@@ -17,13 +17,13 @@ type Await struct {
 	wait  time.Duration
 	asked int
 	open  int
-	news  foci.Version
+	newer foci.Version
 }
 
 // NewAwait returns a machine that waits for a version of the object that is newer than the given
-// version. The wait argument limits how long each replica waits.
-func NewAwait(cfg Config, id foci.ID, after foci.Version, wait time.Duration) *Await {
-	return &Await{op: op{cfg: cfg}, id: id, after: after, wait: wait}
+// version. The maxWait argument limits how long each replica waits.
+func NewAwait(cfg Config, id foci.ID, knownVersion foci.Version, maxWait time.Duration) *Await {
+	return &Await{op: op{cfg: cfg}, id: id, after: knownVersion, wait: maxWait}
 }
 
 // Start implements [Machine].
@@ -53,7 +53,7 @@ func (w *Await) Answer(_ time.Duration, request RequestID, a Answer) Out {
 	m, ok := a.Msg.(*wire.Awaited)
 	switch {
 	case a.Err == nil && ok && w.after.Less(m.Newest):
-		w.news = m.Newest
+		w.newer = m.Newest
 		w.finish(nil)
 	case a.Err == nil && ok:
 		if w.open == 0 {
@@ -67,7 +67,7 @@ func (w *Await) Answer(_ time.Duration, request RequestID, a Answer) Out {
 		if w.asked < len(w.cfg.Plan.Groups) {
 			w.askNext()
 		} else {
-			w.finish(w.why(foci.NoQuorum, "too few groups are available to report changes", "see foci nodes for what is down"))
+			w.finish(w.explain(foci.NoQuorum, "too few groups are available to report changes", "see foci nodes for what is down"))
 		}
 	}
 	return w.output()
@@ -90,7 +90,7 @@ func (w *Await) Replan(now time.Duration, p Plan) Out {
 }
 
 // Result returns the newer version once the machine is done, or zero if none appeared in time.
-func (w *Await) Result() (foci.Version, error) { return w.news, w.err }
+func (w *Await) Result() (foci.Version, error) { return w.newer, w.err }
 
 func (w *Await) output() Out {
 	w.wakeAt(0)

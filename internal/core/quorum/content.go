@@ -12,9 +12,9 @@ import (
 // awaited is the state of a read that has its quorum and is waiting for the content, which the
 // first group sends along with its version response.
 type awaited struct {
-	waits  bool
-	until  time.Duration // time at which the read stops waiting, so that the content is fetched from a holder instead
-	spared int           // times the timeout was extended
+	waits      bool
+	until      time.Duration // time at which the read stops waiting, so that the content is fetched from a holder instead
+	extensions int           // times the timeout was extended
 }
 
 const (
@@ -22,11 +22,11 @@ const (
 	// fetch.
 	defLeastAwaited = 16 << 10
 
-	// If no content arrives, a read waits for patientHedges hedging delays, within the two
+	// If no content arrives, a read waits for contentWaitHedges hedging delays, within the two
 	// bounds below. It waits this long because fetching twice slows a busy group further.
-	patientHedges        = 10
-	leastContentPatience = 100 * time.Millisecond
-	mostContentPatience  = 500 * time.Millisecond
+	contentWaitHedges = 10
+	minContentWait    = 100 * time.Millisecond
+	maxContentWait    = 500 * time.Millisecond
 
 	// maxContentExtensions limits how often arriving bytes restart the wait. It bounds the delay
 	// caused by a group that only trickles bytes.
@@ -51,11 +51,11 @@ func (o *op) asking(g foci.Group) bool {
 }
 
 func (r *Read) awaitContent(now time.Duration) {
-	r.content = awaited{waits: true, until: now + r.contentPatience()}
+	r.content = awaited{waits: true, until: now + r.contentWait()}
 }
 
-func (r *Read) contentPatience() time.Duration {
-	return min(max(patientHedges*r.cfg.Hedge, leastContentPatience), mostContentPatience)
+func (r *Read) contentWait() time.Duration {
+	return min(max(contentWaitHedges*r.cfg.Hedge, minContentWait), maxContentWait)
 }
 
 // answerContent ends the wait when the first group responds. That group's replica state does
@@ -80,8 +80,8 @@ func (r *Read) wakeContent(now time.Duration) {
 // Arriving reports that a part of a response has arrived since the last event. The shell calls
 // it before Wake.
 func (r *Read) Arriving(now time.Duration) {
-	if c := &r.content; c.waits && now >= c.until && c.spared < maxContentExtensions {
-		c.spared++
-		c.until = now + r.contentPatience()
+	if c := &r.content; c.waits && now >= c.until && c.extensions < maxContentExtensions {
+		c.extensions++
+		c.until = now + r.contentWait()
 	}
 }

@@ -25,16 +25,16 @@ func TestContentComesWithTheVote(t *testing.T) {
 		holders []foci.Group
 	}{
 		"it comes":             {func(s *story) { s.whole("query 1", &base) }, true, []foci.Group{1, 2, 3}},
-		"late, but it arrives": {func(s *story) { s.arriving(leastContentPatience); s.going(); s.whole("query 1", &base) }, true, []foci.Group{1, 2, 3}},
-		"nothing arrives":      {func(s *story) { s.passes(leastContentPatience) }, false, []foci.Group{2, 3}},
+		"late, but it arrives": {func(s *story) { s.arriving(minContentWait); s.going(); s.whole("query 1", &base) }, true, []foci.Group{1, 2, 3}},
+		"nothing arrives":      {func(s *story) { s.passes(minContentWait) }, false, []foci.Group{2, 3}},
 		"the group fails":      {func(s *story) { s.fails("query 1", foci.Corrupt) }, false, []foci.Group{2, 3}},
 		"it is an older one":   {func(s *story) { s.whole("query 1", &old) }, false, []foci.Group{2, 3}},
 		"it arrives for ever": {func(s *story) {
 			for range maxContentExtensions {
-				s.arriving(leastContentPatience)
+				s.arriving(minContentWait)
 				s.going()
 			}
-			s.arriving(leastContentPatience)
+			s.arriving(minContentWait)
 		}, false, []foci.Group{2, 3}},
 	} {
 		t.Run(what, func(t *testing.T) {

@@ -31,7 +31,7 @@ func TestFollow(t *testing.T) {
 		}
 		if len(c.answers) == 2 && !c.promises {
 			s.going()
-			s.passes(2 * refusedPatience)
+			s.passes(2 * minRefusalWait)
 		}
 		s.ended()
 		if promises := len(w.Promises()) == 2; promises != c.promises || w.Untaken() != c.untaken {

@@ -14,27 +14,27 @@ type hints struct {
 
 // hinting is the search for a replica that will store the hint for one group.
 type hinting struct {
-	missed foci.Group
-	rec    foci.Version // version of the missed record
-	left   []foci.Group // holders of the record that have not been tried
+	missed  foci.Group
+	rec     foci.Version // version of the missed record
+	untried []foci.Group // holders of the record that have not been tried
 }
 
 // ask requests a hint for the group that missed the record with version v. The request goes to the
 // first of the groups that hold the record.
 func (h *hints) ask(o *op, id foci.ID, v foci.Version, missed foci.Group, holders []foci.Group) {
-	h.next(o, id, &hinting{missed: missed, rec: v, left: holders})
+	h.next(o, id, &hinting{missed: missed, rec: v, untried: holders})
 }
 
 func (h *hints) next(o *op, id foci.ID, k *hinting) {
-	if len(k.left) == 0 {
+	if len(k.untried) == 0 {
 		h.lost++
 		return
 	}
 	if h.asked == nil {
 		h.asked = map[RequestID]*hinting{}
 	}
-	g := k.left[0]
-	k.left = k.left[1:]
+	g := k.untried[0]
+	k.untried = k.untried[1:]
 	request := o.ask(g, &wire.Hint{Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: g}, ID: id, Missed: k.missed, Version: k.rec})
 	h.asked[request] = k
 }

@@ -16,17 +16,17 @@ import (
 // ballot. It contacts the nearest groups first, and one more whenever a group is slow or fails.
 type Prepare struct {
 	op
-	msg      wire.Prepare
-	asked    int
-	open     int
-	hedge    time.Duration // time at which the next group is asked (hedging)
-	promises []Promise
-	outbid   foci.Version
-	patience time.Duration // after a refusal, when to stop waiting for the other groups
+	msg             wire.Prepare
+	asked           int
+	open            int
+	hedge           time.Duration // time at which the next group is asked (hedging)
+	promises        []Promise
+	outbid          foci.Version
+	refusalDeadline time.Duration // after a refusal, when to stop waiting for the other groups
 }
 
-// refusedPatience is the minimum time to wait for the other groups after a refusal.
-const refusedPatience = 10 * time.Millisecond
+// minRefusalWait is the minimum time to wait for the other groups after a refusal.
+const minRefusalWait = 10 * time.Millisecond
 
 // Promise is one group's response to a prepare request.
 type Promise struct {
@@ -76,7 +76,7 @@ func (p *Prepare) Answer(now time.Duration, request RequestID, a Answer) Out {
 		p.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: the response is not a promise of epoch %d", g, p.cfg.Plan.Epoch))
 	case r.Outbid: // the other groups may still promise, unless they are down
 		if p.outbid.IsZero() {
-			p.patience = now + max(2*p.cfg.Hedge, refusedPatience)
+			p.refusalDeadline = now + max(2*p.cfg.Hedge, minRefusalWait)
 		}
 		if p.outbid.Less(r.Promised) {
 			p.outbid = r.Promised
@@ -113,7 +113,7 @@ func (p *Prepare) Wake(now time.Duration) Out {
 	case p.done:
 	case p.expired(now):
 		p.finish(p.noQuorum(len(p.promises)))
-	case p.awaiting == 0 && !p.outbid.IsZero() && now >= p.patience:
+	case p.awaiting == 0 && !p.outbid.IsZero() && now >= p.refusalDeadline:
 		p.finish(nil)
 	case p.awaiting == 0 && now >= p.hedge && p.asked < len(p.cfg.Plan.Groups):
 		p.askNext(now)
@@ -148,8 +148,8 @@ func (p *Prepare) output() Out {
 	if p.awaiting == 0 && p.asked < len(p.cfg.Plan.Groups) {
 		next = p.hedge
 	}
-	if p.awaiting == 0 && !p.outbid.IsZero() && (next == 0 || p.patience < next) {
-		next = p.patience
+	if p.awaiting == 0 && !p.outbid.IsZero() && (next == 0 || p.refusalDeadline < next) {
+		next = p.refusalDeadline
 	}
 	p.wakeAt(next)
 	return p.take()

@@ -69,7 +69,7 @@ func (p *Presence) decide() {
 }
 
 func (p *Presence) undecided() error {
-	return p.why(foci.NoQuorum, "the groups that responded do not have its content", "see foci nodes for what is down")
+	return p.explain(foci.NoQuorum, "the groups that responded do not have its content", "see foci nodes for what is down")
 }
 
 // Wake must be called at the time in Out.Wake.

@@ -17,28 +17,28 @@ import (
 // the content is small, the caller fetches it afterwards from one of Found.Holders.
 type Read struct {
 	op
-	query        versionQuery
-	whole        bool         // whole selects comparison of the logs, not only of the current content.
-	from         foci.Version // from is the version at which the log comparison starts, if whole is set.
-	reconcile    *reconcile
-	remoteRepair *remoteRepair // replaces reconcile when this caller may not write
-	patience     time.Duration // time at which a stalled write-back restarts without the silent replicas
-	content      awaited
-	restarts     int
-	watermarks   map[foci.Group]record.Watermark // watermarks reported before the current version query
-	found        Found
-	effort       Effort
-	room         room
-	holders      [usualGroups]foci.Group // holders is the backing array of found.Holders.
+	query          versionQuery
+	compareLogs    bool         // compareLogs selects comparison of the logs, not only of the current content.
+	from           foci.Version // from is the version at which the log comparison starts, if compareLogs is set.
+	reconcile      *reconcile
+	remoteRepair   *remoteRepair // replaces reconcile when this caller may not write
+	repairDeadline time.Duration // time at which a stalled write-back restarts without the silent replicas
+	content        awaited
+	restarts       int
+	watermarks     map[foci.Group]record.Watermark // watermarks reported before the current version query
+	found          Found
+	effort         Effort
+	storage        queryStorage
+	holders        [inlineGroupCount]foci.Group // holders is the backing array of found.Holders.
 }
 
 // A write-back has a longer timeout than a version query, because it transfers and syncs bodies.
 // Each of the first six restarts of a read doubles the timeout, so that slow replicas eventually
 // succeed.
 const (
-	patienceHedges = 16 // write-back timeout, as a multiple of Config.Hedge
-	leastPatience  = 500 * time.Millisecond
-	maxRestarts    = 64 // far more restarts than faults cause; each restart costs a round trip
+	repairTimeoutHedges = 16 // write-back timeout, as a multiple of Config.Hedge
+	minRepairTimeout    = 500 * time.Millisecond
+	maxRestarts         = 64 // far more restarts than faults cause; each restart costs a round trip
 )
 
 // Found is the result of a read.
@@ -80,7 +80,7 @@ func NewStat(cfg Config, id foci.ID) *Read {
 
 func newRead(cfg Config, q versionQuery) *Read {
 	r := &Read{op: op{cfg: cfg}, query: q}
-	r.query.in(&r.room)
+	r.query.useStorage(&r.storage)
 	return r
 }
 
@@ -90,7 +90,7 @@ func newRead(cfg Config, q versionQuery) *Read {
 // [Read.Result] returns is meaningful.
 func NewRepair(cfg Config, id foci.ID, from foci.Version) *Read {
 	r := NewRead(cfg, id, 0)
-	r.whole, r.from = !mutant.On(mutant.VoidsUndelivered), from
+	r.compareLogs, r.from = !mutant.On(mutant.VoidsUndelivered), from
 	return r
 }
 
@@ -125,7 +125,7 @@ func (r *Read) Wake(now time.Duration) Out {
 		r.wakeContent(now)
 	case r.querying() || r.expired(now):
 		r.query.wake(&r.op, now)
-	case !r.done && r.awaiting == 0 && r.impatient() && now >= r.patience:
+	case !r.done && r.awaiting == 0 && r.canReplaceReplica() && now >= r.repairDeadline:
 		r.restart(now, r.silent())
 	}
 	return r.output()
@@ -168,8 +168,8 @@ func (r *Read) output() Out {
 		next = r.content.until
 	case r.querying():
 		next = r.query.next(&r.op)
-	case r.awaiting == 0 && r.impatient():
-		next = r.patience
+	case r.awaiting == 0 && r.canReplaceReplica():
+		next = r.repairDeadline
 	}
 	r.wakeAt(next)
 	return r.take()
@@ -181,13 +181,13 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	case err != nil:
 		r.finish(err)
 	case !enough:
-	case r.doubted() && r.whole:
+	case r.unconfirmed() && r.compareLogs:
 		r.finish(outbid())
-	case r.doubted():
+	case r.unconfirmed():
 		r.startRemoteRepair(now, r.query.states[0].group, r.query.states[len(r.query.states)-1].group, foci.Outbid)
-	case !r.whole && r.agreed() && r.expects():
+	case !r.compareLogs && r.agreed() && r.expects():
 		r.awaitContent(now)
-	case !r.whole && r.agreed():
+	case !r.compareLogs && r.agreed():
 		r.resolve()
 	default:
 		r.reconcile = newReconcile(&r.op, r)
@@ -195,9 +195,9 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	}
 }
 
-// doubted reports whether the responses cannot be trusted, because too many of them describe
+// unconfirmed reports whether the responses cannot be trusted, because too many of them describe
 // records inherited in a range transfer: see [wire.Promises].
-func (r *Read) doubted() bool {
+func (r *Read) unconfirmed() bool {
 	var base foci.Version
 	for i := range r.query.states {
 		if b := r.query.states[i].reply.ReplicaState.Base; base.Less(b) {
@@ -206,7 +206,7 @@ func (r *Read) doubted() bool {
 	}
 	sure := 0
 	for i := range r.query.states {
-		if !r.query.states[i].reply.Doubts(base) {
+		if !r.query.states[i].reply.IsUnconfirmed(base) {
 			sure++
 		}
 	}
@@ -253,7 +253,7 @@ func (r *Read) resolve() {
 	for i := range r.query.states {
 		v := &r.query.states[i]
 		switch {
-		case v.whole(&r.found.ReplicaState):
+		case v.hasContent(&r.found.ReplicaState):
 			r.found.Inline, r.found.Entry, r.found.Meta, r.found.Payload = true, v.reply.Entry, v.reply.Meta, v.body
 		case v.describes(&r.found.ReplicaState) && !r.found.Inline:
 			r.found.Stat, r.found.Entry, r.found.Meta = true, v.reply.Entry, v.reply.Meta
@@ -264,7 +264,7 @@ func (r *Read) resolve() {
 
 func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestID, a *Answer) {
 	switch holder, why := r.reconcile.refusal(request, a); {
-	case why == foci.Denied, why == foci.Outbid && !r.whole && !mutant.On(mutant.ReadsUnconfirmed):
+	case why == foci.Denied, why == foci.Outbid && !r.compareLogs && !mutant.On(mutant.ReadsUnconfirmed):
 		r.startRemoteRepair(now, holder, g, why)
 		return
 	}
@@ -278,7 +278,7 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestI
 		r.restart(now, nil) // no group failed, but a record was destroyed during the read
 	case err != nil:
 		r.restart(now, []foci.Group{g})
-	case done && r.whole && r.reconcile.lagging && r.from.Less(r.reconcile.base):
+	case done && r.compareLogs && r.reconcile.lagging && r.from.Less(r.reconcile.base):
 		r.restart(now, nil) // every replica has the base now; repeat to copy the voids below it
 	case done:
 		r.found.ReplicaState = r.reconcile.union
@@ -291,11 +291,11 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestI
 
 // wait restarts the timeout for the replicas in the quorum.
 func (r *Read) wait(now time.Duration) {
-	r.patience = now + max(patienceHedges*r.cfg.Hedge, leastPatience)<<min(r.restarts, 6)
+	r.repairDeadline = now + max(repairTimeoutHedges*r.cfg.Hedge, minRepairTimeout)<<min(r.restarts, 6)
 }
 
-// impatient reports whether another group could replace a silent replica.
-func (r *Read) impatient() bool {
+// canReplaceReplica reports whether another group could replace a silent replica.
+func (r *Read) canReplaceReplica() bool {
 	return r.remoteRepair != nil || len(r.reconcile.responders) < len(r.cfg.Plan.Groups)
 }
 

@@ -284,7 +284,7 @@ func TestVoterThatFailsInTheWriteBackIsAskedLast(t *testing.T) {
 func TestSilentVoterIsNotWaitedForUntilTheDeadline(t *testing.T) {
 	r, s := differing(t, nil)
 	s.page("log 1", false, base, late)
-	s.passes(leastPatience - time.Nanosecond)
+	s.passes(minRepairTimeout - time.Nanosecond)
 	s.asks()
 	s.passes(time.Nanosecond)
 	s.asks("query 1", "query 3")
@@ -295,11 +295,11 @@ func TestSilentVoterIsNotWaitedForUntilTheDeadline(t *testing.T) {
 
 func TestProgressRenewsThePatience(t *testing.T) {
 	_, s := differing(t, nil)
-	s.passes(leastPatience / 2)
+	s.passes(minRepairTimeout / 2)
 	s.page("log 1", false, base, late)
-	s.passes(leastPatience / 2)
+	s.passes(minRepairTimeout / 2)
 	s.asks()
-	s.passes(leastPatience / 2)
+	s.passes(minRepairTimeout / 2)
 	s.asks("query 1", "query 3")
 }
 

@@ -30,7 +30,7 @@ type reconcile struct {
 	copies     int
 	effort     *Effort // effort accumulates over the entire read.
 	lagging    bool    // lagging reports whether a replica lacked the base.
-	least      uint32  // the highest transaction count reported for the base
+	minCount   uint32  // the highest transaction count reported for the base
 }
 
 // responder tracks the progress of reading one group's log.
@@ -64,10 +64,10 @@ type repairTask struct {
 	storing   bool
 }
 
-func newReconcile(o *op, by *Read) *reconcile {
+func newReconcile(o *op, read *Read) *reconcile {
 	o.begin()
-	states := by.query.states
-	r := &reconcile{id: by.query.id, pending: map[RequestID]repairTask{}, effort: &by.effort}
+	states := read.query.states
+	r := &reconcile{id: read.query.id, pending: map[RequestID]repairTask{}, effort: &read.effort}
 	for i := range states {
 		v := &states[i].reply.ReplicaState
 		if r.base.Less(v.Base) {
@@ -79,19 +79,19 @@ func newReconcile(o *op, by *Read) *reconcile {
 	}
 	for i := range states {
 		g, watermark := states[i].group, states[i].reply.ReplicaState.Watermark
-		known, ok := by.watermarks[g]
+		known, ok := read.watermarks[g]
 		current := states[i].reply.ReplicaState.Base == r.base
 		if r.lagging = r.lagging || !current; current {
-			r.least = max(r.least, states[i].reply.ReplicaState.Count)
+			r.minCount = max(r.minCount, states[i].reply.ReplicaState.Count)
 		}
-		r.responders = append(r.responders, responder{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: states[i].reply.Doubts(r.base), more: true})
+		r.responders = append(r.responders, responder{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: states[i].reply.IsUnconfirmed(r.base), more: true})
 	}
-	from := r.start(by)
+	from := r.start(read)
 	for i := range r.responders {
 		r.responders[i].next = from
 	}
 	if r.base.Less(from) {
-		r.least = 0 // the union will not include the skipped appends, so its count cannot be checked
+		r.minCount = 0 // the union will not include the skipped appends, so its count cannot be checked
 	}
 	r.filled(o)
 	return r
@@ -100,14 +100,14 @@ func newReconcile(o *op, by *Read) *reconcile {
 // start returns the version from which the logs are compared. If all replicas have the base, a
 // repair skips the appends before the first record that was missed: a log may have millions of
 // appends.
-func (r *reconcile) start(by *Read) foci.Version {
+func (r *reconcile) start(read *Read) foci.Version {
 	switch {
-	case !by.whole, r.base.Less(by.from) && (r.lagging || mutant.On(mutant.LogsComparedWhole)):
+	case !read.compareLogs, r.base.Less(read.from) && (r.lagging || mutant.On(mutant.LogsComparedWhole)):
 		return r.base
-	case r.to.Less(by.from):
+	case r.to.Less(read.from):
 		return r.to
 	}
-	return by.from
+	return read.from
 }
 
 // groups returns the groups in the quorum.
@@ -124,7 +124,7 @@ func (r *reconcile) groups() []foci.Group {
 func (r *reconcile) advance(o *op) (done bool, err error) {
 	for r.filled(o) && r.copies < maxCopies {
 		e, holders := r.smallest()
-		if holders == nil && r.union.Count < r.least { // the object must not be mistaken for an empty one
+		if holders == nil && r.union.Count < r.minCount { // the object must not be mistaken for an empty one
 			return false, foci.Errorf(foci.BelowWatermark, "the state reported at %v was replaced and deleted during the read: the replica states must be read again", r.base)
 		}
 		if holders == nil {
@@ -228,8 +228,8 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 
 // holders counts the given replicas, except those that inherited the record. An earlier quorum may
 // not have counted an inherited copy.
-func (r *reconcile) holders(of []int) (n int) {
-	for _, i := range of {
+func (r *reconcile) holders(indexes []int) (n int) {
+	for _, i := range indexes {
 		if !r.responders[i].inherited {
 			n++
 		}

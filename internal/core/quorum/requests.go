@@ -21,32 +21,32 @@ type asked struct {
 
 // op is the state common to all operations: their requests, deadline and result.
 type op struct {
-	cfg      Config
-	requests []asked
-	fewLegs  [usualLegs]asked // initial backing array of requests
-	fewAsks  [usualGroups]Ask // initial backing array of out.Asks
-	phase    int              // responses from earlier phases are ignored
-	awaiting foci.Epoch
-	done     bool
-	err      error
-	failed   []foci.Replica // the failed requests of this phase
-	out      Out
+	cfg            Config
+	requests       []asked
+	inlineRequests [inlineRequestCount]asked // initial backing array of requests
+	inlineAsks     [inlineGroupCount]Ask     // initial backing array of out.Asks
+	phase          int                       // responses from earlier phases are ignored
+	awaiting       foci.Epoch
+	done           bool
+	err            error
+	failed         []foci.Replica // the failed requests of this phase
+	out            Out
 }
 
 // An operation has inline storage for this many groups, and for the requests of a write to
 // them: two version queries and three stores. Larger operations allocate.
 const (
-	usualGroups = 3
-	usualLegs   = 5
+	inlineGroupCount   = 3
+	inlineRequestCount = 5
 )
 
 // ask adds a request of the current phase.
 func (o *op) ask(g foci.Group, m codec.Message) RequestID {
 	if o.requests == nil {
-		o.requests = o.fewLegs[:0]
+		o.requests = o.inlineRequests[:0]
 	}
 	if o.out.Asks == nil {
-		o.out.Asks = o.fewAsks[:0]
+		o.out.Asks = o.inlineAsks[:0]
 	}
 	request := RequestID(len(o.requests))
 	o.requests = append(o.requests, asked{group: g, phase: o.phase})
@@ -146,10 +146,10 @@ func (o *op) fail(g foci.Group, a *Answer, err error) {
 	o.failed = append(o.failed, foci.Replica{Group: g, Node: a.Node, Err: err})
 }
 
-// why builds the operation's error, with the outcome at each replica. If the quorum failed and a
+// explain builds the operation's error, with the outcome at each replica. If the quorum failed and a
 // replica returned Denied, why returns that error, because the other replicas would deny the
 // request too.
-func (o *op) why(k foci.Kind, msg, fix string) error {
+func (o *op) explain(k foci.Kind, msg, fix string) error {
 	if at := slices.IndexFunc(o.failed, func(r foci.Replica) bool { return isDenied(r.Err) }); at >= 0 && k == foci.NoQuorum {
 		return o.failed[at].Err
 	}

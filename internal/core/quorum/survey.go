@@ -23,9 +23,9 @@ type Survey struct {
 
 // surveyPage is one group's page of its log.
 type surveyPage struct {
-	group foci.Group
-	rest  []wire.FetchedEntry // entries that have not been merged yet
-	more  bool
+	group    foci.Group
+	unmerged []wire.FetchedEntry // entries that have not been merged yet
+	more     bool
 }
 
 // Surveyed is a page of the union of logs.
@@ -157,12 +157,12 @@ func (s *Survey) merge() {
 		var first *wire.FetchedEntry
 		for i := range s.pages {
 			p := &s.pages[i]
-			if len(p.rest) == 0 && p.more {
+			if len(p.unmerged) == 0 && p.more {
 				s.found.More = true
 				return
 			}
-			if len(p.rest) > 0 && (first == nil || p.rest[0].Version.Less(first.Version)) {
-				first = &p.rest[0]
+			if len(p.unmerged) > 0 && (first == nil || p.unmerged[0].Version.Less(first.Version)) {
+				first = &p.unmerged[0]
 			}
 		}
 		if first == nil {
@@ -170,8 +170,8 @@ func (s *Survey) merge() {
 		}
 		e := SurveyedEntry{FetchedEntry: *first}
 		for i := range s.pages {
-			if p := &s.pages[i]; len(p.rest) > 0 && p.rest[0].Version == e.Version {
-				p.rest = p.rest[1:]
+			if p := &s.pages[i]; len(p.unmerged) > 0 && p.unmerged[0].Version == e.Version {
+				p.unmerged = p.unmerged[1:]
 				e.Holders = append(e.Holders, p.group)
 			}
 		}

@@ -10,8 +10,8 @@ import (
 // match their hashes. If it fails, another group is asked. Verify hashes the body, so the
 // shell calls it before the machine's event and outside of its locks.
 func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
-	if most := int(f.Limit); most > 0 && len(m.Entries) > most {
-		return foci.Errorf(foci.Protocol, "%d entries received, at most %d requested", len(m.Entries), most)
+	if limit := int(f.Limit); limit > 0 && len(m.Entries) > limit {
+		return foci.Errorf(foci.Protocol, "%d entries received, at most %d requested", len(m.Entries), limit)
 	}
 	rest := body
 	for i := range m.Entries {

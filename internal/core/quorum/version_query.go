@@ -18,9 +18,9 @@ type state struct {
 	body  []byte
 }
 
-// whole reports whether the response carries the object's only record, with content that
+// hasContent reports whether the response carries the object's only record, with content that
 // matches the resolved state.
-func (v *state) whole(object *record.ReplicaState) bool {
+func (v *state) hasContent(object *record.ReplicaState) bool {
 	e := &v.reply.Entry
 	return v.reply.Inline && object.Count == 1 && e.Version == object.Base && e.Sum() == object.Sum &&
 		e.Hash == record.ContentHash(e.Op, e.Manifest, v.reply.Meta, v.body)
@@ -47,14 +47,14 @@ type versionQuery struct {
 	unused []wire.Query  // preallocated requests; never reused, as an earlier one may still be in flight
 }
 
-// room is inline storage for an operation's first requests and responses.
-type room struct {
+// queryStorage is inline storage for an operation's first requests and responses.
+type queryStorage struct {
 	queries [2]wire.Query
 	states  [2]state
 }
 
-// in makes the phase use r as its storage.
-func (q *versionQuery) in(r *room) { q.unused, q.states = r.queries[:], r.states[:0] }
+// useStorage makes the phase use r as its storage.
+func (q *versionQuery) useStorage(r *queryStorage) { q.unused, q.states = r.queries[:], r.states[:0] }
 
 // start begins a new phase and queries the first groups.
 func (q *versionQuery) start(o *op, now time.Duration, order []foci.Group) {
@@ -102,7 +102,7 @@ func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer)
 	case !ok || reply.Epoch != o.cfg.Plan.Epoch:
 		o.fail(g, a, foci.Errorf(foci.Protocol, "group %d: the response is not a replica state of epoch %d", g, o.cfg.Plan.Epoch))
 	default:
-		invariant.Check(!q.voted(g), "group %d votes once in a phase", g)
+		invariant.Check(!q.counted(g), "group %d votes once in a phase", g)
 		q.states = append(q.states, state{group: g, reply: *reply, body: a.Body})
 		return len(q.states) >= o.cfg.needs(), nil
 	}
@@ -116,8 +116,8 @@ func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer)
 	return false, nil
 }
 
-// voted reports whether a group's response has already been counted.
-func (q *versionQuery) voted(g foci.Group) bool {
+// counted reports whether a group's response has already been counted.
+func (q *versionQuery) counted(g foci.Group) bool {
 	return slices.ContainsFunc(q.states, func(v state) bool { return v.group == g })
 }
 
@@ -189,5 +189,5 @@ func (q *versionQuery) clocks() []int64 {
 }
 
 func (o *op) noQuorum(got int) error {
-	return o.why(foci.NoQuorum, quorumText(got, o.cfg.needs(), len(o.cfg.Plan.Groups)), "see foci nodes for what is down")
+	return o.explain(foci.NoQuorum, quorumText(got, o.cfg.needs(), len(o.cfg.Plan.Groups)), "see foci nodes for what is down")
 }

@@ -32,7 +32,7 @@ type Void struct {
 	history *object.History
 	holders map[foci.Version][]foci.Group
 	since   foci.Version // since is the version below which the history may be incomplete.
-	how     object.Voiding
+	plan    object.Voiding
 	write   *Write
 	err     error
 }
@@ -76,13 +76,13 @@ func (v *Void) Replan(now time.Duration, p Plan) Out {
 // Result returns the version of the void record after Out.Done.
 func (v *Void) Result() (foci.Version, error) {
 	if v.write == nil {
-		return v.how.Done, v.err
+		return v.plan.Done, v.err
 	}
 	return v.write.Result()
 }
 
 // How returns the plan for removing the version, once it is decided.
-func (v *Void) How() object.Voiding { return v.how }
+func (v *Void) How() object.Voiding { return v.plan }
 
 // Stored returns the record that removes the version, or nil if it has not been sent yet.
 func (v *Void) Stored() *record.Record {
@@ -138,7 +138,7 @@ func (v *Void) decide(now time.Duration) (out Out) {
 	how, err := v.history.Plan(v.target)
 	switch {
 	case err == nil && !how.Done.IsZero(): // the version is already voided; succeed even if it has since been reclaimed
-		v.how.Done = how.Done
+		v.plan.Done = how.Done
 		return v.finish(nil)
 	case v.target.Less(v.since):
 		err = Reclaimed(v.target)
@@ -148,13 +148,13 @@ func (v *Void) decide(now time.Duration) (out Out) {
 	if err != nil {
 		return v.finish(err)
 	}
-	v.how = how
+	v.plan = how
 	return v.fetch(now)
 }
 
 // fetch fetches the content that will become current, and then stores the record.
 func (v *Void) fetch(now time.Duration) Out {
-	parts := v.how.Parts
+	parts := v.plan.Parts
 	if len(parts) == 0 {
 		return v.store(now, nil)
 	}
@@ -190,7 +190,7 @@ func lost(v foci.Version) error {
 
 // store stores the record.
 func (v *Void) store(now time.Duration, recs []record.Record) Out {
-	rec, err := v.how.Record(v.id, v.name, recs)
+	rec, err := v.plan.Record(v.id, v.name, recs)
 	if err != nil {
 		return v.finish(err)
 	}

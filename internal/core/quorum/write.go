@@ -30,11 +30,11 @@ type Write struct {
 	seen    int64         // the newest timestamp from the version query
 	sent    int           // number of store phases; a layout change adds one
 	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the other groups; otherwise 0
-	room    room
+	storage queryStorage
 
 	// Inline storage for the first store phase.
-	acked  [usualGroups]foci.Group
-	stores [usualGroups]wire.Store
+	acked  [inlineGroupCount]foci.Group
+	stores [inlineGroupCount]wire.Store
 }
 
 // store is the phase in which every group is sent the record.
@@ -51,7 +51,7 @@ type store struct {
 // version, and its payload must not change until Idle reports true.
 func NewWrite(cfg Config, rec record.Record) *Write {
 	w := &Write{op: op{cfg: cfg}, rec: rec, query: versionQuery{id: rec.ID, intent: wire.ForWrite}}
-	w.query.in(&w.room)
+	w.query.useStorage(&w.storage)
 	return w
 }
 
@@ -196,7 +196,7 @@ func (w *Write) beginStore() {
 	kept := w.store.acks
 	w.store = store{}
 	var stores []wire.Store
-	if n := len(w.cfg.Plan.Groups); w.sent > 1 || n > usualGroups { // requests and hints may still refer to an earlier phase
+	if n := len(w.cfg.Plan.Groups); w.sent > 1 || n > inlineGroupCount { // requests and hints may still refer to an earlier phase
 		stores = make([]wire.Store, n)
 	} else {
 		w.store.acked, stores = w.acked[:0], w.stores[:n]
@@ -220,7 +220,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		s.missed = append(s.missed, g)
 		w.fail(g, a, a.Err)
 		if w.outbid == 0 && w.outbids(foci.KindOf(a.Err)) {
-			w.outbid = now + w.patience()
+			w.outbid = now + w.outbidWait()
 		}
 		if foci.KindOf(a.Err).NotApplied() && !a.Stray {
 			s.refused++
@@ -242,15 +242,15 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 	}
 }
 
-// outbidPatience is the minimum time to wait for the other groups after an Outbid refusal. The
+// minOutbidWait is the minimum time to wait for the other groups after an Outbid refusal. The
 // wait is bounded because they may be down, and a compare-and-set can determine the outcome.
-const outbidPatience = 50 * time.Millisecond
+const minOutbidWait = 50 * time.Millisecond
 
-func (w *Write) patience() time.Duration {
+func (w *Write) outbidWait() time.Duration {
 	if w.follows { // waiting only serves to make the outcome certain
-		return max(2*w.cfg.Hedge, refusedPatience)
+		return max(2*w.cfg.Hedge, minRefusalWait)
 	}
-	return max(patienceHedges*w.cfg.Hedge, outbidPatience)
+	return max(repairTimeoutHedges*w.cfg.Hedge, minOutbidWait)
 }
 
 // outbids reports whether a refusal means that a newer version has precedence. For a ballot
@@ -290,14 +290,14 @@ func (w *Write) hint() {
 func (w *Write) failStore() {
 	left := len(w.cfg.Plan.Groups) - w.store.answered
 	if w.store.acks == 0 && w.store.unknown == 0 && left == 0 && w.sent == 1 {
-		w.finish(w.why(foci.KindOf(w.failed[0].Err), "no group accepted the write, nothing was stored", ""))
+		w.finish(w.explain(foci.KindOf(w.failed[0].Err), "no group accepted the write, nothing was stored", ""))
 		return
 	}
 	w.unknown()
 }
 
 func (w *Write) unknown() {
-	w.finish(w.why(foci.OutcomeUnknown,
+	w.finish(w.explain(foci.OutcomeUnknown,
 		fmt.Sprintf("version %v was acknowledged by %d of %d groups, %d are needed: it may have taken effect, or may still take effect",
 			w.rec.Version, w.store.acks, len(w.cfg.Plan.Groups), w.cfg.needs()),
 		"read the object to check"))

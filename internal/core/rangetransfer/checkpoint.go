@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Note is a checkpoint from which a machine resumes after a restart. The records that it covers
+// Checkpoint is a checkpoint from which a machine resumes after a restart. The records that it covers
 // must be durable before the note is written. A note is valid only for an identical Config, because
 // other owners may hold different data.
-type Note struct {
+type Checkpoint struct {
 	Passes  int    `json:"passes"`
 	Moved   int    `json:"moved"`
 	InPass  int    `json:"in_pass"`
@@ -18,10 +18,10 @@ type Note struct {
 	Through []byte `json:"through"` // Through has one bit for each owner of each part, set if the part was pulled from that owner.
 }
 
-// Note returns a checkpoint. If the cautious argument is true, the parts being pulled are marked as
+// Checkpoint returns a checkpoint. If the cautious argument is true, the parts being pulled are marked as
 // not pulled from any owner, so that after a crash they are compared with all owners again.
-func (m *Machine) Note(cautious bool) Note {
-	n := Note{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.before, Ready: m.ready, Grasp: m.partsPerPull, Through: make([]byte, m.noteBytes())}
+func (m *Machine) Checkpoint(cautious bool) Checkpoint {
+	n := Checkpoint{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.previousPass, Ready: m.ready, Grasp: m.partsPerPull, Through: make([]byte, m.bitmapBytes())}
 	m.eachBit(func(i, fragment int, pulled *bool) {
 		if *pulled && !(cautious && m.pulling.Do == Pull && slices.Contains(m.covers, fragment)) {
 			n.Through[i/8] |= 1 << (i % 8)
@@ -35,16 +35,16 @@ func (m *Machine) Note(cautious bool) Note {
 //
 // Resume halves the size of a pull. If the caller saves a new checkpoint right away, pulls keep
 // shrinking with each restart until one completes within the node's uptime.
-func (m *Machine) Resume(n *Note, age time.Duration) {
-	if len(n.Through) != m.noteBytes() {
+func (m *Machine) Resume(n *Checkpoint, age time.Duration) {
+	if len(n.Through) != m.bitmapBytes() {
 		return
 	}
-	m.passes, m.moved, m.inPass, m.before, m.ready = n.Passes, n.Moved, n.InPass, n.Before, n.Ready
+	m.passes, m.moved, m.inPass, m.previousPass, m.ready = n.Passes, n.Moved, n.InPass, n.Before, n.Ready
 	if m.cfg.Parts > 0 {
 		m.partsPerPull = max(1, min(n.Grasp, len(m.fragments))/2)
 	}
 	m.eachBit(func(i, _ int, pulled *bool) { *pulled = n.Through[i/8]&(1<<(i%8)) != 0 })
-	if !m.cfg.Switched && (age < 0 || age > fresh) {
+	if !m.cfg.Switched && (age < 0 || age > maxPassAge) {
 		m.begin()
 	}
 }
@@ -60,7 +60,7 @@ func (m *Machine) eachBit(f func(i, fragment int, pulled *bool)) {
 	}
 }
 
-func (m *Machine) noteBytes() int {
+func (m *Machine) bitmapBytes() int {
 	bits := 0
 	for i := range m.fragments {
 		bits += len(m.fragments[i].pulled)

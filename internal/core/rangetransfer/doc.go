@@ -14,7 +14,7 @@
 // must be sealed before the pull, which means that they accept no more writes under an older
 // layout. The backend then has every acknowledged write and may join quorums.
 //
-// A node may restart before a pass ends. Fragments are therefore cut into parts, and a [Note]
+// A node may restart before a pass ends. Fragments are therefore cut into parts, and a [Checkpoint]
 // records which parts came from which owners (docs/adr/0054).
 //
 // The package has no goroutines, locks or clock. The caller (the shell) does the following, in
@@ -22,7 +22,7 @@
 //
 //  1. Call [New]. After a restart, call [Machine.Resume] with the saved note.
 //  2. Call [Machine.Next] and carry out the [Step]. After a [Pull], call [Machine.Pulled].
-//  3. To save progress, make the pulled records durable and then store [Machine.Note].
+//  3. To save progress, make the pulled records durable and then store [Machine.Checkpoint].
 //  4. On [Switch] or [Finish], propose the layout change.
 //  5. If a new layout changes anything in the [Config], start again without the note, because
 //     an old owner may drop the transferred data once its own move is done.

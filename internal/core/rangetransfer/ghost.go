@@ -15,11 +15,11 @@ func Needed(groups int) int { return groups - foci.Quorum.Need(groups) + 1 }
 // its tombstone destroyed. Such stale content is either left from an earlier ownership, or was
 // copied from an owner that was lost before it sent the tombstone.
 //
-// The content argument is the oldest version of that content. The others argument holds the oldest
+// The content argument is the oldest version of that content. The ownersOldest argument holds the oldest
 // version of the object on each of at least [Needed] old owners, or zero where an owner has none.
-// The below argument is the watermark: no newer record has been destroyed.
-func IsGhost(content foci.Version, others []foci.Version, below foci.Version) bool {
-	return !below.Less(content) && !mutant.On(mutant.GhostsStay) && !slices.ContainsFunc(others, func(oldest foci.Version) bool {
-		return !oldest.IsZero() && !below.Less(oldest)
+// The watermark argument is the watermark: no newer record has been destroyed.
+func IsGhost(content foci.Version, ownersOldest []foci.Version, watermark foci.Version) bool {
+	return !watermark.Less(content) && !mutant.On(mutant.GhostsStay) && !slices.ContainsFunc(ownersOldest, func(oldest foci.Version) bool {
+		return !oldest.IsZero() && !watermark.Less(oldest)
 	})
 }

@@ -11,10 +11,10 @@ import (
 
 // These limits decide when copying is complete.
 const (
-	little     = 1000 // a pass that copies at most this many objects is the last
-	share      = 100  // a pass that copies at most 1/share of the total so far is also the last
-	mostPasses = 10   // limit on copying passes
-	fresh      = time.Minute
+	smallPassObjects = 1000 // a pass that copies at most this many objects is the last
+	smallPassDivisor = 100  // a pass that copies at most 1/share of the total so far is also the last
+	maxPasses        = 10   // limit on copying passes
+	maxPassAge       = time.Minute
 
 	minBackoff = time.Second
 	maxBackoff = 30 * time.Second
@@ -67,7 +67,7 @@ type Machine struct {
 	partsPerPull int           // maximum number of parts in one pull
 	moved        int           // objects copied in total
 	inPass       int           // objects copied in the current pass
-	before       int           // objects copied in the previous pass
+	previousPass int           // objects copied in the previous pass
 	passes       int           // number of completed passes
 	passed       time.Duration // when the last pass ended
 	ready        bool          // ready reports whether copying is complete and the switch can be proposed.
@@ -117,7 +117,7 @@ func (m *Machine) Next(now time.Duration) Step {
 	if m.pulling.Do == Pull {
 		return m.pulling
 	}
-	if m.ready && now-m.passed > fresh { // the switch has been waiting for another move, so copy the newer writes
+	if m.ready && now-m.passed > maxPassAge { // the switch has been waiting for another move, so copy the newer writes
 		m.begin()
 	}
 	for !m.ready {
@@ -165,7 +165,7 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 
 // begin starts another pass.
 func (m *Machine) begin() {
-	m.ready, m.before, m.inPass = false, m.inPass, 0
+	m.ready, m.previousPass, m.inPass = false, m.inPass, 0
 	for i := range m.fragments {
 		clear(m.fragments[i].pulled)
 	}
@@ -178,28 +178,28 @@ func (m *Machine) begin() {
 // If the first pass was small and quick, the second pass keeps the progress of the first. In that
 // case the backend had already copied the data, and its node may restart again soon.
 func (m *Machine) endPass(now time.Duration) {
-	quiet, soon := m.inPass <= max(little, m.moved/share), now-m.passed <= fresh
+	quiet, soon := m.inPass <= max(smallPassObjects, m.moved/smallPassDivisor), now-m.passed <= maxPassAge
 	m.passes++
 	m.passed = now
-	steady := m.passes > 2 && m.inPass > m.before/2 && m.inPass < 2*m.before
+	steady := m.passes > 2 && m.inPass > m.previousPass/2 && m.inPass < 2*m.previousPass
 	switch {
-	case quiet && m.passes > 1, steady, m.passes >= mostPasses:
+	case quiet && m.passes > 1, steady, m.passes >= maxPasses:
 		m.ready = true
 	case !quiet || !soon:
 		m.begin()
 	}
 }
 
-// choose returns the source to pull from, or -1 if none is available now. The open result reports
+// choose returns the source to pull from, or -1 if none is available now. The incomplete result reports
 // whether any fragment needs another source. The old owner in the backend's own group is preferred,
 // because it has the objects of all buckets. Next comes the owner that has the largest number of
 // needed fragments.
-func (m *Machine) choose(now time.Duration) (best int, open bool) {
+func (m *Machine) choose(now time.Duration) (best int, incomplete bool) {
 	gives := make([]int, len(m.sources))
 	for i := range m.fragments {
 		p := &m.fragments[i]
 		for _, set := range m.cfg.Sets {
-			open = open || m.lacks(p, set) > 0
+			incomplete = incomplete || m.lacks(p, set) > 0
 		}
 		for k, s := range p.sources {
 			if m.helps(p, k) {
@@ -213,7 +213,7 @@ func (m *Machine) choose(now time.Duration) (best int, open bool) {
 			best = i
 		}
 	}
-	return best, open
+	return best, incomplete
 }
 
 func (m *Machine) prefer(a, b int, gives []int) bool {

@@ -50,7 +50,7 @@ func TestMergeMeetsEveryQuorum(t *testing.T) {
 				continue
 			}
 			if r.IntN(9) == 0 {
-				note := m.Note(r.IntN(2) == 0)
+				note := m.Checkpoint(r.IntN(2) == 0)
 				if m, now = New(cfg), 0; r.IntN(9) > 0 {
 					m.Resume(&note, 0)
 				}

@@ -57,7 +57,7 @@ func TestNoteOfAnotherMove(t *testing.T) {
 	cfg := Config{Group: 1, Switched: true, Sets: [][]foci.Group{{1}}, Fragments: []ring.Fragment{{TokenRanges: []ring.TokenRange{{First: 0, Last: 99}}, Owners: owners}}, Parts: 4}
 	for _, pulled := range [][]byte{nil, {0xff, 0xff}} {
 		m := New(cfg)
-		if m.Resume(&Note{Through: pulled}, 0); m.Next(0).Do != Pull {
+		if m.Resume(&Checkpoint{Through: pulled}, 0); m.Next(0).Do != Pull {
 			t.Errorf("%x is taken for progress", pulled)
 		}
 	}

@@ -39,7 +39,7 @@ func (p *teller) event(words []string) []string {
 		cfg.Accepted = words[1] == "salvage"
 		p.m, p.cfg, p.began, now = New(cfg), cfg, at, 0
 	case "restart": // AGE of the note, or nothing: there is none; "cautious", if it was written before the pull
-		n := p.m.Note(slices.Contains(args, "cautious"))
+		n := p.m.Checkpoint(slices.Contains(args, "cautious"))
 		if p.m, p.began, now = New(p.cfg), at, 0; len(args) > 0 {
 			p.m.Resume(&n, p.Duration(args[0]))
 		}

@@ -10,22 +10,22 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// usualPoints is the number of points for a backend of average weight. It is high enough that a new
+// defaultPoints is the number of points for a backend of average weight. It is high enough that a new
 // backend takes a small range from each of many other backends. Very large clusters use fewer
 // points, to keep the total near maxTotalPoints, because a layout is always sent in full.
 const (
-	usualPoints    = 64
+	defaultPoints  = 64
 	maxTotalPoints = 1 << 18
 )
 
 // Place divides the ring among the backends of one group in proportion to their weights. A backend
 // of weight 0 gives up all its ranges. If no backend has points yet, Place divides the whole ring.
-// Otherwise it moves as little as possible (see the function share). Points are computed rather than
-// random, so that load is even and the same backends always get the same points. The all argument is
-// the number of backends in the whole cluster.
-func Place(group []Backend, all int) error {
-	if all = max(all, len(group)); all > foci.MaxBackends {
-		return foci.Errorf(foci.TooLarge, "%d backends, want at most %d", all, foci.MaxBackends)
+// Otherwise it moves as little as possible (see the function shareDeltas). Points are computed
+// rather than random, so that load is even and the same backends always get the same points. The
+// clusterBackends argument is the number of backends in the whole cluster.
+func Place(group []Backend, clusterBackends int) error {
+	if clusterBackends = max(clusterBackends, len(group)); clusterBackends > foci.MaxBackends {
+		return foci.Errorf(foci.TooLarge, "%d backends, want at most %d", clusterBackends, foci.MaxBackends)
 	}
 	var weights uint64
 	placed := false
@@ -47,31 +47,31 @@ func Place(group []Backend, all int) error {
 	case weights == 0:
 		return foci.Errorf(foci.Invalid, "group %d: no backend is left to own the ring", group[0].Group)
 	case placed:
-		return rebalance(group, pointCount(1, 1, 1, all), 0)
+		return rebalance(group, pointCount(1, 1, 1, clusterBackends), 0)
 	}
-	placeInitial(group, weights, all)
+	placeInitial(group, weights, clusterBackends)
 	return nil
 }
 
 // Redraw moves backend i of a group to new points. The other backends take over its ranges, and
-// backend i then takes its share back at other positions. The parameter "where" is a random number
+// backend i then takes its share back at other positions. The parameter random is a random number
 // that selects those positions.
-func Redraw(group []Backend, i, all int, where uint64) error {
+func Redraw(group []Backend, i, clusterBackends int, random uint64) error {
 	b := &group[i]
 	weight := b.Weight
 	b.Weight = 0
-	err := Place(group, all)
+	err := Place(group, clusterBackends)
 	b.Weight = weight
 	if err != nil {
 		return err
 	}
-	return rebalance(group, pointCount(1, 1, 1, all), float64(where>>11)/(1<<53))
+	return rebalance(group, pointCount(1, 1, 1, clusterBackends), float64(random>>11)/(1<<53))
 }
 
 // pointCount returns the number of points for a backend of the given weight in a group of n
 // backends.
-func pointCount(weight uint32, weights uint64, n, all int) int {
-	base := min(usualPoints, maxTotalPoints/float64(all))
+func pointCount(weight uint32, weights uint64, n, clusterBackends int) int {
+	base := min(defaultPoints, maxTotalPoints/float64(clusterBackends))
 	k := math.Round(base * float64(weight) * float64(n) / float64(weights))
 	return int(min(max(k, 1), foci.MaxPoints))
 }
@@ -80,7 +80,7 @@ func pointCount(weight uint32, weights uint64, n, all int) int {
 // ranges of a backend have the same length, so its share is exact. Every group starts at zero,
 // so groups with the same number of equal backends have the same points, which keeps the number
 // of distinct ranges small.
-func placeInitial(group []Backend, weights uint64, all int) {
+func placeInitial(group []Backend, weights uint64, clusterBackends int) {
 	type turn struct {
 		order   uint64
 		backend int
@@ -92,7 +92,7 @@ func placeInitial(group []Backend, weights uint64, all int) {
 		if b.Weight == 0 {
 			continue
 		}
-		k := pointCount(b.Weight, weights, len(group), all)
+		k := pointCount(b.Weight, weights, len(group), clusterBackends)
 		if len(group) == 1 {
 			k = max(k, 2) // a single range around the whole ring would overflow a uint64
 		}

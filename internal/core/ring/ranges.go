@@ -15,7 +15,7 @@ func (r Range) Contains(prefix uint64) bool {
 }
 
 // Fraction returns the fraction of the ring that the range covers, in (0, 1].
-func (r Range) Fraction() float64 { return arcLength(r.From, r.To) / ringSize }
+func (r Range) Fraction() float64 { return rangeLength(r.From, r.To) / ringSize }
 
 // TokenRanges returns one token range, or two in ascending order if the range wraps around.
 func (r Range) TokenRanges() []TokenRange {

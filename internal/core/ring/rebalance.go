@@ -39,11 +39,11 @@ func rebalance(group []Backend, maxDonors int, skip float64) error {
 		spans[i] = span{m.at, length, m.owner}
 		owned[m.owner] += float64(length)
 	}
-	want := share(group, owned, maxDonors)
+	deltas := shareDeltas(group, owned, maxDonors)
 	if len(spans) > len(group)*maxDonors/4 {
-		spans = moveBorders(spans, want)
+		spans = moveBorders(spans, deltas)
 	}
-	spans = handOver(spans, want, skip)
+	spans = reassign(spans, deltas, skip)
 	marks = marks[:0]
 	for _, s := range spans {
 		// A leaving backend has only a negligible remainder, which goes to its neighbour.
@@ -56,16 +56,16 @@ func rebalance(group []Backend, maxDonors int, skip float64) error {
 }
 
 // moveBorders shifts the border between two neighbours if one must shrink and the other must grow.
-// The want argument holds how many prefixes each backend must still gain or lose, and is updated by
+// The deltas argument holds how many prefixes each backend must still gain or lose, and is updated by
 // the amounts moved.
-func moveBorders(spans []span, want []float64) []span {
+func moveBorders(spans []span, deltas []float64) []span {
 	for range 8 { // repeat, because each round can make other spans adjacent
 		before := len(spans)
 		for i := range spans {
 			a, b := &spans[i], &spans[(i+1)%len(spans)]
-			if n := movable(want, a, b.owner); n > 0 {
+			if n := movable(deltas, a, b.owner); n > 0 {
 				a.length, b.length, b.from = a.length-n, sum(b.length, n), b.from-n
-			} else if n := movable(want, b, a.owner); n > 0 {
+			} else if n := movable(deltas, b, a.owner); n > 0 {
 				a.length, b.length, b.from = sum(a.length, n), b.length-n, b.from+n
 			}
 		}
@@ -85,37 +85,37 @@ func sum(a, b uint64) uint64 {
 	return a + b
 }
 
-// movable returns how much of span s a backend should take. The to argument is that backend's index.
-// movable updates the want argument as [moveBorders] describes.
-func movable(want []float64, s *span, to int) uint64 {
-	most := min(-want[s.owner], want[to])
-	if most <= negligible || s.length == 0 {
+// movable returns how much of span s a backend should take. The taker argument is that backend's index.
+// movable updates the deltas argument as [moveBorders] describes.
+func movable(deltas []float64, s *span, taker int) uint64 {
+	maxLength := min(-deltas[s.owner], deltas[taker])
+	if maxLength <= negligible || s.length == 0 {
 		return 0
 	}
 	n := s.length
-	if float64(n)-most > negligible {
-		n = uint64(most)
+	if float64(n)-maxLength > negligible {
+		n = uint64(maxLength)
 	}
-	want[s.owner] += float64(n)
-	want[to] -= float64(n)
+	deltas[s.owner] += float64(n)
+	deltas[taker] -= float64(n)
 	return n
 }
 
-// handOver gives ranges to the backends that still need more. The backend with the largest
+// reassign gives ranges to the backends that still need more. The backend with the largest
 // deficit takes from the one with the largest surplus, so that few ranges are cut.
-func handOver(spans []span, want []float64, skip float64) []span {
-	held := make([][]int, len(want)) // span indexes for each owner
+func reassign(spans []span, deltas []float64, skip float64) []span {
+	held := make([][]int, len(deltas)) // span indexes for each owner
 	for i, s := range spans {
 		held[s.owner] = append(held[s.owner], i)
 	}
 	longest := func(a, b int) int { return cmp.Compare(spans[a].length, spans[b].length) }
 	for {
 		to, from := 0, 0
-		for i := range want {
-			if want[i] > want[to] {
+		for i := range deltas {
+			if deltas[i] > deltas[to] {
 				to = i
 			}
-			if want[i] < want[from] {
+			if deltas[i] < deltas[from] {
 				from = i
 			}
 		}
@@ -123,7 +123,7 @@ func handOver(spans []span, want []float64, skip float64) []span {
 			return spans
 		}
 		i := slices.MaxFunc(held[from], longest)
-		n := movable(want, &spans[i], to)
+		n := movable(deltas, &spans[i], to)
 		switch {
 		case n == 0:
 			return spans

@@ -18,7 +18,7 @@ func moved(t *testing.T, before, after []Backend) (got, least float64) {
 		t.Fatal(err)
 	}
 	for _, h := range hs {
-		got += arcLength(h.From, h.To) / ringSize
+		got += rangeLength(h.From, h.To) / ringSize
 	}
 	total := 0.0
 	for _, b := range after {
@@ -39,7 +39,7 @@ func sharesOf(t *testing.T, bs []Backend) []float64 {
 	}
 	out := make([]float64, len(bs))
 	for i, m := range marks {
-		out[m.owner] += arcLength(m.at, marks[(i+1)%len(marks)].at) / ringSize
+		out[m.owner] += rangeLength(m.at, marks[(i+1)%len(marks)].at) / ringSize
 	}
 	return out
 }
@@ -95,7 +95,7 @@ func TestRebalance(t *testing.T) {
 				most = max(most, len(now[i].Points))
 			}
 		}
-		if total := pointsOf(now); total > 2*usualPoints*len(now) || most > foci.MaxPoints {
+		if total := pointsOf(now); total > 2*defaultPoints*len(now) || most > foci.MaxPoints {
 			t.Errorf("seed %d: %d backends have %d points after many changes, one had %d", seed, len(now), total, most)
 		}
 	}

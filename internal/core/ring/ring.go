@@ -200,7 +200,7 @@ func (r *Ring) Shares(g foci.Group) iter.Seq2[Owner, float64] {
 		sum := make([]float64, len(c.owners))
 		for i, p := range c.points {
 			next := c.points[(i+1)%len(c.points)]
-			sum[c.owner[i]] += arcLength(p, next) / math.Exp2(64)
+			sum[c.owner[i]] += rangeLength(p, next) / math.Exp2(64)
 		}
 		for i, o := range c.owners {
 			if !yield(o, sum[i]) {
@@ -210,9 +210,9 @@ func (r *Ring) Shares(g foci.Group) iter.Seq2[Owner, float64] {
 	}
 }
 
-// arcLength returns the number of prefixes from one point to the next. Equal points span the
+// rangeLength returns the number of prefixes from one point to the next. Equal points span the
 // whole ring.
-func arcLength(from, to uint64) float64 {
+func rangeLength(from, to uint64) float64 {
 	if from == to {
 		return math.Exp2(64)
 	}

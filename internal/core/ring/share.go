@@ -13,24 +13,24 @@ const shareTolerance = 0.05
 // ringSize is the number of ID prefixes on the ring.
 const ringSize = 1 << 64
 
-// share returns how many prefixes each backend should gain (positive) or lose (negative). A backend
+// shareDeltas returns how many prefixes each backend should gain (positive) or lose (negative). A backend
 // that is out of tolerance, joining or leaving gets exactly its fair share. The resulting deficit
 // or surplus is split among the other backends that are furthest from their fair share. At most
 // maxDonors of those backends take part, unless more are needed to keep them within tolerance.
-func share(group []Backend, owned []float64, maxDonors int) []float64 {
+func shareDeltas(group []Backend, owned []float64, maxDonors int) []float64 {
 	total := 0.0
 	for i := range group {
 		total += float64(group[i].Weight)
 	}
-	want := make([]float64, len(group))
+	deltas := make([]float64, len(group))
 	due := make([]float64, len(group))
 	missing := 0.0
 	var others []int
 	for i := range group {
 		due[i] = ringSize * float64(group[i].Weight) / total
 		if math.Abs(owned[i]-due[i]) > shareTolerance*due[i] {
-			want[i] = due[i] - owned[i]
-			missing += want[i]
+			deltas[i] = due[i] - owned[i]
+			missing += deltas[i]
 		} else {
 			others = append(others, i)
 		}
@@ -50,7 +50,7 @@ func share(group []Backend, owned []float64, maxDonors int) []float64 {
 		}
 	}
 	for _, i := range others {
-		want[i] = level*due[i] - owned[i]
+		deltas[i] = level*due[i] - owned[i]
 	}
-	return want
+	return deltas
 }

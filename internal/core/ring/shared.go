@@ -62,12 +62,12 @@ func (r *Ring) Alike(first uint64) TokenRange {
 }
 
 // Owns reports whether a backend owns an entire range in the backend's group.
-func (r *Ring) Owns(m Member, of Range) bool {
+func (r *Ring) Owns(m Member, span Range) bool {
 	c := r.circle(m.Group)
 	if c == nil {
 		return false
 	}
-	for _, a := range of.TokenRanges() {
+	for _, a := range span.TokenRanges() {
 		for first := a.First; ; {
 			i := c.at(first)
 			if c.owners[c.owner[i]].Backend != m.Backend {

@@ -82,33 +82,33 @@ func (r *Routes) Versions(theirs []uint64) wire.Versions {
 
 // Compare evaluates the response to a digest. The first result holds the entries that the peer
 // lacks, as many as fit in one message. The second lists the nodes for which the peer has newer
-// entries. Out-of-bounds versions appear in neither. Set the proofs argument if the peer rejects
+// entries. Out-of-bounds versions appear in neither. Set the needProofs argument if the peer rejects
 // entries without proofs.
-func (r *Routes) Compare(v *wire.Versions, proofs bool, now int64) (news []wire.Route, want []foci.NodeID) {
+func (r *Routes) Compare(v *wire.Versions, needProofs bool, now int64) (newer []wire.Route, want []foci.NodeID) {
 	if len(v.Sums) == 0 {
 		return nil, nil
 	}
 	theirs := make(map[foci.NodeID]wire.RouteVersion, len(v.Versions))
 	for _, e := range v.Versions {
 		theirs[e.Node] = e
-		if inBounds(e, now) && r.news(e, now) {
+		if inBounds(e, now) && r.isNewer(e, now) {
 			want = append(want, e.Node)
 		}
 	}
 	for _, n := range r.under(r.differing(v.Sums, r.fold(len(v.Sums)))) {
 		ours := n.entry.Version()
 		known, ok := theirs[n.entry.Node]
-		if inBounds(ours, now) && (!proofs || r.Tellable(&n.entry)) && (!ok || ours.Newer(known) || !inBounds(known, now)) {
-			news = append(news, n.entry)
+		if inBounds(ours, now) && (!needProofs || r.Forwardable(&n.entry)) && (!ok || ours.Newer(known) || !inBounds(known, now)) {
+			newer = append(newer, n.entry)
 		}
 	}
-	return wire.FitRoutes(news), want
+	return wire.FitRoutes(newer), want
 }
 
 // Answer returns the entries to send in response to q: the entries that the peer requested, and
-// newer versions of the entries that the peer sent. The proofs argument selects whether the entries
+// newer versions of the entries that the peer sent. The withProofs argument selects whether the entries
 // carry proofs.
-func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
+func (r *Routes) Answer(q *wire.Routes, withProofs bool) []wire.Route {
 	var out []wire.Route
 	if q.All {
 		out = r.Entries()
@@ -124,8 +124,8 @@ func (r *Routes) Answer(q *wire.Routes, proofs bool) []wire.Route {
 			}
 		}
 	}
-	if proofs {
-		out = slices.DeleteFunc(out, func(e wire.Route) bool { return !r.Tellable(&e) })
+	if withProofs {
+		out = slices.DeleteFunc(out, func(e wire.Route) bool { return !r.Forwardable(&e) })
 	} else {
 		out = withoutProofs(out)
 	}

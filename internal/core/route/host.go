@@ -31,19 +31,19 @@ func joinHostPort(host string, port uint16) string {
 
 // parseNumber parses a decimal number without sign or leading zeros, so that each number has
 // exactly one text form.
-func parseNumber(s string, most int) (int, error) {
+func parseNumber(s string, limit int) (int, error) {
 	if s == "" || len(s) > 6 || s[0] == '0' && s != "0" {
-		return 0, foci.Errorf(foci.Invalid, "%q is not a number from 0 to %d", foci.Clip(s), most)
+		return 0, foci.Errorf(foci.Invalid, "%q is not a number from 0 to %d", foci.Clip(s), limit)
 	}
 	n := 0
 	for _, c := range []byte(s) {
 		if c < '0' || c > '9' {
-			return 0, foci.Errorf(foci.Invalid, "%q is not a number from 0 to %d", foci.Clip(s), most)
+			return 0, foci.Errorf(foci.Invalid, "%q is not a number from 0 to %d", foci.Clip(s), limit)
 		}
 		n = n*10 + int(c-'0')
 	}
-	if n > most {
-		return 0, foci.Errorf(foci.Invalid, "%d is above %d", n, most)
+	if n > limit {
+		return 0, foci.Errorf(foci.Invalid, "%d is above %d", n, limit)
 	}
 	return n, nil
 }

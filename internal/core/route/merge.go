@@ -38,7 +38,7 @@ func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Change
 			r.defend(e, now, &c)
 			continue
 		}
-		if !r.news(e.Version(), now) {
+		if !r.isNewer(e.Version(), now) {
 			continue
 		}
 		addrs, err := r.admit(e, now)
@@ -59,10 +59,10 @@ func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Change
 	return c
 }
 
-// news reports whether an entry would replace the known entry for the same node. A known entry that
+// isNewer reports whether an entry would replace the known entry for the same node. A known entry that
 // is out of bounds, because it was added while the clock was far ahead, counts as older than any
 // other entry.
-func (r *Routes) news(v wire.RouteVersion, now int64) bool {
+func (r *Routes) isNewer(v wire.RouteVersion, now int64) bool {
 	known := r.nodes[v.Node]
 	return known == nil || v.Newer(known.entry.Version()) || !inBounds(known.entry.Version(), now) && inBounds(v, now)
 }
@@ -100,7 +100,7 @@ func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 // entry stays unchanged. The next digest comparison tries again, because the bound advances with the
 // clock.
 func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
-	if !inBounds(e.Version(), now) || !r.counts(e, now) {
+	if !inBounds(e.Version(), now) || !r.changesTable(e, now) {
 		return
 	}
 	c.Impostor = "a route entry with this node's ID, version " + versionText(e.Version()) + ", was not published by this node"

@@ -13,12 +13,12 @@ import (
 func (r *Routes) SignBy(sign func(*wire.Route) wire.RouteProof) {
 	r.sign = sign
 	if me := r.nodes[r.self.Node]; me != nil {
-		r.own(me.addrs)
+		r.storeOwn(me.addrs)
 	}
 }
 
-// own signs r.self and stores it as this node's entry.
-func (r *Routes) own(addrs []Address) {
+// storeOwn signs r.self and stores it as this node's entry.
+func (r *Routes) storeOwn(addrs []Address) {
 	r.self.Proof = wire.RouteProof{}
 	if r.sign != nil {
 		r.self.Proof = r.sign(&r.self)
@@ -41,7 +41,7 @@ func (r *Routes) Unproved(entries []wire.Route, now int64) []wire.Route {
 	for i := range entries {
 		e := &entries[i]
 		switch at, twice := newest[e.Node]; {
-		case !inBounds(e.Version(), now), !r.counts(e, now):
+		case !inBounds(e.Version(), now), !r.changesTable(e, now):
 		case !twice:
 			newest[e.Node] = len(out)
 			out = append(out, *e)
@@ -52,17 +52,17 @@ func (r *Routes) Unproved(entries []wire.Route, now int64) []wire.Route {
 	return out
 }
 
-// counts reports whether an entry would change the table.
-func (r *Routes) counts(e *wire.Route, now int64) bool {
+// changesTable reports whether an entry would change the table.
+func (r *Routes) changesTable(e *wire.Route, now int64) bool {
 	if e.Node == r.self.Node && !e.Node.IsZero() {
 		return !r.self.Newer(e) && !sameEntry(e, &r.self)
 	}
-	return r.news(e.Version(), now)
+	return r.isNewer(e.Version(), now)
 }
 
-// Tellable reports whether members that verify proofs would accept an entry from this process. In a
+// Forwardable reports whether members that verify proofs would accept an entry from this process. In a
 // cluster with proofs, only the entry's own node may send the entry without a proof.
-func (r *Routes) Tellable(e *wire.Route) bool { return r.sign == nil || !e.Proof.IsZero() }
+func (r *Routes) Forwardable(e *wire.Route) bool { return r.sign == nil || !e.Proof.IsZero() }
 
 // cloneProof copies a proof out of its message.
 func cloneProof(p wire.RouteProof) wire.RouteProof {

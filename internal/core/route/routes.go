@@ -90,7 +90,7 @@ func (r *Routes) raise(above wire.RouteVersion, addrs []Address, now int64) bool
 		return false
 	}
 	r.self.Incarnation, r.self.Counter = inc, counter
-	r.own(addrs)
+	r.storeOwn(addrs)
 	return true
 }
 
@@ -135,9 +135,9 @@ func (r *Routes) entries(which func(*node) bool) []wire.Route {
 	return all
 }
 
-// ToldBy returns the peer that sent a node's entry. It returns zero for this node's own entry,
+// LearnedFrom returns the peer that sent a node's entry. It returns zero for this node's own entry,
 // and for an entry from a peer without an ID.
-func (r *Routes) ToldBy(id foci.NodeID) foci.NodeID {
+func (r *Routes) LearnedFrom(id foci.NodeID) foci.NodeID {
 	if n := r.nodes[id]; n != nil {
 		return n.from
 	}

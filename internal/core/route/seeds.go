@@ -72,11 +72,11 @@ func (s *Seeds) Reached(n int, table foci.Table) []foci.Table {
 	return tables
 }
 
-// Due reports whether to dial a seed whose delay has passed. The alone argument means that no link
+// Due reports whether to dial a seed whose delay has passed. The noLinkUp argument means that no link
 // is up. If Due returns false, the caller waits again.
-func (s *Seeds) Due(n int, alone bool) bool {
+func (s *Seeds) Due(n int, noLinkUp bool) bool {
 	d := &s.all[n]
-	return alone || d.err != nil && !d.spare
+	return noLinkUp || d.err != nil && !d.spare
 }
 
 // Hopeless returns an error if every seed has been dialled and none has ever responded.

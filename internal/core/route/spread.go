@@ -10,9 +10,9 @@ import (
 // update to all its peers, so forwarding is needed only for nodes that the origin cannot reach.
 const Fanout = 3
 
-// MaxTells limits the gossip messages in flight to one peer. A slow peer catches up on skipped
+// MaxInFlight limits the gossip messages in flight to one peer. A slow peer catches up on skipped
 // updates when it compares digests.
-const MaxTells = 4
+const MaxInFlight = 4
 
 // Spread decides which peers receive updates (gossip), and which peer to compare digests with
 // (anti-entropy). It is not safe for concurrent use.
@@ -21,18 +21,18 @@ const MaxTells = 4
 // entry from another node is forwarded to a few peers, never to its sender. A peer that already
 // knows the entry does not forward it. Comparing digests with random peers repairs any lost updates.
 type Spread struct {
-	up    []foci.NodeID
-	at    map[foci.NodeID]int         // at maps each peer to its index in up.
-	self  bool                        // this node's entry must be sent to every peer
-	fresh []foci.NodeID               // new peers that have not been sent this node's entry
-	news  map[foci.NodeID]foci.NodeID // nodes whose entries must be forwarded, mapped to the sender
+	up        []foci.NodeID
+	at        map[foci.NodeID]int         // at maps each peer to its index in up.
+	self      bool                        // this node's entry must be sent to every peer
+	fresh     []foci.NodeID               // new peers that have not been sent this node's entry
+	toForward map[foci.NodeID]foci.NodeID // nodes whose entries must be forwarded, mapped to the sender
 
-	leaving  bool                // send to every peer, ignoring MaxTells
-	underway map[foci.NodeID]int // underway counts the messages to each peer that await a response.
+	leaving  bool                // send to every peer, ignoring MaxInFlight
+	inFlight map[foci.NodeID]int // inFlight counts the messages to each peer that await a response.
 }
 
-// Tell is one gossip message: its recipient, and the nodes whose entries it carries.
-type Tell struct {
+// Gossip is one gossip message: its recipient, and the nodes whose entries it carries.
+type Gossip struct {
 	To    foci.NodeID
 	Nodes []foci.NodeID
 }
@@ -67,10 +67,10 @@ func (s *Spread) PeerDown(id foci.NodeID) {
 // Learned records the result of a merge, and reports whether there is anything to send.
 func (s *Spread) Learned(from foci.NodeID, c *Changes) bool {
 	for _, id := range c.Nodes {
-		if s.news == nil {
-			s.news = make(map[foci.NodeID]foci.NodeID)
+		if s.toForward == nil {
+			s.toForward = make(map[foci.NodeID]foci.NodeID)
 		}
-		s.news[id] = from
+		s.toForward[id] = from
 	}
 	s.self = s.self || c.Self
 	return s.Waiting()
@@ -85,59 +85,59 @@ func (s *Spread) Leave() { s.self, s.leaving = true, true }
 
 // Finished records that a message returned by Flush got a response, was lost or could not be sent.
 func (s *Spread) Finished(to foci.NodeID) {
-	if s.underway[to]--; s.underway[to] <= 0 {
-		delete(s.underway, to)
+	if s.inFlight[to]--; s.inFlight[to] <= 0 {
+		delete(s.inFlight, to)
 	}
 }
 
 // Waiting reports whether there is anything to send.
-func (s *Spread) Waiting() bool { return s.self || len(s.news)+len(s.fresh) > 0 }
+func (s *Spread) Waiting() bool { return s.self || len(s.toForward)+len(s.fresh) > 0 }
 
 // Flush returns the pending gossip, one message for each peer. The caller chooses how often to
 // flush, and updates in between are batched. self is this node's ID. random must return a
 // number below its argument.
-func (s *Spread) Flush(self foci.NodeID, random func(n int) int) []Tell {
-	told := make(map[foci.NodeID][]foci.NodeID)
+func (s *Spread) Flush(self foci.NodeID, random func(n int) int) []Gossip {
+	byPeer := make(map[foci.NodeID][]foci.NodeID)
 	first := s.fresh
 	if s.self {
 		first = s.up
 	}
 	for _, to := range first {
-		if !self.IsZero() && len(told[to]) == 0 {
-			told[to] = append(told[to], self)
+		if !self.IsZero() && len(byPeer[to]) == 0 {
+			byPeer[to] = append(byPeer[to], self)
 		}
 	}
-	ids := make([]foci.NodeID, 0, len(s.news))
-	for id := range s.news {
+	ids := make([]foci.NodeID, 0, len(s.toForward))
+	for id := range s.toForward {
 		ids = append(ids, id)
 	}
 	slices.SortFunc(ids, compareIDs) // keeps simulation runs deterministic
 	for _, id := range ids {
-		for _, to := range s.some(id, s.news[id], random) {
-			told[to] = append(told[to], id)
+		for _, to := range s.randomPeers(id, s.toForward[id], random) {
+			byPeer[to] = append(byPeer[to], id)
 		}
 	}
-	s.self, s.news, s.fresh = false, nil, nil
-	out := make([]Tell, 0, len(told))
-	for to, ids := range told {
-		if s.underway[to] < MaxTells || s.leaving {
+	s.self, s.toForward, s.fresh = false, nil, nil
+	out := make([]Gossip, 0, len(byPeer))
+	for to, ids := range byPeer {
+		if s.inFlight[to] < MaxInFlight || s.leaving {
 			s.start(to)
-			out = append(out, Tell{To: to, Nodes: ids})
+			out = append(out, Gossip{To: to, Nodes: ids})
 		}
 	}
-	slices.SortFunc(out, func(a, b Tell) int { return compareIDs(a.To, b.To) })
+	slices.SortFunc(out, func(a, b Gossip) int { return compareIDs(a.To, b.To) })
 	return out
 }
 
 func (s *Spread) start(to foci.NodeID) {
-	if s.underway == nil {
-		s.underway = make(map[foci.NodeID]int)
+	if s.inFlight == nil {
+		s.inFlight = make(map[foci.NodeID]int)
 	}
-	s.underway[to]++
+	s.inFlight[to]++
 }
 
-// some returns up to Fanout random peers, excluding the two nodes given as arguments.
-func (s *Spread) some(about, from foci.NodeID, random func(n int) int) []foci.NodeID {
+// randomPeers returns up to Fanout random peers, excluding the two nodes given as arguments.
+func (s *Spread) randomPeers(about, from foci.NodeID, random func(n int) int) []foci.NodeID {
 	var out []foci.NodeID
 	for range 4 * Fanout { // allow for draws that hit an excluded peer
 		if len(s.up) == 0 || len(out) == Fanout {

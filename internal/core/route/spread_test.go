@@ -95,8 +95,8 @@ func TestDuplicatesStop(t *testing.T) {
 	if s.Learned(nodeID(101), &c) {
 		t.Error("what is known is told again")
 	}
-	if r.ToldBy(nodeID(2)) != nodeID(100) {
-		t.Errorf("told by %v", r.ToldBy(nodeID(2)))
+	if r.LearnedFrom(nodeID(2)) != nodeID(100) {
+		t.Errorf("told by %v", r.LearnedFrom(nodeID(2)))
 	}
 }
 
@@ -127,9 +127,9 @@ func TestWithoutPeers(t *testing.T) {
 func TestSlowPeerIsToldLittle(t *testing.T) {
 	s := spreadWith(1)
 	told := func() int { return len(s.Flush(nodeID(1), rand.IntN)) }
-	for n := range MaxTells + 2 {
+	for n := range MaxInFlight + 2 {
 		s.Moved()
-		if got := told(); got != 1 && n < MaxTells || got != 0 && n >= MaxTells {
+		if got := told(); got != 1 && n < MaxInFlight || got != 0 && n >= MaxInFlight {
 			t.Errorf("%d messages at time %d", got, n)
 		}
 	}

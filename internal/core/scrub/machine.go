@@ -12,12 +12,12 @@ const (
 	Share        = 0.05                // fraction of the disk's measured rate and time to use when no limit is configured
 	AssumedRate  = 100 << 20           // bytes per second assumed for a disk that could not be measured
 
-	ready     = 0.9       // fraction of the period in which a pass should finish
-	leastPace = 256 << 10 // minimum bytes per second, if the limit allows, so that a small log is read quickly
+	targetFraction = 0.9       // fraction of the period in which a pass should finish
+	minPace        = 256 << 10 // minimum bytes per second, if the limit allows, so that a small log is read quickly
 
-	look     = 20 * time.Millisecond // how often a waiting step checks for regular work
-	patience = time.Second           // longest time that a step yields to regular work
-	saveEach = 5 * time.Minute       // how often the position is saved
+	yieldInterval = 20 * time.Millisecond // how often a waiting step checks for regular work
+	maxYield      = time.Second           // longest time that a step yields to regular work
+	saveEach      = 5 * time.Minute       // how often the position is saved
 )
 
 // Config sets the period and rate limit of a scrub.
@@ -45,25 +45,25 @@ type Step struct {
 
 // Machine is the scrub of one backend. Times are durations since the Unix epoch.
 type Machine struct {
-	cfg      Config
-	state    State
-	measured int64         // measured is the disk's rate in bytes per second, or 0 if unknown.
-	rest     time.Duration // earliest time of the next step
-	rested   time.Duration // length of the pause after the last step
-	waited   time.Duration // time spent yielding to regular work since that step
-	wanted   bool          // a pass was requested
-	saved    time.Duration // when the state was last saved
-	changed  bool          // changed reports whether the state has changed since it was saved.
-	urgent   bool          // urgent reports whether the state must be saved immediately.
+	cfg       Config
+	state     State
+	measured  int64         // measured is the disk's rate in bytes per second, or 0 if unknown.
+	nextStep  time.Duration // earliest time of the next step
+	lastPause time.Duration // length of the pause after the last step
+	waited    time.Duration // time spent yielding to regular work since that step
+	wanted    bool          // a pass was requested
+	saved     time.Duration // when the state was last saved
+	changed   bool          // changed reports whether the state has changed since it was saved.
+	urgent    bool          // urgent reports whether the state must be saved immediately.
 }
 
 // New resumes a scrub from its saved state. The last argument is the earliest time of the first
 // step.
-func New(cfg Config, s State, first time.Duration) *Machine {
+func New(cfg Config, s State, firstStep time.Duration) *Machine {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
 	}
-	return &Machine{cfg: cfg, state: s, rest: first, saved: first}
+	return &Machine{cfg: cfg, state: s, nextStep: firstStep, saved: firstStep}
 }
 
 // State returns the state.
@@ -78,7 +78,7 @@ func (m *Machine) SetRate(rate int64) { m.cfg.Rate = rate }
 // Ask requests an immediate pass. It does nothing if a requested pass is already running.
 func (m *Machine) Ask() {
 	if m.state.Phase == Idle || !m.state.Asked {
-		m.wanted, m.rest = true, 0
+		m.wanted, m.nextStep = true, 0
 	}
 }
 
@@ -102,7 +102,7 @@ func (m *Machine) NextPass() time.Duration {
 	case m.state.Phase != Idle || m.cfg.Every < 0:
 		return 0
 	case m.state.Pass == 0:
-		return m.rest
+		return m.nextStep
 	}
 	return m.state.Began + m.cfg.Every
 }
@@ -116,7 +116,7 @@ func (m *Machine) Late(now time.Duration) bool {
 
 // needed returns the rate, in bytes per second, that finishes the pass on time.
 func (m *Machine) needed(now time.Duration) float64 {
-	left := m.state.Began + time.Duration(ready*float64(m.cfg.Every)) - now
+	left := m.state.Began + time.Duration(targetFraction*float64(m.cfg.Every)) - now
 	if m.cfg.Every < 0 || m.state.Asked {
 		return float64(m.Limit())
 	}
@@ -129,8 +129,8 @@ func (m *Machine) Next(now time.Duration, busy bool) Step {
 		m.state.Began = now
 	}
 	switch {
-	case now < m.rest:
-		return Step{Wait, m.rest}
+	case now < m.nextStep:
+		return Step{Wait, m.nextStep}
 	case m.wanted:
 		return Step{Do: Begin}
 	case m.state.Phase == Idle:
@@ -139,8 +139,8 @@ func (m *Machine) Next(now time.Duration, busy bool) Step {
 			return Step{Wait, next}
 		}
 		return Step{Do: Begin}
-	case busy && m.waited < m.mostWait(now):
-		wait := min(look, m.mostWait(now)-m.waited)
+	case busy && m.waited < m.yieldLimit(now):
+		wait := min(yieldInterval, m.yieldLimit(now)-m.waited)
 		m.waited += wait
 		return Step{Wait, now + wait}
 	case m.state.Phase == Rows:
@@ -149,17 +149,17 @@ func (m *Machine) Next(now time.Duration, busy bool) Step {
 	return Step{Do: ReadLog}
 }
 
-// mostWait returns how long a step may yield to regular work: at most as long as the pause before
+// yieldLimit returns how long a step may yield to regular work: at most as long as the pause before
 // the step. Continuous work therefore at most doubles the length of a pass. With a fixed wait, the
 // scrub could never finish an index that grows faster than its rows are checked.
-func (m *Machine) mostWait(now time.Duration) time.Duration {
+func (m *Machine) yieldLimit(now time.Duration) time.Duration {
 	if !m.state.Asked && m.needed(now) > float64(m.Limit())/2 {
 		return 0
 	}
 	if mutant.On(mutant.ScrubsPatiently) {
-		return patience
+		return maxYield
 	}
-	return min(m.rested, patience)
+	return min(m.lastPause, maxYield)
 }
 
 // Begun starts a pass. end is the position at which the log ends, and total is the log's size in
@@ -208,16 +208,16 @@ func (m *Machine) stepped(now time.Duration, o *Outcome) {
 	m.waited, m.changed = 0, true
 	m.urgent = m.urgent || o.Bad > 0
 	limit := float64(m.Limit())
-	pace := min(max(m.needed(now), leastPace), limit)
-	rest := max(float64(o.Bytes)/pace, float64(o.Bytes+o.Cost)/limit)
+	pace := min(max(m.needed(now), minPace), limit)
+	pause := max(float64(o.Bytes)/pace, float64(o.Bytes+o.Cost)/limit)
 	if m.cfg.Rate == 0 {
-		rest = max(rest, o.Took.Seconds()*(1/Share-1))
+		pause = max(pause, o.Took.Seconds()*(1/Share-1))
 	}
 	if mutant.On(mutant.ScrubsFreely) {
-		rest = 0
+		pause = 0
 	}
-	m.rested = time.Duration(rest * float64(time.Second))
-	m.rest = now + m.rested
+	m.lastPause = time.Duration(pause * float64(time.Second))
+	m.nextStep = now + m.lastPause
 }
 
 // Unsaved reports whether the state should be saved now.

@@ -223,7 +223,7 @@ func (n *Intake) admits(now time.Duration, t *Ticket) bool {
 	if t.lane.used >= n.perBackend || t.lane.stuck(now) {
 		return false
 	}
-	ownShare := t.part.used >= t.part.most
+	ownShare := t.part.used >= t.part.peerLimit
 	return !slices.ContainsFunc(n.open, func(ahead *Ticket) bool {
 		return ahead.reserved && !ahead.lane.stuck(now) && (!ownShare || ahead.part == t.part)
 	})
@@ -266,7 +266,7 @@ func (n *Intake) admit(now time.Duration, t *Ticket) {
 // enqueue queues a body if the queue has space. Once the queue is half full, it accepts only
 // senders with no queued body, so that busy senders cannot keep a new sender out.
 func (n *Intake) enqueue(t *Ticket) bool {
-	crowded := 2*t.waiting.used >= t.waiting.most || 2*n.queued.used >= t.waiting.open
+	crowded := 2*t.waiting.used >= t.waiting.peerLimit || 2*n.queued.used >= t.waiting.poolLimit
 	if crowded && n.waiters[t.Sender] > 0 || !n.queued.Take(t.waiting, t.Buffered) {
 		return false
 	}

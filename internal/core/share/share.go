@@ -42,11 +42,11 @@ type Pool struct {
 
 // Part is one peer's usage of a pool.
 type Part struct {
-	who  Who
-	used int64
-	pins int   // pins counts the Join calls without a matching Leave.
-	most int64 // limit for this peer
-	open int64 // open is the total pool usage up to which this peer may take more.
+	who       Who
+	used      int64
+	pins      int   // pins counts the Join calls without a matching Leave.
+	peerLimit int64 // limit for this peer
+	poolLimit int64 // poolLimit is the total pool usage up to which this peer may take more.
 }
 
 // New returns a pool.
@@ -58,12 +58,12 @@ func New(limit int64) *Pool { return &Pool{limit: limit, parts: map[Who]*Part{}}
 func (p *Pool) Join(w Who) *Part {
 	h := p.parts[w]
 	if h == nil {
-		h = &Part{who: w, most: p.limit, open: p.limit}
+		h = &Part{who: w, peerLimit: p.limit, poolLimit: p.limit}
 		if !w.Member && !mutant.On(mutant.MembersReserve) {
-			h.open -= p.limit / forMembers
+			h.poolLimit -= p.limit / forMembers
 		}
 		if !w.Member && w.Principal != "" && !mutant.On(mutant.PrincipalShare) {
-			h.most = max(1, p.limit/perPrincipal)
+			h.peerLimit = max(1, p.limit/perPrincipal)
 		}
 		p.parts[w] = h
 	}
@@ -87,14 +87,14 @@ func (p *Pool) drop(h *Part) {
 // the pool is empty, any amount fits.
 func (p *Pool) Take(h *Part, n int64) bool { return p.Grow(h, 0, n) }
 
-// Grow raises one reservation to n units, and reports whether they fit. The held argument is the
+// Grow raises one reservation to n units, and reports whether they fit. The reserved argument is the
 // reservation's current size. If the units do not fit, nothing changes.
-func (p *Pool) Grow(h *Part, held, n int64) bool {
-	others, siblings := p.used-held, h.used-held
-	if others > 0 && others+n > h.open || siblings > 0 && siblings+n > h.most {
+func (p *Pool) Grow(h *Part, reserved, n int64) bool {
+	others, siblings := p.used-reserved, h.used-reserved
+	if others > 0 && others+n > h.poolLimit || siblings > 0 && siblings+n > h.peerLimit {
 		return false
 	}
-	p.Force(h, n-held)
+	p.Force(h, n-reserved)
 	return true
 }
 
@@ -112,11 +112,11 @@ func (p *Pool) Give(h *Part, n int64) {
 }
 
 // Over reports whether the peer or the pool has reached its limit.
-func (p *Pool) Over(h *Part) bool { return p.used >= h.open || h.used >= h.most }
+func (p *Pool) Over(h *Part) bool { return p.used >= h.poolLimit || h.used >= h.peerLimit }
 
 // Why describes the limit that made Take refuse n units.
 func (p *Pool) Why(h *Part, n int64) string {
-	if h.used > 0 && h.used+n > h.most {
+	if h.used > 0 && h.used+n > h.peerLimit {
 		return fmt.Sprintf("%s has reached its share, %d of %d", h.who.Principal, h.used, p.limit)
 	}
 	return fmt.Sprintf("%d of %d are in use", p.used, p.limit)

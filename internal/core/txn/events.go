@@ -33,7 +33,7 @@ func (m *Machine) Sent(id ReplicaRequestID, attempt uint32, ch Channel, table fo
 	if b := bit(attempt); b != 0 {
 		p.sent |= b
 	} else {
-		p.beyond = true
+		p.untrackedAttempt = true
 	}
 }
 
@@ -68,7 +68,7 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, id ReplicaRequestID
 		return m.finish(out, p, Outcome{Msg: d.Msg, Body: d.Body})
 	}
 	if e := p.log.entry(attempt); d.Moved && !mutant.On(mutant.FailoverForgets) && (e == nil || e.flags&wasAsk == 0) {
-		p.beyond = true
+		p.untrackedAttempt = true
 	}
 	return m.failed(out, p, attempt, d)
 }
@@ -91,7 +91,7 @@ func (m *Machine) haveAnswered(out []Effect, p *pending, attempt uint32, has wir
 		p.state = storing
 		if (p.refunds < maxRefunds || mutant.On(mutant.EndlessWork)) && !mutant.On(mutant.WorkIsSilence) {
 			p.refunds++
-			p.left = min(p.left+1, maxResends) // the replica is still storing the record, so this resend does not count against the limit
+			p.resendsLeft = min(p.resendsLeft+1, maxResends) // the replica is still storing the record, so this resend does not count against the limit
 		}
 		m.schedule(p, m.now+p.stallTimeout())
 		return out
@@ -112,7 +112,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	kind := d.kind()
 	p.log.end(attempt, kind)
 	if d.notApplied() {
-		p.undone |= bit(attempt)
+		p.notApplied |= bit(attempt)
 	}
 	p.setBack(d.Overload)
 	if attempt != p.attempt || !p.waiting() {
@@ -121,7 +121,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	p.cause = kind
 	switch kind {
 	case foci.Busy:
-		if d.Overload != 0 && p.room == hasRoom {
+		if d.Overload != 0 && p.window == inWindow {
 			m.overloaded(p, d.Overload)
 			m.backOff(p, retryAfter(d.Err)) // keep the window space, because another request sent in its place would be refused too
 			return out
@@ -195,10 +195,10 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 func (m *Machine) stalled(out []Effect, p *pending) []Effect {
 	m.stats.Stalls++
 	p.cause = foci.Stalled
-	if p.left == 0 {
+	if p.resendsLeft == 0 {
 		return m.fail(out, p, foci.Stalled, nil)
 	}
-	p.left--
+	p.resendsLeft--
 	p.backoffs, p.losses = 0, 0
 	if int(p.grown) < m.cfg.Growth && !mutant.On(mutant.StallIsFixed) {
 		p.grown++

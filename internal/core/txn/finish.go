@@ -26,18 +26,18 @@ func (m *Machine) finish(out []Effect, p *pending, o Outcome) []Effect {
 	return out
 }
 
-// fail ends a request with an error of the given kind. The last argument is the most recently
+// fail ends a request with an error of the given kind. The lastErr argument is the most recently
 // reported error, or nil.
-func (m *Machine) fail(out []Effect, p *pending, kind foci.Kind, last error) []Effect {
-	e := &foci.Error{Kind: kind, Err: m.history(&p.log, last)}
+func (m *Machine) fail(out []Effect, p *pending, kind foci.Kind, lastErr error) []Effect {
+	e := &foci.Error{Kind: kind, Err: m.history(&p.log, lastErr)}
 	if p.peer != noPeer {
 		e.Where = "node " + m.peers[p.peer].id.Short()
 	}
 	switch {
-	case last != nil:
+	case lastErr != nil:
 		// A replica's error already begins with its name.
-		e.Msg = strings.TrimPrefix(last.Error(), e.Where+": ")
-		e.RetryAfter = retryAfter(last)
+		e.Msg = strings.TrimPrefix(lastErr.Error(), e.Where+": ")
+		e.RetryAfter = retryAfter(lastErr)
 	default:
 		e.Msg, e.Fix = m.explain(p, kind)
 	}

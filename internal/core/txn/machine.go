@@ -126,7 +126,7 @@ func (m *Machine) accept(request *ReplicaRequest) *pending {
 	if resends == 0 {
 		resends = m.cfg.Resends
 	}
-	p.left = int16(min(max(resends, 0), maxResends))
+	p.resendsLeft = int16(min(max(resends, 0), maxResends))
 	m.bytes += p.held()
 	m.push(p, p.deadline)
 	m.assign(p, noPeer)

@@ -21,9 +21,9 @@ type peer struct {
 	id       foci.NodeID
 	up       bool
 	requests *pending // list of the requests whose path starts at this peer
-	// scout is the one waiting request that calls the router again after a delay. The other
+	// prober is the one waiting request that calls the router again after a delay. The other
 	// requests stay parked until the scout finds a path.
-	scout *pending
+	prober *pending
 
 	windows [foci.NumClasses]window // send windows, by class
 }
@@ -89,37 +89,37 @@ func (m *Machine) unlink(p *pending) {
 		p.next.prev = p.prev
 	}
 	p.prev, p.next = nil, nil
-	m.relieve(p)
+	m.replaceProber(p)
 }
 
-// scouts reports whether a request is, or now becomes, the scout of the peer it waits for.
-func (m *Machine) scouts(p *pending, at uint16) bool {
+// becomesProber reports whether a request is, or now becomes, the scout of the peer it waits for.
+func (m *Machine) becomesProber(p *pending, at uint16) bool {
 	q := m.peers[at]
-	if s := q.scout; s == nil || s == p || s.state != backoff {
-		q.scout = p
+	if s := q.prober; s == nil || s == p || s.state != backoff {
+		q.prober = p
 	}
-	return q.scout == p
+	return q.prober == p
 }
 
-// relieve makes another request the scout when the current scout finishes or finds a path.
-func (m *Machine) relieve(p *pending) {
+// replaceProber makes another request the scout when the current scout finishes or finds a path.
+func (m *Machine) replaceProber(p *pending) {
 	q := m.peers[p.first]
-	if q.scout != p {
+	if q.prober != p {
 		return
 	}
-	q.scout = nil
+	q.prober = nil
 	if next := q.requests; next != nil && next.state == parked {
-		q.scout = next
+		q.prober = next
 		m.retryLater(nil, next, 0)
 	}
 }
 
-// inOrder returns a copy of the requests in a list for which the pass function returns true, in
+// inOrder returns a copy of the requests in a list for which the include function returns true, in
 // submission order. The copy is needed because handling a request changes the lists.
-func (m *Machine) inOrder(from *pending, pass func(*pending) bool) []*pending {
+func (m *Machine) inOrder(from *pending, include func(*pending) bool) []*pending {
 	requests := m.scratch[:0]
 	for p := from; p != nil; p = p.next {
-		if pass(p) {
+		if include(p) {
 			requests = append(requests, p)
 		}
 	}

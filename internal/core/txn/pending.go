@@ -23,43 +23,43 @@ var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backof
 // pending is the state of an unfinished request. There can be many, so the struct stays below
 // 512 bytes and refers to peers by index.
 type pending struct {
-	id         ReplicaRequestID
-	seq        uint64 // order of submission
-	ref        any
-	target     Target
-	submitted  time.Duration
-	deadline   time.Duration
-	stall      time.Duration
-	due        time.Duration // when its timer fires
-	moved      time.Duration // see Machine.LastProgress
-	size       int64
-	channel    Channel  // the channel of the last attempt that was sent
-	prev, next *pending // links in the request list of peers[first]
-	sent       uint64   // bit n-1 is set if attempt n was sent with the full request
-	undone     uint64   // bit n-1 is set if attempt n certainly changed nothing
-	attempt    uint32
-	heapAt     int32
-	left       int16  // resends remaining
-	peer       uint16 // index of the node that serves the target
-	first      uint16 // index of the first hop: peer, or the relay
-	bodyAt     uint16 // index of the peer to which the full request was last sent
-	class      foci.Class
-	state      state
-	room       room
-	cause      foci.Kind // the most recent reason why the request could not complete
-	backoffs   uint8
-	losses     uint8 // immediate resends after a lost channel or path, since the last stall
-	grown      uint8 // how often its stall time has doubled
-	refunds    uint8 // resends that were not counted because the replica was still storing the record
-	setbacks   uint8 // failed attempts: see maxSetbacks
-	shrinks    uint8 // shrinks is the value of window.shrinks when the request was last sent.
-	advanced   bool  // bytes of the current attempt have been transferred
-	mutation   bool
-	reread     bool // its payload is not in memory
-	canAsk     bool
-	asked      bool // the latest attempt was a Have request
-	beyond     bool // an attempt beyond the range of the sent and undone bitmaps may have been applied
-	log        attemptLog
+	id               ReplicaRequestID
+	seq              uint64 // order of submission
+	ref              any
+	target           Target
+	submitted        time.Duration
+	deadline         time.Duration
+	stall            time.Duration
+	due              time.Duration // when its timer fires
+	moved            time.Duration // see Machine.LastProgress
+	size             int64
+	channel          Channel  // the channel of the last attempt that was sent
+	prev, next       *pending // links in the request list of peers[first]
+	sent             uint64   // bit n-1 is set if attempt n was sent with the full request
+	notApplied       uint64   // bit n-1 is set if attempt n certainly changed nothing
+	attempt          uint32
+	heapAt           int32
+	resendsLeft      int16  // resends remaining
+	peer             uint16 // index of the node that serves the target
+	first            uint16 // index of the first hop: peer, or the relay
+	bodyAt           uint16 // index of the peer to which the full request was last sent
+	class            foci.Class
+	state            state
+	window           windowState
+	cause            foci.Kind // the most recent reason why the request could not complete
+	backoffs         uint8
+	losses           uint8 // immediate resends after a lost channel or path, since the last stall
+	grown            uint8 // how often its stall time has doubled
+	refunds          uint8 // resends that were not counted because the replica was still storing the record
+	setbacks         uint8 // failed attempts: see maxSetbacks
+	shrinks          uint8 // shrinks is the value of window.shrinks when the request was last sent.
+	advanced         bool  // bytes of the current attempt have been transferred
+	mutation         bool
+	reread           bool // its payload is not in memory
+	canAsk           bool
+	asked            bool // the latest attempt was a Have request
+	untrackedAttempt bool // an attempt beyond the range of the sent and undone bitmaps may have been applied
+	log              attemptLog
 }
 
 // bit returns an attempt's bit in the sent and undone bitmaps, or 0 if the attempt has no bit.
@@ -73,7 +73,7 @@ func bit(attempt uint32) uint64 {
 // mayApply reports whether some attempt may have changed, or may still change,
 // the replica.
 func (p *pending) mayApply() bool {
-	return p.mutation && (p.beyond || p.sent&^p.undone != 0)
+	return p.mutation && (p.untrackedAttempt || p.sent&^p.notApplied != 0)
 }
 
 // stallTimeout returns the current response timeout: the stall time, doubled after each stall. A

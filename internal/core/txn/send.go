@@ -8,15 +8,15 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
-// send routes a request and dispatches it. If the ask argument is true and the request allows it, a
+// send routes a request and dispatches it. If the askFirst argument is true and the request allows it, a
 // Have request is sent instead of the body.
-func (m *Machine) send(out []Effect, p *pending, ask bool) []Effect {
+func (m *Machine) send(out []Effect, p *pending, askFirst bool) []Effect {
 	if m.now >= p.deadline {
 		return m.expire(out, p)
 	}
 	path, err := m.cfg.Route(p.target, p.class)
 	if err == nil {
-		return m.dispatch(out, p, path, ask)
+		return m.dispatch(out, p, path, askFirst)
 	}
 	return m.noPath(out, p, path, err)
 }
@@ -55,7 +55,7 @@ func (m *Machine) noPath(out []Effect, p *pending, path Path, err error) []Effec
 
 // awaitRoute parks a request whose peer is unreachable. If the router reported a time after which
 // another path may exist, one of the waiting requests calls the router again at that time.
-func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, after time.Duration) []Effect {
+func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, retryDelay time.Duration) []Effect {
 	p.cause = foci.Unreachable
 	to, ok := m.intern(path.Peer)
 	next, ok2 := to, true
@@ -64,8 +64,8 @@ func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, after time.Dur
 	}
 	if ok && ok2 && next != noPeer && !m.peers[next].up {
 		p.peer = to
-		if m.assign(p, next); after > 0 && m.scouts(p, next) {
-			return m.retryLater(out, p, after)
+		if m.assign(p, next); retryDelay > 0 && m.becomesProber(p, next) {
+			return m.retryLater(out, p, retryDelay)
 		}
 		m.park(p, next)
 		return out
@@ -77,7 +77,7 @@ func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, after time.Dur
 
 // dispatch sends a request along a path, or parks it while the first node of the path is
 // unreachable.
-func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effect {
+func (m *Machine) dispatch(out []Effect, p *pending, path Path, askFirst bool) []Effect {
 	to, ok := m.intern(path.Peer)
 	relay, ok2 := m.intern(path.Relay)
 	if !ok || !ok2 || to == noPeer {
@@ -87,7 +87,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	if relay != noPeer {
 		next = relay
 	}
-	if p.peer != to || !m.keepsRoom(p) {
+	if p.peer != to || !m.keepsWindowSpace(p) {
 		m.leaveWindow(p)
 	}
 	p.peer = to
@@ -98,7 +98,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, ask bool) []Effe
 	}
 	invariant.Check(m.now < p.deadline, "nothing is sent after its deadline")
 	m.assign(p, next)
-	p.asked = ask && p.canAsk && p.mutation && p.bodyAt == to && p.mayApply()
+	p.asked = askFirst && p.canAsk && p.mutation && p.bodyAt == to && p.mayApply()
 	if !p.asked && !m.enterWindow(p) {
 		return out
 	}
@@ -134,17 +134,17 @@ func (m *Machine) park(p *pending, at uint16) {
 }
 
 // retryLater takes a request out of its send window and delays it.
-func (m *Machine) retryLater(out []Effect, p *pending, after time.Duration) []Effect {
+func (m *Machine) retryLater(out []Effect, p *pending, minDelay time.Duration) []Effect {
 	m.leaveWindow(p)
-	m.backOff(p, after)
+	m.backOff(p, minDelay)
 	return out
 }
 
-// backOff delays a request by an exponential backoff with jitter. The after argument is a minimum
+// backOff delays a request by an exponential backoff with jitter. The minDelay argument is a minimum
 // delay, and is itself capped at maxRetryAfter.
-func (m *Machine) backOff(p *pending, after time.Duration) {
+func (m *Machine) backOff(p *pending, minDelay time.Duration) {
 	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)
-	wait = max(wait, min(after, maxRetryAfter))
+	wait = max(wait, min(minDelay, maxRetryAfter))
 	spread := uint64(p.id) * 0x9e3779b97f4a7c15 >> 54 // 0..1023
 	wait += wait / 4 * time.Duration(spread) / 1024
 	p.backoffs = min(p.backoffs+1, 16)

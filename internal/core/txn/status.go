@@ -50,7 +50,7 @@ func (m *Machine) Pending(now time.Duration) iter.Seq[Status] {
 		for _, p := range m.timers {
 			s := Status{
 				Leg: p.id, Peer: m.peers[p.peer].id, Class: p.class, State: stateNames[p.state], Mutation: p.mutation,
-				Size: p.size, Age: max(now, m.now) - p.submitted, Attempts: int(p.attempt), Left: int(p.left), Ref: p.ref,
+				Size: p.size, Age: max(now, m.now) - p.submitted, Attempts: int(p.attempt), Left: int(p.resendsLeft), Ref: p.ref,
 			}
 			if p.lacksPath() {
 				s.State = stateNames[parked] // report any request without a path as parked; the exact state does not matter to an operator

@@ -21,15 +21,15 @@ type window struct {
 	moved   time.Duration // when a request last made progress
 }
 
-// room records whether a request holds, or waits for, space in the window of its replica's node.
+// windowState records whether a request holds, or waits for, space in the window of its replica's node.
 // The path to the node does not matter. Space is held for one attempt only, so that a stalled or
 // refused request does not block requests to the node's other backends.
-type room uint8
+type windowState uint8
 
 const (
-	noRoom room = iota
-	awaitsRoom
-	hasRoom
+	outsideWindow windowState = iota
+	awaitsWindow
+	inWindow
 )
 
 const (
@@ -48,10 +48,10 @@ func (m *Machine) fits(w *window, p *pending) bool {
 	return w.used == 0 || w.used+p.size <= m.cfg.Window-w.cut
 }
 
-// keepsRoom reports whether a request may keep the window space that it holds. A queued request may
+// keepsWindowSpace reports whether a request may keep the window space that it holds. A queued request may
 // always keep it. A request that an overloaded peer refused may keep it only if it still fits the
 // shrunken window.
-func (m *Machine) keepsRoom(p *pending) bool {
+func (m *Machine) keepsWindowSpace(p *pending) bool {
 	if p.state != backoff {
 		return p.state == queued
 	}
@@ -62,8 +62,8 @@ func (m *Machine) keepsRoom(p *pending) bool {
 // enterWindow reports whether a request may be sent now. If not, the request is queued, and only
 // its deadline timer runs.
 func (m *Machine) enterWindow(p *pending) bool {
-	invariant.Check(p.room != awaitsRoom, "a leg is not routed while it is queued")
-	if p.size <= longPayload || p.room == hasRoom || mutant.On(mutant.NoSendWindow) {
+	invariant.Check(p.window != awaitsWindow, "a leg is not routed while it is queued")
+	if p.size <= longPayload || p.window == inWindow || mutant.On(mutant.NoSendWindow) {
 		return true
 	}
 	w := m.windowOf(p)
@@ -76,7 +76,7 @@ func (m *Machine) enterWindow(p *pending) bool {
 		return true
 	}
 	w.queue = slices.Insert(w.queue, at, p)
-	p.room, p.state, p.cause = awaitsRoom, queued, foci.Busy
+	p.window, p.state, p.cause = awaitsWindow, queued, foci.Busy
 	m.schedule(p, p.deadline)
 	return false
 }
@@ -84,16 +84,16 @@ func (m *Machine) enterWindow(p *pending) bool {
 // leaveWindow releases a request's window space or queue position. Queued requests that fit get
 // their space, and the next Tick sends them.
 func (m *Machine) leaveWindow(p *pending) {
-	if p.room == noRoom {
+	if p.window == outsideWindow {
 		return
 	}
 	w := m.windowOf(p)
-	if p.room == hasRoom {
+	if p.window == inWindow {
 		w.used -= p.size
 	} else {
 		w.remove(slices.Index(w.queue, p))
 	}
-	p.room = noRoom
+	p.window = outsideWindow
 	for len(w.queue) > 0 && m.fits(w, w.queue[0]) {
 		next := w.queue[0]
 		w.remove(0)
@@ -106,7 +106,7 @@ func (m *Machine) leaveWindow(p *pending) {
 // give reserves room in the window for a request.
 func (w *window) give(p *pending) {
 	w.used += p.size
-	p.room = hasRoom
+	p.window = inWindow
 }
 
 // remove deletes a request from the queue. It shifts the older entries, because there are
@@ -128,7 +128,7 @@ func (m *Machine) Queued(id ReplicaRequestID) bool {
 // Behind reports whether a request is queued behind at least two windows of payload.
 func (m *Machine) Behind(id ReplicaRequestID) bool {
 	p := m.find(id)
-	if p == nil || p.room != awaitsRoom {
+	if p == nil || p.window != awaitsWindow {
 		return false
 	}
 	before := int64(0)

@@ -203,7 +203,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 		case rangetransfer.Finish:
 			err := f.deleteGhosts(ctx, w, now, m)
 			if err == nil {
-				err = w.to.Promises().TakeOver(&at.heir.Heir)
+				err = w.to.Promises().TakeOver(&at.heir.TransferTracker)
 			}
 			if err != nil {
 				why := err.Error()

@@ -46,7 +46,7 @@ func storeIn(t *testing.T, b *store.Backend, key string, r record.Record) {
 func answer(b *store.Backend, q codec.Message) (codec.Message, []byte, error) {
 	switch q := q.(type) {
 	case *wire.Sums:
-		sums, depth, err := b.Sums(q.Set).Answer(digest.All, &digest.Question{From: int(q.From), To: int(q.To), Cells: q.Cells}, q.TokenRanges)
+		sums, depth, err := b.Sums(q.Set).Answer(digest.All, &digest.Request{From: int(q.From), To: int(q.To), Cells: q.Cells}, q.TokenRanges)
 		return &wire.SumsReply{Sums: sums, Depth: uint8(depth), HandoffState: b.Promises().HandoffState(q.TokenRanges, q.From == 0)}, nil, err
 	case *wire.Objects:
 		reply := new(wire.ObjectsReply)

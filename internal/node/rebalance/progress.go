@@ -26,9 +26,9 @@ type stage struct {
 // progress is the checkpoint that lets a move resume after a restart. A node may restart more often
 // than a full pass takes.
 type progress struct {
-	Of       []byte             `json:"of"` // identifies the move, stage and old owners; see stageOf
-	Done     rangetransfer.Note `json:"done"`
-	Promised []wire.Doubt       `json:"promised,omitempty"` // see [promise.Heir]
+	Of       []byte                   `json:"of"` // identifies the move, stage and old owners; see stageOf
+	Done     rangetransfer.Checkpoint `json:"done"`
+	Promised []wire.UnconfirmedRange  `json:"promised,omitempty"` // see [promise.TransferTracker]
 }
 
 // stageOf identifies a stage of a move and its old owners. The result is stored in
@@ -81,11 +81,11 @@ func (f *Filler) resume(w *filling, at *stage) {
 // knows which records are in doubt. A cautious checkpoint is therefore saved before such a pull.
 // After a crash, that checkpoint causes the earlier owners to be compared again.
 func (f *Filler) note(w *filling, at *stage, cautious bool) {
-	p := progress{Of: at.of, Done: at.machine.Note(cautious)}
+	p := progress{Of: at.of, Done: at.machine.Checkpoint(cautious)}
 	var err error
 	if at.heir != nil {
 		p.Promised = at.heir.Promised
-		err = w.to.Promises().TakeOver(&at.heir.Heir) // persist which objects are in doubt so far
+		err = w.to.Promises().TakeOver(&at.heir.TransferTracker) // persist which objects are in doubt so far
 	}
 	var text []byte
 	if err == nil {

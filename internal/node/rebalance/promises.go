@@ -11,10 +11,10 @@ import (
 )
 
 // heir tracks the objects that differ between old owners that have made compare-and-set promises;
-// see [promise.Heir].
+// see [promise.TransferTracker].
 type heir struct {
-	mu sync.Mutex // guards Heir while a pull is running
-	promise.Heir
+	mu sync.Mutex // guards TransferTracker while a pull is running
+	promise.TransferTracker
 }
 
 // brought records that a pull has added a new record to an object.
@@ -22,7 +22,7 @@ func (h *heir) brought(id foci.ID, e *record.Entry) {
 	if h != nil {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.Brought(id, e)
+		h.RecordArrived(id, e)
 	}
 }
 
@@ -38,7 +38,7 @@ func (p *puller) given(ctx context.Context) error {
 		for _, id := range ids {
 			v, _, err := p.to.Query(id, 0)
 			failed = cmp.Or(failed, err)
-			p.heir.Lacks(id, &v, p.promised) // no pull is running
+			p.heir.SourceLacks(id, &v, p.promised) // no pull is running
 		}
 	}
 	for _, p.set = range p.sets {
@@ -47,6 +47,6 @@ func (p *puller) given(ctx context.Context) error {
 			return err
 		}
 	}
-	p.heir.Given(p.ranges, p.promised)
+	p.heir.SourceFinished(p.ranges, p.promised)
 	return nil
 }

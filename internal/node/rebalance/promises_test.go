@@ -30,7 +30,7 @@ func inherit(t *testing.T, to *store.Backend, from ...*store.Backend) {
 			t.Fatal(err)
 		}
 	}
-	if err := to.Promises().TakeOver(&h.Heir); err != nil {
+	if err := to.Promises().TakeOver(&h.TransferTracker); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -31,7 +31,7 @@ const (
 	// all its differences. A single comparison of the whole tree would stop at its limit, at the same
 	// objects every time.
 	topLevel = 12
-	topCells = digest.MaxAsked >> (digest.MaxDepth - topLevel) // cells per part
+	topCells = digest.MaxRequestCells >> (digest.MaxDepth - topLevel) // cells per part
 )
 
 // puller copies token ranges from a source backend (from) to a local backend (to).
@@ -142,14 +142,14 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 	}
 	cells, level, more := d.Different()
 	if more {
-		err = foci.Errorf(foci.Internal, "a part of a comparison has more than %d cells", digest.MaxAsked)
+		err = foci.Errorf(foci.Internal, "a part of a comparison has more than %d cells", digest.MaxRequestCells)
 	}
 	return cells, level, err
 }
 
 // ours returns the local backend's sums. It waits while they are rebuilt from the index after a
 // crash.
-func (p *puller) ours(ctx context.Context, q *digest.Question) (sums []record.Sum, depth int, err error) {
+func (p *puller) ours(ctx context.Context, q *digest.Request) (sums []record.Sum, depth int, err error) {
 	for {
 		sums, depth, err = p.to.Sums(p.set).Answer(digest.All, q, p.ranges)
 		var e *foci.Error

@@ -12,13 +12,13 @@ import (
 
 // Next returns the version for a new transaction. The result is always newer than the seen
 // argument, which is the object's newest version known to a quorum. Subject to that, its time is
-// the caller's clock (the own argument), capped at the median of the replicas' clocks so that one
+// the caller's clock (the localClock argument), capped at the median of the replicas' clocks so that one
 // fast clock cannot push a key into the future. The nonce must be fresh for every transaction and
 // must not be 0.
 //
 // Next fails with TooLarge if the seen version already has the largest possible time.
-func Next(seen foci.Version, own int64, clocks []int64, nonce uint64) (foci.Version, error) {
-	t := max(seen.Time+1, min(own, median(clocks, own)))
+func Next(seen foci.Version, localClock int64, clocks []int64, nonce uint64) (foci.Version, error) {
+	t := max(seen.Time+1, min(localClock, median(clocks, localClock)))
 	if t >= foci.MaxTime {
 		return foci.Version{}, foci.Errorf(foci.TooLarge, "no version can follow %v: its timestamp is the maximum", seen)
 	}
@@ -67,9 +67,9 @@ func Accept(t int64, e Evidence, now int64) error {
 	}
 }
 
-// Explains reports whether the time that an owner has stored (the held argument) is sufficient
+// Explains reports whether the time that an owner has stored (the storedTime argument) is sufficient
 // evidence for a version with time t.
-func Explains(held, t int64) bool { return held >= t-1 }
+func Explains(storedTime, t int64) bool { return storedTime >= t-1 }
 
 // Unprovable reports whether no evidence can make a replica accept t.
 func Unprovable(t int64, e Evidence, now int64) bool {
@@ -78,9 +78,9 @@ func Unprovable(t int64, e Evidence, now int64) bool {
 
 // median returns the upper median of clocks, or the caller's own clock if the list is empty. It
 // expects a short list.
-func median(clocks []int64, own int64) int64 {
+func median(clocks []int64, localClock int64) int64 {
 	if len(clocks) == 0 {
-		return own
+		return localClock
 	}
 	var few [foci.MaxGroups]int64
 	sorted := append(few[:0], clocks...)

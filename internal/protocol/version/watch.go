@@ -57,7 +57,7 @@ type ClockSkew struct {
 //
 // Unknown clocks do not count as different, so an isolated node keeps serving
 // version queries. With two nodes, neither can tell which clock is wrong.
-func Watch(others []Offset, of int) (ClockSkew, bool) {
+func Watch(others []Offset, nodes int) (ClockSkew, bool) {
 	for _, direction := range []int{1, -1} {
 		var by []time.Duration
 		for _, o := range others {
@@ -65,9 +65,9 @@ func Watch(others []Offset, of int) (ClockSkew, bool) {
 				by = append(by, o.By)
 			}
 		}
-		if 2*len(by) > of {
+		if 2*len(by) > nodes {
 			slices.Sort(by)
-			return ClockSkew{Off: -by[len(by)/2], Differ: len(by), Of: of}, true
+			return ClockSkew{Off: -by[len(by)/2], Differ: len(by), Of: nodes}, true
 		}
 	}
 	return ClockSkew{}, false

@@ -36,8 +36,8 @@ func (b *Beacon) Decode(r *codec.Reader) {
 }
 
 // Fit drops addresses until the encoded beacon is at most room bytes.
-func (b *Beacon) Fit(room int) {
-	for len(b.Route.Addrs) > 0 && 8+8+4+len(b.Cluster)+b.Route.size() > room {
+func (b *Beacon) Fit(maxBytes int) {
+	for len(b.Route.Addrs) > 0 && 8+8+4+len(b.Cluster)+b.Route.size() > maxBytes {
 		b.Route.Addrs = b.Route.Addrs[:len(b.Route.Addrs)-1]
 		b.Route.Counter = 0
 	}

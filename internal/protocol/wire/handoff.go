@@ -7,8 +7,8 @@ import (
 
 // The limits of a [HandoffState].
 const (
-	MaxAhead  = 4096
-	MaxDoubts = 4096
+	MaxAhead       = 4096
+	MaxUnconfirmed = 4096
 )
 
 // HandoffState is sent during a range transfer. It holds the compare-and-set
@@ -18,8 +18,8 @@ type HandoffState struct {
 	// objects except those in Ahead.
 	Promised foci.Version
 	// Ahead and Doubts are sent only with the sums of the whole ring.
-	Ahead  []Ahead // sorted by ID
-	Doubts []Doubt // sorted and disjoint
+	Ahead  []Ahead            // sorted by ID
+	Doubts []UnconfirmedRange // sorted and disjoint
 }
 
 // Ahead is a promise for one object whose ballot time is far ahead of the clocks.
@@ -28,9 +28,9 @@ type Ahead struct {
 	Ballot foci.Version
 }
 
-// Doubt is a token range with unconfirmed records: a backend took the range over from previous
+// UnconfirmedRange is a token range with unconfirmed records: a backend took the range over from previous
 // owners that had diverged. It is unknown whether records up to version Until took effect.
-type Doubt struct {
+type UnconfirmedRange struct {
 	TokenRange
 	Until foci.Version
 }
@@ -43,7 +43,7 @@ func (q *HandoffState) append(b []byte) []byte {
 	for i := range q.Ahead {
 		b = codec.AppendVersion(append(b, q.Ahead[i].ID[:]...), q.Ahead[i].Ballot)
 	}
-	return AppendDoubts(b, q.Doubts)
+	return AppendUnconfirmed(b, q.Doubts)
 }
 
 func (q *HandoffState) decode(r *codec.Reader) {
@@ -59,11 +59,11 @@ func (q *HandoffState) decode(r *codec.Reader) {
 		r.Fixed(q.Ahead[i].ID[:])
 		q.Ahead[i].Ballot = r.Version()
 	}
-	q.Doubts = DecodeDoubts(r)
+	q.Doubts = DecodeUnconfirmed(r)
 }
 
-// AppendDoubts appends the encoding of a list of [Doubt] values to b.
-func AppendDoubts(b []byte, all []Doubt) []byte {
+// AppendUnconfirmed appends the encoding of a list of [UnconfirmedRange] values to b.
+func AppendUnconfirmed(b []byte, all []UnconfirmedRange) []byte {
 	b = codec.AppendU32(b, uint32(len(all)))
 	for i := range all {
 		b = codec.AppendVersion(codec.AppendU64(codec.AppendU64(b, all[i].First), all[i].Last), all[i].Until)
@@ -71,9 +71,9 @@ func AppendDoubts(b []byte, all []Doubt) []byte {
 	return b
 }
 
-// DecodeDoubts reads a list written by [AppendDoubts].
-func DecodeDoubts(r *codec.Reader) []Doubt {
-	all := make([]Doubt, r.Count(MaxDoubts, 32))
+// DecodeUnconfirmed reads a list written by [AppendUnconfirmed].
+func DecodeUnconfirmed(r *codec.Reader) []UnconfirmedRange {
+	all := make([]UnconfirmedRange, r.Count(MaxUnconfirmed, 32))
 	for i := range all {
 		d := &all[i]
 		d.First, d.Last, d.Until = r.U64(), r.U64(), r.Version()

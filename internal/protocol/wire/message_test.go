@@ -85,7 +85,7 @@ func fresh(i int) codec.Message {
 }
 
 func sampleBequest(v foci.Version) HandoffState {
-	return HandoffState{Promised: v, Ahead: []Ahead{{ID: foci.ID{1}, Ballot: v}}, Doubts: []Doubt{{TokenRange: TokenRange{First: 1, Last: 2}, Until: v}, {TokenRange: TokenRange{First: 3, Last: 3}, Until: v}}}
+	return HandoffState{Promised: v, Ahead: []Ahead{{ID: foci.ID{1}, Ballot: v}}, Doubts: []UnconfirmedRange{{TokenRange: TokenRange{First: 1, Last: 2}, Until: v}, {TokenRange: TokenRange{First: 3, Last: 3}, Until: v}}}
 }
 
 func sampleRelayed() *Relayed {

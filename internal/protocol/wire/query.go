@@ -79,14 +79,14 @@ type Promises struct {
 	Promised foci.Version
 	// Inherited is the version up to which records came from previous owners that
 	// had diverged, or zero. An owner that is gone may have promised to reject
-	// these records; see [Doubt].
+	// these records; see [UnconfirmedRange].
 	Inherited foci.Version
 }
 
-// Doubts reports whether the content from base onward includes Inherited
+// IsUnconfirmed reports whether the content from base onward includes Inherited
 // records. If so, the replica does not count toward a quorum for that content
 // until the content is confirmed.
-func (p *Promises) Doubts(base foci.Version) bool {
+func (p *Promises) IsUnconfirmed(base foci.Version) bool {
 	return !p.Inherited.IsZero() && !p.Inherited.Less(base)
 }
 

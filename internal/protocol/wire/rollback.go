@@ -35,7 +35,7 @@ type Generation struct {
 	New     bool       // the directory has not taken part in a quorum yet
 }
 
-const lifeSize = 16 + 16 + 4*8 + 1
+const generationSize = 16 + 16 + 4*8 + 1
 
 func appendGenerations(b []byte, all []Generation) []byte {
 	b = codec.AppendU32(b, uint32(len(all)))
@@ -48,7 +48,7 @@ func appendGenerations(b []byte, all []Generation) []byte {
 }
 
 func decodeGenerations(r *codec.Reader) []Generation {
-	all := make([]Generation, r.Count(MaxGenerations, lifeSize))
+	all := make([]Generation, r.Count(MaxGenerations, generationSize))
 	for i := range all {
 		l := &all[i]
 		r.Fixed(l.Backend[:])

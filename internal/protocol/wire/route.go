@@ -18,7 +18,7 @@ const MaxRouteBytes = 1 << 20
 
 const (
 	maxAddrText   = 300
-	leastRoute    = 16 + 8 + 8 + 1 + 4
+	minRouteSize  = 16 + 8 + 8 + 1 + 4
 	routeVersions = 16 + 8 + 8
 )
 
@@ -96,7 +96,7 @@ func (r *Route) decode(rd *codec.Reader) {
 
 // size is how many bytes append adds.
 func (r *Route) size() int {
-	n := leastRoute
+	n := minRouteSize
 	for _, a := range r.Addrs {
 		n += 4 + len(a)
 	}
@@ -123,7 +123,7 @@ func appendRoutes(b []byte, all []Route) []byte {
 }
 
 func decodeRoutes(rd *codec.Reader) []Route {
-	all := make([]Route, rd.Count(MaxRoutes, leastRoute))
+	all := make([]Route, rd.Count(MaxRoutes, minRouteSize))
 	for i := range all {
 		all[i].decode(rd)
 	}

@@ -36,7 +36,7 @@ func ChunkScope(bucket string, upload foci.UploadID, index uint32) Scope {
 }
 
 // Declare sets the scope of the request that embeds s.
-func (s *Scope) Declare(of Scope) { *s = of }
+func (s *Scope) Declare(scope Scope) { *s = scope }
 
 // Named reports whether the request has a preimage at all.
 func (s *Scope) Named() bool { return len(s.Preimage) > 0 }

@@ -88,7 +88,7 @@ func (w *sweep) finish() error {
 // resume completes the removals that an error interrupted.
 func (k *compactor) resume() error {
 	for _, e := range k.manifest.Entries() {
-		if e.State != segment.Removing || k.chooser.Left()[e.Number] != "" {
+		if e.State != segment.Removing || k.chooser.Excluded()[e.Number] != "" {
 			continue
 		}
 		w := &sweep{k: k, number: e.Number, sealed: e.Sealed, drops: true}

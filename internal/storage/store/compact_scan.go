@@ -43,7 +43,7 @@ func (w *sweep) lookAt(s compaction.Segment) error {
 	if err != nil {
 		return err
 	}
-	if !w.k.chooser.Looked(time.Since(w.k.began), s, w.keep, w.waits, w.k.space()) {
+	if !w.k.chooser.Examined(time.Since(w.k.began), s, w.keep, w.waits, w.k.space()) {
 		return errNotWorth
 	}
 	return nil

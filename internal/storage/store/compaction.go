@@ -156,10 +156,10 @@ func (k *compactor) work() {
 		case <-k.b.closing:
 			return
 		case asked = <-k.ask:
-			k.chooser.Again()
+			k.chooser.Reconsider()
 		case <-k.soon:
 			wanted = true
-			k.chooser.Again()
+			k.chooser.Reconsider()
 		case <-k.look:
 		case <-every.C:
 		}
@@ -222,7 +222,7 @@ func (k *compactor) attempt(number uint64, work func() error) error {
 		return err
 	}
 	k.b.log.Error("a segment cannot be compacted, it is left as it is", "segment", number, "err", err)
-	k.chooser.Leave(number, err.Error())
+	k.chooser.Exclude(number, err.Error())
 	k.note(func(c *CompactionStats) { c.Why = err.Error() })
 	return nil
 }
@@ -239,11 +239,11 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 		return compaction.Segment{}, false, err
 	}
 	all, _, live := k.segments()
-	k.note(func(c *CompactionStats) { c.Left = len(k.chooser.Left()) })
+	k.note(func(c *CompactionStats) { c.Left = len(k.chooser.Excluded()) })
 	space := k.space()
 	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
 	k.pace.urgent = space.Tight
-	k.pace.pressed = k.backlog.Presses(pending, live, uint64(k.b.opts.SegmentBytes))
+	k.pace.pressed = k.backlog.Urgent(pending, live, uint64(k.b.opts.SegmentBytes))
 	return s, ok, nil
 }
 

@@ -39,7 +39,7 @@ func (p *PromiseStore) Inherit(q *wire.HandoffState) error {
 // change is durable.
 //
 // Kinds of errors: ReadOnly.
-func (p *PromiseStore) TakeOver(h *promise.Heir) error {
+func (p *PromiseStore) TakeOver(h *promise.TransferTracker) error {
 	if !p.any.Load() {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (p *PromiseStore) disowned(id foci.ID, op record.Op, v foci.Version) error 
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.table.Disowns(id, op, v) {
+	if !p.table.MustNotAcknowledge(id, op, v) {
 		return nil
 	}
 	return promise.Outbid(v, p.table.Of(id))

@@ -41,8 +41,8 @@ type PromiseStore struct {
 type promisesText struct {
 	Mark   int64          `json:"mark"`             // nanoseconds since 1970
 	Ahead  []promisedText `json:"ahead"`            // by id
-	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Estate]
-	Doubts []byte         `json:"doubts,omitempty"` // encoded [wire.Doubt] values: token ranges whose records may not have taken effect
+	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Inheritance]
+	Doubts []byte         `json:"doubts,omitempty"` // encoded [wire.UnconfirmedRange] values: token ranges whose records may not have taken effect
 	summed
 }
 
@@ -53,13 +53,13 @@ type promisedText struct {
 }
 
 // doubtsText encodes and decodes promisesText.Doubts.
-type doubtsText []wire.Doubt
+type doubtsText []wire.UnconfirmedRange
 
 // Append appends the wire encoding of d to b.
-func (d doubtsText) Append(b []byte) []byte { return wire.AppendDoubts(b, d) }
+func (d doubtsText) Append(b []byte) []byte { return wire.AppendUnconfirmed(b, d) }
 
 // Decode reads the wire encoding from r.
-func (d *doubtsText) Decode(r *codec.Reader) { *d = wire.DecodeDoubts(r) }
+func (d *doubtsText) Decode(r *codec.Reader) { *d = wire.DecodeUnconfirmed(r) }
 
 // load loads promises.json if it exists.
 func (p *PromiseStore) load() error {
@@ -82,7 +82,7 @@ func (p *PromiseStore) load() error {
 			Fix: "restore it, or replace the backend's directory by an empty one: without the file a compare-and-set may be lost",
 		}
 	}
-	p.durable = promise.Durable{Mark: t.Mark, Ahead: map[foci.ID]promise.Ahead{}, Estate: promise.Estate{Taken: t.Taken, Doubts: doubts}}
+	p.durable = promise.Durable{Mark: t.Mark, Ahead: map[foci.ID]promise.Ahead{}, Inheritance: promise.Inheritance{Taken: t.Taken, Doubts: doubts}}
 	for _, a := range t.Ahead {
 		p.durable.Ahead[foci.ID(a.ID)] = promise.Ahead{Ballot: a.Ballot, Taken: a.Taken}
 	}
@@ -93,7 +93,7 @@ func (p *PromiseStore) load() error {
 // persist makes a change to the promises durable. p.mu must be held. After a failure the
 // promise stays in memory, but no promise is reported to a proposer until the file has been
 // written.
-func (p *PromiseStore) persist(n *promise.Note) error {
+func (p *PromiseStore) persist(n *promise.Update) error {
 	if n.IsZero() && !p.unwritten {
 		return nil
 	}

@@ -91,8 +91,8 @@ func TestTakenOver(t *testing.T) {
 	if err := <-repair; err != nil {
 		t.Fatal(err)
 	}
-	var h promise.Heir
-	h.Lacks(old.ID, &record.ReplicaState{Base: old.Version}, promised)
+	var h promise.TransferTracker
+	h.SourceLacks(old.ID, &record.ReplicaState{Base: old.Version}, promised)
 	if err := b.Promises().TakeOver(&h); err != nil {
 		t.Fatal(err)
 	}

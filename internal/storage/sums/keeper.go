@@ -101,7 +101,7 @@ func (k *Keeper) add(changes []digest.Change, at segment.Pos) {
 		if k.tree != nil {
 			k.tree.Apply(c)
 		}
-		if k.next != nil && k.next.Holder(c.Prefix) < k.filled {
+		if k.next != nil && k.next.LeafIndex(c.Prefix) < k.filled {
 			k.next.Apply(c)
 		}
 	}

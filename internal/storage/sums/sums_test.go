@@ -256,17 +256,17 @@ func TestFewObjectsNeedNoScan(t *testing.T) {
 	defer other.Stop()
 	complete(t, other)
 	ranges := []ring.TokenRange{{First: 1 << 60, Last: 1<<60 + 1<<59}, {First: 1 << 62, Last: 1<<62 + 12345}}
-	for _, q := range []digest.Question{{To: 4, Cells: []uint32{0}}, {From: 4, To: 8, Cells: []uint32{1, 4, 5}}, {From: 8, To: 10, Cells: []uint32{16, 17, 64}}} {
+	for _, q := range []digest.Request{{To: 4, Cells: []uint32{0}}, {From: 4, To: 8, Cells: []uint32{1, 4, 5}}, {From: 8, To: 10, Cells: []uint32{16, 17, 64}}} {
 		got, depth, err := k.Answer(digest.All, &q, ranges)
 		want, wantDepth, wrong := other.Answer(digest.All, &q, ranges)
 		if err != nil || wrong != nil || depth != wantDepth || !slices.Equal(got, want) {
 			t.Errorf("%+v: %v, %d levels, %v, want %v, %d levels, %v", q, got, depth, err, want, wantDepth, wrong)
 		}
 	}
-	if _, _, err := k.Answer(digest.All, &digest.Question{To: 4, Cells: []uint32{0}}, []ring.TokenRange{{Last: math.MaxUint64}}); foci.KindOf(err) != foci.Busy {
+	if _, _, err := k.Answer(digest.All, &digest.Request{To: 4, Cells: []uint32{0}}, []ring.TokenRange{{Last: math.MaxUint64}}); foci.KindOf(err) != foci.Busy {
 		t.Errorf("the whole is read for an answer: %v", err)
 	}
-	if _, _, err := k.Answer(digest.All, &digest.Question{To: 5, Cells: []uint32{0}}, ranges); foci.KindOf(err) != foci.Invalid {
+	if _, _, err := k.Answer(digest.All, &digest.Request{To: 5, Cells: []uint32{0}}, ranges); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("a foreign question: %v", err)
 	}
 }
@@ -288,7 +288,7 @@ func TestAwaitedScanDoesNotRest(t *testing.T) {
 			began := time.Now()
 			k.Start(segment.Pos{}, segment.Pos{})
 			for !k.Status().Complete {
-				if _, _, err := k.Answer(w, &digest.Question{}, []ring.TokenRange{{Last: math.MaxUint64}}); err != nil && foci.KindOf(err) != foci.Busy {
+				if _, _, err := k.Answer(w, &digest.Request{}, []ring.TokenRange{{Last: math.MaxUint64}}); err != nil && foci.KindOf(err) != foci.Busy {
 					t.Fatal(err)
 				}
 				time.Sleep(work)

@@ -21,7 +21,7 @@ type mover struct {
 	life    int // incarnation of the node
 	machine *rangetransfer.Machine
 	had     map[foci.Version]int // by version: how many of the pulled sources hold the record
-	heir    promise.Heir
+	heir    promise.TransferTracker
 	below   foci.Version // newest watermark among the pulled sources
 }
 
@@ -202,7 +202,7 @@ func (p *pull) page() {
 				continue
 			}
 			if p.write(&pending{rec: rec}) {
-				p.heir.Brought(id, &e.Entry)
+				p.heir.RecordArrived(id, &e.Entry)
 				p.moved++
 				p.Pulled++
 			}

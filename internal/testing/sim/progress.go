@@ -14,8 +14,8 @@ import (
 type progress struct {
 	move     move
 	cfg      rangetransfer.Config
-	done     rangetransfer.Note
-	promised []wire.Doubt
+	done     rangetransfer.Checkpoint
+	promised []wire.UnconfirmedRange
 	had      map[foci.Version]int
 	below    foci.Version
 }
@@ -38,7 +38,7 @@ func (m *mover) begin() {
 // because the simulator transfers a token range as a single fragment.
 func (m *mover) noteProgress(cautious bool) {
 	p := &progress{
-		move: m.move, cfg: m.handover(&m.move), done: m.machine.Note(cautious), promised: slices.Clone(m.heir.Promised),
+		move: m.move, cfg: m.handover(&m.move), done: m.machine.Checkpoint(cautious), promised: slices.Clone(m.heir.Promised),
 		had: map[foci.Version]int{},
 	}
 	if !cautious {

@@ -37,13 +37,13 @@ func (p *promises) copied() promises {
 
 // promised validates a new record against the Paxos promises. The returned note must become
 // durable together with the record.
-func (s *store) promised(m *wire.Store, now int64) (promise.Note, error) {
+func (s *store) promised(m *wire.Store, now int64) (promise.Update, error) {
 	op := m.Record.Op
 	switch {
 	case s.mutant == PutsIgnorePromises && !m.Repair && (op == record.OpPut || op == record.OpRemove),
 		s.mutant == AppendsIgnorePromises && !m.Repair && op == record.OpAppend,
 		s.mutant == RepairsIgnorePromises && m.Repair:
-		return promise.Note{}, nil
+		return promise.Update{}, nil
 	}
 	return s.promises.Store(m, now)
 }
@@ -51,7 +51,7 @@ func (s *store) promised(m *wire.Store, now int64) (promise.Note, error) {
 // disowns reports whether the replica must not acknowledge a record that it holds, because the
 // record may have come from a range transfer.
 func (s *store) disowns(id foci.ID, op record.Op, v foci.Version) bool {
-	return s.mutant != InheritedAcked && s.promises.Disowns(id, op, v)
+	return s.mutant != InheritedAcked && s.promises.MustNotAcknowledge(id, op, v)
 }
 
 // askPromises fetches an old owner's Paxos promises and then continues with its records.
@@ -73,7 +73,7 @@ func (p *pull) askPromises() {
 }
 
 // note persists a promise note.
-func (n *node) note(note promise.Note) {
+func (n *node) note(note promise.Update) {
 	if !note.IsZero() {
 		n.write(&pending{note: note})
 	}
@@ -91,10 +91,10 @@ func (p *pull) compared(keys []string) {
 		id := objectID(key)
 		v := p.disk.replicaState(id)
 		if slices.ContainsFunc(p.disk.from(id, v.Base), func(r record.Record) bool { return !slices.Contains(p.had, r.Version) }) {
-			p.heir.Lacks(id, &v, p.promised.Promised)
+			p.heir.SourceLacks(id, &v, p.promised.Promised)
 		}
 	}
-	p.heir.Given([]wire.TokenRange{idsOf(p.move.tokenRange)}, p.promised.Promised)
+	p.heir.SourceFinished([]wire.TokenRange{idsOf(p.move.tokenRange)}, p.promised.Promised)
 }
 
 // stands reports whether a newer base has superseded an acknowledged change. The change's own

@@ -196,7 +196,7 @@ func endless(format string, args ...any) error {
 
 // readBack reads every key from all groups, so that read repair brings the replicas in sync.
 func (c *cluster) readBack() error {
-	c.After(path.MaxRest, func() {}) // wait until relays that had no path are retried
+	c.After(path.MaxRelayBackoff, func() {}) // wait until relays that had no path are retried
 	if err := c.drain(); err != nil {
 		return err
 	}

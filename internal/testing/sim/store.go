@@ -28,9 +28,9 @@ type store struct {
 // pending is a record that was written and not yet fsynced.
 type pending struct {
 	rec    record.Record
-	epoch  foci.Epoch   // set only for an epoch record
-	note   promise.Note // set only for a Paxos promise
-	asked  foci.Epoch   // epoch of the client's request; 0 if there was no request
+	epoch  foci.Epoch     // set only for an epoch record
+	note   promise.Update // set only for a Paxos promise
+	asked  foci.Epoch     // epoch of the client's request; 0 if there was no request
 	synced []func(dup bool, err error)
 }
 

@@ -30,7 +30,7 @@ func (l *Link) now() time.Duration { return time.Since(l.mesh.began) }
 func (l *Link) record(out []link.Effect, peer Identity) {
 	l.publish()
 	for i := range out {
-		if e := &out[i]; e.Do == link.Tell {
+		if e := &out[i]; e.Do == link.Report {
 			l.state.Store(uint32(e.State))
 			of := l.peer
 			if e.State == link.Up {
@@ -152,7 +152,7 @@ func (l *Link) dialFailed(where link.Slot, attempt uint64, err error) {
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect {
 		l.recordEnd(where, err)
 		first := l.machine.Failures() == 0
-		out = l.machine.Undialled(out, now, where, attempt, err)
+		out = l.machine.DialFailed(out, now, where, attempt, err)
 		if first && l.mesh.ctx.Err() == nil {
 			// Debug is enough: the mesh's owner gets a PeerEvent and logs it with the
 			// peer's name.

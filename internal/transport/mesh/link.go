@@ -187,7 +187,7 @@ func (l *Link) submit(q *Request) (waits bool, err error) {
 // requeue queues a request from a lost channel if no other channel has room for it.
 func (l *Link) requeue(q *Request) error {
 	l.mu.Lock()
-	out, _, err := l.machine.Again(nil, l.now(), l.describe(q))
+	out, _, err := l.machine.Requeue(nil, l.now(), l.describe(q))
 	l.record(out, l.peer)
 	l.mu.Unlock()
 	l.execute(out)

@@ -14,21 +14,21 @@ import (
 // if there is an error.
 //
 // The replica state sent with the promise must include all earlier writes. The caller must read
-// that state after those writes and the returned [Note] are durable.
-func (t *Table) Prepare(m *wire.Prepare, by share.Who, newest foci.Version, now int64) (note Note, outbid foci.Version, err error) {
+// that state after those writes and the returned [Update] are durable.
+func (t *Table) Prepare(m *wire.Prepare, requester share.Who, newest foci.Version, now int64) (update Update, outbid foci.Version, err error) {
 	held := later(t.Of(m.ID), newest)
 	if m.Ballot.Less(held) || m.Ballot == newest {
-		return note, held, nil
+		return update, held, nil
 	}
 	e := m.Evidence
 	e.Held = max(e.Held, held.Time)
 	if err := version.Accept(m.Ballot.Time, e, now); err != nil {
-		return note, held, err
+		return update, held, err
 	}
-	if note, err = t.remember(m.ID, m.Ballot, by, now); err != nil {
-		return note, held, err
+	if update, err = t.remember(m.ID, m.Ballot, requester, now); err != nil {
+		return update, held, err
 	}
-	return note, foci.Version{}, nil
+	return update, foci.Version{}, nil
 }
 
 // Store checks a record that is not in the replica's log yet. It fails with Outbid if a newer
@@ -41,19 +41,19 @@ func (t *Table) Prepare(m *wire.Prepare, by share.Who, newest foci.Version, now 
 //
 // Storing a compare-and-set record also promises its ballot, so that a replica that missed the
 // prepare phase refuses older records too.
-func (t *Table) Store(m *wire.Store, now int64) (note Note, err error) {
+func (t *Table) Store(m *wire.Store, now int64) (update Update, err error) {
 	r := &m.Record
 	if r.Op == record.OpChunk { // chunks are unordered, and have no promises
-		return note, nil
+		return update, nil
 	}
 	if p := t.Of(r.ID); r.Version.Less(p) {
 		if m.Repair && m.Held {
-			return note, nil
+			return update, nil
 		}
-		return note, Outbid(r.Version, p)
+		return update, Outbid(r.Version, p)
 	}
 	if !r.Op.IsBallot() {
-		return note, nil
+		return update, nil
 	}
 	return t.remember(r.ID, r.Version, share.Who{Member: true}, now) // no per-principal limit applies, because sending a record costs the sender more than a prepare request
 }

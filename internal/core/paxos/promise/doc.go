@@ -18,11 +18,11 @@
 //
 //  1. Call [New] with the [Durable] state when the backend starts.
 //  2. Call [Table.Prepare] for each prepare request. Call [Fenced] and [Table.Store] for each
-//     new record, and [Table.Disowns] before acknowledging a record that it already has.
-//  3. Make each returned [Note] durable before it responds, and no later than the record.
+//     new record, and [Table.MustNotAcknowledge] before acknowledging a record that it already has.
+//  3. Make each returned [Update] durable before it responds, and no later than the record.
 //     [Durable.Apply] adds the note to the durable state.
 //  4. In a range transfer, pass each old owner's [Table.HandoffState] to [Table.Inherit], track the
-//     transferred records with an [Heir], and call [Table.TakeOver] before serving the range.
+//     transferred records with an [TransferTracker], and call [Table.TakeOver] before serving the range.
 //
 // The package has no goroutines, locks or clock. The caller serializes all calls.
 package promise

@@ -11,14 +11,14 @@ import (
 )
 
 // HandoffState returns the promises that a backend must keep when it takes over ranges.
-// If the all argument is true, the result also includes the per-object promises that are far ahead
-// of the clock, and the token ranges with unconfirmed records ([wire.Doubt]).
-func (t *Table) HandoffState(ranges []wire.TokenRange, all bool) (q wire.HandoffState) {
-	q.Promised = t.low
+// If the complete argument is true, the result also includes the per-object promises that are far ahead
+// of the clock, and the token ranges with unconfirmed records ([wire.UnconfirmedRange]).
+func (t *Table) HandoffState(ranges []wire.TokenRange, complete bool) (q wire.HandoffState) {
+	q.Promised = t.floor
 	for _, e := range t.byID {
 		q.Promised = later(q.Promised, e.Value.(*promised).ballot)
 	}
-	if !all {
+	if !complete {
 		return q
 	}
 	for id, a := range t.ahead {
@@ -30,23 +30,23 @@ func (t *Table) HandoffState(ranges []wire.TokenRange, all bool) (q wire.Handoff
 	for _, d := range t.Doubts {
 		for _, a := range ranges {
 			if part, ok := d.Within(a); ok {
-				q.Doubts = append(q.Doubts, wire.Doubt{TokenRange: part, Until: d.Until})
+				q.Doubts = append(q.Doubts, wire.UnconfirmedRange{TokenRange: part, Until: d.Until})
 			}
 		}
 	}
-	q.Doubts = join(q.Doubts, wire.MaxDoubts)
+	q.Doubts = join(q.Doubts, wire.MaxUnconfirmed)
 	return q
 }
 
 // Inherit adopts an old owner's promises. The highest promise that is not far ahead of the clock
 // then applies to all objects.
-func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Note, err error) {
-	more, doubts := map[foci.ID]Ahead{}, slices.Concat(t.Doubts, q.Doubts)
+func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Update, err error) {
+	more, unconfirmed := map[foci.ID]Ahead{}, slices.Concat(t.Doubts, q.Doubts)
 	for _, a := range q.Ahead {
 		have := t.ahead[a.ID]
 		next := Ahead{later(have.Ballot, a.Ballot), later(have.Taken, a.Ballot)}
-		if !t.low.Less(a.Ballot) { // the promise for all objects already covers this ballot
-			doubts = append(doubts, doubtAbout(a.ID, a.Ballot))
+		if !t.floor.Less(a.Ballot) { // the promise for all objects already covers this ballot
+			unconfirmed = append(unconfirmed, unconfirmedObject(a.ID, a.Ballot))
 			continue
 		}
 		if have == next {
@@ -57,41 +57,41 @@ func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Note, err error) {
 		}
 		more[a.ID] = next
 	}
-	n = t.noteAhead(more)
-	if t.low.Less(q.Promised) {
-		t.low = q.Promised
+	n = t.addAhead(more)
+	if t.floor.Less(q.Promised) {
+		t.floor = q.Promised
 		n.Mark = t.raise(q.Promised.Time, now).Mark
 	}
-	if doubts = join(doubts, wire.MaxDoubts); !slices.Equal(doubts, t.Doubts) {
-		t.Doubts = doubts
-		n.Estate = new(t.Estate)
+	if unconfirmed = join(unconfirmed, wire.MaxUnconfirmed); !slices.Equal(unconfirmed, t.Doubts) {
+		t.Doubts = unconfirmed
+		n.Inheritance = new(t.Inheritance)
 	}
 	return n, nil
 }
 
 // TakeOver completes a range transfer. The caller calls it after all required old owners have
 // transferred their records and promises, and before the backend joins quorums for the range.
-func (t *Table) TakeOver(h *Heir) (n Note) {
-	if t.low.IsZero() {
+func (t *Table) TakeOver(h *TransferTracker) (n Update) {
+	if t.floor.IsZero() {
 		return n // nothing was promised, so no proposer has ruled out any record
 	}
-	next := Estate{Taken: t.low, Doubts: join(slices.Concat(t.Doubts, h.found), wire.MaxDoubts)}
+	next := Inheritance{Taken: t.floor, Doubts: join(slices.Concat(t.Doubts, h.unconfirmed), wire.MaxUnconfirmed)}
 	if next.Taken == t.Taken && slices.Equal(next.Doubts, t.Doubts) {
 		return n
 	}
-	t.Estate = next
-	return Note{Estate: &next}
+	t.Inheritance = next
+	return Update{Inheritance: &next}
 }
 
-// Inherited returns the version up to which an object's records are in doubt (see [Heir]), or zero.
+// Inherited returns the version up to which an object's records are in doubt (see [TransferTracker]), or zero.
 // The replica reports it in version responses: see [wire.Promises].
 func (t *Table) Inherited(id foci.ID) foci.Version {
-	return later(doubtOf(t.Doubts, id), t.ahead[id].Taken)
+	return later(unconfirmedUntil(t.Doubts, id), t.ahead[id].Taken)
 }
 
-// Disowns reports whether the replica must not acknowledge a version that it holds. The replica
+// MustNotAcknowledge reports whether the replica must not acknowledge a version that it holds. The replica
 // may have inherited the record together with an old owner's promise to accept nothing that
 // old. The writer then determines the outcome by compare-and-set.
-func (t *Table) Disowns(id foci.ID, op record.Op, v foci.Version) bool {
+func (t *Table) MustNotAcknowledge(id foci.ID, op record.Op, v foci.Version) bool {
 	return op != record.OpChunk && !later(t.Taken, t.ahead[id].Taken).Less(v) && v.Less(t.Of(id))
 }

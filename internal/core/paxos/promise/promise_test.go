@@ -15,7 +15,7 @@ const now = int64(1000 * time.Hour)
 
 func at(d time.Duration) foci.Version { return foci.Version{Time: now + int64(d), Nonce: 1} }
 
-func prepare(t *Table, id byte, b foci.Version, newest foci.Version, when time.Duration) (Note, foci.Version, error) {
+func prepare(t *Table, id byte, b foci.Version, newest foci.Version, when time.Duration) (Update, foci.Version, error) {
 	return t.Prepare(&wire.Prepare{ID: foci.ID{id}, Ballot: b}, share.Who{}, newest, now+int64(when))
 }
 
@@ -158,13 +158,13 @@ func TestMillionsOfIDs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if len(p.byID) != usualLimit/8 || refused != 1_000_000-usualLimit/8 {
+	if len(p.byID) != defaultLimit/8 || refused != 1_000_000-defaultLimit/8 {
 		t.Errorf("%d promises, %d refused", len(p.byID), refused)
 	}
 	if err := ask("other", 1, 0); err != nil {
 		t.Errorf("another principal: %v", err)
 	}
-	if err := ask("greedy", 1_000_001, 2*int(usualKeep)); err != nil {
+	if err := ask("greedy", 1_000_001, 2*int(defaultKeep)); err != nil {
 		t.Errorf("later: %v", err)
 	}
 }

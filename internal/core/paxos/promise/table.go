@@ -20,69 +20,69 @@ type Config struct {
 }
 
 const (
-	usualLimit = 64 << 10
-	usualKeep  = 2 * time.Second
-	usualStep  = 2 * time.Second
-	mostAhead  = 1 << 10 // maximum number of promises that are far ahead of the clock
+	defaultLimit = 64 << 10
+	defaultKeep  = 2 * time.Second
+	defaultStep  = 2 * time.Second
+	maxAhead     = 1 << 10 // maximum number of promises that are far ahead of the clock
 )
 
 // Durable is the part of a table that survives a restart.
 type Durable struct {
 	Mark  int64             // upper bound on all promises except those in Ahead
 	Ahead map[foci.ID]Ahead // promises far ahead of the clock
-	Estate
+	Inheritance
 }
 
 // Ahead is a promise far ahead of the clock.
 type Ahead struct {
 	Ballot foci.Version
-	Taken  foci.Version // Taken is like Estate.Taken, but applies to this object only.
+	Taken  foci.Version // Taken is like Inheritance.Taken, but applies to this object only.
 }
 
-// Estate describes the records that the backend inherited in range transfers.
-type Estate struct {
+// Inheritance describes the records that the backend inherited in range transfers.
+type Inheritance struct {
 	// Taken is the version up to which records may have been inherited. The backend does not
 	// acknowledge such records, because an old owner may have promised to refuse them.
 	Taken  foci.Version
-	Doubts []wire.Doubt
+	Doubts []wire.UnconfirmedRange
 }
 
-// Note is a change to the durable state. It must be durable before the promise is sent, and no
-// later than the record that it belongs to. The zero Note changes nothing.
-type Note struct {
-	Mark   int64             // Mark is the new [Durable.Mark], or 0 if it is unchanged.
-	Ahead  map[foci.ID]Ahead // Ahead holds the new promises that are far ahead of the clock.
-	Estate *Estate           // Estate describes the inherited records, or is nil if they are unchanged.
+// Update is a change to the durable state. It must be durable before the promise is sent, and no
+// later than the record that it belongs to. The zero Update changes nothing.
+type Update struct {
+	Mark        int64             // Mark is the new [Durable.Mark], or 0 if it is unchanged.
+	Ahead       map[foci.ID]Ahead // Ahead holds the new promises that are far ahead of the clock.
+	Inheritance *Inheritance      // Inheritance describes the inherited records, or is nil if they are unchanged.
 }
 
 // IsZero reports whether there is nothing to be made durable.
-func (n *Note) IsZero() bool { return n.Mark == 0 && len(n.Ahead) == 0 && n.Estate == nil }
+func (n *Update) IsZero() bool { return n.Mark == 0 && len(n.Ahead) == 0 && n.Inheritance == nil }
 
 // Apply adds a note that has become durable.
-func (d *Durable) Apply(n *Note) {
+func (d *Durable) Apply(n *Update) {
 	d.Mark = max(d.Mark, n.Mark)
 	if d.Ahead == nil {
 		d.Ahead = map[foci.ID]Ahead{}
 	}
 	maps.Copy(d.Ahead, n.Ahead)
-	if n.Estate != nil {
-		d.Estate = Estate{n.Estate.Taken, join(slices.Concat(d.Doubts, n.Estate.Doubts), wire.MaxDoubts)}
+	if n.Inheritance != nil {
+		d.Inheritance = Inheritance{n.Inheritance.Taken, join(slices.Concat(d.Doubts, n.Inheritance.Doubts), wire.MaxUnconfirmed)}
 	}
 	if len(d.Ahead) > wire.MaxAhead {
-		d.Doubts = reached(d.Ahead, lastOf(d.Mark), d.Doubts)
+		d.Doubts = pruneAhead(d.Ahead, lastOf(d.Mark), d.Doubts)
 	}
 }
 
 // Table holds the promises of one backend.
 type Table struct {
 	cfg   Config
-	mark  int64        // mark is the upper bound on promises that was last returned in a Note.
-	low   foci.Version // low is the ballot that counts as promised for every object.
-	young *list.List   // young lists the promises, newest first.
+	mark  int64        // mark is the upper bound on promises that was last returned in a Update.
+	floor foci.Version // floor is the ballot that counts as promised for every object.
+	byAge *list.List   // byAge lists the promises, newest first.
 	byID  map[foci.ID]*list.Element
 	pool  *share.Pool // pool divides the promise limit among principals.
 	ahead map[foci.ID]Ahead
-	Estate
+	Inheritance
 }
 
 // promised is a promise in the table.
@@ -96,17 +96,17 @@ type promised struct {
 // New returns the table for a starting backend.
 func New(cfg Config, d Durable) *Table {
 	if cfg.Limit == 0 {
-		cfg.Limit = usualLimit
+		cfg.Limit = defaultLimit
 	}
 	if cfg.Keep == 0 {
-		cfg.Keep = usualKeep
+		cfg.Keep = defaultKeep
 	}
 	if cfg.Step == 0 {
-		cfg.Step = usualStep
+		cfg.Step = defaultStep
 	}
-	t := &Table{cfg: cfg, mark: d.Mark, young: list.New(), byID: map[foci.ID]*list.Element{}, pool: share.New(int64(cfg.Limit)), ahead: maps.Clone(d.Ahead), Estate: d.Estate}
+	t := &Table{cfg: cfg, mark: d.Mark, byAge: list.New(), byID: map[foci.ID]*list.Element{}, pool: share.New(int64(cfg.Limit)), ahead: maps.Clone(d.Ahead), Inheritance: d.Inheritance}
 	if d.Mark > 0 {
-		t.low = lastOf(d.Mark)
+		t.floor = lastOf(d.Mark)
 	}
 	return t
 }
@@ -116,7 +116,7 @@ func lastOf(t int64) foci.Version { return foci.Version{Time: t, Nonce: ^uint64(
 
 // Of returns the ballot promised for an object. Older records are refused.
 func (t *Table) Of(id foci.ID) foci.Version {
-	v := t.low
+	v := t.floor
 	if e := t.byID[id]; e != nil {
 		v = later(v, e.Value.(*promised).ballot)
 	}
@@ -128,7 +128,7 @@ func (t *Table) Of(id foci.ID) foci.Version {
 
 // raise raises the mark (the durable upper bound on promises) to at least the given timestamp. It
 // adds one step of headroom, but not beyond the timestamps that other replicas accept.
-func (t *Table) raise(to, now int64) (n Note) {
+func (t *Table) raise(to, now int64) (n Update) {
 	if t.mark < to {
 		t.mark = max(to, min(to+int64(t.cfg.Step), now+int64(foci.MaxClockAhead)))
 		n.Mark = t.mark
@@ -138,7 +138,7 @@ func (t *Table) raise(to, now int64) (n Note) {
 
 // remember records the promise of a ballot that a peer requested. If remember fails, the table is
 // unchanged.
-func (t *Table) remember(id foci.ID, b foci.Version, by share.Who, now int64) (n Note, err error) {
+func (t *Table) remember(id foci.ID, b foci.Version, requester share.Who, now int64) (n Update, err error) {
 	if mutant.On(mutant.OnePhase) || b == t.Of(id) {
 		return n, nil
 	}
@@ -148,17 +148,17 @@ func (t *Table) remember(id foci.ID, b foci.Version, by share.Who, now int64) (n
 	if e := t.byID[id]; e != nil {
 		p := e.Value.(*promised)
 		p.ballot, p.at = b, now
-		t.young.MoveToFront(e)
+		t.byAge.MoveToFront(e)
 		return t.raise(b.Time, now), nil
 	}
-	part := t.pool.Join(by)
+	part := t.pool.Join(requester)
 	defer t.pool.Leave(part)
 	for !t.pool.Take(part, 1) {
-		if err := t.forget(now); err != nil {
+		if err := t.evictOldest(now); err != nil {
 			return n, err
 		}
 	}
-	t.byID[id] = t.young.PushFront(&promised{id, b, now, part})
+	t.byID[id] = t.byAge.PushFront(&promised{id, b, now, part})
 	return t.raise(b.Time, now), nil
 }
 
@@ -166,49 +166,49 @@ func (t *Table) remember(id foci.ID, b foci.Version, by share.Who, now int64) (n
 // itself is ahead because the clock once was, all objects need such ballots, so the mark may
 // still grow by one step.
 func (t *Table) isAhead(at, now int64) bool {
-	return at > t.mark && at > now+int64(foci.MaxClockAhead) && at > t.low.Time+int64(t.cfg.Step)
+	return at > t.mark && at > now+int64(foci.MaxClockAhead) && at > t.floor.Time+int64(t.cfg.Step)
 }
 
-// forget evicts the oldest promise, and applies its ballot to all objects instead. It fails
+// evictOldest evicts the oldest promise, and applies its ballot to all objects instead. It fails
 // with Busy if that promise is recent, because evicting it would reject plain puts in flight.
-func (t *Table) forget(now int64) error {
-	e := t.young.Back()
+func (t *Table) evictOldest(now int64) error {
+	e := t.byAge.Back()
 	p := e.Value.(*promised)
 	if age := time.Duration(now - p.at); age >= 0 && age < t.cfg.Keep {
 		return &foci.Error{Kind: foci.Busy, Msg: "too many objects are being changed by compare-and-set", RetryAfter: t.cfg.Keep - age}
 	}
-	t.young.Remove(e)
+	t.byAge.Remove(e)
 	delete(t.byID, p.id)
 	t.pool.Give(p.by, 1)
 	if !mutant.On(mutant.PromiseForgotten) {
-		t.low = later(t.low, p.ballot)
+		t.floor = later(t.floor, p.ballot)
 	}
 	return nil
 }
 
 // rememberAhead promises a ballot far ahead of the clock.
-func (t *Table) rememberAhead(id foci.ID, b foci.Version, now int64) (n Note, err error) {
-	if _, has := t.ahead[id]; !has && !t.hasRoomAhead(mostAhead) {
+func (t *Table) rememberAhead(id foci.ID, b foci.Version, now int64) (n Update, err error) {
+	if _, has := t.ahead[id]; !has && !t.hasRoomAhead(maxAhead) {
 		return n, foci.Errorf(foci.ClockAhead, "the object is %v ahead of this replica's clock, and compare-and-set already tracks too many such objects: synchronize the clocks", time.Duration(b.Time-now))
 	}
-	return t.noteAhead(map[foci.ID]Ahead{id: {b, t.ahead[id].Taken}}), nil
+	return t.addAhead(map[foci.ID]Ahead{id: {b, t.ahead[id].Taken}}), nil
 }
 
 // hasRoomAhead reports whether there is room for one more promise far ahead of the clock. If the
 // limit is reached, it first forgets the promises that the promise for all objects already covers.
-func (t *Table) hasRoomAhead(most int) bool {
-	if len(t.ahead) >= most {
-		t.Doubts = reached(t.ahead, t.low, t.Doubts)
+func (t *Table) hasRoomAhead(limit int) bool {
+	if len(t.ahead) >= limit {
+		t.Doubts = pruneAhead(t.ahead, t.floor, t.Doubts)
 	}
-	return len(t.ahead) < most
+	return len(t.ahead) < limit
 }
 
-func (t *Table) noteAhead(more map[foci.ID]Ahead) Note {
+func (t *Table) addAhead(more map[foci.ID]Ahead) Update {
 	if t.ahead == nil {
 		t.ahead = map[foci.ID]Ahead{}
 	}
 	maps.Copy(t.ahead, more)
-	return Note{Ahead: more}
+	return Update{Ahead: more}
 }
 
 func later(v, w foci.Version) foci.Version {

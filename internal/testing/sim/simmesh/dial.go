@@ -30,7 +30,7 @@ func (l *Link) dial(where link.Slot, attempt uint64, addr route.Address) {
 		c.leave()
 		if attempt != 0 {
 			l.step(func(out []link.Effect, now time.Duration) []link.Effect {
-				return l.m.Undialled(out, now, where, attempt, err)
+				return l.m.DialFailed(out, now, where, attempt, err)
 			})
 		}
 	}

@@ -107,7 +107,7 @@ func (l *Link) step(tell func(out []link.Effect, now time.Duration) []link.Effec
 func (l *Link) carryOut(out []link.Effect) {
 	for i := range out {
 		switch e := &out[i]; e.Do {
-		case link.Tell:
+		case link.Report:
 			l.became(e.State)
 		case link.Close:
 			if c := l.conn(e.Conn); c != nil {

@@ -111,7 +111,7 @@ func (l *Link) dispatch(q *Request) {
 				l.m.Doomed(c.id)
 				continue
 			case q.moves > 0:
-				out, _, err := l.m.Again(nil, l.Now, q.asks())
+				out, _, err := l.m.Requeue(nil, l.Now, q.asks())
 				l.settle(q, out, false, err)
 				return
 			default:

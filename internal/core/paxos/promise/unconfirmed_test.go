@@ -15,8 +15,8 @@ import (
 // it, as little else as possible.
 func TestDoubtsAreBounded(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	var h Heir
-	ids := make([]foci.ID, 5*wire.MaxDoubts)
+	var h TransferTracker
+	ids := make([]foci.ID, 5*wire.MaxUnconfirmed)
 	for i := range ids {
 		for k := range 8 {
 			ids[i][k] = byte(r.Uint32())
@@ -24,9 +24,9 @@ func TestDoubtsAreBounded(t *testing.T) {
 		if i%2 == 0 { // half of them close together
 			ids[i][0], ids[i][1], ids[i][2] = 7, 7, 7
 		}
-		h.Lacks(ids[i], &record.ReplicaState{Base: at(-5), BaseOp: record.OpPut}, at(0))
+		h.SourceLacks(ids[i], &record.ReplicaState{Base: at(-5), BaseOp: record.OpPut}, at(0))
 	}
-	h.Lacks(foci.ID{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, &record.ReplicaState{}, at(0))
+	h.SourceLacks(foci.ID{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, &record.ReplicaState{}, at(0))
 	p := New(Config{}, Durable{})
 	if n := p.TakeOver(&h); !n.IsZero() {
 		t.Errorf("nothing was promised, and yet %+v is noted", n)
@@ -35,7 +35,7 @@ func TestDoubtsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := p.TakeOver(&h)
-	if n.IsZero() || len(p.Doubts) > wire.MaxDoubts || len(p.Doubts) < wire.MaxDoubts/2 {
+	if n.IsZero() || len(p.Doubts) > wire.MaxUnconfirmed || len(p.Doubts) < wire.MaxUnconfirmed/2 {
 		t.Fatalf("%d doubts", len(p.Doubts))
 	}
 	for _, id := range ids {
@@ -44,22 +44,22 @@ func TestDoubtsAreBounded(t *testing.T) {
 		}
 	}
 	if again := p.TakeOver(&h); !again.IsZero() {
-		t.Errorf("the same is noted again: %d doubts", len(again.Estate.Doubts))
+		t.Errorf("the same is noted again: %d doubts", len(again.Inheritance.Doubts))
 	}
 	q := p.HandoffState([]wire.TokenRange{{Last: 1 << 63}, {First: 1<<63 + 1, Last: math.MaxUint64}}, true)
-	if len(q.Doubts) > wire.MaxDoubts || doubtOf(q.Doubts, ids[1]) != at(0) {
+	if len(q.Doubts) > wire.MaxUnconfirmed || unconfirmedUntil(q.Doubts, ids[1]) != at(0) {
 		t.Errorf("%d doubts are bequeathed", len(q.Doubts))
 	}
 }
 
 // TestDoubts joins those that overlap, and finds them.
 func TestDoubts(t *testing.T) {
-	d := func(first, last uint64, until int64) wire.Doubt {
-		return wire.Doubt{TokenRange: wire.TokenRange{First: first, Last: last}, Until: foci.Version{Time: until}}
+	d := func(first, last uint64, until int64) wire.UnconfirmedRange {
+		return wire.UnconfirmedRange{TokenRange: wire.TokenRange{First: first, Last: last}, Until: foci.Version{Time: until}}
 	}
 	const top = math.MaxUint64
-	all := join([]wire.Doubt{d(top, top, 9), d(5, 5, 1), d(1, 2, 1), d(2, 3, 7), d(top-4, top-3, 2), d(5, 5, 4)}, 9)
-	want := []wire.Doubt{d(1, 3, 7), d(5, 5, 4), d(top-4, top-3, 2), d(top, top, 9)}
+	all := join([]wire.UnconfirmedRange{d(top, top, 9), d(5, 5, 1), d(1, 2, 1), d(2, 3, 7), d(top-4, top-3, 2), d(5, 5, 4)}, 9)
+	want := []wire.UnconfirmedRange{d(1, 3, 7), d(5, 5, 4), d(top-4, top-3, 2), d(top, top, 9)}
 	if len(all) != len(want) {
 		t.Fatalf("%+v", all)
 	}
@@ -92,7 +92,7 @@ func TestHeirsOfObjectsAhead(t *testing.T) {
 		if p.Of(id) != far || p.Inherited(id) != far || !p.Of(foci.ID{2}).IsZero() {
 			t.Errorf("promised %v, inherited %v, of others %v", p.Of(id), p.Inherited(id), p.Of(foci.ID{2}))
 		}
-		if !p.Disowns(id, record.OpPut, foci.Version{Time: far.Time - 1}) || p.Disowns(id, record.OpChunk, foci.Version{Time: 1}) {
+		if !p.MustNotAcknowledge(id, record.OpPut, foci.Version{Time: far.Time - 1}) || p.MustNotAcknowledge(id, record.OpChunk, foci.Version{Time: 1}) {
 			t.Error("what was taken over is acknowledged, or a chunk is not")
 		}
 	}
@@ -117,8 +117,8 @@ func TestAheadIsBounded(t *testing.T) {
 	d := Durable{Mark: now}
 	for i := range 3 * wire.MaxAhead {
 		id := foci.ID{byte(i), byte(i >> 8)}
-		d.Apply(&Note{Mark: now + int64(i), Ahead: map[foci.ID]Ahead{id: {at(time.Duration(i)), at(time.Duration(i))}}})
-		if len(d.Ahead) > wire.MaxAhead || doubtOf(d.Doubts, id).IsZero() && d.Ahead[id].Taken.IsZero() {
+		d.Apply(&Update{Mark: now + int64(i), Ahead: map[foci.ID]Ahead{id: {at(time.Duration(i)), at(time.Duration(i))}}})
+		if len(d.Ahead) > wire.MaxAhead || unconfirmedUntil(d.Doubts, id).IsZero() && d.Ahead[id].Taken.IsZero() {
 			t.Fatalf("%d promises ahead of the clock, %d doubts", len(d.Ahead), len(d.Doubts))
 		}
 	}
