@@ -55,7 +55,8 @@ type Request struct {
 	// anyGroup reports that a wrong reply is detected at once, so that groups outside [Object.Holders]
 	// may be asked.
 	anyGroup bool
-	// demoted is the number of groups that are asked last because they returned a wrong reply.
+	// demoted is the number of groups that are asked last because they returned a wrong reply. Only a
+	// [Reader] sets demoted, and its requests have no holders.
 	demoted int
 }
 
@@ -75,7 +76,7 @@ func (q *Request) Groups(all []foci.Group) []foci.Group {
 			}
 		}
 	}
-	return Rotate(groups, q.demoted)
+	return groups
 }
 
 // Rotate returns groups with the first n moved to the end. It does not modify groups.

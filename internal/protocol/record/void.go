@@ -32,7 +32,8 @@ func (w *Void) Covers(v, base foci.Version) bool {
 // VoidOf decodes the Void at the start of meta. The rest of meta may be
 // missing.
 func VoidOf(meta []byte) (w Void, err error) {
-	return w, codec.Unmarshal(meta[:min(len(meta), VoidSize)], &w)
+	err = codec.Unmarshal(meta[:min(len(meta), VoidSize)], &w)
+	return w, err
 }
 
 // Standing returns the prefix of meta that holds the [Void] or [Lineage] of a record with operation
