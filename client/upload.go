@@ -345,7 +345,7 @@ func noHead(index uint32, err error) error {
 	if e.Kind == foci.OutcomeUnknown {
 		e.Kind, e.Err = foci.NoQuorum, foci.Cause(err)
 		e.Msg = fmt.Sprintf("too few groups acknowledged chunk %d, the object is unchanged", index)
-		e.Fix = "see foci nodes for what is down or full"
+		e.Fix = "run foci nodes to see which nodes are down or full"
 	}
 	return e
 }

@@ -17,10 +17,10 @@ func TestRightsOfCommands(t *testing.T) {
 	expect(0, "a", "", "ls", "docs/", "--credential", file("reader"))
 	expect(3, "", "", "get", "docs/none", "--credential", file("reader"))
 	for _, args := range [][]string{{"put", "docs/a"}, {"append", "docs/a"}, {"rm", "docs/a"}} {
-		expect(1, "client/reader lacks the right to write bucket docs (it has docs=r)", "x", append(args, "--credential", file("reader"))...)
+		expect(1, "client/reader lacks the right to write bucket docs (current rights: docs=r)", "x", append(args, "--credential", file("reader"))...)
 	}
 	for _, key := range []string{"music/a", "music/none"} {
-		expect(1, "client/reader lacks the right to read bucket music (it has docs=r)", "", "get", key, "--credential", file("reader"))
+		expect(1, "client/reader lacks the right to read bucket music (current rights: docs=r)", "", "get", key, "--credential", file("reader"))
 	}
 	expect(1, "lacks the admin right", "x", "put", "foci.policy/a", "--credential", file("client.credential"))
 	expect(0, "", "x", "put", "foci.policy/a", "--credential", file("admin.credential"))

@@ -63,7 +63,7 @@ func (a *Requester) deny(n *wire.Need, bucket string) error {
 		return nil
 	}
 	e := &foci.Error{Kind: foci.Denied}
-	has := " (it has " + a.rightsText() + ")"
+	has := " (current rights: " + a.rightsText() + ")"
 	switch {
 	case n.Op == rights.Admin || rights.IsReserved(bucket):
 		e.Msg = a.name() + " lacks the admin right to " + n.Verb + bucketSuffix(bucket) + has
@@ -80,7 +80,7 @@ func (a *Requester) deny(n *wire.Need, bucket string) error {
 
 // unnamed returns the error for a request whose bucket cannot be determined.
 func (a *Requester) unnamed(why string) error {
-	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (it has " + a.rightsText() + "): " + why, Fix: "upgrade the client to protocol 2"}
+	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (current rights: " + a.rightsText() + "): " + why, Fix: "upgrade the client to protocol 2"}
 }
 
 func (a *Requester) name() string {

@@ -178,10 +178,10 @@ func TestDenials(t *testing.T) {
 		m    codec.Message
 		want string
 	}{
-		{"music=rw", &wire.Query{ID: foci.ObjectID(n), Scope: wire.ObjectScope(n)}, "client/web lacks the right to read bucket photos (it has music=rw); use a credential with the right photos=r"},
-		{"*=r", &wire.Store{Record: record.Record{Name: n}}, "client/web lacks the right to write bucket photos (it has *=r); use a credential with the right photos=w"},
-		{"*=rw", &wire.List{Bucket: "foci.policy"}, "client/web lacks the admin right to list bucket foci.policy (it has *=rw); use the credential of an administrator"},
-		{"", &wire.Ask{What: "mesh"}, "client/web lacks the right to read all buckets, needed to see other clients' activity (it has none); use a credential with the right *=r"},
+		{"music=rw", &wire.Query{ID: foci.ObjectID(n), Scope: wire.ObjectScope(n)}, "client/web lacks the right to read bucket photos (current rights: music=rw); use a credential with the right photos=r"},
+		{"*=r", &wire.Store{Record: record.Record{Name: n}}, "client/web lacks the right to write bucket photos (current rights: *=r); use a credential with the right photos=w"},
+		{"*=rw", &wire.List{Bucket: "foci.policy"}, "client/web lacks the admin right to list bucket foci.policy (current rights: *=rw); use the credential of an administrator"},
+		{"", &wire.Ask{What: "mesh"}, "client/web lacks the right to read all buckets, needed to see other clients' activity (current rights: none); use a credential with the right *=r"},
 	} {
 		if err := Check(requester(t, c.text, 2), c.m); err == nil || plain(err) != c.want {
 			t.Errorf("%q, %T:\n%v, want\n%s", c.text, c.m, err, c.want)

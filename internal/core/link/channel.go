@@ -12,7 +12,7 @@ import (
 // [Machine.Opened] returns these errors when it rejects a channel.
 var (
 	ErrTaken = foci.Errorf(foci.Closed, "an equivalent channel is already open")
-	ErrStale = foci.Errorf(foci.Unreachable, "an earlier incarnation of the peer answered")
+	ErrStale = foci.Errorf(foci.Unreachable, "the channel leads to an earlier run of the peer, which has restarted since")
 )
 
 // Opened records that a channel is open. The attempt argument identifies the Dial effect, and is 0

@@ -208,7 +208,7 @@ func Joinable(parts []record.Entry) error {
 		case !first && e.Manifest != manifest:
 			return notJoined("only some of the records are stored in chunks")
 		case length > foci.MaxPayload:
-			return notJoined("their total size is over 4 MiB")
+			return notJoined("the total size of the records is over 4 MiB")
 		}
 		manifest, first = e.Manifest, false
 	}
@@ -271,7 +271,7 @@ func Join(rec *record.Record, recs []record.Record) error {
 	}
 	if rec.Manifest {
 		if _, err := record.DecodeHead(rec.Payload); err != nil {
-			return notJoined("they have too many parts")
+			return notJoined("the records have too many parts")
 		}
 	}
 	rec.Seal()

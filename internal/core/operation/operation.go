@@ -174,7 +174,7 @@ func (m *Machine) checkIdle(o *Operation) {
 	if o.idle || !o.answered || o.openAttempts > 0 || !o.Quorum.Idle() {
 		return
 	}
-	invariant.Check(len(o.requests) == 0, "an idle operation has %d open legs", len(o.requests))
+	invariant.Check(len(o.requests) == 0, "an idle operation has %d open replica requests", len(o.requests))
 	o.idle = true
 	m.lingering--
 	m.wakes.set(o, 0)

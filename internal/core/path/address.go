@@ -112,7 +112,7 @@ func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 		}
 	}
 	if t := a.table(addr.Table); t != nil && !t.up && !t.failed {
-		t.failed, t.why = true, "it could not be dialled"
+		t.failed, t.why = true, "the peer could not be dialled"
 	}
 }
 

@@ -72,7 +72,7 @@ func (m *Machine) Relay(node foci.NodeID, now time.Duration) foci.NodeID {
 func (m *Machine) noRoute(node foci.NodeID) error {
 	return &foci.Error{
 		Kind: foci.NoRoute, Where: "node " + node.Short(),
-		Msg: "has no address in our " + tablesText(m.cfg.Network.OwnTables()) + ", only in " + tablesText(m.cfg.Network.Tables(node)) +
+		Msg: "the node has no address in this process's route " + tablesText(m.cfg.Network.OwnTables()) + ", only in " + tablesText(m.cfg.Network.Tables(node)) +
 			", and no known node has an address in both",
 		Fix: "choose another table with --tables, or give a node an address in both tables",
 	}

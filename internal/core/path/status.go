@@ -59,7 +59,7 @@ func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duratio
 	rank := a.classes[class].Rank(taken)
 	all := a.Status(now)
 	if !slices.ContainsFunc(all, func(t TableStatus) bool { return t.State != "failed" }) {
-		s.Why = "no table is healthy; this one is tried next"
+		s.Why = "no table is healthy; this table is tried next"
 		return s
 	}
 	if lanes := a.Lanes(class, a.classes.alike(class, taken), now); len(lanes) > 1 {
@@ -79,7 +79,7 @@ func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duratio
 			s.Why = fmt.Sprintf("moving to table %d", t.Table)
 			return s
 		case other == rank && first:
-			s.Why = fmt.Sprintf("table %d was not healthy when its channels were opened", t.Table)
+			s.Why = fmt.Sprintf("table %d was not healthy when the channels of this class were opened", t.Table)
 			return s
 		case rank < len(a.classes[class]):
 			s.Why = "preferred table of the class"

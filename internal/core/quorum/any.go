@@ -54,7 +54,7 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	case a.Err != nil:
 		y.fail(g, &a, a.Err)
 	case !ok:
-		y.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: unexpected %T", g, a.Msg))
+		y.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T)", g, a.Msg))
 	default:
 		y.answer = a
 		y.finish(nil)
@@ -65,9 +65,9 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 		y.askNext(now)
 	case y.open > 0:
 	case y.lack == len(y.cfg.Plan.Groups):
-		y.finish(foci.Errorf(foci.NotFound, "no group has it"))
+		y.finish(foci.Errorf(foci.NotFound, "no group has the requested record"))
 	default:
-		y.finish(y.explain(foci.NoQuorum, "no group could serve it", "see foci nodes for what is down"))
+		y.finish(y.explain(foci.NoQuorum, "no group could serve the requested record", "run foci nodes to see which nodes are down"))
 	}
 	return y.output()
 }
@@ -87,7 +87,7 @@ func (y *Any) Wake(now time.Duration) Out {
 	switch {
 	case y.done || y.awaiting != 0 && !y.expired(now):
 	case y.expired(now):
-		y.finish(y.explain(foci.NoQuorum, "no group could serve it in time", "see foci nodes for what is down"))
+		y.finish(y.explain(foci.NoQuorum, "no group could serve the requested record before the deadline", "run foci nodes to see which nodes are down"))
 	case now >= y.hedge && y.asked < len(y.cfg.Plan.Groups):
 		y.askNext(now)
 	}

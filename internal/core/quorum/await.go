@@ -61,13 +61,13 @@ func (w *Await) Answer(_ time.Duration, request RequestID, a Answer) Out {
 		}
 	default:
 		if a.Err == nil {
-			a.Err = foci.Errorf(foci.Protocol, "group %d: unexpected %T", g, a.Msg)
+			a.Err = foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T)", g, a.Msg)
 		}
 		w.fail(g, &a, a.Err)
 		if w.asked < len(w.cfg.Plan.Groups) {
 			w.askNext()
 		} else {
-			w.finish(w.explain(foci.NoQuorum, "too few groups are available to report changes", "see foci nodes for what is down"))
+			w.finish(w.explain(foci.NoQuorum, "too few groups are available to report changes", "run foci nodes to see which nodes are down"))
 		}
 	}
 	return w.output()

@@ -49,7 +49,7 @@ func (p *Presence) decide() {
 	for i := range q.states {
 		newest := q.states[i].reply.ReplicaState.Newest
 		if p.version.Less(newest) { // Only the record that frees a chunk is newer than the chunk.
-			p.finish(foci.Errorf(foci.Gone, "its content has been freed"))
+			p.finish(foci.Errorf(foci.Gone, "the chunk has been freed"))
 			return
 		}
 		found = found || newest == p.version
@@ -58,7 +58,7 @@ func (p *Presence) decide() {
 	case found:
 		p.finish(nil)
 	case len(q.states) == len(q.order):
-		p.finish(foci.Errorf(foci.Gone, "its content is not in this cluster"))
+		p.finish(foci.Errorf(foci.Gone, "the chunk is not stored in this cluster"))
 	case q.asked == len(q.order) && q.open == 0:
 		p.finish(p.undecided())
 	default:
@@ -69,7 +69,7 @@ func (p *Presence) decide() {
 }
 
 func (p *Presence) undecided() error {
-	return p.explain(foci.NoQuorum, "the groups that responded do not have its content", "see foci nodes for what is down")
+	return p.explain(foci.NoQuorum, "the groups that responded do not have the chunk", "run foci nodes to see which nodes are down")
 }
 
 // Wake must be called at the time in Out.Wake.

@@ -272,7 +272,7 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 		}
 		return nil
 	case e.storing || !isFetch || fetched.Epoch != o.cfg.Plan.Epoch:
-		return foci.Errorf(foci.Protocol, "group %d: unexpected %T, or its epoch is not %d", g, a.Msg, o.cfg.Plan.Epoch)
+		return foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T) or is not for layout epoch %d", g, a.Msg, o.cfg.Plan.Epoch)
 	case e.page:
 		return r.takePage(e.responder, fetched)
 	}
@@ -288,12 +288,12 @@ func (r *reconcile) takePage(i int, m *wire.FetchReply) error {
 	for k := range m.Entries {
 		e := &m.Entries[k]
 		if e.Version.Less(last) || k > 0 && e.Version == last || r.to.Less(e.Version) {
-			return foci.Errorf(foci.Protocol, "group %d: log out of order at %v", v.group, e.Version)
+			return foci.Errorf(foci.Protocol, "group %d: the replica returned log entries out of order at version %v", v.group, e.Version)
 		}
 		last = e.Version
 	}
 	if m.More && len(m.Entries) == 0 {
-		return foci.Errorf(foci.Protocol, "group %d: a page of its log is empty", v.group)
+		return foci.Errorf(foci.Protocol, "group %d: the replica returned an empty log page that is not the last page", v.group)
 	}
 	v.page, v.more = m.Entries, m.More
 	v.next = last.Next()

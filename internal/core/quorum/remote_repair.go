@@ -36,7 +36,7 @@ func (r *Read) answerRemoteRepair(now time.Duration, g foci.Group, a *Answer) {
 		r.fail(g, a, a.Err)
 		r.restart(now, []foci.Group{r.remoteRepair.missed, g})
 	case !ok || m.Epoch != r.cfg.Plan.Epoch:
-		r.fail(g, a, foci.Errorf(foci.Protocol, "unexpected %T, or its epoch is not %d", a.Msg, r.cfg.Plan.Epoch))
+		r.fail(g, a, foci.Errorf(foci.Protocol, "the response has an unexpected type (%T) or is not for layout epoch %d", a.Msg, r.cfg.Plan.Epoch))
 		r.restart(now, []foci.Group{g})
 	case mutant.On(mutant.BroughtUnasked):
 		r.resolve()

@@ -107,7 +107,7 @@ func (o *op) replan(p Plan) bool {
 // finish sets the operation's result. Later calls have no effect.
 func (o *op) finish(err error) {
 	if !o.done {
-		invariant.Check(o.phase > 0 || err != nil, "an operation that asked nothing cannot succeed")
+		invariant.Check(o.phase > 0 || err != nil, "an operation that sent no request cannot succeed")
 		o.done, o.err, o.out.Done = true, err, true
 		o.out.Wake = 0
 	}
@@ -130,7 +130,7 @@ func (o *op) wakeAt(t time.Duration) {
 
 // take returns and clears the pending Out. Its Asks are valid until the next event.
 func (o *op) take() Out {
-	invariant.Check(o.done || o.out.Wake != 0, "an operation that is not over has a time at which it ends")
+	invariant.Check(o.done || o.out.Wake != 0, "an unfinished operation has a wake time")
 	out := o.out
 	o.out = Out{Wake: out.Wake}
 	return out

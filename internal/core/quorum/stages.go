@@ -30,7 +30,7 @@ func (s *Stages) Begin(now time.Duration, m Machine, next func(time.Duration) Ou
 func (s *Stages) pass(now time.Duration, out Out) Out {
 	for i := range out.Asks {
 		out.Asks[i].RequestID += s.first
-		invariant.Check(int(out.Asks[i].RequestID) == len(s.ended), "the legs of a stage are numbered in order")
+		invariant.Check(int(out.Asks[i].RequestID) == len(s.ended), "the requests of a stage are numbered in order")
 		s.ended = append(s.ended, false)
 	}
 	s.wake = out.Wake

@@ -129,13 +129,13 @@ func (s *Survey) add(g foci.Group, a *Answer) error {
 	case a.Err != nil:
 		return a.Err
 	case !ok || m.Epoch != s.cfg.Plan.Epoch:
-		return foci.Errorf(foci.Protocol, "group %d: unexpected %T, or its epoch is not %d", g, a.Msg, s.cfg.Plan.Epoch)
+		return foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T) or is not for layout epoch %d", g, a.Msg, s.cfg.Plan.Epoch)
 	case m.More && len(m.Entries) == 0:
-		return foci.Errorf(foci.Protocol, "group %d: a page of its log is empty", g)
+		return foci.Errorf(foci.Protocol, "group %d: the replica returned an empty log page that is not the last page", g)
 	}
 	for i := range m.Entries {
 		if v := m.Entries[i].Version; v.Less(s.from) || i > 0 && !m.Entries[i-1].Version.Less(v) {
-			return foci.Errorf(foci.Protocol, "group %d: log out of order at %v", g, v)
+			return foci.Errorf(foci.Protocol, "group %d: the replica returned log entries out of order at version %v", g, v)
 		}
 	}
 	f := first{group: g}

@@ -24,7 +24,7 @@ func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 		case int(e.Bytes) > len(rest) || e.Bytes > e.Length-offset:
 			return foci.Errorf(foci.Protocol, "version %v: the entry announces %d of %d bytes from offset %d, but %d were received", e.Version, e.Bytes, e.Length, offset, len(rest))
 		case !e.Manifest && e.Size != uint64(e.Length):
-			return foci.Errorf(foci.Corrupt, "version %v: its size %d differs from its length %d", e.Version, e.Size, e.Length)
+			return foci.Errorf(foci.Corrupt, "version %v: the content size %d differs from the payload length %d", e.Version, e.Size, e.Length)
 		case i == 0 && e.Bytes < min(f.MaxBytes, e.Length-offset):
 			return foci.Errorf(foci.Protocol, "version %v: %d bytes received, want %d", e.Version, e.Bytes, min(f.MaxBytes, e.Length-offset))
 		case i > 0 && !m.Entries[i-1].Version.Less(e.Version), e.Version.Less(f.From), !f.To.IsZero() && f.To.Less(e.Version):
@@ -37,7 +37,7 @@ func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 		}
 	}
 	if len(rest) > 0 {
-		return foci.Errorf(foci.Protocol, "%d bytes received that belong to no entry", len(rest))
+		return foci.Errorf(foci.Protocol, "the response has %d extra bytes after its last entry", len(rest))
 	}
 	return nil
 }

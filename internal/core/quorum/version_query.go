@@ -102,7 +102,7 @@ func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer)
 	case !ok || reply.Epoch != o.cfg.Plan.Epoch:
 		o.fail(g, a, foci.Errorf(foci.Protocol, "group %d: the response is not a replica state of epoch %d", g, o.cfg.Plan.Epoch))
 	default:
-		invariant.Check(!q.counted(g), "group %d votes once in a phase", g)
+		invariant.Check(!q.counted(g), "group %d responds once in a phase", g)
 		q.states = append(q.states, state{group: g, reply: *reply, body: a.Body})
 		return len(q.states) >= o.cfg.needs(), nil
 	}
@@ -189,5 +189,5 @@ func (q *versionQuery) clocks() []int64 {
 }
 
 func (o *op) noQuorum(got int) error {
-	return o.explain(foci.NoQuorum, quorumText(got, o.cfg.needs(), len(o.cfg.Plan.Groups)), "see foci nodes for what is down")
+	return o.explain(foci.NoQuorum, quorumText(got, o.cfg.needs(), len(o.cfg.Plan.Groups)), "run foci nodes to see which nodes are down")
 }

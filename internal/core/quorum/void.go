@@ -131,7 +131,7 @@ func (v *Void) decide(now time.Duration) (out Out) {
 	found, _ := v.read.Result()
 	if state := v.history.ReplicaState(foci.Version{Time: foci.MaxTime}); !state.Same(&found.ReplicaState) {
 		if v.tries++; v.tries == maxVoidTries {
-			return v.finish(&foci.Error{Kind: foci.Busy, Msg: "the object changes faster than it can be read", Fix: "try again", RetryAfter: 50 * time.Millisecond})
+			return v.finish(&foci.Error{Kind: foci.Busy, Msg: "the object kept changing while its history was being read", Fix: "try again", RetryAfter: 50 * time.Millisecond})
 		}
 		return v.Start(now)
 	}

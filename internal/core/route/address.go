@@ -79,15 +79,15 @@ func (a *Address) UnmarshalText(t []byte) (err error) {
 func ParseAddress(s string) (Address, error) {
 	refuse := parseError("address", s, "host:port:family-table, like 10.0.0.17:1025:2-0")
 	if len(s) > MaxAddressText {
-		return Address{}, refuse("%d bytes long, at most %d", len(s), MaxAddressText)
+		return Address{}, refuse("the text has %d bytes, but the limit is %d", len(s), MaxAddressText)
 	}
 	host, port, rest, ok := splitHostPort(s)
 	if !ok {
-		return Address{}, refuse("a part is missing")
+		return Address{}, refuse("the host, port or family is missing")
 	}
 	family, table, ok := strings.Cut(rest, "-")
 	if !ok {
-		return Address{}, refuse("the table is missing")
+		return Address{}, refuse("the route table number is missing")
 	}
 	a := Address{}
 	var err error
@@ -144,14 +144,14 @@ func ParseBind(addr, listen string) (Bind, error) {
 	refuse := parseError("listen", listen, "IP:port, like 0.0.0.0:11025")
 	host, port, rest, ok := splitHostPort(listen + ":")
 	if !ok || rest != "" {
-		return Bind{}, refuse("wrong number of parts")
+		return Bind{}, refuse("the text is not an IP address followed by a port")
 	}
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
 		return Bind{}, refuse("host %q is not an IP", foci.Clip(host))
 	}
 	if ip.Is4() != (a.Family == IPv4) || ip.Is4In6() {
-		return Bind{}, refuse("not of family %d, which the advertised address uses", a.Family)
+		return Bind{}, refuse("the IP address is not of family %d, which the advertised address uses", a.Family)
 	}
 	p, err := parsePort(port, 0)
 	if err != nil {

@@ -45,11 +45,11 @@ func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Change
 		if err != nil {
 			c.NRefused++
 			if len(c.Refused) < MaxRefused {
-				c.Refused = append(c.Refused, &foci.Error{Kind: foci.KindOf(err), Where: "route of node " + e.Node.Short(), Msg: "refused", Err: err})
+				c.Refused = append(c.Refused, &foci.Error{Kind: foci.KindOf(err), Where: "route of node " + e.Node.Short(), Msg: "the entry was refused", Err: err})
 			}
 			continue
 		}
-		invariant.Check(e.Node != r.self.Node && inBounds(e.Version(), now), "an entry that is taken is another node's, and in bounds")
+		invariant.Check(e.Node != r.self.Node && inBounds(e.Version(), now), "a merged entry belongs to another node and its version is in bounds")
 		n := &node{entry: *e, addrs: addrs, from: from}
 		n.entry.Addrs, n.entry.Proof = slices.Clone(e.Addrs), cloneProof(e.Proof)
 		r.put(n)
@@ -71,7 +71,7 @@ func (r *Routes) isNewer(v wire.RouteVersion, now int64) bool {
 func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 	switch {
 	case e.Node.IsZero():
-		return nil, foci.Errorf(foci.Invalid, "the node has no id")
+		return nil, foci.Errorf(foci.Invalid, "the route entry has no node ID")
 	case e.Role == foci.RoleTransport || e.Role >= foci.NumRoles:
 		return nil, foci.Errorf(foci.Invalid, "a node of role %v has no route", e.Role)
 	case !inBounds(e.Version(), now):
@@ -122,7 +122,7 @@ func (r *Routes) contest(n *node, now int64, c *Changes) {
 	for _, a := range n.addrs {
 		if slices.Contains(me.addrs, a) {
 			c.Self = c.Self || r.raise(r.self.Version(), me.addrs, now)
-			c.Impostor = "node " + n.entry.Node.Short() + " claims our address " + a.String()
+			c.Impostor = "node " + n.entry.Node.Short() + " claims this node's address " + a.String()
 			return
 		}
 	}

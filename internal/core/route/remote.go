@@ -46,7 +46,7 @@ const DefaultPort = 1025
 func ParseRemote(s string) (Remote, error) {
 	refuse := parseError("remote", s, "host, host:port or host:port:family, like 10.0.0.17:1025, or srv:name")
 	if len(s) > MaxAddressText {
-		return Remote{}, refuse("%d bytes long, at most %d", len(s), MaxAddressText)
+		return Remote{}, refuse("the text has %d bytes, but the limit is %d", len(s), MaxAddressText)
 	}
 	// A host may be named "srv", so the prefix denotes a service only if no port follows.
 	if name, ok := strings.CutPrefix(s, servicePrefix); ok && !strings.Contains(name, ":") {

@@ -104,7 +104,7 @@ func (s *Seeds) Hopeless() error {
 	case otherProtocol == len(s.all) && !mutant.On(mutant.ProtocolAsUnreachable): // each error lists the supported versions
 		return &foci.Error{Kind: foci.Protocol, Msg: "no node supports a protocol version of this process", Err: all}
 	case denied > 0: // each error has its own remedy
-		return &foci.Error{Kind: foci.Denied, Msg: "every node refuses this process", Err: all}
+		return &foci.Error{Kind: foci.Denied, Msg: "no node accepted this process", Err: all}
 	}
 	return &foci.Error{Kind: foci.Unreachable, Msg: "no node is reachable", Err: all, Fix: "name other nodes with --remote"}
 }

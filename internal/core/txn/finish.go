@@ -11,7 +11,7 @@ import (
 
 // finish ends a request and emits its only Finish effect.
 func (m *Machine) finish(out []Effect, p *pending, o Outcome) []Effect {
-	invariant.Check(m.find(p.id) == p, "a leg finishes once, and is pending until then")
+	invariant.Check(m.find(p.id) == p, "a request finishes once, and is pending until then")
 	o.Peer = m.peers[p.peer].id
 	o.Attempts = int(p.attempt)
 	o.Took = m.now - p.submitted
@@ -58,7 +58,7 @@ func (m *Machine) explain(p *pending, kind foci.Kind) (msg, fix string) {
 	case foci.Stalled:
 		return fmt.Sprintf("no answer in %v", took), "run foci mesh to check the node's links"
 	case foci.OutcomeUnknown:
-		return fmt.Sprintf("ended after %v without an answer: the request may have been applied, or may still be applied", took), "retry it, or read the object to check"
+		return fmt.Sprintf("no response after %v: the request may have been applied, or may still be applied", took), "retry the request, or read the object to check"
 	case foci.Unreachable:
 		return fmt.Sprintf("no channel to the node for %v", took), "check that the node is up, and run foci mesh"
 	case foci.NoRoute:
@@ -66,7 +66,7 @@ func (m *Machine) explain(p *pending, kind foci.Kind) (msg, fix string) {
 	case foci.Busy:
 		return fmt.Sprintf("the node stayed too busy for %v", took), "try again later"
 	}
-	return fmt.Sprintf("ended after %v", took), ""
+	return fmt.Sprintf("the request ended after %v", took), ""
 }
 
 // expire ends a request whose deadline has passed.
@@ -91,7 +91,7 @@ func (m *Machine) expire(out []Effect, p *pending) []Effect {
 // abandon ends a request whose caller no longer waits.
 func (m *Machine) abandon(out []Effect, p *pending, kind foci.Kind, why string) []Effect {
 	if p.mayApply() {
-		return m.fail(out, p, foci.OutcomeUnknown, foci.Errorf(foci.OutcomeUnknown, "%s before the answer arrived: it may have been applied, or may still be applied", why))
+		return m.fail(out, p, foci.OutcomeUnknown, foci.Errorf(foci.OutcomeUnknown, "%s before the response arrived: the request may have been applied, or may still be applied", why))
 	}
 	return m.fail(out, p, kind, foci.Errorf(kind, "%s", why))
 }

@@ -88,7 +88,7 @@ func (m *Machine) admit(request *ReplicaRequest) error {
 	case m.count >= m.cfg.MaxRequests:
 		return &foci.Error{Kind: foci.Busy, Msg: "too many requests are pending", Fix: "try again later", RetryAfter: firstBackoff}
 	case !request.Reread && int64(request.Size) > m.cfg.MaxBytes-m.bytes:
-		return &foci.Error{Kind: foci.Busy, Msg: "too many bytes are pending", Fix: "try again later", RetryAfter: firstBackoff}
+		return &foci.Error{Kind: foci.Busy, Msg: "the pending requests hold too many payload bytes", Fix: "try again later", RetryAfter: firstBackoff}
 	}
 	return nil
 }
@@ -152,8 +152,8 @@ func (m *Machine) free(p *pending) {
 	m.vacant = append(m.vacant, at)
 	m.count--
 	m.bytes -= p.held()
-	invariant.Check(m.count == len(m.timers), "each of %d pending legs has a timer; there are %d", m.count, len(m.timers))
-	invariant.Check(m.bytes >= 0 && (m.count > 0 || m.bytes == 0), "%d legs hold %d bytes", m.count, m.bytes)
+	invariant.Check(m.count == len(m.timers), "each of %d pending requests has a timer; there are %d", m.count, len(m.timers))
+	invariant.Check(m.bytes >= 0 && (m.count > 0 || m.bytes == 0), "%d requests hold %d bytes", m.count, m.bytes)
 	if len(m.spare) < maxSpare {
 		*p = pending{}
 		m.spare = append(m.spare, p)

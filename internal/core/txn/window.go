@@ -62,7 +62,7 @@ func (m *Machine) keepsWindowSpace(p *pending) bool {
 // enterWindow reports whether a request may be sent now. If not, the request is queued, and only
 // its deadline timer runs.
 func (m *Machine) enterWindow(p *pending) bool {
-	invariant.Check(p.window != awaitsWindow, "a leg is not routed while it is queued")
+	invariant.Check(p.window != awaitsWindow, "a request is not routed while it is queued")
 	if p.size <= longPayload || p.window == inWindow || mutant.On(mutant.NoSendWindow) {
 		return true
 	}

@@ -33,5 +33,5 @@ func NeedOf(m codec.Message) Need {
 	if r := MethodOf(m).Row(); r != nil && r.Who == Anyone {
 		return Need{Anyone: true}
 	}
-	return Need{Op: rights.Admin, Verb: "ask this"}
+	return Need{Op: rights.Admin, Verb: "make this request"}
 }

@@ -33,7 +33,7 @@ func (a *Ask) needs() Need {
 	case a.What == AskNode:
 		return Need{Anyone: true}
 	case strings.HasPrefix(a.What, Do):
-		return Need{Op: rights.Admin, Verb: "start tasks of nodes"}
+		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	}
 	return Need{Op: rights.Read, Verb: "see other clients' activity"}
 }
