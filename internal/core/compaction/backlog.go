@@ -1,10 +1,11 @@
 package compaction
 
 // Backlog decides when compaction must run at its full rate instead of yielding to regular writes.
-// That is the case while the amount of garbage exceeds both a threshold and its own lowest level
-// since it crossed the threshold. New garbage is thus removed as fast as it appears, and old
-// garbage in the background. One segment's worth of old garbage is also removed at the full rate,
-// because otherwise the backlog would grow with every restart.
+// Below a threshold of garbage, compaction always yields. Above the threshold, Backlog tracks the
+// lowest amount of garbage so far, and demands the full rate whenever the garbage grows past that
+// amount. New garbage is thus removed as fast as it appears, while old garbage is removed in the
+// background. The tracked amount starts one segment below the current garbage, because otherwise
+// the backlog would grow with every restart.
 type Backlog struct {
 	lowest        uint64 // lowest garbage level in bytes since crossing the threshold
 	overThreshold bool

@@ -91,8 +91,8 @@ func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
 
 // Examined reports whether a segment is worth compacting and the disk has room for the copy. If
 // Examined returns false, the segment is skipped for a while. The keepBytes argument is the number
-// of bytes to copy, including history. The blockedBytes argument is how many of those bytes could
-// be dropped if an older segment were gone.
+// of bytes to copy, including history. The blockedBytes argument is how many of those bytes are
+// kept only because an older segment still exists.
 func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes uint64, space Space) bool {
 	worth := c.enough(s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space.Tight)
 	if worth && keepBytes <= space.Free {

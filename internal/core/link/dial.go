@@ -9,10 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Backoff returns the delay after a number of consecutive failures. The delay is 0 if there were
-// none. Otherwise the delay lies between the minDelay argument and a ceiling that doubles with each
-// failure, up to the maxDelay argument. The argument r is a random number in 0..1 that selects the
-// delay.
+// Backoff returns the delay after a number of consecutive failures. The delay is 0 if there were no
+// failures. Otherwise the delay lies between minDelay and a ceiling that doubles with each failure,
+// up to maxDelay. The argument r is a random number in 0..1 that selects the delay.
 func Backoff(failures int, minDelay, maxDelay time.Duration, r float64) time.Duration {
 	if failures <= 0 {
 		return 0

@@ -21,8 +21,8 @@ type Pulse struct {
 
 // Beat checks the liveness of all channels. The caller calls it at a fixed interval. If a pinged
 // peer sends nothing on any channel, all channels are closed and the peer becomes suspect. A single
-// silent channel is closed on its own. If that is a ping channel, the other channels in its route
-// table that have been silent for as long are closed too.
+// silent channel is closed on its own. When a ping channel is closed in this way, the other
+// channels in its route table are closed too if they have been silent for equally long.
 func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect {
 	if m.removed {
 		return out
@@ -105,8 +105,8 @@ func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 
 // silent reports whether a channel or peer counts as dead. The silentBeats argument is the number of beats
 // without a received byte, and the unansweredBeats argument is how many of those beats had a ping outstanding.
-// The limit for the second count is a third lower than for the first, because that much time may
-// pass between the last byte and the first ping.
+// The limit for unansweredBeats is a third lower than the limit for silentBeats, because that much
+// time may pass between the last byte and the first ping.
 func (m *Machine) silent(silentBeats, unansweredBeats int) bool {
 	return silentBeats >= m.t.Quiet && unansweredBeats >= m.t.Quiet-m.t.Quiet/3
 }

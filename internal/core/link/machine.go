@@ -132,7 +132,7 @@ type Machine struct {
 	failures        int           // failed dials in a row
 	lastErr         error         // lastErr is the error of the last lost channel or failed dial.
 	silentBeats     int           // beats since a byte was last received from the peer
-	unansweredBeats int           // how many of those beats had a ping outstanding
+	unansweredBeats int           // how many of silentBeats had a ping outstanding
 	beatAt          time.Duration // time of the last beat
 	inbound         int           // channels that the peer has opened to this process
 	member          bool          // the peer is a member, so its ping and state channels are kept open

@@ -24,8 +24,8 @@ func (m *Machine) Submit(out []Effect, now time.Duration, r Request) (_ []Effect
 }
 
 // Move finds a new channel for a request whose channel was lost before the response arrived. The
-// parameter incarnation is the peer's incarnation on the lost channel. Call Move after Lost. The results
-// mean the same as for Submit. The caller increments r.Moves when it sends the request.
+// incarnation argument is the peer's incarnation on the lost channel. Call Move after Lost. The
+// results mean the same as for Submit. The caller increments r.Moves when it sends the request.
 func (m *Machine) Move(out []Effect, now time.Duration, r Request, incarnation foci.Incarnation, why error) (_ []Effect, waits bool, err error) {
 	lost := &foci.Error{
 		Kind: foci.Unreachable, Where: "node " + m.cfg.Node.Short(), Msg: "the channel was lost", Err: why,

@@ -13,11 +13,12 @@
 // quorum and the page's quorum share a group.
 //
 // With a delimiter, a backend returns one key for each common prefix: the first key that it does
-// not know to be removed, called the witness. A witness alone does not prove that the prefix
-// exists. Another backend may have a newer record that removes the witness, and the first backend
-// may have skipped live keys after the witness. A Walk therefore returns a prefix only after a
-// quorum has confirmed a witness, by equal replica states or by a read. If all witnesses turn out
-// to be removed, the Walk lists the keys under the prefix, starting at the first witness.
+// not know to be removed, called the representative (the protocol reference calls it the witness).
+// A representative alone does not prove that the prefix exists. Another backend may have a newer
+// record that removes the representative, and the first backend may have skipped live keys after
+// the representative. A Walk therefore returns a prefix only after a quorum has confirmed a
+// representative, by equal replica states or by a read. If all representatives turn out to be
+// removed, the Walk lists the keys under the prefix, starting at the first representative.
 //
 // The package has no goroutines or locks.
 package listing

@@ -62,9 +62,9 @@ type level struct {
 	startKey          string  // startKey holds the key after which the next page starts.
 	last              bool    // there is no next page
 	queue             []entry // entries of the page that are still to be processed
-	// resumeKey is the earliest witness (see the package comment) of the current common prefix that turned
-	// out to be removed and whose backend skipped the keys after it. The field is empty if there is no
-	// such witness.
+	// resumeKey is where the search for a live key under the current common prefix starts, or is empty
+	// if no search is needed. It is set to the first removed key after which a backend skipped the
+	// rest of the prefix.
 	resumeKey string
 }
 
@@ -207,8 +207,9 @@ func (w *Walk) show(it Item) {
 	w.count++
 }
 
-// search continues after a witness that turned out to be removed. If that was the prefix's last
-// witness and a backend skipped keys, search starts listing the keys under the prefix.
+// search handles a key that a backend returned to represent a common prefix, but that turned out to
+// be removed. If the page has no other key for the prefix and a backend skipped keys, search starts
+// listing the keys under the prefix to find a live key.
 func (w *Walk) search(l *level, e *entry) {
 	if e.skips && l.resumeKey == "" {
 		l.resumeKey = e.Key

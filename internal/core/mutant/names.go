@@ -108,10 +108,11 @@ const (
 	HistoryInDigest Name = "history-in-digest"
 	// PagesUnbounded lets merged pages extend past the end of the shortest page.
 	PagesUnbounded Name = "pages-unbounded"
-	// WitnessUnread lists a common prefix although the groups disagree on its witness, the object
+	// WitnessUnread lists a common prefix although the groups disagree on the object
 	// that proves that the prefix exists.
 	WitnessUnread Name = "witness-unread"
-	// WitnessOnly skips searching a common prefix after its witnesses are removed.
+	// WitnessOnly skips searching a common prefix after the keys that represent it turn out to be
+	// removed.
 	WitnessOnly Name = "witness-only"
 	// TagUnchecked lists a tag that describes different content than the replica state does.
 	TagUnchecked Name = "tag-unchecked"

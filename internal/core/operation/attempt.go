@@ -18,7 +18,7 @@ type Attempt struct {
 	Number uint32 // counts from 1
 	Peer   foci.NodeID
 	Relay  foci.NodeID // zero: the path is direct
-	Avoid  txn.Channel // a channel to avoid if the class has another channel; 0 = none
+	Avoid  txn.Channel // the channel of the previous attempt, to avoid if the class has another; 0 = none
 	Method wire.Method
 	Msg    codec.Message
 	Body   []byte

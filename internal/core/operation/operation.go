@@ -41,7 +41,7 @@ type Operation struct {
 	arrives        bool          // part of a response has arrived since the quorum machine was last woken
 	wake           time.Duration // time of the next wake; 0 = none
 	quorumWake     time.Duration // quorumWake is when the quorum machine wants to be woken; 0 = never
-	acks           int           // acks counts the replicas that have acknowledged the long payload that was sent last
+	acks           int           // acks counts the replicas that have acknowledged the most recently sent long payload.
 	lingerUntil    time.Duration // lingerUntil is the latest time until which requests that make progress may continue. It is set when the result is returned.
 	heapIndex      int           // index in the wakes heap, or -1 if the operation is not in it
 }

@@ -77,16 +77,18 @@ func (w *watch) woken(now time.Duration) []*Attempt {
 	return w.due
 }
 
-// queueStalls limits, in stall times, how long other traffic on the channel keeps an idle
-// attempt alive. The limit is needed because the peer may never serve that attempt.
+// queueStalls limits, in stall times, how long an attempt that transfers nothing counts as making
+// progress because the attempts ahead of it on the channel do. The limit is needed because the peer
+// may never serve the waiting attempt.
 const queueStalls = 8
 
 // Progress records transferred bytes. The ownBytes argument counts the attempt's request and response
 // bodies. The aheadBytes argument counts the bytes of the attempts ahead of this attempt on its
 // channel, and is 0 if this attempt is not queued.
 //
-// Growth of the first count shows that the attempt is alive. Growth of the second count shows this
-// only for a limited time, and never for a version query, whose response is usually small.
+// If ownBytes has grown, the attempt is making progress. If only aheadBytes has grown, the attempt
+// counts as making progress for a limited time. A version query never gets that allowance, because
+// its response is usually small.
 func (m *Machine) Progress(now time.Duration, a *Attempt, ownBytes, aheadBytes int64) {
 	stall := cmp.Or(a.Op.Stall, m.cfg.Txn.Stall)
 	if ownBytes != a.moved {

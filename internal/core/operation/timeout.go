@@ -8,9 +8,9 @@ import (
 )
 
 // ProgressTimeout ends an operation that stores a long payload when too few of its replicas make
-// progress. It starts over whenever Need replicas have each acknowledged the payload or made
-// progress, as [txn.Machine.LastProgress] defines it. A slow or queued write therefore does not
-// time out. A write that lacks a quorum times out even if the remaining replicas make progress.
+// progress. The timeout restarts whenever at least Need replicas have either acknowledged the
+// payload or made progress (see [txn.Machine.LastProgress]). A slow or queued write therefore does
+// not time out. A write that lacks a quorum times out even if the remaining replicas make progress.
 //
 // The zero value is no timeout.
 type ProgressTimeout struct {

@@ -13,7 +13,7 @@ import (
 // fastest, so that the table gets requests and is measured again.
 const rateSpan = 10 * time.Second
 
-// rate is a table's throughput while busy, in bytes per second. It is the maximum of the recent
+// rate is a route table's throughput while busy, in bytes per second. It is the maximum of the recent
 // samples, because a low sample may only mean that requests finished or waited for a disk.
 type rate struct {
 	now, before float64       // the highest sample in the current window and in the previous window
@@ -38,15 +38,15 @@ func (r *rate) at(now time.Duration) float64 {
 	return max(r.now, r.before)
 }
 
-// Carried records how many bytes a table transferred, in both directions, while large requests were
-// in flight. The parameter interval is the length of the measured interval.
+// Carried records how many bytes a route table transferred, in both directions, while large
+// requests were in flight. The interval argument is the length of the measurement.
 func (a *Addresses) Carried(id foci.Table, bytes int64, interval, now time.Duration) {
 	if t := a.table(id); t != nil && interval > 0 {
 		t.rate.add(float64(bytes)/interval.Seconds(), now)
 	}
 }
 
-// Lane is one of the tables that a class uses together.
+// Lane is one of the route tables that a class uses together.
 type Lane struct {
 	Table foci.Table
 	Rate  float64 // bytes per second; 0: unknown
@@ -127,7 +127,7 @@ func (a *Addresses) assignTable(class foci.Class, n int, best *address, now time
 	return healthyOnes[n%len(healthyOnes)]
 }
 
-// healthyIn returns the first healthy address in a table, or nil if there is none.
+// healthyIn returns the first healthy address in a route table, or nil if there is none.
 func (a *Addresses) healthyIn(id foci.Table, now time.Duration, eligible func(*table) bool) *address {
 	t := a.table(id)
 	if t == nil || !eligible(t) {

@@ -46,14 +46,14 @@ func (a *Addresses) Status(now time.Duration) []TableStatus {
 	return all
 }
 
-// ClassStatus describes which table a class currently uses, and why.
+// ClassStatus describes which route table a class currently uses, and why.
 type ClassStatus struct {
 	Class foci.Class `json:"class"`
 	Table foci.Table `json:"table"`
 	Why   string     `json:"why"`
 }
 
-// Explain returns the reason why a class uses a table.
+// Explain returns the reason why a class uses a route table.
 func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duration) ClassStatus {
 	s := ClassStatus{Class: class, Table: taken, Why: "the only table that both ends share"}
 	rank := a.classes[class].Rank(taken)
@@ -105,7 +105,7 @@ func lanesText(lanes []Lane) string {
 	return b.String()
 }
 
-// RTT returns the smoothed ping round-trip time in a table, or 0 if it is unknown.
+// RTT returns the smoothed ping round-trip time in a route table, or 0 if it is unknown.
 func (a *Addresses) RTT(id foci.Table) time.Duration {
 	if t := a.table(id); t != nil {
 		return t.rtt

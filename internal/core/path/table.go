@@ -12,8 +12,8 @@ const (
 	// DefaultReturn is how long a path that has failed must be healthy before classes
 	// that prefer it return to it.
 	DefaultReturn = 10 * time.Second
-	// dialGrace is how long a table counts as healthy after dialling starts, so that other channels
-	// need not wait for its ping channel.
+	// dialGrace is how long a route table counts as healthy after dialling starts, so that other
+	// channels need not wait for its ping channel.
 	dialGrace = 100 * time.Millisecond
 	// maxLateFraction is the share of late pings at which a path counts as failed.
 	maxLateFraction = 0.5
@@ -22,8 +22,8 @@ const (
 	maxSlowFraction = 0.15
 )
 
-// table is the path to one peer in one route table. Its health is that of the table's ping channel,
-// so a broken path counts against that path and not against the peer.
+// table is the state of the path to one peer in one route table. The health of the path is measured
+// on the route table's own ping channel, so a broken path does not make the whole peer look down.
 type table struct {
 	id      foci.Table
 	present bool          // the peer has an address in this table
@@ -47,13 +47,13 @@ type Pings struct {
 	Slow int64 // Slow counts the pings whose response time indicates a retransmitted packet.
 }
 
-// Backoff counts the consecutive failed dials in one table.
+// Backoff counts the consecutive failed dials in one route table.
 type Backoff struct {
 	Failures int
 	RetryAt  time.Duration // earliest time of the next dial
 }
 
-// table returns the state of a table, or nil.
+// table returns the state of a route table, or nil.
 func (a *Addresses) table(id foci.Table) *table {
 	if i := a.place(id); i >= 0 {
 		return &a.tables[i]
@@ -61,12 +61,12 @@ func (a *Addresses) table(id foci.Table) *table {
 	return nil
 }
 
-// place returns the index of a table, or -1 if the table is unknown.
+// place returns the index of a route table, or -1 if the table is unknown.
 func (a *Addresses) place(id foci.Table) int {
 	return slices.IndexFunc(a.tables, func(t table) bool { return t.id == id })
 }
 
-// addTable marks a table as present. Indexes stay fixed, because ping channels refer to them.
+// addTable marks a route table as present. Indexes stay fixed, because ping channels refer to them.
 func (a *Addresses) addTable(id foci.Table) {
 	t := a.table(id)
 	if t == nil && len(a.tables) >= foci.MaxAddrs {
@@ -85,11 +85,11 @@ func (a *Addresses) addTable(id foci.Table) {
 	t.present = true
 }
 
-// Tables returns the number of tables, including those in which the peer has no address any
+// Tables returns the number of route tables, including those in which the peer has no address any
 // more.
 func (a *Addresses) Tables() int { return len(a.tables) }
 
-// Table returns the table at index i, and whether the peer has an address in it.
+// Table returns the route table at index i, and whether the peer has an address in it.
 func (a *Addresses) Table(i int) (id foci.Table, present bool) {
 	if i >= len(a.tables) {
 		return 0, false
@@ -97,10 +97,10 @@ func (a *Addresses) Table(i int) (id foci.Table, present bool) {
 	return a.tables[i].id, a.tables[i].present
 }
 
-// Place returns the index of a table, or 0 if the table is unknown.
+// Place returns the index of a route table, or 0 if the table is unknown.
 func (a *Addresses) Place(id foci.Table) int { return max(0, a.place(id)) }
 
-// Backoff returns a table's dial backoff, for the caller to update.
+// Backoff returns a route table's dial backoff, for the caller to update.
 func (a *Addresses) Backoff(id foci.Table) *Backoff {
 	if t := a.table(id); t != nil {
 		return &t.Backoff
@@ -108,14 +108,14 @@ func (a *Addresses) Backoff(id foci.Table) *Backoff {
 	return new(Backoff)
 }
 
-// Backoffs calls f for the backoff of each table.
+// Backoffs calls f for the backoff of each route table.
 func (a *Addresses) Backoffs(f func(*Backoff)) {
 	for i := range a.tables {
 		f(&a.tables[i].Backoff)
 	}
 }
 
-// Pinging records whether a ping channel of the table is open.
+// Pinging records whether a ping channel is open in the route table.
 func (a *Addresses) Pinging(id foci.Table, open bool, now time.Duration) {
 	t := a.table(id)
 	switch {
@@ -128,9 +128,9 @@ func (a *Addresses) Pinging(id foci.Table, open bool, now time.Duration) {
 	}
 }
 
-// Pinged records the ping statistics of one of a table's channels. The previous argument holds the
-// totals at the previous call, and p holds the current totals. The received argument reports whether
-// anything was received in between.
+// Pinged records the ping statistics of one of a route table's channels. The previous argument
+// holds the totals at the previous call, and p holds the current totals. The received argument
+// reports whether anything was received in between.
 func (a *Addresses) Pinged(id foci.Table, previous, p Pings, received bool, now time.Duration) {
 	t := a.table(id)
 	if t == nil {
@@ -154,9 +154,9 @@ func (a *Addresses) Pinged(id foci.Table, previous, p Pings, received bool, now 
 	}
 }
 
-// drops reports whether a table loses many packets while another table is much better. If all
-// tables look alike, the cause is a busy peer or process rather than the path. A failed table
-// must get below half the limit to recover.
+// drops reports whether a route table loses many packets while another route table loses far fewer.
+// If all route tables lose similar amounts, the cause is a busy peer or process rather than the
+// path. A failed route table recovers only when its loss falls below half the limit.
 func (a *Addresses) drops(t *table) bool {
 	limit := maxSlowFraction
 	if t.failed {
@@ -167,7 +167,7 @@ func (a *Addresses) drops(t *table) bool {
 	})
 }
 
-// Silent records that nothing is received over a table, and marks the table as failed.
+// Silent records that nothing is received over a route table, and marks that table as failed.
 func (a *Addresses) Silent(id foci.Table, now time.Duration) {
 	if t := a.table(id); t != nil {
 		t.up, t.since, t.failed, t.why = false, now, true, "pings were not answered"
@@ -186,15 +186,15 @@ func (a *Addresses) Renew(now time.Duration) {
 	}
 }
 
-// pingGrace is how long a table without a ping channel is still trusted. The channel may only have
-// been reset, and be redialled shortly.
+// pingGrace is how long a route table without a ping channel is still trusted. The channel may only
+// have been reset, and be redialled shortly.
 const pingGrace = time.Second
 
-// broken reports whether channels should leave a table.
+// broken reports whether channels should leave a route table.
 func (t *table) broken(now time.Duration) bool { return t.failed || !t.up && now-t.since >= pingGrace }
 
-// returned reports whether a table that failed has since been healthy for long enough to be used
-// again.
+// returned reports whether a route table that failed has since been healthy for long enough to be
+// used again.
 func (a *Addresses) returned(t *table, now time.Duration) bool {
 	return t.up && (now-t.since >= a.returnDelay || mutant.On(mutant.HastyReturn))
 }

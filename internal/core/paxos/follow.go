@@ -17,18 +17,18 @@ const maxAge = 5 * time.Second
 type Last struct {
 	// Promises describe what a quorum is known to hold below Ballot, or are nil.
 	Promises []quorum.Promise
-	Began    time.Duration // when the change was sent, or when a later, refused change was sent
+	Began    time.Duration // when the last change started, whether it was applied or refused
 	Lost     bool          // the change was refused, so other clients are changing the object too
 	// Ballot is a ballot that the next change may use. It is either the version immediately after
 	// the last change, or the ballot that a quorum promised to a change whose condition failed.
 	Ballot foci.Version
 }
 
-// Last returns the state for the caller's next change, once the machine is done. The version
-// immediately after this change belongs to the caller, because no version lies between the two and
-// other clients pick their versions at random. If the object accepts only compare-and-set
-// ([record.Op.IsStrict]) and nobody else changes it, the next change therefore needs no prepare
-// phase.
+// Last returns the state for the caller's next change, once the machine is done. The caller may use
+// the version immediately after this change as its next ballot: no version can lie between the two,
+// and other clients will not pick the same version, because they choose theirs at random. If the
+// object accepts only compare-and-set ([record.Op.IsStrict]) and nobody else changes it, the next
+// change therefore needs no prepare phase.
 func (p *Proposer) Last() Last { return p.last }
 
 // begin evaluates the change against the state that the caller's previous change left. There

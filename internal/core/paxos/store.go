@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// fold fetches the current content so that it can be stored as one record. The parameter appended is
-// an optional append to include. fold passes the content's records and the base's metadata to the
-// callback onFetched.
+// fold fetches the current content so that it can be stored as one record. The appended argument is
+// an optional append that must fit into the same record. fold passes the content's records and the
+// base's metadata to onFetched.
 func (p *Proposer) fold(now time.Duration, appended record.Entry, onFetched func(time.Duration, []record.Record, []byte) quorum.Out) quorum.Out {
 	var parts []record.Entry
 	for _, e := range p.union.entries {

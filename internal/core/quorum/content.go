@@ -33,8 +33,9 @@ const (
 	maxContentExtensions = 32
 )
 
-// expects reports whether the responses so far imply that the first group, which has not
-// responded yet, will send the content inline.
+// expects reports whether the read should wait for the first group to send the content inline. That
+// is the case if the first group has not responded yet, and the other responses describe a single
+// record that is large enough to wait for and small enough to be sent inline.
 func (r *Read) expects() bool {
 	q, v := &r.query, &r.query.states[0].reply.ReplicaState
 	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.order[0]) && !mutant.On(mutant.ArrivingIsLate)

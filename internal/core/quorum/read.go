@@ -289,7 +289,7 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestI
 	}
 }
 
-// wait restarts the timeout for the replicas in the quorum.
+// wait restarts the write-back timeout.
 func (r *Read) wait(now time.Duration) {
 	r.repairDeadline = now + max(repairTimeoutHedges*r.cfg.Hedge, minRepairTimeout)<<min(r.restarts, 6)
 }

@@ -195,8 +195,8 @@ func (r *reconcile) count(e *record.Entry) {
 //
 // However, the replica may have destroyed the record because of a tombstone that reached the
 // holder only after the holder responded. A record is destroyed only once its tombstone is on
-// every replica. Responses requested after the watermark was known therefore include the
-// tombstone, and copyTo fails until it has such responses.
+// every replica. So if the version query was sent after the replica's watermark was known, the
+// responses include the tombstone. Otherwise copyTo fails, and the read repeats the version query.
 //
 // History is copied only to a replica that has the base. Otherwise, if copying a tombstone
 // failed, a restore record below it would become content again.

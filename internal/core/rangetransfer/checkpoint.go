@@ -6,8 +6,8 @@ import (
 )
 
 // Checkpoint is a checkpoint from which a machine resumes after a restart. The records that it covers
-// must be durable before the note is written. A note is valid only for an identical Config, because
-// other owners may hold different data.
+// must be durable before the checkpoint is written. A checkpoint is valid only for an identical
+// Config, because other owners may hold different data.
 type Checkpoint struct {
 	Passes  int    `json:"passes"`
 	Moved   int    `json:"moved"`

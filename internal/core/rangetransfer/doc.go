@@ -20,10 +20,10 @@
 // The package has no goroutines, locks or clock. The caller (the shell) does the following, in
 // order:
 //
-//  1. Call [New]. After a restart, call [Machine.Resume] with the saved note.
+//  1. Call [New]. After a restart, call [Machine.Resume] with the saved checkpoint.
 //  2. Call [Machine.Next] and carry out the [Step]. After a [Pull], call [Machine.Pulled].
 //  3. To save progress, make the pulled records durable and then store [Machine.Checkpoint].
 //  4. On [Switch] or [Finish], propose the layout change.
-//  5. If a new layout changes anything in the [Config], start again without the note, because
+//  5. If a new layout changes anything in the [Config], start again without the checkpoint, because
 //     an old owner may drop the transferred data once its own move is done.
 package rangetransfer

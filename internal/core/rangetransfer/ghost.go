@@ -12,12 +12,12 @@ import (
 func Needed(groups int) int { return groups - foci.Quorum.Need(groups) + 1 }
 
 // IsGhost reports whether an object that a backend holds after merging was in fact removed and
-// its tombstone destroyed. Such stale content is either left from an earlier ownership, or was
-// copied from an owner that was lost before it sent the tombstone.
+// its tombstone destroyed. Such stale content either remains from an earlier time when the backend
+// owned the range, or was copied from an owner that was lost before it sent the tombstone.
 //
 // The content argument is the oldest version of that content. The ownersOldest argument holds the oldest
 // version of the object on each of at least [Needed] old owners, or zero where an owner has none.
-// The watermark argument is the watermark: no newer record has been destroyed.
+// No record newer than the watermark argument has been destroyed.
 func IsGhost(content foci.Version, ownersOldest []foci.Version, watermark foci.Version) bool {
 	return !watermark.Less(content) && !mutant.On(mutant.GhostsStay) && !slices.ContainsFunc(ownersOldest, func(oldest foci.Version) bool {
 		return !oldest.IsZero() && !watermark.Less(oldest)

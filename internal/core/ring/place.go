@@ -54,8 +54,8 @@ func Place(group []Backend, clusterBackends int) error {
 }
 
 // Redraw moves backend i of a group to new points. The other backends take over its ranges, and
-// backend i then takes its share back at other positions. The parameter random is a random number
-// that selects those positions.
+// backend i then takes its share back at other positions. The random argument selects those
+// positions.
 func Redraw(group []Backend, i, clusterBackends int, random uint64) error {
 	b := &group[i]
 	weight := b.Weight

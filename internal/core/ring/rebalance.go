@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// negligible is a negligible number of prefixes: one object in 10¹². It exceeds the rounding error
-// in sums of floating-point shares.
+// negligible is a range length that is too small to be worth moving: it holds one object in 10¹².
+// It exceeds the rounding error in sums of floating-point shares.
 const negligible = 1 << 24
 
 // span is a token range during rebalancing.
@@ -17,7 +17,7 @@ type span struct {
 }
 
 // rebalance evens out the load while moving as little of the ring as possible. A backend gives up
-// either whole ranges or pieces at the ends of ranges. The parameter skip, in [0, 1), shifts the
+// either entire ranges or parts at the ends of ranges. The parameter skip, in [0, 1), shifts the
 // cuts away from the ends.
 //
 // If there are many ranges, rebalance first moves the borders between neighbours. That adds no
@@ -85,8 +85,8 @@ func sum(a, b uint64) uint64 {
 	return a + b
 }
 
-// movable returns how much of span s a backend should take. The taker argument is that backend's index.
-// movable updates the deltas argument as [moveBorders] describes.
+// movable returns how much of span s a backend should take. The taker argument is the index of that
+// backend. movable updates the deltas argument as [moveBorders] describes.
 func movable(deltas []float64, s *span, taker int) uint64 {
 	maxLength := min(-deltas[s.owner], deltas[taker])
 	if maxLength <= negligible || s.length == 0 {

@@ -80,10 +80,10 @@ func (r *Routes) Versions(theirs []uint64) wire.Versions {
 	return v
 }
 
-// Compare evaluates the response to a digest. The first result holds the entries that the peer
-// lacks, as many as fit in one message. The second lists the nodes for which the peer has newer
-// entries. Out-of-bounds versions appear in neither. Set the needProofs argument if the peer rejects
-// entries without proofs.
+// Compare evaluates the response to a digest. The newer result holds the entries that the peer
+// lacks, as many as fit in one message. The want result lists the nodes for which the peer has
+// newer entries. Both results omit out-of-bounds versions. Set the needProofs argument if the peer
+// rejects entries without proofs.
 func (r *Routes) Compare(v *wire.Versions, needProofs bool, now int64) (newer []wire.Route, want []foci.NodeID) {
 	if len(v.Sums) == 0 {
 		return nil, nil

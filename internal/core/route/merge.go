@@ -19,7 +19,7 @@ type Changes struct {
 	// a second process that uses the same data directory.
 	Self     bool
 	Impostor string
-	Refused  []error // at most MaxRefused
+	Refused  []error // the errors of the first MaxRefused rejected entries
 	NRefused int
 }
 

@@ -52,7 +52,7 @@ func (r *Routes) Unproved(entries []wire.Route, now int64) []wire.Route {
 	return out
 }
 
-// changesTable reports whether an entry would change the table.
+// changesTable reports whether merging an entry would change r.
 func (r *Routes) changesTable(e *wire.Route, now int64) bool {
 	if e.Node == r.self.Node && !e.Node.IsZero() {
 		return !r.self.Newer(e) && !sameEntry(e, &r.self)

@@ -57,8 +57,7 @@ type Machine struct {
 	urgent    bool          // urgent reports whether the state must be saved immediately.
 }
 
-// New resumes a scrub from its saved state. The last argument is the earliest time of the first
-// step.
+// New resumes a scrub from its saved state. No step runs before firstStep.
 func New(cfg Config, s State, firstStep time.Duration) *Machine {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery

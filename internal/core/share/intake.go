@@ -213,9 +213,9 @@ func (n *Intake) hasRoom(t *Ticket) bool {
 	return t.lane.used < n.perBackend && !n.admitted.Over(t.part)
 }
 
-// admits reports whether t may be admitted now. If bodies on stuck backends hold all the room that
-// t needs, that room may never become free. In that case t is admitted anyway, and the next body
-// waits for t.
+// admits reports whether t may be admitted now. If the memory that t needs is held only by bodies
+// on stuck backends, that memory may never become free. In that case t is admitted over the limit,
+// and later bodies wait for t.
 func (n *Intake) admits(now time.Duration, t *Ticket) bool {
 	if n.hasRoom(t) {
 		return true

@@ -77,8 +77,8 @@ func (l *Line) Leave(now time.Duration, p *Place, stored bool) (next []*Place) {
 // Due returns when Tick must be called. The result applies only while chunks are waiting.
 func (l *Line) Due() time.Duration { return l.moved + LinePatience }
 
-// Tick returns all waiting chunks if none has been stored for LinePatience. Neither they nor
-// the running chunks count against the limit afterwards.
+// Tick returns all waiting chunks if none has been stored for LinePatience. After that, neither the
+// returned chunks nor the chunks that were already running count against the limit.
 func (l *Line) Tick(now time.Duration) (next []*Place) {
 	if now < l.Due() {
 		return nil

@@ -22,7 +22,7 @@ type peer struct {
 	up       bool
 	requests *pending // list of the requests whose path starts at this peer
 	// prober is the one waiting request that calls the router again after a delay. The other
-	// requests stay parked until the scout finds a path.
+	// requests stay parked until the prober finds a path.
 	prober *pending
 
 	windows [foci.NumClasses]window // send windows, by class
@@ -92,7 +92,8 @@ func (m *Machine) unlink(p *pending) {
 	m.replaceProber(p)
 }
 
-// becomesProber reports whether a request is, or now becomes, the scout of the peer it waits for.
+// becomesProber reports whether a request is, or now becomes, the prober of the peer that it waits
+// for. The prober is the one waiting request that periodically looks for another path.
 func (m *Machine) becomesProber(p *pending, at uint16) bool {
 	q := m.peers[at]
 	if s := q.prober; s == nil || s == p || s.state != backoff {
@@ -101,7 +102,8 @@ func (m *Machine) becomesProber(p *pending, at uint16) bool {
 	return q.prober == p
 }
 
-// replaceProber makes another request the scout when the current scout finishes or finds a path.
+// replaceProber makes another waiting request look for a path when the current prober (see
+// peer.prober) finishes or finds a path.
 func (m *Machine) replaceProber(p *pending) {
 	q := m.peers[p.first]
 	if q.prober != p {

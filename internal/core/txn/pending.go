@@ -31,7 +31,7 @@ type pending struct {
 	deadline         time.Duration
 	stall            time.Duration
 	due              time.Duration // when its timer fires
-	moved            time.Duration // see Machine.LastProgress
+	moved            time.Duration // time of the last progress; see Machine.LastProgress
 	size             int64
 	channel          Channel  // the channel of the last attempt that was sent
 	prev, next       *pending // links in the request list of peers[first]
@@ -51,18 +51,18 @@ type pending struct {
 	losses           uint8 // immediate resends after a lost channel or path, since the last stall
 	grown            uint8 // how often its stall time has doubled
 	refunds          uint8 // resends that were not counted because the replica was still storing the record
-	setbacks         uint8 // failed attempts: see maxSetbacks
+	setbacks         uint8 // number of failed attempts; see maxSetbacks
 	shrinks          uint8 // shrinks is the value of window.shrinks when the request was last sent.
 	advanced         bool  // bytes of the current attempt have been transferred
 	mutation         bool
 	reread           bool // its payload is not in memory
 	canAsk           bool
 	asked            bool // the latest attempt was a Have request
-	untrackedAttempt bool // an attempt beyond the range of the sent and undone bitmaps may have been applied
+	untrackedAttempt bool // an attempt beyond the range of the sent and notApplied bitmaps may have been applied
 	log              attemptLog
 }
 
-// bit returns an attempt's bit in the sent and undone bitmaps, or 0 if the attempt has no bit.
+// bit returns an attempt's bit in the sent and notApplied bitmaps, or 0 if the attempt has no bit.
 func bit(attempt uint32) uint64 {
 	if attempt < 1 || attempt > 64 {
 		return 0

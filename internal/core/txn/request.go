@@ -127,7 +127,7 @@ const (
 	maxBackoff    = time.Second
 	maxRetryAfter = 5 * time.Second // caps the delay that a replica can request
 	maxResends    = 1 << 12
-	maxRefunds    = 3 // maximum resends not counted while a replica reports "storing"; bounded because its disk may hang
+	maxRefunds    = 3 // maximum number of free resends while a replica reports that it is still storing; bounded because its disk may hang
 	maxGrowth     = 6
 	quickResends  = 3 // immediate resends after lost channels, before backoff starts
 )

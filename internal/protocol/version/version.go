@@ -26,9 +26,10 @@ func Next(seen foci.Version, localClock int64, clocks []int64, nonce uint64) (fo
 }
 
 // Above returns a version just above the seen version, for a transaction that must not hide
-// concurrent writes. Those writes use Next, which normally picks a later time.
-// If the object is ahead of the clocks, both pick the same time, and Above's
-// shortened nonce almost always makes its version the older one. The nonce argument is as for Next.
+// concurrent writes. Concurrent writes use Next, which normally picks a later time. If the object's
+// versions are ahead of the clocks, Above and Next pick the same time. Above therefore uses a
+// smaller nonce, which almost always makes its version the older one. The nonce argument is as for
+// Next.
 //
 // Above fails with TooLarge as Next does.
 func Above(seen foci.Version, nonce uint64) (foci.Version, error) {
@@ -67,7 +68,7 @@ func Accept(t int64, e Evidence, now int64) error {
 	}
 }
 
-// Explains reports whether the time that an owner has stored (the storedTime argument) is sufficient
+// Explains reports whether a timestamp that an owner has stored is sufficient
 // evidence for a version with time t.
 func Explains(storedTime, t int64) bool { return storedTime >= t-1 }
 

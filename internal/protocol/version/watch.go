@@ -50,10 +50,10 @@ type ClockSkew struct {
 	Of     int           // number of storage nodes in the layout, including this one
 }
 
-// Watch reports whether the local clock is skewed. The first argument holds the offsets of the
-// layout's other storage nodes, and the second is the number of storage nodes including this one.
-// The clock is skewed if more than half of the nodes differ from it by over [foci.MaxClockAhead] in
-// the same direction.
+// Watch reports whether the local clock is skewed. The others argument holds the clock offsets of
+// the layout's other storage nodes, and the nodes argument is the number of storage nodes including
+// this one. The clock is skewed if more than half of the nodes differ from it by over
+// [foci.MaxClockAhead] in the same direction.
 //
 // Unknown clocks do not count as different, so an isolated node keeps serving
 // version queries. With two nodes, neither can tell which clock is wrong.

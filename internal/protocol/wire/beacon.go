@@ -35,7 +35,7 @@ func (b *Beacon) Decode(r *codec.Reader) {
 	}
 }
 
-// Fit drops addresses until the encoded beacon is at most room bytes.
+// Fit drops addresses until the encoded beacon is no longer than maxBytes.
 func (b *Beacon) Fit(maxBytes int) {
 	for len(b.Route.Addrs) > 0 && 8+8+4+len(b.Cluster)+b.Route.size() > maxBytes {
 		b.Route.Addrs = b.Route.Addrs[:len(b.Route.Addrs)-1]

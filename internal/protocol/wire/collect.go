@@ -94,7 +94,7 @@ func (m *Removed) About() foci.ID { return foci.ID{} }
 // Verdicts is the response to Uploads or Removed, in request order.
 type Verdicts struct {
 	Epoch foci.Epoch
-	Yes   []bool // Uploads: the upload is unreferenced; Removed: at most the tombstone is left
+	Yes   []bool // for Uploads, whether the upload is unreferenced; for Removed, whether the replica holds nothing but the tombstone
 }
 
 // Append appends the binary encoding to b.

@@ -17,7 +17,7 @@ type HandoffState struct {
 	// Promised is the version below which the old owner rejects records, for all
 	// objects except those in Ahead.
 	Promised foci.Version
-	// Ahead and Doubts are sent only with the sums of the whole ring.
+	// Ahead and Doubts are sent only in response to a request for the checksum of the whole ring.
 	Ahead  []Ahead            // sorted by ID
 	Doubts []UnconfirmedRange // sorted and disjoint
 }

@@ -32,10 +32,10 @@ type List struct {
 
 	// Delimiter groups the keys that are equal up to its first occurrence after
 	// Prefix. For each group, the backend returns only the first key that is not
-	// removed, called the witness of the common prefix. If Delimiter is empty, or
+	// removed. That key represents the common prefix. If Delimiter is empty, or
 	// the replica is too old to know it, all keys are returned.
 	Delimiter string
-	Removed   bool // a removed key may also be the witness of a common prefix
+	Removed   bool // a removed key may also represent a common prefix
 
 	// Describe selects the keys whose metadata is also returned. Older replicas
 	// return no metadata.
@@ -88,7 +88,7 @@ type Listed struct {
 	Key          string
 	ReplicaState record.ReplicaState
 	Tag          Tag
-	// Skips reports that the key is the witness of its common prefix, and that the
+	// Skips reports that the key represents its common prefix, and that the
 	// page omits the other keys with that prefix.
 	Skips bool
 
@@ -131,7 +131,7 @@ type ListReply struct {
 
 	// Until is where the page ends, if More is set: the page is complete up to this
 	// key. If Until is empty, the page ends with its last key, or with the common
-	// prefix of which that key is the witness.
+	// prefix that this key represents.
 	Until string
 }
 

@@ -26,7 +26,7 @@ type Purpose uint8
 
 // The purposes of a query.
 const (
-	Unsaid   Purpose = 0 // sent by older builds; probably a write if Inline is 0
+	Unsaid   Purpose = 0 // older builds send no purpose; such a query probably precedes a write if Inline is 0
 	ForRead  Purpose = 1
 	ForWrite Purpose = 2 // the first phase of a write; the object probably does not exist yet
 	ForStat  Purpose = 3 // metadata only, regardless of Inline
@@ -83,9 +83,9 @@ type Promises struct {
 	Inherited foci.Version
 }
 
-// IsUnconfirmed reports whether the content from base onward includes Inherited
-// records. If so, the replica does not count toward a quorum for that content
-// until the content is confirmed.
+// IsUnconfirmed reports whether the content that starts at the given base version includes records
+// that the replica inherited from diverged owners. If so, the replica does not count toward a
+// quorum for that content until the content is confirmed.
 func (p *Promises) IsUnconfirmed(base foci.Version) bool {
 	return !p.Inherited.IsZero() && !p.Inherited.Less(base)
 }

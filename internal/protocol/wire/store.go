@@ -11,8 +11,8 @@ import (
 // Store asks a replica to keep a record.
 type Store struct {
 	Target
-	// Seen is the newest time that the sender saw in its version query. Replicas
-	// ignore it, because they cannot verify it.
+	// Seen is the newest timestamp that the sender saw in its version query. Replicas ignore this
+	// field, because they cannot verify the claim.
 	Seen int64
 	// Repair marks a read repair: a record that some replica already holds. The
 	// record may be at or below this replica's watermark, provided that the
@@ -20,8 +20,9 @@ type Store struct {
 	Repair    bool
 	Watermark record.Watermark
 	Record    record.Record // payload in the body
-	// Held marks a repair of a record that enough owners hold for every prepare
-	// quorum to have seen it; see package promise.
+	// Held is set on a repair if so many owners hold the record that every quorum includes one of
+	// them. A replica accepts such a record even if it has promised a newer ballot; see package
+	// promise.
 	Held bool
 
 	// Evidence is the replica's own evidence for the record's time. It is not

@@ -63,7 +63,7 @@ const (
 	ByRights     // the required right depends on the request's fields
 )
 
-// Row is one method of the table.
+// Row is the entry of one method in the method table.
 type Row struct {
 	Method  Method
 	Name    string
@@ -133,7 +133,7 @@ func define[Q, A any, PQ interface {
 // other methods.
 func (m Method) OfNodes() bool { return m >= MethodQuery }
 
-// Methods are the rows of the table, in the order of their numbers.
+// Methods returns the rows of the method table, ordered by method number.
 func Methods() []*Row {
 	return slices.DeleteFunc(slices.Clone(rows[:]), func(r *Row) bool { return r == nil })
 }

@@ -20,9 +20,9 @@
 //  2. Call [Table.Prepare] for each prepare request. Call [Fenced] and [Table.Store] for each
 //     new record, and [Table.MustNotAcknowledge] before acknowledging a record that it already has.
 //  3. Make each returned [Update] durable before it responds, and no later than the record.
-//     [Durable.Apply] adds the note to the durable state.
+//     [Durable.Apply] adds the update to the durable state.
 //  4. In a range transfer, pass each old owner's [Table.HandoffState] to [Table.Inherit], track the
-//     transferred records with an [TransferTracker], and call [Table.TakeOver] before serving the range.
+//     transferred records with a [TransferTracker], and call [Table.TakeOver] before serving the range.
 //
 // The package has no goroutines, locks or clock. The caller serializes all calls.
 package promise

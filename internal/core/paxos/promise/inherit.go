@@ -83,8 +83,8 @@ func (t *Table) TakeOver(h *TransferTracker) (n Update) {
 	return Update{Inheritance: &next}
 }
 
-// Inherited returns the version up to which an object's records are in doubt (see [TransferTracker]), or zero.
-// The replica reports it in version responses: see [wire.Promises].
+// Inherited returns the version up to which an object's records are unconfirmed (see
+// [TransferTracker]), or zero. The replica reports it in version responses: see [wire.Promises].
 func (t *Table) Inherited(id foci.ID) foci.Version {
 	return later(unconfirmedUntil(t.Doubts, id), t.ahead[id].Taken)
 }

@@ -26,7 +26,7 @@ const (
 	maxAhead     = 1 << 10 // maximum number of promises that are far ahead of the clock
 )
 
-// Durable is the part of a table that survives a restart.
+// Durable is the part of a promise [Table] that survives a restart.
 type Durable struct {
 	Mark  int64             // upper bound on all promises except those in Ahead
 	Ahead map[foci.ID]Ahead // promises far ahead of the clock
@@ -41,8 +41,9 @@ type Ahead struct {
 
 // Inheritance describes the records that the backend inherited in range transfers.
 type Inheritance struct {
-	// Taken is the version up to which records may have been inherited. The backend does not
-	// acknowledge such records, because an old owner may have promised to refuse them.
+	// Taken is the highest version that an inherited record can have. The backend does not acknowledge
+	// a repeated write at or below this version if a newer ballot is promised, because an old owner
+	// may have promised to refuse that write.
 	Taken  foci.Version
 	Doubts []wire.UnconfirmedRange
 }
@@ -58,7 +59,7 @@ type Update struct {
 // IsZero reports whether there is nothing to be made durable.
 func (n *Update) IsZero() bool { return n.Mark == 0 && len(n.Ahead) == 0 && n.Inheritance == nil }
 
-// Apply adds a note that has become durable.
+// Apply adds an update that has become durable.
 func (d *Durable) Apply(n *Update) {
 	d.Mark = max(d.Mark, n.Mark)
 	if d.Ahead == nil {
@@ -76,7 +77,7 @@ func (d *Durable) Apply(n *Update) {
 // Table holds the promises of one backend.
 type Table struct {
 	cfg   Config
-	mark  int64        // mark is the upper bound on promises that was last returned in a Update.
+	mark  int64        // mark is the upper bound on promises that was last returned in an Update.
 	floor foci.Version // floor is the ballot that counts as promised for every object.
 	byAge *list.List   // byAge lists the promises, newest first.
 	byID  map[foci.ID]*list.Element
@@ -93,7 +94,7 @@ type promised struct {
 	by     *share.Part
 }
 
-// New returns the table for a starting backend.
+// New returns the promise table for a starting backend.
 func New(cfg Config, d Durable) *Table {
 	if cfg.Limit == 0 {
 		cfg.Limit = defaultLimit

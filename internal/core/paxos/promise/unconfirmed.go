@@ -11,7 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// unconfirmedUntil returns the version up to which an object's records are in doubt (see [TransferTracker]), or zero.
+// unconfirmedUntil returns the version up to which an object's records are unconfirmed (see
+// [TransferTracker]), or zero.
 func unconfirmedUntil(all []wire.UnconfirmedRange, id foci.ID) foci.Version {
 	p := id.Prefix()
 	i, _ := slices.BinarySearchFunc(all, p, func(d wire.UnconfirmedRange, p uint64) int { return cmp.Compare(d.Last, p) })
@@ -55,7 +56,7 @@ func joinWithin(all []wire.UnconfirmedRange, gap uint64) []wire.UnconfirmedRange
 // TransferTracker tracks, during a range transfer, the objects for which the new owner has a record that an
 // old owner lacks. If that old owner promised a newer ballot, a compare-and-set may have assumed
 // that the record can never take effect. That compare-and-set did not know about the new owner's
-// copy, so the record is in doubt.
+// copy, so the record is unconfirmed.
 //
 // Records that an old owner accepts after its transfer is complete do not matter here.
 type TransferTracker struct {
@@ -103,8 +104,8 @@ func unconfirmedObject(id foci.ID, until foci.Version) wire.UnconfirmedRange {
 	return wire.UnconfirmedRange{TokenRange: wire.TokenRange{First: id.Prefix(), Last: id.Prefix()}, Until: until}
 }
 
-// pruneAhead deletes each per-object promise that is redundant because low, the promise for all
-// objects, is at least as high. If such an object has inherited records, reached adds a
+// pruneAhead deletes each per-object promise that is redundant because floor, the ballot promised
+// for all objects, is at least as high. If such an object has inherited records, pruneAhead adds a
 // [wire.UnconfirmedRange] for the object to the given list. It returns the new list.
 func pruneAhead(ahead map[foci.ID]Ahead, floor foci.Version, unconfirmed []wire.UnconfirmedRange) []wire.UnconfirmedRange {
 	unconfirmed = slices.Clone(unconfirmed)
