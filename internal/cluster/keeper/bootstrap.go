@@ -66,13 +66,13 @@ func (k *Keeper) bootstrap(s *server, now *layout.Snapshot) (wait string, err er
 		}
 	}
 	if len(silent) > 0 {
-		return "the keepers begin once all have answered; waiting for " + strings.Join(silent, ", "), nil
+		return "the keepers start their Raft cluster once all queried nodes have responded; waiting for " + strings.Join(silent, ", "), nil
 	}
 	first, err := newChange(now.Epoch-1, now.Layout)
 	if err != nil {
 		return "", err
 	}
-	k.c.Log.Info("the keepers of the layout begin", "servers", len(servers.Servers), "epoch", now.Epoch)
+	k.c.Log.Info("starting a new Raft cluster for the layout keepers", "servers", len(servers.Servers), "epoch", now.Epoch)
 	return "", s.store.bootstrap(servers, first)
 }
 

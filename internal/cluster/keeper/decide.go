@@ -64,7 +64,7 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 	case k.slots <- struct{}{}:
 		defer func() { <-k.slots }()
 	default:
-		return refused(foci.Errorf(foci.Busy, "the keepers' leader is busy with %d other proposals", maxProposals))
+		return refused(foci.Errorf(foci.Busy, "the keepers' leader is busy with %d other layout changes; try again", maxProposals))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat) // the proposer retries
 	defer cancel()

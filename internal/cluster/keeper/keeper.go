@@ -121,7 +121,7 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 		return nil, foci.Errorf(foci.Closed, "the node is shutting down")
 	}
 	if len(q) == 0 || len(q) > MaxMessage {
-		return nil, foci.Errorf(foci.Protocol, "a message of %d bytes to a keeper, want 1 to %d", len(q), MaxMessage)
+		return nil, foci.Errorf(foci.Protocol, "the keeper message has %d bytes, want 1 to %d", len(q), MaxMessage)
 	}
 	k.want()
 	kind, body := q[0], q[1:]
@@ -130,7 +130,7 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 		r := codec.NewReader(body)
 		requester := serverID{node: from}
 		if r.Fixed(requester.birth[:]); r.Bad() {
-			return nil, foci.Errorf(foci.Protocol, "a request of %d bytes to a keeper", len(body))
+			return nil, foci.Errorf(foci.Protocol, "the keeper status request is too short: %d bytes", len(body))
 		}
 		return k.localView(requester).Append(nil), nil
 	case kindPropose:
@@ -149,7 +149,7 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 func (k *Keeper) serveRaft(ctx context.Context, kind byte, from foci.NodeID, body []byte) ([]byte, error) {
 	s := k.server.Load()
 	if s == nil || s.raft.Load() == nil {
-		return nil, foci.Errorf(foci.NotReady, "node %v is not a keeper, or not yet", k.c.Node)
+		return nil, foci.Errorf(foci.NotReady, "node %v is not a keeper, or its keeper has not started yet", k.c.Node)
 	}
 	if l := k.c.Host.Layout(); l == nil || l.Node(from) == nil {
 		return nil, foci.Errorf(foci.Denied, "node %v is not in the layout", from)

@@ -31,7 +31,7 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 	}
 	last := r.CommitIndex()
 	step, who := plan(have, want, k.survey(k.ctx, want), last, k.c.Node)
-	k.c.Log.Debug("servers of the keepers", "step", step, "server", who.String())
+	k.c.Log.Debug("changing the keepers' Raft membership", "step", step, "server", who.String())
 	id, addr := raft.ServerID(who.String()), raft.ServerAddress(who.String())
 	s.changing.Store(true)
 	defer s.changing.Store(false)
@@ -51,7 +51,7 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 		return k.c.Heartbeat
 	}
 	if err != nil {
-		k.c.Log.Debug("the servers of the keepers stay as they are for now", "err", err)
+		k.c.Log.Debug("the change of the keepers' Raft membership failed and will be retried", "err", err)
 		return k.c.Heartbeat
 	}
 	k.news.Store(true) // recheck the membership immediately

@@ -31,7 +31,7 @@ const patience = 5
 //     committed already or later.
 func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layout) error {
 	if next.Epoch != base+1 {
-		return foci.Errorf(foci.Invalid, "the layout made from layout %d has epoch %d, want %d", base, next.Epoch, base+1)
+		return foci.Errorf(foci.Invalid, "the layout that is based on epoch %d has epoch %d, want %d", base, next.Epoch, base+1)
 	}
 	k.want()
 	c, err := newChange(base, next)
@@ -94,7 +94,7 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	if sent && v.kind == foci.StaleLayout {
 		return &foci.Error{
 			Kind: foci.OutcomeUnknown, Op: "change", Where: "the layout",
-			Msg: "the keepers did not answer the first request, and the layout has changed since: " + v.msg, Fix: "check the current layout with foci layout show",
+			Msg: "the change may have been applied: its first attempt got no response, and the layout has changed in the meantime: " + v.msg, Fix: "check the current layout with foci layout show",
 		}
 	}
 	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Fix: v.fix}
@@ -159,7 +159,7 @@ func (k *Keeper) undecided(views []view, sent bool, cause error) error {
 	switch {
 	case sent:
 		e.Kind, e.RetryAfter = foci.OutcomeUnknown, 0
-		e.Msg = "the keepers' leader did not answer whether the layout was changed, and now " + msg
+		e.Msg = "the change may have been applied: the keepers' leader did not respond, and now " + msg
 		e.Fix = "check the current layout with foci layout show before you try again"
 	case 2*(len(silent)+len(empty)) >= len(all):
 		e.Kind, e.RetryAfter = foci.Unreachable, 0

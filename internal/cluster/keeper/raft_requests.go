@@ -14,7 +14,7 @@ import (
 // response. The applied function returns the last index that this server has applied.
 func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m *rpc, applied func() uint64) (*answer, error) {
 	if m.to != t.self.birth {
-		return nil, foci.Errorf(foci.Denied, "the message is for keeper %v, which has lost its directory: it is %v now", m.to, t.self.birth)
+		return nil, foci.Errorf(foci.Denied, "the message is addressed to keeper directory %v, which was lost; this node's keeper directory is %v", m.to, t.self.birth)
 	}
 	sender := []byte(serverID{from, m.from}.String())
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: sender, Addr: sender}
@@ -33,7 +33,7 @@ func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m 
 		return t.pass(ctx, &raft.TimeoutNowRequest{RPCHeader: header}, nil)
 	}
 	if m.snapshot == nil {
-		return nil, foci.Errorf(foci.Protocol, "the message of kind %d has no snapshot", kind)
+		return nil, foci.Errorf(foci.Protocol, "the Raft message of kind %d has no snapshot", kind)
 	}
 	return t.install(ctx, header, m, applied)
 }

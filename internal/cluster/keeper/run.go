@@ -60,7 +60,7 @@ func (k *Keeper) step() time.Duration {
 		}
 		var err error
 		if s, err = k.open(now.Lineage); err != nil {
-			return k.stuck(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" cannot be opened: "+err.Error()+"; if it is damaged, remove it: the keeper joins again")
+			return k.stuck(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" cannot be opened: "+err.Error()+"; if the directory is damaged, remove it, and the keeper will rejoin with a new one")
 		}
 		k.server.Store(s)
 	}
@@ -154,7 +154,7 @@ func (k *Keeper) leave(s *server) time.Duration {
 	if err != nil {
 		return k.stuck(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" of a former keeper cannot be removed: "+err.Error())
 	}
-	k.c.Log.Info("this node's log of layouts is not needed any more and was removed")
+	k.c.Log.Info("removed this node's keeper directory, because its Raft log is no longer in use")
 	return 0
 }
 
@@ -171,7 +171,7 @@ func (k *Keeper) adopt(s *server) {
 			if l, err := now.layout(); err == nil {
 				k.c.Host.Adopt(l)
 			} else {
-				k.c.Log.Error("the keepers have committed a layout that this node cannot read: upgrade it", "epoch", now.epoch, "err", err)
+				k.c.Log.Error("the keepers have committed a layout that this node cannot read; upgrade this node", "epoch", now.epoch, "err", err)
 			}
 		}
 		k.Adopted() // the set of keepers may have changed

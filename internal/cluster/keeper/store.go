@@ -102,7 +102,7 @@ func (s *store) identify(node foci.NodeID, lineage foci.Birth) error {
 		})
 	}
 	if len(id) != 32 || foci.NodeID(id[:16]) != node {
-		return foci.Errorf(foci.Denied, "the directory belongs to another node")
+		return foci.Errorf(foci.Denied, "the keeper directory belongs to another node")
 	}
 	s.self = serverID{node, foci.Birth(id[16:])}
 	return nil

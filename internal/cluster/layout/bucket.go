@@ -79,11 +79,11 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 	case rights.IsReserved(name):
 		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another name")
 	case now.Creating != nil:
-		return nil, refuse(foci.Busy, where, "it is being created already", "run foci bucket stat to see what it waits for, or foci bucket rm to cancel the creation")
+		return nil, refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
 	case known && !now.Removed:
-		return nil, refuse(foci.Invalid, where, "it exists, on groups "+GroupList(now.Groups), "use another name, or remove it first: foci bucket rm")
+		return nil, refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(now.Groups), "use another name, or first remove the bucket with foci bucket rm")
 	case !known && len(next.Buckets) >= MaxBuckets:
-		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets, removed ones included", "do not create the bucket explicitly: storing its first object creates it")
+		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
 	}
 	have := next.GroupsOf(name)
 	if len(groups) == 0 {
@@ -112,7 +112,7 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 	c := b.Creating
 	switch {
 	case c == nil:
-		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "it is not being created", "foci bucket ls lists the buckets")
+		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "foci bucket ls lists the buckets")
 	case empty:
 		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch}
 	case b.Removed:
@@ -250,7 +250,7 @@ func (l *Layout) checkBuckets(groups map[foci.Group]bool) error {
 
 func (r *Retention) check() error {
 	if r != nil && (r.Versions < 0 || r.Versions > compaction.MaxVersions || r.Age < 0) {
-		return foci.Errorf(foci.Invalid, "retention of %d versions and %v: want 0 to %d, and no negative age", r.Versions, r.Age, compaction.MaxVersions)
+		return foci.Errorf(foci.Invalid, "retention of %d versions and %v: want 0 to %d versions and an age that is not negative", r.Versions, r.Age, compaction.MaxVersions)
 	}
 	return nil
 }

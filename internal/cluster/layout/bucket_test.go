@@ -110,7 +110,7 @@ func TestBucketIsRefused(t *testing.T) {
 		{"No", nil, nil, foci.Invalid, "bucket"},
 		{"foci.own", nil, nil, foci.Invalid, "the cluster's own"},
 		{"new", []foci.Group{1, 4}, nil, foci.Invalid, "group 4 has no backend"},
-		{"new", []foci.Group{1, 1}, nil, foci.Invalid, "group 1 is there twice"},
+		{"new", []foci.Group{1, 1}, nil, foci.Invalid, "group 1 is listed twice"},
 		{"new", nil, &Retention{Versions: 1 << 20}, foci.Invalid, "want 0 to 1024"},
 	} {
 		if _, err := l.CreateBucket(c.name, c.groups, c.r); foci.KindOf(err) != c.kind || !strings.Contains(err.Error(), c.want) {

@@ -44,7 +44,7 @@ func (l *Layout) Change(c *Change, random io.Reader) (*Layout, error) {
 			return nil, err
 		}
 		if c.Weights[id] == 0 {
-			return nil, refuse(foci.Invalid, next.name(id), "weight 0", "remove the backend instead")
+			return nil, refuse(foci.Invalid, next.name(id), "weight 0 is not allowed", "remove the backend instead")
 		}
 		b.Weight = c.Weights[id]
 		touched[b.Group] = true
@@ -57,7 +57,7 @@ func (l *Layout) Change(c *Change, random io.Reader) (*Layout, error) {
 		return nil, err
 	}
 	if len(touched) == 0 && len(c.AddNodes)+len(c.RemoveNodes) == 0 {
-		return nil, refuse(foci.Invalid, "change", "it is empty", "name nodes or backends to add, remove, weigh or redraw")
+		return nil, refuse(foci.Invalid, "change", "the layout change is empty", "specify nodes or backends to add or remove, new weights, or backends to redraw")
 	}
 	if err := next.check(); err != nil {
 		return nil, err
@@ -85,10 +85,10 @@ func (l *Layout) add(c *Change, random io.Reader, touched map[foci.Group]bool) e
 	}
 	for _, b := range c.AddBackends {
 		if len(b.Points) > 0 || !b.Birth.IsZero() {
-			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "it has points or a birth", "leave them out: both are assigned automatically")
+			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "the request sets the backend's points or birth (disk generation)", "omit both fields, because they are assigned automatically")
 		}
 		if slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.ID == b.Node && n.Leaving }) {
-			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "the node is leaving the cluster", "give it to another node")
+			return refuse(foci.Invalid, "new backend of node "+b.Node.String(), "the node is leaving the cluster", "add the backend to another node")
 		}
 		if b.ID.IsZero() {
 			id, err := foci.NewUUID(random)
@@ -145,12 +145,12 @@ func (l *Layout) checkRedraw(ids []foci.BackendID, leaving map[foci.BackendID]bo
 			return err
 		}
 		if leaving[id] {
-			return refuse(foci.Invalid, l.name(id), "the change both removes and redraws it", "name it once")
+			return refuse(foci.Invalid, l.name(id), "the change both removes and redraws this backend", "either remove the backend or redraw it")
 		}
 		touched[b.Group] = true
 		alone := !slices.ContainsFunc(l.Backends, func(o Backend) bool { return o.Group == b.Group && o.ID != id && !leaving[o.ID] })
 		if alone {
-			return refuse(foci.Invalid, l.name(id), "it owns all of its group, so redrawing its points has no effect", "add a backend to the group first")
+			return refuse(foci.Invalid, l.name(id), "the backend is the only one in its group, so redrawing its points has no effect", "add a backend to the group first")
 		}
 	}
 	return nil
@@ -161,7 +161,7 @@ func (l *Layout) checkRedraw(ids []foci.BackendID, leaving map[foci.BackendID]bo
 func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw []foci.BackendID, random io.Reader) error {
 	for i := range l.Moves {
 		if m := &l.Moves[i]; m.Group == g {
-			return refuse(foci.Busy, l.name(m.To), "it is being filled, and a group has one change at a time", "wait until foci layout show lists no moves of the group, or end them with foci backend cancel")
+			return refuse(foci.Busy, l.name(m.To), "data is still moving to this backend, and a group allows only one change at a time", "wait until foci layout show lists no moves of the group, or end them with foci backend cancel")
 		}
 	}
 	before, index := l.members(g)
@@ -176,7 +176,7 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 		}
 	}
 	if !stay {
-		return refuse(foci.Invalid, fmt.Sprintf("group %d", g), "it would lose its last backend", "add another one to it first: foci backend add")
+		return refuse(foci.Invalid, fmt.Sprintf("group %d", g), "the group would lose its last backend", "first add another backend to the group with foci backend add")
 	}
 	if err := ring.Place(after, len(l.Backends)); err != nil {
 		return err
@@ -191,7 +191,7 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 		}
 		var where [8]byte
 		if _, err := io.ReadFull(random, where[:]); err != nil {
-			return foci.Errorf(foci.Internal, "drawing points: %w", err)
+			return foci.Errorf(foci.Internal, "generating random ring points: %w", err)
 		}
 		if err := ring.Redraw(after, i, len(l.Backends), binary.BigEndian.Uint64(where[:])); err != nil {
 			return err
@@ -199,7 +199,7 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 	}
 	for i := range after {
 		if n := len(after[i].Points); n > foci.MaxPoints {
-			return refuse(foci.TooLarge, l.name(after[i].ID), "it would exceed the limit of points per backend", "redraw its points first")
+			return refuse(foci.TooLarge, l.name(after[i].ID), "the change would exceed the limit of ring points per backend", "redraw its points first")
 		}
 	}
 	return l.addMoves(g, before, after)

@@ -25,7 +25,7 @@ func (l *Layout) Claim(id foci.BackendID, birth foci.Birth, accept bool) (*Layou
 	case err != nil:
 		return nil, err
 	case birth.IsZero():
-		return nil, refuse(foci.Invalid, next.name(id), "a claim without a birth", "name the birth of the new directory")
+		return nil, refuse(foci.Invalid, next.name(id), "the claim does not identify the new directory", "include the birth (disk generation) of the new directory")
 	case b.Birth == birth:
 		return nil, refuse(foci.Invalid, next.name(id), "nothing to claim: the directory is already assigned to this backend", "no action is needed")
 	}
@@ -61,7 +61,7 @@ func (l *Layout) AcceptLoss(to foci.BackendID) (*Layout, error) {
 		return nil, err
 	}
 	if m.Accepted {
-		return nil, refuse(foci.Invalid, next.name(to), "its loss is accepted already", "run foci layout show to see the progress")
+		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "run foci layout show to see the progress")
 	}
 	m.Accepted = true
 	return next.valid()
@@ -92,7 +92,7 @@ func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 		tokenRanges = append(tokenRanges, m.TokenRanges...)
 	}
 	if len(tokenRanges) == 0 {
-		return nil, refuse(foci.Invalid, next.name(id), "nothing moves from it", "first move its data to other backends with foci backend remove")
+		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends with foci backend remove")
 	}
 	next.loseCopies(id)
 	next.remember(tokenRanges)

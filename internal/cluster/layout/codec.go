@@ -25,7 +25,7 @@ const (
 func (l *Layout) Marshal() ([]byte, error) {
 	b, err := json.MarshalIndent(l, "", " ")
 	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "printing the layout: %w", err)
+		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
 	}
 	if len(b) >= MaxSize {
 		// The layout may still fit without indentation.
@@ -150,7 +150,7 @@ func (m *bucketMap) UnmarshalJSON(b []byte) error {
 		}
 		name := t.(string) // JSON keys are always strings
 		if _, twice := (*m)[name]; twice {
-			return foci.Errorf(foci.Invalid, "bucket %q is there twice", foci.Clip(name))
+			return foci.Errorf(foci.Invalid, "bucket %q is listed twice", foci.Clip(name))
 		}
 		var v fileBucket
 		if err := d.Decode(&v); err != nil {

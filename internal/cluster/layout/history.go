@@ -35,7 +35,7 @@ func (l *Layout) checkHistory() error {
 	}
 	for _, e := range l.History {
 		if e.Epoch > l.Epoch || len(e.Why) > maxEventText {
-			return foci.Errorf(foci.Invalid, "the history has an event of epoch %d with %d bytes of text, the layout has epoch %d", e.Epoch, len(e.Why), l.Epoch)
+			return foci.Errorf(foci.Invalid, "invalid history event (epoch %d, %d bytes of text): the text is too long, or the event is newer than the layout's epoch %d", e.Epoch, len(e.Why), l.Epoch)
 		}
 	}
 	return nil

@@ -114,7 +114,7 @@ func divergedError(msg string) error {
 func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Reader) (*Layout, error) {
 	next := l.Clone()
 	if next.Keepers = l.liveKeepers(up); len(next.Keepers) == 0 {
-		return nil, refuse(foci.Unreachable, "layout", "no node that can be a keeper is up", "start one")
+		return nil, refuse(foci.Unreachable, "layout", "no node that can be a keeper is up", "start a node that is not leaving the cluster")
 	}
 	lineage, err := foci.NewUUID(random)
 	if err != nil {
@@ -163,7 +163,7 @@ func (l *Layout) checkEnded() error {
 	}
 	for _, e := range l.Ended {
 		if e.Epoch == 0 || e.Epoch >= l.Epoch || e.Lineage == l.Lineage {
-			return foci.Errorf(foci.Invalid, "the ended lineage %v has epoch %d, the layout has %d", e.Lineage, e.Epoch, l.Epoch)
+			return foci.Errorf(foci.Invalid, "invalid entry in the list of keeper recoveries: lineage %v ends at epoch %d, and the layout has epoch %d", e.Lineage, e.Epoch, l.Epoch)
 		}
 	}
 	return nil

@@ -79,7 +79,7 @@ func (l *Layout) checkSets() error {
 		}
 		n := setNumber(groups)
 		if other, known := numbers[n]; known && !sameGroups(groups, other) {
-			return foci.Errorf(foci.Invalid, "groups %s have the same number as %s: use others", GroupList(groups), GroupList(other))
+			return foci.Errorf(foci.Invalid, "the group sets %s and %s have the same hash and cannot both be used: choose different groups", GroupList(groups), GroupList(other))
 		}
 		numbers[n] = groups
 		if len(numbers) > MaxSets {

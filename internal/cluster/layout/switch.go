@@ -20,7 +20,7 @@ func (l *Layout) SwitchMove(to foci.BackendID) (*Layout, error) {
 		return nil, err
 	}
 	if m.Switched != 0 {
-		return nil, refuse(foci.Invalid, next.name(to), "its move is switched already", "finish the move")
+		return nil, refuse(foci.Invalid, next.name(to), "the move has already transferred ownership to this backend", "finish the move")
 	}
 	if err := next.switchOwners(m); err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func (l *Layout) switchOwners(m *Move) error {
 	tokenRanges := ringRanges(m.TokenRanges)
 	for i := range l.Moves {
 		if o := &l.Moves[i]; o.Switched != 0 && overlap(tokenRanges, ringRanges(o.TokenRanges)) {
-			return refuse(foci.Busy, l.name(m.To), "a part of its ranges moves to "+l.name(o.To), "switch when that move is done")
+			return refuse(foci.Busy, l.name(m.To), "some of the same token ranges are moving to "+l.name(o.To), "wait until that move is done")
 		}
 	}
 	group, index := l.members(m.Group)
@@ -92,7 +92,7 @@ func (l *Layout) FinishMove(to foci.BackendID, birth foci.Birth) (*Layout, error
 		return nil, err
 	}
 	if !b.Birth.IsZero() && b.Birth != birth {
-		return nil, refuse(foci.Invalid, next.name(to), "another directory has taken its place", "remove the old directory from the node's configuration")
+		return nil, refuse(foci.Invalid, next.name(to), "another directory has replaced this backend's directory", "remove the old directory from the node's configuration")
 	}
 	b.Birth = birth
 	next.Moves = slices.DeleteFunc(next.Moves, func(m Move) bool { return m.To == to })
@@ -111,7 +111,7 @@ func (l *Layout) CancelMove(to foci.BackendID) (*Layout, error) {
 		return nil, err
 	}
 	if m.Switched != 0 {
-		return nil, refuse(foci.Invalid, next.name(to), "it owns the ranges already", "if its directory is lost, start its node with an empty one: it is filled again")
+		return nil, refuse(foci.Invalid, next.name(to), "the move cannot be canceled, because the backend already owns the token ranges", "if the backend's directory is lost, start its node with an empty directory, which is then refilled")
 	}
 	next.cancelCopies(m.Group)
 	next.dropLeavers()

@@ -55,7 +55,7 @@ func (l *Layout) moveTo(to foci.BackendID) (*Move, error) {
 			return &l.Moves[i], nil
 		}
 	}
-	return nil, refuse(foci.NotFound, l.name(to), "nothing moves to it", "foci layout show lists the moves")
+	return nil, refuse(foci.NotFound, l.name(to), "no data is moving to this backend", "foci layout show lists the moves")
 }
 
 // dropLeavers removes backends that have no ring points and are neither the

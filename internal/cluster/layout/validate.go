@@ -24,7 +24,7 @@ func (l *Layout) check() error {
 		return err
 	}
 	if l.Epoch == 0 {
-		return foci.Errorf(foci.Invalid, "layout of %s: epoch 0, epochs count from 1", l.Cluster)
+		return foci.Errorf(foci.Invalid, "layout of %s: epoch 0 is invalid: epochs start at 1", l.Cluster)
 	}
 	nodes, err := l.checkNodes()
 	if err != nil {
@@ -87,7 +87,7 @@ func checkNodeAddrs(n *Node, taken map[route.Address]string) error {
 		if again, err := route.ParseAddress(a.String()); err != nil {
 			return err
 		} else if again != a {
-			return foci.Errorf(foci.Invalid, "address %v is not in its usual form, %v", a, again)
+			return foci.Errorf(foci.Invalid, "address %v is not in canonical form; write it as %v", a, again)
 		}
 		if owner, ok := taken[a]; ok {
 			return foci.Errorf(foci.Invalid, "address %v belongs to node %s", a, owner)
@@ -117,7 +117,7 @@ func (l *Layout) checkBackends(nodes map[foci.NodeID]bool) (map[foci.Group]bool,
 		case !nodes[b.Node]:
 			return nil, foci.Errorf(foci.Invalid, "backend %v: node %v is not in the layout", b.ID, b.Node)
 		case b.Group == 0:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: group 0, groups count from 1", b.ID)
+			return nil, foci.Errorf(foci.Invalid, "backend %v: group 0 is invalid: group numbers start at 1", b.ID)
 		case b.Weight == 0 || b.Weight > ring.MaxWeight:
 			return nil, foci.Errorf(foci.Invalid, "backend %v: weight %d, want 1 to %d", b.ID, b.Weight, ring.MaxWeight)
 		case len(b.Dir) > MaxDirLen || strings.IndexByte(b.Dir, 0) >= 0:
@@ -141,7 +141,7 @@ func checkGroups(what string, list []foci.Group, known map[foci.Group]bool) erro
 			return foci.Errorf(foci.Invalid, "%s: group %d has no backend", what, g)
 		}
 		if slices.Contains(list[:i], g) {
-			return foci.Errorf(foci.Invalid, "%s: group %d is there twice", what, g)
+			return foci.Errorf(foci.Invalid, "%s: group %d is listed twice", what, g)
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func (l *Layout) checkRecent() error {
 		return foci.Errorf(foci.TooLarge, "%d recent switches, want at most %d", len(l.Recent), MaxRecent)
 	}
 	if l.Since > l.Epoch {
-		return foci.Errorf(foci.Invalid, "since epoch %d, but the layout has epoch %d", l.Since, l.Epoch)
+		return foci.Errorf(foci.Invalid, "the field since is %d, which is above the layout's epoch %d", l.Since, l.Epoch)
 	}
 	last := l.Since
 	for i := range l.Recent {
@@ -70,7 +70,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 		m := &l.Moves[i]
 		switch {
 		case m.Group == 0 || groups[m.To] != m.Group || moving[m.To]:
-			return foci.Errorf(foci.Invalid, "move to backend %v: it is not in group %d, or has two moves", m.To, m.Group)
+			return foci.Errorf(foci.Invalid, "move to backend %v: the backend is not in group %d, or has two moves", m.To, m.Group)
 		case m.Began == 0 || m.Began > l.Epoch || m.Switched > l.Epoch || m.Switched != 0 && m.Switched < m.Began:
 			return foci.Errorf(foci.Invalid, "move to backend %v: began at epoch %d, switched at %d, but the layout has epoch %d", m.To, m.Began, m.Switched, l.Epoch)
 		}
@@ -83,7 +83,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 		}
 		for _, a := range m.TokenRanges {
 			if groups[a.Owner] != m.Group || m.Switched == 0 && a.Owner == m.To {
-				return foci.Errorf(foci.Invalid, "move to backend %v: backend %v cannot have owned a part of it", m.To, a.Owner)
+				return foci.Errorf(foci.Invalid, "move to backend %v: backend %v is not a valid previous owner of a moved token range", m.To, a.Owner)
 			}
 			part[a.Owner] = true
 		}
@@ -95,7 +95,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 	}
 	for i := range l.Backends {
 		if b := &l.Backends[i]; len(b.Points) == 0 && !part[b.ID] {
-			return foci.Errorf(foci.Invalid, "backend %v: it has no point and no part in a move", b.ID)
+			return foci.Errorf(foci.Invalid, "backend %v has no ring point and takes part in no move", b.ID)
 		}
 	}
 	return l.checkOwners(r)

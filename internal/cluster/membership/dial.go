@@ -59,7 +59,7 @@ func (d *dialer) keepLink(id foci.NodeID) {
 func (d *dialer) dial(id foci.NodeID, at []route.Address) {
 	l, err := d.mesh.AddPeer(mesh.Peer{Node: id, Addrs: at, Eager: true})
 	if err != nil {
-		d.log.Warn("no link", "peer", id, "err", err)
+		d.log.Warn("cannot create a link to a peer", "peer", id, "err", err)
 		return
 	}
 	d.cfg.Links.Add(l)

@@ -72,7 +72,7 @@ func (x *exchanger) work() {
 			return
 		}
 		if err := x.exchange(id); err != nil && x.ctx.Err() == nil {
-			x.log.Debug("exchange failed", "peer", id, "err", err)
+			x.log.Debug("route exchange failed", "peer", id, "err", err)
 		}
 	}
 }

@@ -53,6 +53,6 @@ func (d *dialer) dialHint(r *wire.Route) {
 		return
 	}
 	if err := d.dialAny(places, func(*mesh.Link, route.Address) {}); err != nil && d.ctx.Err() == nil {
-		d.log.Debug("the node of a beacon cannot be reached", "peer", r.Node, "err", err)
+		d.log.Debug("cannot reach a node that announced itself by multicast", "peer", r.Node, "err", err)
 	}
 }

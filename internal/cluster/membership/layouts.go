@@ -152,7 +152,7 @@ func (l *layouts) AwaitLayout(ctx context.Context, epoch foci.Epoch, deadline ti
 	case <-adopted:
 		return nil
 	case <-ctx.Done():
-		return foci.Errorf(foci.Canceled, "waiting for the layout of epoch %d was given up: %w", epoch, context.Cause(ctx))
+		return foci.Errorf(foci.Canceled, "the wait for the layout of epoch %d was canceled: %w", epoch, context.Cause(ctx))
 	case <-late.C:
 	case <-l.ctx.Done():
 	}

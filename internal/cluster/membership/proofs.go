@@ -58,7 +58,7 @@ func (p *proofs) sign(e *wire.Route) wire.RouteProof {
 		}
 	}
 	if err != nil {
-		p.log.Error("this node's route cannot be signed: other members will refuse it", "err", err)
+		p.log.Error("cannot sign this node's route, so other members will reject its addresses", "err", err)
 		return wire.RouteProof{}
 	}
 	return wire.RouteProof{Cert: cert, Sig: sig}
@@ -138,7 +138,7 @@ func (p *proofs) verify(from *mesh.Identity, e *wire.Route, now time.Time) error
 	case err != nil:
 		return err
 	case signer != e.Node:
-		return foci.Errorf(foci.Denied, "it is signed by node %v", signer)
+		return foci.Errorf(foci.Denied, "the route is signed by a different node, %v", signer)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (m *Members) inTables() error {
 		return nil
 	}
 	return &foci.Error{
-		Kind: foci.NoRoute, Msg: fmt.Sprintf("no node has an address in our tables %v", m.OwnTables()),
-		Fix: "foci route shows which tables there are; name them with --tables",
+		Kind: foci.NoRoute, Msg: fmt.Sprintf("no node has an address in the route tables that this process uses, %v", m.OwnTables()),
+		Fix: "list the route tables with foci route, and select one with --tables",
 	}
 }

@@ -48,7 +48,7 @@ func (m *Members) giveUpAbsent(now time.Duration) {
 	for _, k := range m.mesh.Peers() {
 		id := k.Node()
 		if m.view.giveUp(id, !k.Up() && !placed(l, id).Is, now) {
-			m.log.Info("node dropped: it has been unreachable for a long time and is not in the layout", "peer", id)
+			m.log.Info("dropped a node that is not in the layout and has been unreachable for a long time", "peer", id)
 			m.dialer.hangUp(id)
 		}
 	}

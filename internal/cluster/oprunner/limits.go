@@ -69,5 +69,5 @@ func (l *limits) give(bytes int64) {
 }
 
 func busy(msg string) error {
-	return &foci.Error{Kind: foci.Busy, Msg: msg, Fix: "try again, or run fewer at a time", RetryAfter: 50 * time.Millisecond}
+	return &foci.Error{Kind: foci.Busy, Msg: msg, Fix: "try again, or run fewer operations at a time", RetryAfter: 50 * time.Millisecond}
 }

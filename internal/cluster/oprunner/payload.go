@@ -152,14 +152,14 @@ func (g *reading) ReadAt(b []byte, off int64) (int, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.r == nil {
-		return 0, g.fail(foci.Errorf(foci.Closed, "it was released"))
+		return 0, g.fail(foci.Errorf(foci.Closed, "the payload was already released"))
 	}
 	n, err := p.r.ReadAt(b, off)
 	switch {
 	case n == len(b):
 		err = nil
 	case err == nil || err == io.EOF:
-		err = g.fail(foci.Errorf(foci.Invalid, "it ended at byte %d of %d: %w", off+int64(n), p.size, io.ErrUnexpectedEOF))
+		err = g.fail(foci.Errorf(foci.Invalid, "the payload ended at byte %d of %d: %w", off+int64(n), p.size, io.ErrUnexpectedEOF))
 	default:
 		err = g.fail(err)
 	}

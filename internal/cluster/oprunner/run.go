@@ -153,7 +153,7 @@ func (r *Runner) Call(ctx context.Context, m codec.Message, class foci.Class, de
 	giveUp()
 	a := <-done
 	if a.Err != nil && errors.Is(ctx.Err(), context.Canceled) {
-		a.Err = foci.Errorf(foci.Canceled, "the caller gave up: %w", a.Err)
+		a.Err = foci.Errorf(foci.Canceled, "the caller canceled the request: %w", a.Err)
 	}
 	return a
 }

@@ -12,7 +12,7 @@ import (
 func (p *Paths) Forward(in *mesh.Incoming, f *wire.Forward) {
 	switch {
 	case !wire.Relayable(f.Method, f.Class):
-		in.Fail(foci.Errorf(foci.Denied, "method %d is not relayed by class %v", f.Method, f.Class))
+		in.Fail(foci.Errorf(foci.Denied, "method %d cannot be relayed in traffic class %v", f.Method, f.Class))
 		return
 	case f.Node == p.cfg.Self:
 		in.Fail(foci.Errorf(foci.Invalid, "the target is this node: send the request directly"))
@@ -20,7 +20,7 @@ func (p *Paths) Forward(in *mesh.Incoming, f *wire.Forward) {
 	}
 	l := p.Link(f.Node)
 	if l == nil || !l.Up() {
-		in.Fail(&foci.Error{Kind: foci.NoRoute, Msg: "it has no channel to node " + f.Node.Short()})
+		in.Fail(&foci.Error{Kind: foci.NoRoute, Msg: "the relay has no channel to node " + f.Node.Short()})
 		return
 	}
 	if trace := wire.TraceOf(f.Method, f.Head); trace.Noted() {

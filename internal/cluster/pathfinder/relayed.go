@@ -31,13 +31,13 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	var m wire.Relayed
 	switch err := codec.Unmarshal(in.Head, &m); {
 	case !in.From.Who().Member:
-		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "only members of the cluster relay requests", Fix: "send it directly, or to a relay as forward"})
+		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "only members of the cluster relay requests", Fix: "send the request directly, or send a forward request to a relay"})
 		return false
 	case err != nil:
 		in.Fail(err)
 		return false
 	case !wire.Relayable(m.Method, in.Class):
-		in.Fail(foci.Errorf(foci.Denied, "%v is not relayed by class %v", m.Method, in.Class))
+		in.Fail(foci.Errorf(foci.Denied, "%v cannot be relayed in traffic class %v", m.Method, in.Class))
 		return false
 	}
 	if err := certs.DeniedName(m.Requester); err != nil {
@@ -47,7 +47,7 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	relay := in.From
 	in.Method, in.Head = m.Method, m.Head
 	in.From = mesh.Identity{
-		Table: relay.Table, Addr: relay.Addr + ", a relay's,", Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
+		Table: relay.Table, Addr: relay.Addr + " (relay)", Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
 	}
 	if err := in.Rebill(in.From.Who()); err != nil {
 		in.Fail(err)

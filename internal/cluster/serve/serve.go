@@ -151,7 +151,7 @@ func (s *Handlers) get(m wire.Method) func(*mesh.Incoming) {
 func (s *Handlers) Serve(in *mesh.Incoming) {
 	serve := s.get(in.Method)
 	if serve == nil {
-		in.Fail(foci.Errorf(foci.Protocol, "method %d is not known here", in.Method))
+		in.Fail(foci.Errorf(foci.Protocol, "method %d is not known to this node", in.Method))
 		return
 	}
 	serve(in)

@@ -95,7 +95,7 @@ func (c *Certificates) DeniedName(p rights.Principal) error {
 	if d == nil || !d.names[p] {
 		return nil
 	}
-	return &foci.Error{Kind: foci.Denied, Msg: string(p) + " is denied by this node", Fix: "ask the cluster administrator: it is on the node's deny list"}
+	return &foci.Error{Kind: foci.Denied, Msg: string(p) + " is denied by this node", Fix: "ask the cluster administrator about the entry in the node's deny list"}
 }
 
 // check fails with Denied if a certificate or its identity is on the deny list.
@@ -105,7 +105,7 @@ func (d *denied) check(leaf *x509.Certificate, n Name) error {
 	}
 	return &foci.Error{
 		Kind: foci.Denied, Msg: "the certificate of " + string(n.Principal()) + ", serial " + hex.EncodeToString(leaf.SerialNumber.Bytes()) + ", is denied by this node",
-		Fix: "ask the cluster administrator: it is on the node's deny list",
+		Fix: "ask the cluster administrator about the entry in the node's deny list",
 	}
 }
 
@@ -180,7 +180,7 @@ func (w *denyFile) look() (changed bool, err error) {
 	text, err := files.ReadTextFile(w.fs, w.path, maxDenyText)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !w.list.empty():
-		return false, &foci.Error{Kind: foci.Invalid, Where: w.path, Msg: "the deny list was deleted", Fix: "restore it; a file without entries denies nothing"}
+		return false, &foci.Error{Kind: foci.Invalid, Where: w.path, Msg: "the deny list was deleted", Fix: "restore the file; to deny nothing, use an empty file"}
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return false, &foci.Error{Kind: foci.Invalid, Where: w.path, Msg: "the deny list cannot be read", Err: withoutPath(err)}
 	}

@@ -76,7 +76,7 @@ func (r *renewals) admit(who rights.Principal, now time.Time) error {
 	case known && now.Sub(last).Abs() < renewalPause:
 		return &foci.Error{Kind: foci.Busy, Msg: "the certificate of " + string(who) + " was renewed a moment ago", RetryAfter: renewalPause - now.Sub(last).Abs()}
 	case r.tokens < 1:
-		return &foci.Error{Kind: foci.Busy, Msg: "too many certificates are being renewed here", RetryAfter: time.Second}
+		return &foci.Error{Kind: foci.Busy, Msg: "this node is renewing too many certificates", RetryAfter: time.Second}
 	}
 	if !known && len(r.last) >= maxRenewals {
 		for other := range r.last { // evict any entry; the token bucket still enforces the rate

@@ -55,8 +55,8 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 		return WithCertificates(c, nil), nil
 	case bytes.Contains(text, []byte(oldClientPrefix)):
 		return nil, &foci.Error{
-			Kind: foci.Invalid, Where: path, Msg: "is a protocol 1 client key, which protocol 2 does not accept",
-			Fix: "make a new one: foci credential NAME --key cluster.key",
+			Kind: foci.Invalid, Where: path, Msg: "the file is a protocol 1 client key, which protocol 2 does not accept",
+			Fix: "create a new credential with foci credential NAME --key cluster.key",
 		}
 	case !bytes.Contains(text, []byte(keyPrefix)):
 		return nil, at(path, foci.Errorf(foci.Invalid, "this is not a client credential: it contains neither PEM certificates nor a cluster key"))

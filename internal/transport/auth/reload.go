@@ -71,7 +71,7 @@ func (c *Certificates) load() (*loaded, error) {
 		return nil, err
 	}
 	if left := l.own.Leaf.NotAfter.Sub(c.now()); left < soon {
-		c.log.Warn("this process's certificate must be replaced", "name", l.name, "ends", l.own.Leaf.NotAfter)
+		c.log.Warn("this process's certificate expires soon or has expired, and must be replaced", "name", l.name, "ends", l.own.Leaf.NotAfter)
 	}
 	return l, nil
 }

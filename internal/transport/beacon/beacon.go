@@ -91,7 +91,7 @@ func New(cfg Config) (*Beacon, error) {
 	if err != nil {
 		b.stop()
 		return nil, &foci.Error{
-			Kind: foci.Invalid, Op: "multicast", Where: cfg.Group.String(), Msg: "the group cannot be joined", Err: err,
+			Kind: foci.Invalid, Op: "multicast", Where: cfg.Group.String(), Msg: "the multicast group cannot be joined", Err: err,
 			Fix: "check that an interface supports multicast and that the port is free",
 		}
 	}
@@ -135,7 +135,7 @@ func (b *Beacon) announce() {
 		}
 		p := seal(&b.cfg.Keys()[0], &wire.Beacon{Time: time.Now().UnixNano(), Nonce: rand.Uint64(), Cluster: b.cfg.Cluster, Route: b.cfg.Host.Self()})
 		if err := b.socket.send(p); err != nil && b.ctx.Err() == nil {
-			b.log.Warn("beacon not sent", "group", b.cfg.Group, "err", err)
+			b.log.Warn("cannot send a multicast beacon", "group", b.cfg.Group, "err", err)
 			continue
 		}
 		b.mu.Lock()

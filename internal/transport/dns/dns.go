@@ -74,7 +74,7 @@ func addresses(ctx context.Context, host string, port uint16, f route.Family) ([
 		}
 	}
 	if len(out) == 0 {
-		return nil, unresolved(route.Remote{Host: host, Port: port, Family: f}, errors.New("no address of that family"))
+		return nil, unresolved(route.Remote{Host: host, Port: port, Family: f}, errors.New("the name has no address of the requested IP version"))
 	}
 	return out, nil
 }

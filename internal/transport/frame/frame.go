@@ -219,7 +219,7 @@ func (h *Header) otherViolation() string {
 		most = MaxPing + PongClock
 	case Data:
 		if most = MaxFrame; h.Size == 0 {
-			return "carries nothing"
+			return "has an empty payload"
 		}
 	}
 	switch {

@@ -120,7 +120,7 @@ func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
 		return foci.Errorf(foci.Denied, "the dialling side expects node %v, this is node %v", h.Expect, e.cfg.Node)
 	case h.Node == e.cfg.Node:
 		e.selves.recognise(h.Proof)
-		return foci.Errorf(foci.Denied, "the dialling side has the id of this node, %v", h.Node)
+		return foci.Errorf(foci.Denied, "the dialling side has the same node ID as this node, %v", h.Node)
 	case h.Node.IsZero() != (h.Role == foci.RoleTransport):
 		return foci.Errorf(foci.Denied, "members must have a node ID and transport clients must not; the dialling side is a %v with ID %v", h.Role, h.Node)
 	}

@@ -75,7 +75,7 @@ func (e *Endpoint) join(cluster string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.cluster != "" && cluster != "" && e.cluster != cluster {
-		return foci.Errorf(foci.Denied, "it belongs to cluster %q, this process expects %q", cluster, e.cluster)
+		return foci.Errorf(foci.Denied, "the peer belongs to cluster %q, but this process expects %q", cluster, e.cluster)
 	}
 	if e.cluster == "" {
 		e.cluster = cluster

@@ -76,7 +76,7 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 	// while the local clock was far ahead.
 	if found && inc < known.inc && route.Plausible(known.inc, now) {
 		return &foci.Error{
-			Kind: foci.Denied, Where: "node " + node.Short(), Msg: "is an old process of a node that has since been restarted",
+			Kind: foci.Denied, Where: "node " + node.Short(), Msg: "this is an old process of a node that has since been restarted",
 			Fix: "two processes run under one node ID: stop the older one, and never copy a node's directory",
 		}
 	}

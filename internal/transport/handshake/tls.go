@@ -15,7 +15,7 @@ const recordHandshake = 0x16
 
 // errSpeaksTLS is returned by [ReadFrame] when the peer sends the start of a TLS record instead of a
 // frame.
-var errSpeaksTLS = foci.Errorf(foci.Protocol, "it speaks TLS")
+var errSpeaksTLS = foci.Errorf(foci.Protocol, "the peer uses TLS")
 
 // dialTLS runs the dialling side of TLS if this process has a certificate. It returns the peer's
 // certificate, or nil without TLS.

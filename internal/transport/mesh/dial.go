@@ -29,7 +29,7 @@ func (m *Mesh) open(ctx context.Context, addr route.Address, expect foci.NodeID,
 	}
 	if err := frame.Mark(conn, m.cfg.Classes[class].DSCP); err != nil {
 		_ = conn.Close() // nothing was sent on it
-		return nil, dialError(foci.Internal, addr.HostPort(), "dscp cannot be set", err)
+		return nil, dialError(foci.Internal, addr.HostPort(), "cannot set the DSCP value on the connection", err)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	o, err := m.handshakes.Dial(conn, handshake.Target{Node: expect, Table: addr.Table, Class: class, Index: index})

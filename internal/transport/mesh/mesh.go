@@ -281,7 +281,7 @@ func (m *Mesh) forget(ch *stream.Server, why error) {
 	if l != nil {
 		l.inbound(-1)
 	}
-	m.log.Debug("channel left", "peer", ch.Peer.Node, "addr", ch.Peer.Addr, "class", ch.Class, "err", why)
+	m.log.Debug("incoming channel closed", "peer", ch.Peer.Node, "addr", ch.Peer.Addr, "class", ch.Class, "err", why)
 }
 
 var (

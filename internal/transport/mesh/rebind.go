@@ -94,6 +94,6 @@ func (m *Mesh) listenAgain(i int, l Listener) error {
 	}
 	m.listeners[i] = ln
 	m.tasks.Go(func() { m.acceptAll(ln, l.Table) })
-	m.log.Info("listening again", "addr", l.Addr, "table", l.Table)
+	m.log.Info("listening again on an address whose interface has returned", "addr", l.Addr, "table", l.Table)
 	return nil
 }

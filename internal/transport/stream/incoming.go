@@ -204,7 +204,7 @@ func (a *answer) whole(from handshake.Identity, reuse bool) (*Reply, error) {
 	r.Head, r.Body = a.head, body
 	if _, err := io.ReadFull(io.NewSectionReader(a.source, 0, a.source.Size()), body); err != nil {
 		r.Memory.Free()
-		return nil, foci.Errorf(foci.Internal, "reading an answer: %w", err)
+		return nil, foci.Errorf(foci.Internal, "reading the response body: %w", err)
 	}
 	return r, nil
 }

@@ -300,7 +300,7 @@ func (s *stream) arriving() bool { return s.in != nil && s.body != nil && s.left
 func (b *Body) stall(after time.Duration) {
 	err := &foci.Error{
 		Kind: foci.Busy, Msg: "the request was abandoned: no more of its data arrived for " + after.String(), RetryAfter: time.Second,
-		Fix: "send it again",
+		Fix: "send the request again",
 	}
 	b.mu.Lock()
 	if b.served.Load() && b.arrived == b.size { // the rest has just arrived

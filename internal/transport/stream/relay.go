@@ -105,7 +105,7 @@ func (r *relay) refuse(err error) {
 	case foci.Canceled:
 		err = r.explain(err)
 	case foci.Unreachable, foci.Closed:
-		err = &foci.Error{Kind: foci.NoRoute, Where: r.peer(), Msg: "cannot be reached from here", Err: err}
+		err = &foci.Error{Kind: foci.NoRoute, Where: r.peer(), Msg: "the relay cannot reach this node", Err: err}
 	}
 	r.fail(err)
 }
@@ -133,7 +133,7 @@ func (r *relay) answer(reply *Reply) {
 	more := int64(len(reply.Head)) + r.window(b.size)
 	if !r.shares.growRelay(r, more) {
 		_ = b.Close() // cannot fail
-		r.fail(&foci.Error{Kind: foci.Unreachable, Where: r.peer(), Msg: "answered, but the relay's memory is full"})
+		r.fail(&foci.Error{Kind: foci.Unreachable, Where: r.peer(), Msg: "the node responded, but the relay has no memory left for the response"})
 		return
 	}
 	f := &feed{body: b, onEnd: func() {
@@ -162,7 +162,7 @@ func (r *relay) explain(err error) error {
 		return errCanceledByPeer
 	}
 	// The request was lost, damaged, rejected on a resend or over a limit, so its outcome is unknown.
-	return &foci.Error{Kind: foci.Unreachable, Where: r.peer(), Msg: "was lost while a request was relayed to it", Err: err}
+	return &foci.Error{Kind: foci.Unreachable, Where: r.peer(), Msg: "the relay got no usable response from this node, so the request may or may not have been applied", Err: err}
 }
 
 // peer names the target node for error messages. The requester adds the name of this relay.

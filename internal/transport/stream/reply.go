@@ -180,7 +180,7 @@ func (s *Server) exchange(in *Incoming, a *answer) (n int64, over bool) {
 	case shares.replies.Take(part, n):
 		return n, false
 	default:
-		*a = failure(busy("node " + s.cfg.Node.Short() + " holds too many bytes of replies that were not read: " + shares.replies.Why(part, n)))
+		*a = failure(busy("node " + s.cfg.Node.Short() + " has reached its memory limit for unread replies: " + shares.replies.Why(part, n)))
 		n = a.memory()
 	}
 	shares.replies.Force(part, n)

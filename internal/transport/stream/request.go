@@ -115,7 +115,7 @@ func (q *Request) Cancel() {
 	if !q.finished.CompareAndSwap(false, true) {
 		return
 	}
-	err := foci.Errorf(foci.Canceled, "the caller canceled it")
+	err := foci.Errorf(foci.Canceled, "the caller canceled the request")
 	for {
 		ch := q.channel.Load()
 		if ch == nil {
@@ -238,7 +238,7 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	}
 	switch body := size - int64(len(q.Head)); {
 	case q.Class >= foci.NumClasses || q.Done == nil && q.Receiver == nil && q.answer == nil || q.Source != nil && len(q.Body) > 0:
-		return false, foci.Errorf(foci.Invalid, "invalid request: the class or Done is missing, or it has two bodies")
+		return false, foci.Errorf(foci.Invalid, "invalid request: the class is invalid, Done is missing, or both Body and Source are set")
 	case len(q.Head) > wire.MaxHead || body > wire.MaxBody || body < 0:
 		return false, foci.Errorf(foci.TooLarge, "the request has %d bytes of head and %d of body, the limits are %d and %d", len(q.Head), body, wire.MaxHead, wire.MaxBody)
 	}

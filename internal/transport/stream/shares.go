@@ -150,7 +150,7 @@ func outOfMemory(what string) error { return frame.Overloaded(wire.MemoryFull, b
 // admit charges an incoming request, and the n bytes of it that have arrived, to the limits.
 func (s *Server) admit(in *Incoming, n int64) error {
 	if !s.inUse.take(n) {
-		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests of this channel")
+		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests from this connection")
 	}
 	if why, ok := s.cfg.Shares.take(in.account, n); !ok {
 		s.inUse.give(n)
@@ -170,12 +170,12 @@ func (in *Incoming) grow(n int64) error {
 	case n <= in.held || !in.counted: // an answered request is not charged
 		return nil
 	case !ch.inUse.raise(in.held, n):
-		return outOfMemory("node " + ch.cfg.Node.Short() + " holds too many bytes of requests of this channel")
+		return outOfMemory("node " + ch.cfg.Node.Short() + " has reached the memory limit for requests from this connection")
 	case in.account.vital:
 		shares.bytes.Force(in.account.bytes, n-in.held)
 	case !shares.bytes.Grow(in.account.bytes, in.held, n):
 		ch.inUse.bytes.Add(in.held - n)
-		return outOfMemory("node " + ch.cfg.Node.Short() + " holds too many bytes of requests: " + shares.bytes.Why(in.account.bytes, n-in.held))
+		return outOfMemory("node " + ch.cfg.Node.Short() + " has reached its memory limit for requests: " + shares.bytes.Why(in.account.bytes, n-in.held))
 	}
 	in.held = n
 	return nil
