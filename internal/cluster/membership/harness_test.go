@@ -54,13 +54,13 @@ func starting(t testing.TB, n byte, creds *auth.Credentials, change ...func(*Con
 		Cluster: "c", Node: foci.NodeID{n}, Incarnation: 1, Role: foci.RoleData,
 		Listen: []mesh.Listener{{Addr: addr}}, Timing: mesh.Timing{Grace: time.Second},
 		Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { <-begun; handlers.Serve(in) }),
-		OnPeer: func(e mesh.PeerEvent) {
+		Observer: mesh.PeerFunc(func(e mesh.PeerEvent) {
 			if e.Up {
 				p.LinkUp(e.Peer)
 			} else {
 				p.LinkDown(e.Peer.Node)
 			}
-		},
+		}),
 	}
 	if mc.Auth, err = creds.For(mc.Cluster, mc.Node, mc.Role); err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ type Host interface {
 
 // Config describes a process in the mesh.
 type Config struct {
-	Mesh      mesh.Config     // New sets OnPeer, OnListen and Logger; for a member it also sets Handler if Handler is nil
+	Mesh      mesh.Config     // New sets Observer and Logger; for a member it also sets Handler if Handler is nil
 	Addresses []route.Address // advertised addresses; none for a transport client
 	Seeds     []route.Remote  // peers to contact first
 	// Remembered are peers known from the last run, dialled while no link is up.

@@ -24,6 +24,12 @@ func (h pathsHost) Note(id foci.TraceID, format string, args ...any) {
 	h.p.traces.Note(id, format, args...)
 }
 
+// meshObserver implements mesh.Observer.
+type meshObserver struct{ p *Peer }
+
+func (o meshObserver) OnPeer(e mesh.PeerEvent) { o.p.onPeer(e) }
+func (o meshObserver) OnListen(open []bool)    { o.p.Members.Listening(open) }
+
 // membersHost implements membership.Host.
 type membersHost struct{ p *Peer }
 

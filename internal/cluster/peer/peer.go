@@ -103,11 +103,10 @@ func (p *Peer) wire() (err error) {
 	return err
 }
 
-// meshConfig returns the configuration of the mesh, including onPeer and the handlers.
+// meshConfig returns the configuration of the mesh, including its observer and the handlers.
 func (p *Peer) meshConfig() (mc mesh.Config, err error) {
 	mc = p.cfg.Mesh
-	mc.OnPeer, mc.Logger = p.onPeer, event.Of(p.cfg.Logger, event.Mesh)
-	mc.OnListen = p.Members.Listening
+	mc.Observer, mc.Logger = meshObserver{p}, event.Of(p.cfg.Logger, event.Mesh)
 	own := p.cfg.Tables
 	if len(own) == 0 {
 		own = foci.TablesInOrder(route.TablesOf(p.cfg.Addresses)...)

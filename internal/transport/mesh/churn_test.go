@@ -34,7 +34,7 @@ func TestChurn(t *testing.T) {
 	const peers, rounds = 3, 12
 	var c cable
 	h := heard{up: map[foci.NodeID]bool{}}
-	client := startClient(t, func(cfg *Config) { cfg.Dial, cfg.OnPeer = c.dial, h.note })
+	client := startClient(t, func(cfg *Config) { cfg.Dial, cfg.Observer = c.dial, PeerFunc(h.note) })
 	servers := make([]*node, peers)
 	for i := range servers {
 		servers[i] = startNode(t, byte(i+1))

@@ -35,14 +35,8 @@ type Config struct {
 	Limits   Limits
 	Timing   Timing
 
-	Handler Handler
-	// OnPeer is called when a peer's state changes. Calls are serialized, and
-	// ordered per link. OnPeer must return quickly: if events pile up, the
-	// intermediate ones are dropped.
-	OnPeer func(PeerEvent)
-	// OnListen, if set, is called when a network interface disappears or returns.
-	// open[i] reports whether Listen[i] is bound. Calls are serialized.
-	OnListen func(open []bool)
+	Handler  Handler
+	Observer Observer     // nil = changes are not reported
 	Logger   *slog.Logger // nil = silent
 	// Now returns the wall clock in nanoseconds since 1970. If Now is nil, the system clock is used.
 	Now func() int64
@@ -58,6 +52,27 @@ type Config struct {
 	// Dial opens a connection; nil = TCP with keepalive.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
+
+// Observer receives the changes of a mesh's peers and listeners. The calls of
+// each method are serialized, but the two methods may run concurrently.
+type Observer interface {
+	// OnPeer is called when a peer's state changes. The events of one link
+	// arrive in order. OnPeer must return quickly: if events pile up, the
+	// intermediate ones are dropped.
+	OnPeer(PeerEvent)
+	// OnListen is called when a network interface disappears or returns.
+	// open[i] reports whether Config.Listen[i] is bound.
+	OnListen(open []bool)
+}
+
+// PeerFunc adapts a function to an [Observer] that ignores changes of listeners.
+type PeerFunc func(PeerEvent)
+
+// OnPeer calls f.
+func (f PeerFunc) OnPeer(e PeerEvent) { f(e) }
+
+// OnListen does nothing.
+func (PeerFunc) OnListen([]bool) {}
 
 // Listener is an address to bind, and the route table of the peers that dial
 // it. The mesh does not advertise addresses.

@@ -27,7 +27,7 @@
 //     a writer goroutine while the channel is busy.
 //   - runTimers runs the timers of one link.
 //   - watch sends pings, trims idle channels and fails stalled requests.
-//   - reportPeers calls OnPeer.
+//   - reportPeers calls [Observer.OnPeer].
 //   - followInterfaces opens and closes listeners as interfaces change.
 //   - revalidate closes channels whose certificates have become invalid.
 //

@@ -82,8 +82,8 @@ func New(cfg Config) (*Mesh, error) {
 		Relays: cfg.Limits.Relays, RelayBytes: cfg.Limits.RelayBytes,
 	})
 	m.streams = stream.Config{
-		Node: cfg.Node, Handler: cfg.Handler, Window: cfg.Window, Shares: m.shares, Served: new(stream.Served), Trips: new(latency.Keyed[stream.Path]), Collecting: &m.collecting, Now: cfg.Now,
-		Go: m.tasks.Go, Closed: m.forget, QueueBytes: cfg.Limits.QueueBytes, ChannelBytes: cfg.Limits.ChannelBytes,
+		Node: cfg.Node, Handler: cfg.Handler, Window: cfg.Window, Shares: m.shares, Served: new(stream.Served), Trips: new(latency.Keyed[stream.Path]), Collecting: &m.collecting,
+		Host: streamHost{m}, QueueBytes: cfg.Limits.QueueBytes, ChannelBytes: cfg.Limits.ChannelBytes,
 		WriteTimeout: cfg.Timing.Write, Progress: cfg.Timing.Progress,
 	}
 	if err := m.listen(); err != nil {
@@ -100,6 +100,13 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	return m, nil
 }
+
+// streamHost implements [stream.Host], which documents the methods.
+type streamHost struct{ m *Mesh }
+
+func (h streamHost) Now() int64                                   { return h.m.cfg.Now() }
+func (h streamHost) Go(task func())                               { h.m.tasks.Go(task) }
+func (h streamHost) ServerClosed(ch *stream.Server, reason error) { h.m.forget(ch, reason) }
 
 // Addrs returns the bound addresses, in the order of Config.Listen.
 func (m *Mesh) Addrs() []net.Addr {

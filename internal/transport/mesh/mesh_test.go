@@ -83,7 +83,7 @@ func startNode(t testing.TB, n byte, change ...func(*Config)) *node {
 	cfg := Config{
 		Cluster: "test", Node: nd.id, Incarnation: nextIncarnation(), Role: foci.RoleData,
 		Listen: []Listener{{Addr: "127.0.0.1:0", Table: 3}}, Handler: nd, Timing: fast(),
-		OnPeer: func(e PeerEvent) { nd.events <- e },
+		Observer: PeerFunc(func(e PeerEvent) { nd.events <- e }),
 	}
 	if os.Getenv("MESH_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n)

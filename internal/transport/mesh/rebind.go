@@ -35,8 +35,8 @@ func (m *Mesh) followInterfaces() {
 	err := interfaces.Watch(m.ctx, func() bool {
 		failed := m.rebind(func(l Listener) bool { return !l.ip().IsValid() || interfaces.Has(l.ip()) })
 		if now := m.listening(); !slices.Equal(now, open) {
-			if open = now; m.cfg.OnListen != nil {
-				m.cfg.OnListen(slices.Clone(open))
+			if open = now; m.cfg.Observer != nil {
+				m.cfg.Observer.OnListen(slices.Clone(open))
 			}
 		}
 		if failed != nil && told == nil {

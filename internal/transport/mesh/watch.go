@@ -111,8 +111,8 @@ func (m *Mesh) reportPeers() {
 		m.events.mu.Unlock()
 		for _, l := range links {
 			for _, e := range l.takeEvents() {
-				if m.cfg.OnPeer != nil {
-					m.cfg.OnPeer(e)
+				if m.cfg.Observer != nil {
+					m.cfg.Observer.OnPeer(e)
 				}
 			}
 		}

@@ -7,18 +7,29 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 )
 
-// Config is what all channels of a process share.
+// Host is the owner of all channels of a process, which is the mesh. Its methods
+// may be called concurrently.
+type Host interface {
+	// Now returns the wall-clock time in nanoseconds since 1970.
+	Now() int64
+	// Go runs task on a new goroutine, which the host waits for when it closes.
+	// A channel may call Go while holding its lock, so Go must not block.
+	Go(task func())
+	// ServerClosed is called once for each accepted channel, after the channel
+	// has closed. No lock is held.
+	ServerClosed(s *Server, reason error)
+}
+
+// Config holds the settings and the state that all channels of a process share.
 type Config struct {
 	Node       foci.NodeID // the ID of this process
+	Host       Host
 	Handler    Handler
 	Window     uint32               // initial credit of a stream that is received
 	Shares     *Shares              // limits divided among the peers that dial this process
 	Served     *Served              // counts replies to those peers; may be nil
 	Trips      *latency.Keyed[Path] // round-trip times of pings; nil disables recording
 	Collecting *Budget              // limits the reply bodies being collected in memory
-	Now        func() int64         // the wall clock, in nanoseconds since 1970
-	Go         func(func())         // starts a goroutine that the owner of the channels waits for
-	Closed     func(*Server, error)
 
 	QueueBytes   int64         // small messages waiting to be written on one channel
 	ChannelBytes int64         // buffered requests, and replies being sent, on one channel

@@ -125,7 +125,7 @@ func (c *conn) wakeWriter() {
 	switch {
 	case c.parked && c.err == nil: // the reader is still running, so it is safe to add a task
 		c.parked = false
-		c.cfg.Go(c.write)
+		c.cfg.Host.Go(c.write)
 	case c.idle:
 		c.idle = false
 		c.wake.Signal()

@@ -37,6 +37,12 @@ func answerAll(in *Incoming) {
 	})
 }
 
+// testHost runs the goroutines of channels in a wait group.
+type testHost struct{ *sync.WaitGroup }
+
+func (testHost) Now() int64                  { return time.Now().UnixNano() }
+func (testHost) ServerClosed(*Server, error) {}
+
 // config is that of the channels of one test, which ends when they have.
 func config(t testing.TB) *Config {
 	var tasks sync.WaitGroup
@@ -46,9 +52,7 @@ func config(t testing.TB) *Config {
 	return &Config{
 		Handler: HandlerFunc(answerAll), Window: frame.DefWindow, Collecting: collecting,
 		Shares:     NewShares(&Limits{Conns: 16384, Requests: 65536, Bytes: 512 << 20, ReplyBytes: 256 << 20, Relays: 4096, RelayBytes: 128 << 20}),
-		Now:        func() int64 { return time.Now().UnixNano() },
-		Go:         tasks.Go,
-		Closed:     func(*Server, error) {},
+		Host:       testHost{&tasks},
 		QueueBytes: 1 << 20, ChannelBytes: 64 << 20, WriteTimeout: 30 * time.Second, Progress: 30 * time.Second,
 	}
 }
@@ -72,7 +76,7 @@ func (nobody) Pinged(time.Duration, *ClockReading)       {}
 func dial(t testing.TB, cfg *Config, conn net.Conn) *Client {
 	c := NewClient(cfg, opened(conn))
 	c.Attach(nobody{}, link.Conn(1), 0)
-	cfg.Go(c.Run)
+	cfg.Host.Go(c.Run)
 	t.Cleanup(func() { c.Close(errShutdown) })
 	return c
 }
@@ -83,7 +87,7 @@ func serve(t testing.TB, cfg *Config, conn net.Conn) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Go(s.Run)
+	cfg.Host.Go(s.Run)
 	t.Cleanup(func() { s.Close(errShutdown) })
 	return s
 }

@@ -37,7 +37,7 @@ func (c *Client) Ping() {
 		return
 	}
 	c.pingStats.sent.Add(1)
-	c.pingStats.clock.Store(c.cfg.Now())
+	c.pingStats.clock.Store(c.cfg.Host.Now())
 	if !c.pingStats.asked.CompareAndSwap(0, now) {
 		c.pingStats.late.Add(1)
 	}
@@ -82,7 +82,7 @@ func (c *Client) onPong(contents []byte) {
 	c.pingStats.rtt.Store(int64(smooth))
 	var reading *ClockReading
 	if known {
-		reading = measure(clock, c.pingStats.clock.Load(), c.cfg.Now(), rtt)
+		reading = measure(clock, c.pingStats.clock.Load(), c.cfg.Host.Now(), rtt)
 	}
 	c.owner.Pinged(smooth, reading)
 }
@@ -104,7 +104,7 @@ func (c *conn) withClock(ping []byte) []byte {
 		return ping
 	}
 	pong := make([]byte, 0, frame.MaxPing+frame.PongClock)
-	return binary.LittleEndian.AppendUint64(append(pong, ping...), uint64(c.cfg.Now()))
+	return binary.LittleEndian.AppendUint64(append(pong, ping...), uint64(c.cfg.Host.Now()))
 }
 
 // ClockReading is the reading of the peer's clock in one pong.

@@ -8,7 +8,7 @@ import (
 // run starts the writer and reads frames until the connection ends or the peer
 // breaks the protocol; then it closes the channel.
 func (c *conn) run() {
-	c.cfg.Go(c.write)
+	c.cfg.Host.Go(c.write)
 	c.side.Close(c.read())
 }
 

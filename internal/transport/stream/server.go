@@ -309,7 +309,7 @@ func (s *Server) Close(why error) {
 	s.unread(queued)
 
 	s.hangUp()
-	s.cfg.Closed(s, why)
+	s.cfg.Host.ServerClosed(s, why)
 	s.cfg.Shares.close(s.account)
 	for _, b := range bodies {
 		b.fail(s.lost(why))
