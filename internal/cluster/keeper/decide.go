@@ -19,34 +19,34 @@ const (
 	outcomeUnknown  // leadership was lost or the commit timed out
 )
 
-// verdict is a leader's response to a proposal.
-type verdict struct {
-	outcome  byte
-	kind     foci.Kind // kind, msg and fix describe the error if the outcome is outcomeRefused
-	msg, fix string
-	present  []byte // the current layout, if the proposal was based on an older one
+// proposalResult is a leader's response to a proposal.
+type proposalResult struct {
+	outcome       byte
+	kind          foci.Kind // kind, msg and fix describe the error if the outcome is outcomeRefused
+	msg, fix      string
+	currentLayout []byte // the current layout, if the proposal was based on an older one
 }
 
 const maxText = 512 // maximum length of an error text, in bytes
 
 // Append implements [codec.Message].
-func (v *verdict) Append(b []byte) []byte {
+func (v *proposalResult) Append(b []byte) []byte {
 	b = codec.AppendString(append(b, v.outcome, byte(v.kind)), v.msg[:min(len(v.msg), maxText)])
-	return codec.AppendBytes(codec.AppendString(b, v.fix[:min(len(v.fix), maxText)]), v.present)
+	return codec.AppendBytes(codec.AppendString(b, v.fix[:min(len(v.fix), maxText)]), v.currentLayout)
 }
 
 // Decode implements [codec.Message].
-func (v *verdict) Decode(r *codec.Reader) {
+func (v *proposalResult) Decode(r *codec.Reader) {
 	v.outcome, v.kind = r.U8(), foci.Kind(r.U8())
 	v.msg, v.fix = r.String(maxText), r.String(maxText)
-	v.present = r.Bytes(layout.MaxSize + 1)
+	v.currentLayout = r.Bytes(layout.MaxSize + 1)
 	if v.outcome < outcomeCommitted || v.outcome > outcomeUnknown || v.kind >= foci.NumKinds {
 		r.Fail()
 	}
 }
 
-func refused(err error) *verdict {
-	v := &verdict{outcome: outcomeRefused, kind: foci.KindOf(err), msg: err.Error()}
+func refused(err error) *proposalResult {
+	v := &proposalResult{outcome: outcomeRefused, kind: foci.KindOf(err), msg: err.Error()}
 	var e *foci.Error
 	if errors.As(err, &e) && e.Msg != "" {
 		v.msg, v.fix = e.Msg, e.Fix
@@ -54,15 +54,15 @@ func refused(err error) *verdict {
 	return v
 }
 
-// decide handles a proposal on the leader. It is the leader's side of Propose.
-func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
+// handleProposal handles a proposal on the leader. It is the leader's side of Propose.
+func (k *Keeper) handleProposal(ctx context.Context, c *change) *proposalResult {
 	s := k.server.Load()
 	if s == nil || !s.leads() {
-		return &verdict{outcome: outcomeNoLeader}
+		return &proposalResult{outcome: outcomeNoLeader}
 	}
 	select {
-	case k.slots <- struct{}{}:
-		defer func() { <-k.slots }()
+	case k.proposalSlots <- struct{}{}:
+		defer func() { <-k.proposalSlots }()
 	default:
 		return refused(foci.Errorf(foci.Busy, "the keepers' leader is busy with %d other layout changes; try again", maxProposals))
 	}
@@ -77,37 +77,37 @@ func (k *Keeper) decide(ctx context.Context, c *change) *verdict {
 		return refused(err)
 	}
 	f := r.Apply(c.Append(nil), k.c.Heartbeat)
-	err = finish(ctx, f)
+	err = awaitFuture(ctx, f)
 	if s.trans.ctx.Err() != nil {
 		err = errStopped
 	}
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return &verdict{outcome: outcomeNoLeader}
+		return &proposalResult{outcome: outcomeNoLeader}
 	case err != nil:
-		return &verdict{outcome: outcomeUnknown}
+		return &proposalResult{outcome: outcomeUnknown}
 	}
 	if err, no := f.Response().(error); no {
 		v := refused(err)
-		if now := s.state.present(); now.epoch > c.base {
-			v.present = now.text
+		if current := s.state.current(); current.epoch > c.base {
+			v.currentLayout = current.text
 		}
 		return v
 	}
-	return &verdict{outcome: outcomeCommitted}
+	return &proposalResult{outcome: outcomeCommitted}
 }
 
 // check rejects a proposal if the keepers' layout is older than this node's layout, or if the
 // proposed layout drops a node that still runs a Raft server. state.Apply checks the proposal's
 // epoch.
 func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layout.Layout) error {
-	if now := k.c.Host.Layout(); now != nil && s.epoch() < now.Epoch {
+	if current := k.c.Host.Layout(); current != nil && s.epoch() < current.Epoch {
 		// Either this server has not applied all committed entries, or the keepers have lost layouts.
-		if err := finish(ctx, r.Barrier(k.c.Heartbeat)); err != nil {
+		if err := awaitFuture(ctx, r.Barrier(k.c.Heartbeat)); err != nil {
 			return foci.Errorf(foci.Busy, "the keepers are electing a leader: %w", err)
 		}
-		if have := s.epoch(); have < now.Epoch {
-			return stale(now.Epoch, have)
+		if have := s.epoch(); have < current.Epoch {
+			return staleError(current.Epoch, have)
 		}
 	}
 	// A Raft server's node may hold the layout log, so it must stay in the layout.
@@ -130,7 +130,7 @@ func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layou
 
 // epoch returns the epoch of the last layout that this server has applied.
 func (s *server) epoch() foci.Epoch {
-	if c := s.state.present(); c != nil {
+	if c := s.state.current(); c != nil {
 		return c.epoch
 	}
 	return 0

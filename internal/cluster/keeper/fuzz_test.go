@@ -37,7 +37,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, q []byte) {
 		for _, k := range []*Keeper{waits, leads} {
 			if len(q) >= 33 && q[0] >= kindAppend {
-				self := k.server.Load().self.birth
+				self := k.server.Load().self.generation
 				copy(q[17:33], self[:]) // else it would be refused at once
 			}
 			a, err := k.Serve(context.Background(), k.c.Host.Layout().Nodes[0].ID, q)

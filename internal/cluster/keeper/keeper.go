@@ -64,13 +64,13 @@ type Keeper struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run has returned
 
-	server  atomic.Pointer[server] // written only by run; nil if this node is not a keeper
-	trouble atomic.Pointer[string] // why the server is not running; nil if there is no problem
-	wake    chan struct{}          // capacity 1; wakes run
-	wanted  atomic.Bool            // set once a message or a proposal has arrived; ends the Config.Idle delay
-	began   time.Time
-	news    atomic.Bool   // recheck the Raft membership even if the layout is unchanged
-	slots   chan struct{} // semaphore for the proposals that this leader is processing
+	server         atomic.Pointer[server] // written only by run; nil if this node is not a keeper
+	stoppedReason  atomic.Pointer[string] // why the server is not running; nil if there is no problem
+	wake           chan struct{}          // capacity 1; wakes run
+	needed         atomic.Bool            // set once a message or a proposal has arrived; ends the Config.Idle delay
+	startedAt      time.Time
+	recheckMembers atomic.Bool   // recheck the Raft membership even if the layout is unchanged
+	proposalSlots  chan struct{} // semaphore for the proposals that this leader is processing
 }
 
 // maxProposals is how many proposals a leader works on at a time.
@@ -82,7 +82,7 @@ func Start(c Config) *Keeper {
 	if c.Heartbeat == 0 {
 		c.Heartbeat = DefaultHeartbeat
 	}
-	k := &Keeper{c: c, began: time.Now(), done: make(chan struct{}), wake: make(chan struct{}, 1), slots: make(chan struct{}, maxProposals)}
+	k := &Keeper{c: c, startedAt: time.Now(), done: make(chan struct{}), wake: make(chan struct{}, 1), proposalSlots: make(chan struct{}, maxProposals)}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	go k.run()
 	return k
@@ -107,9 +107,9 @@ func (k *Keeper) Adopted() {
 	}
 }
 
-// want ends the Config.Idle delay.
-func (k *Keeper) want() {
-	if !k.wanted.Load() && !k.wanted.Swap(true) {
+// endIdleDelay ends the Config.Idle delay.
+func (k *Keeper) endIdleDelay() {
+	if !k.needed.Load() && !k.needed.Swap(true) {
 		k.Adopted()
 	}
 }
@@ -123,13 +123,13 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 	if len(q) == 0 || len(q) > MaxMessage {
 		return nil, foci.Errorf(foci.Protocol, "the keeper message has %d bytes, want 1 to %d", len(q), MaxMessage)
 	}
-	k.want()
+	k.endIdleDelay()
 	kind, body := q[0], q[1:]
 	switch kind {
 	case kindView:
 		r := codec.NewReader(body)
 		requester := serverID{node: from}
-		if r.Fixed(requester.birth[:]); r.Bad() {
+		if r.Fixed(requester.generation[:]); r.Bad() {
 			return nil, foci.Errorf(foci.Protocol, "the keeper status request is too short: %d bytes", len(body))
 		}
 		return k.localView(requester).Append(nil), nil
@@ -138,7 +138,7 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 		if err := codec.Unmarshal(body, &c); err != nil {
 			return nil, err
 		}
-		return k.decide(ctx, &c).Append(nil), nil
+		return k.handleProposal(ctx, &c).Append(nil), nil
 	case kindAppend, kindVote, kindPreVote, kindSnapshot, kindElection:
 		return k.serveRaft(ctx, kind, from, body)
 	}

@@ -253,7 +253,7 @@ func TestKeepersMove(t *testing.T) {
 				if names, err := n.fs.List("/data"); s == nil && err == nil && len(names) > 0 {
 					return fmt.Errorf("a former keeper still has %v", names)
 				}
-				if s != nil && s.leads() && !settled(s.raft.Load().GetConfiguration().Configuration(), n.layout.Load().KeeperIDs()) {
+				if s != nil && s.leads() && !membersMatch(s.raft.Load().GetConfiguration().Configuration(), n.layout.Load().KeeperIDs()) {
 					return errors.New("the leader has other servers")
 				}
 			}
@@ -354,8 +354,8 @@ func TestSnapshotForLeader(t *testing.T) {
 	c.change(c.nodes[0])
 	s := c.nodes[0].k.server.Load()
 	other := serverID{node: foci.NodeID{1}}.voter()
-	q := rpc{to: s.self.birth, term: s.raft.Load().CurrentTerm(), snapshot: &snapshot{
-		index: 99, term: 1, servers: raft.Configuration{Servers: []raft.Server{s.self.voter(), other}}, data: s.state.present().Append(nil),
+	q := rpc{to: s.self.generation, term: s.raft.Load().CurrentTerm(), snapshot: &snapshot{
+		index: 99, term: 1, servers: raft.Configuration{Servers: []raft.Server{s.self.voter(), other}}, data: s.state.current().Append(nil),
 	}}
 	if _, err := c.nodes[0].k.Serve(context.Background(), c.nodes[0].id, q.Append([]byte{kindSnapshot})); err != nil {
 		t.Fatal(err)

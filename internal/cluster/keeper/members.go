@@ -13,39 +13,39 @@ import (
 // reconcileMembers makes one Raft membership change toward the keepers of the committed
 // layout. Only the leader calls it.
 func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
-	if term := r.CurrentTerm(); s.caughtUp.Load() != term {
+	if term := r.CurrentTerm(); s.caughtUpTerm.Load() != term {
 		// Commit the entries left by earlier leaders first.
-		if err := finish(k.ctx, r.Barrier(k.c.Heartbeat)); err != nil {
+		if err := awaitFuture(k.ctx, r.Barrier(k.c.Heartbeat)); err != nil {
 			return k.c.Heartbeat
 		}
-		s.caughtUp.Store(term)
+		s.caughtUpTerm.Store(term)
 	}
-	now := s.state.present()
-	l, err := now.layout()
+	current := s.state.current()
+	l, err := current.layout()
 	if err != nil {
 		return 0 // adopt has logged the error
 	}
 	want, have := l.KeeperIDs(), r.GetConfiguration().Configuration()
-	if settled(have, want) && !k.news.Swap(false) {
+	if membersMatch(have, want) && !k.recheckMembers.Swap(false) {
 		return 0
 	}
 	last := r.CommitIndex()
-	step, who := plan(have, want, k.survey(k.ctx, want), last, k.c.Node)
+	step, who := nextMemberChange(have, want, k.queryNodes(k.ctx, want), last, k.c.Node)
 	k.c.Log.Debug("changing the keepers' Raft membership", "step", step, "server", who.String())
 	id, addr := raft.ServerID(who.String()), raft.ServerAddress(who.String())
 	s.changing.Store(true)
 	defer s.changing.Store(false)
 	switch step {
 	case stepAdd:
-		err = finish(k.ctx, r.AddNonvoter(id, addr, 0, k.c.Heartbeat))
+		err = awaitFuture(k.ctx, r.AddNonvoter(id, addr, 0, k.c.Heartbeat))
 	case stepPromote:
-		err = finish(k.ctx, r.AddVoter(id, addr, 0, k.c.Heartbeat))
+		err = awaitFuture(k.ctx, r.AddVoter(id, addr, 0, k.c.Heartbeat))
 	case stepRemove:
-		err = finish(k.ctx, r.RemoveServer(id, 0, k.c.Heartbeat))
+		err = awaitFuture(k.ctx, r.RemoveServer(id, 0, k.c.Heartbeat))
 	case stepResign:
-		err = finish(k.ctx, r.LeadershipTransfer())
+		err = awaitFuture(k.ctx, r.LeadershipTransfer())
 	default:
-		if settled(have, want) {
+		if membersMatch(have, want) {
 			return 0
 		}
 		return k.c.Heartbeat
@@ -54,13 +54,13 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 		k.c.Log.Debug("the change of the keepers' Raft membership failed and will be retried", "err", err)
 		return k.c.Heartbeat
 	}
-	k.news.Store(true) // recheck the membership immediately
+	k.recheckMembers.Store(true) // recheck the membership immediately
 	return k.c.Heartbeat / 10
 }
 
-// finish waits for a future or for ctx to end. Raft's futures alone would block
+// awaitFuture waits for a future or for ctx to end. Raft's futures alone would block
 // for as long as the disk is full.
-func finish(ctx context.Context, f raft.Future) error {
+func awaitFuture(ctx context.Context, f raft.Future) error {
 	result := make(chan error, 1)
 	go func() { result <- f.Error() }()
 	select {
@@ -71,13 +71,13 @@ func finish(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// settled reports whether the Raft membership is exactly one voter per keeper.
-func settled(have raft.Configuration, want []foci.NodeID) bool {
-	return len(have.Servers) == len(want) && !slices.ContainsFunc(want, func(n foci.NodeID) bool { return !votes(have, n) })
+// membersMatch reports whether the Raft membership is exactly one voter per keeper.
+func membersMatch(members raft.Configuration, keepers []foci.NodeID) bool {
+	return len(members.Servers) == len(keepers) && !slices.ContainsFunc(keepers, func(n foci.NodeID) bool { return !isVoter(members, n) })
 }
 
-// votes reports whether the node has exactly one Raft server and that server is a voter.
-func votes(c raft.Configuration, node foci.NodeID) bool {
+// isVoter reports whether the node has exactly one Raft server and that server is a voter.
+func isVoter(c raft.Configuration, node foci.NodeID) bool {
 	own := serversOf(c, node)
 	return len(own) == 1 && own[0].Suffrage == raft.Voter
 }
@@ -91,34 +91,34 @@ const (
 	stepResign  = "resign" // transfer leadership, so that the next leader can remove this server
 )
 
-// plan returns the next membership change toward one voter for each node in the want argument. The
+// nextMemberChange returns the next membership change toward one voter for each node in the keepers argument. The
 // views argument holds the responses of those nodes, and committed is the leader's commit index.
-func plan(have raft.Configuration, want []foci.NodeID, views []view, committed uint64, self foci.NodeID) (string, serverID) {
+func nextMemberChange(members raft.Configuration, keepers []foci.NodeID, views []view, committed uint64, self foci.NodeID) (string, serverID) {
 	for _, v := range views {
-		if v.err != nil || v.birth.IsZero() {
+		if v.err != nil || v.generation.IsZero() {
 			continue
 		}
-		now := serverID{v.node, v.birth}
-		own := serversOf(have, v.node)
+		server := serverID{v.node, v.generation}
+		own := serversOf(members, v.node)
 		for _, s := range own {
-			if old, _ := parseServerID(s.ID); old != now {
+			if old, _ := parseServerID(s.ID); old != server {
 				return stepRemove, old // the server's directory is lost, so the server only makes the required majority larger
 			}
 		}
 		switch {
 		case len(own) == 0:
-			return stepAdd, now
-		case own[0].Suffrage != raft.Voter && v.last >= committed:
-			return stepPromote, now
+			return stepAdd, server
+		case own[0].Suffrage != raft.Voter && v.lastIndex >= committed:
+			return stepPromote, server
 		}
 	}
-	if slices.ContainsFunc(want, func(n foci.NodeID) bool { return !votes(have, n) }) {
+	if slices.ContainsFunc(keepers, func(n foci.NodeID) bool { return !isVoter(members, n) }) {
 		return stepNone, serverID{} // keep departing servers until all new ones vote
 	}
 	resign := false
-	for _, s := range have.Servers {
+	for _, s := range members.Servers {
 		switch id, _ := parseServerID(s.ID); {
-		case slices.Contains(want, id.node):
+		case slices.Contains(keepers, id.node):
 		case id.node == self:
 			resign = true
 		default:

@@ -105,22 +105,22 @@ func readEntry(r *codec.Reader, index uint64) *raft.Log {
 	return e
 }
 
-// answer is a Raft server's response to an rpc.
-type answer struct {
+// rpcResponse is a Raft server's response to an rpc.
+type rpcResponse struct {
 	term      uint64
-	last      uint64 // the last index of the responding server's log
-	yes       bool   // the request succeeded, or the vote was granted
+	lastIndex uint64 // the last index of the responding server's log
+	success   bool   // the request succeeded, or the vote was granted
 	noBackoff bool   // the leader may retry without backoff
 }
 
 // Append implements [codec.Message].
-func (m *answer) Append(b []byte) []byte {
-	b = codec.AppendU64(codec.AppendU64(b, m.term), m.last)
-	return codec.AppendBool(codec.AppendBool(b, m.yes), m.noBackoff)
+func (m *rpcResponse) Append(b []byte) []byte {
+	b = codec.AppendU64(codec.AppendU64(b, m.term), m.lastIndex)
+	return codec.AppendBool(codec.AppendBool(b, m.success), m.noBackoff)
 }
 
 // Decode implements [codec.Message].
-func (m *answer) Decode(r *codec.Reader) {
-	m.term, m.last = readIndex(r), readIndex(r)
-	m.yes, m.noBackoff = r.Bool(), r.Bool()
+func (m *rpcResponse) Decode(r *codec.Reader) {
+	m.term, m.lastIndex = readIndex(r), readIndex(r)
+	m.success, m.noBackoff = r.Bool(), r.Bool()
 }

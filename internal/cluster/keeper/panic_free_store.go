@@ -12,14 +12,14 @@ import (
 // from sending any more messages.
 type panicFreeStore struct {
 	durable
-	lost func(error)
+	onFailure func(error)
 }
 
 // SetUint64 implements [raft.StableStore].
 func (s panicFreeStore) SetUint64(key []byte, value uint64) error {
 	err := s.durable.SetUint64(key, value)
 	if err != nil && string(key) == currentTerm {
-		s.lost(err)
+		s.onFailure(err)
 		return nil
 	}
 	return err
@@ -31,7 +31,7 @@ func (s panicFreeStore) GetLog(index uint64, entry *raft.Log) error {
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	s.lost(err)
+	s.onFailure(err)
 	*entry = raft.Log{Index: index, Type: raft.LogNoop}
 	return nil
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// patience is the number of heartbeat intervals that a proposal waits for a
+// leaderWaitHeartbeats is the number of heartbeat intervals that a proposal waits for a
 // leader.
-const patience = 5
+const leaderWaitHeartbeats = 5
 
 // Propose replaces the layout whose epoch is base with the layout in the next argument, whose epoch
 // must be base+1. Any node may propose. If Propose returns nil, the new layout is committed and was
@@ -33,7 +33,7 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	if next.Epoch != base+1 {
 		return foci.Errorf(foci.Invalid, "the layout that is based on epoch %d has epoch %d, want %d", base, next.Epoch, base+1)
 	}
-	k.want()
+	k.endIdleDelay()
 	c, err := newChange(base, next)
 	if err != nil {
 		return err
@@ -42,10 +42,10 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(k.ctx, cancel)()
-	late := time.Now().Add(patience * k.c.Heartbeat)
+	deadline := time.Now().Add(leaderWaitHeartbeats * k.c.Heartbeat)
 	sent := false // a leader may have received the proposal, with an unknown outcome
 	for {
-		views := k.surveyKeepers(ctx)
+		views := k.queryKeepers(ctx)
 		if leader := leaderOf(views); !leader.IsZero() {
 			v, err := k.send(ctx, leader, q)
 			switch {
@@ -53,40 +53,40 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 			case err != nil || v.outcome == outcomeUnknown:
 				sent = true
 			case v.outcome != outcomeNoLeader:
-				return k.conclude(&v, next, sent)
+				return k.proposalError(&v, next, sent)
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return k.undecided(views, sent, ctx.Err())
+			return k.noDecisionError(views, sent, ctx.Err())
 		case <-time.After(k.c.Heartbeat / 10):
 		}
-		if time.Now().After(late) {
-			return k.undecided(views, sent, nil)
+		if time.Now().After(deadline) {
+			return k.noDecisionError(views, sent, nil)
 		}
 	}
 }
 
 // send sends a proposal to the leader. A proposal that is resent after a lost
 // response is committed only once.
-func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte) (v verdict, err error) {
+func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte) (v proposalResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat+transferTime(len(q)))
 	defer cancel()
-	b, err := k.ask(ctx, leader, q)
+	b, err := k.callNode(ctx, leader, q)
 	if err == nil {
 		err = codec.Unmarshal(b, &v)
 	}
 	return v, err
 }
 
-// conclude turns the leader's verdict into the result of Propose.
-func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
+// proposalError turns the leader's verdict into the result of Propose.
+func (k *Keeper) proposalError(v *proposalResult, next *layout.Layout, sent bool) error {
 	if v.outcome == outcomeCommitted {
 		k.c.Host.Adopt(next)
 		return nil
 	}
-	if len(v.present) > 0 {
-		if l, err := layout.Parse(v.present); err == nil {
+	if len(v.currentLayout) > 0 {
+		if l, err := layout.Parse(v.currentLayout); err == nil {
 			sent = sent && l.Epoch != next.Epoch // if another layout has the proposed epoch, the proposal was not committed
 			k.c.Host.Adopt(l)
 		}
@@ -100,22 +100,22 @@ func (k *Keeper) conclude(v *verdict, next *layout.Layout, sent bool) error {
 	return &foci.Error{Kind: v.kind, Op: "change", Where: "the layout", Msg: v.msg, Fix: v.fix}
 }
 
-// surveyKeepers queries the keepers of the current layout and any other node that a keeper reports
+// queryKeepers queries the keepers of the current layout and any other node that a keeper reports
 // as the leader. After the keepers change, a former keeper may remain leader for a while.
-func (k *Keeper) surveyKeepers(ctx context.Context) []view {
-	now := k.c.Host.Layout()
-	if now == nil {
+func (k *Keeper) queryKeepers(ctx context.Context) []view {
+	current := k.c.Host.Layout()
+	if current == nil {
 		return nil
 	}
-	asked := now.KeeperIDs()
-	views := k.survey(ctx, asked)
+	queried := current.KeeperIDs()
+	views := k.queryNodes(ctx, queried)
 	var others []foci.NodeID
 	for _, v := range views {
-		if v.err == nil && !v.leader.IsZero() && !slices.Contains(asked, v.leader) && !slices.Contains(others, v.leader) {
+		if v.err == nil && !v.leader.IsZero() && !slices.Contains(queried, v.leader) && !slices.Contains(others, v.leader) {
 			others = append(others, v.leader)
 		}
 	}
-	return append(views, k.survey(ctx, others)...)
+	return append(views, k.queryNodes(ctx, others)...)
 }
 
 // leaderOf returns the node that leads in the highest term, or zero if there is
@@ -131,26 +131,26 @@ func leaderOf(views []view) foci.NodeID {
 	return leader
 }
 
-// undecided returns the error for a proposal that no leader has decided.
-func (k *Keeper) undecided(views []view, sent bool, cause error) error {
-	now := k.c.Host.Layout()
-	if now == nil {
+// noDecisionError returns the error for a proposal that no leader has decided.
+func (k *Keeper) noDecisionError(views []view, sent bool, cause error) error {
+	current := k.c.Host.Layout()
+	if current == nil {
 		return foci.Errorf(foci.NotReady, "change layout: this node has no layout yet")
 	}
-	var all, silent, empty []string
+	var all, unreachable, empty []string
 	for _, v := range views {
-		name := nodeName(now, v.node)
+		name := nodeName(current, v.node)
 		all = append(all, name)
 		switch {
 		case v.err != nil:
-			silent = append(silent, name)
+			unreachable = append(unreachable, name)
 		case !v.joined:
 			empty = append(empty, name)
 		}
 	}
 	msg := "the keepers (" + strings.Join(all, ", ") + ") have no leader"
-	if len(silent) > 0 {
-		msg += "; unreachable: " + strings.Join(silent, ", ")
+	if len(unreachable) > 0 {
+		msg += "; unreachable: " + strings.Join(unreachable, ", ")
 	}
 	if len(empty) > 0 {
 		msg += "; without a copy of the layout's log: " + strings.Join(empty, ", ")
@@ -161,7 +161,7 @@ func (k *Keeper) undecided(views []view, sent bool, cause error) error {
 		e.Kind, e.RetryAfter = foci.OutcomeUnknown, 0
 		e.Msg = "the change may have been applied: the keepers' leader did not respond, and now " + msg
 		e.Fix = "check the current layout with foci layout show before you try again"
-	case 2*(len(silent)+len(empty)) >= len(all):
+	case 2*(len(unreachable)+len(empty)) >= len(all):
 		e.Kind, e.RetryAfter = foci.Unreachable, 0
 		e.Msg += "; nothing was changed"
 		e.Fix = "start the nodes that are down, or repair the network between them; reads and writes of objects do not need the keepers"

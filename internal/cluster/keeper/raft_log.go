@@ -11,13 +11,13 @@ import (
 )
 
 // FirstIndex implements [raft.LogStore].
-func (s *store) FirstIndex() (uint64, error) { return s.end((*pebble.Iterator).First) }
+func (s *store) FirstIndex() (uint64, error) { return s.edgeIndex((*pebble.Iterator).First) }
 
 // LastIndex implements [raft.LogStore].
-func (s *store) LastIndex() (uint64, error) { return s.end((*pebble.Iterator).Last) }
+func (s *store) LastIndex() (uint64, error) { return s.edgeIndex((*pebble.Iterator).Last) }
 
-// end returns the index of the entry that seek finds, or 0 if there is none.
-func (s *store) end(seek func(*pebble.Iterator) bool) (uint64, error) {
+// edgeIndex returns the index of the entry that seek finds, or 0 if there is none.
+func (s *store) edgeIndex(seek func(*pebble.Iterator) bool) (uint64, error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: keyLog, UpperBound: []byte("log0")})
 	if err != nil {
 		return 0, err

@@ -12,9 +12,9 @@ import (
 
 // receive passes a message from another server to Raft and returns the
 // response. The applied function returns the last index that this server has applied.
-func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m *rpc, applied func() uint64) (*answer, error) {
-	if m.to != t.self.birth {
-		return nil, foci.Errorf(foci.Denied, "the message is addressed to keeper directory %v, which was lost; this node's keeper directory is %v", m.to, t.self.birth)
+func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m *rpc, applied func() uint64) (*rpcResponse, error) {
+	if m.to != t.self.generation {
+		return nil, foci.Errorf(foci.Denied, "the message is addressed to keeper directory %v, which was lost; this node's keeper directory is %v", m.to, t.self.generation)
 	}
 	sender := []byte(serverID{from, m.from}.String())
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: sender, Addr: sender}
@@ -24,13 +24,13 @@ func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m 
 		if m.entry != nil {
 			q.Entries = []*raft.Log{m.entry}
 		}
-		return t.pass(ctx, q, nil)
+		return t.deliver(ctx, q, nil)
 	case kindVote:
-		return t.pass(ctx, &raft.RequestVoteRequest{RPCHeader: header, Term: m.term, LastLogIndex: m.index, LastLogTerm: m.logTerm, LeadershipTransfer: m.transfer}, nil)
+		return t.deliver(ctx, &raft.RequestVoteRequest{RPCHeader: header, Term: m.term, LastLogIndex: m.index, LastLogTerm: m.logTerm, LeadershipTransfer: m.transfer}, nil)
 	case kindPreVote:
-		return t.pass(ctx, &raft.RequestPreVoteRequest{RPCHeader: header, Term: m.term, LastLogIndex: m.index, LastLogTerm: m.logTerm}, nil)
+		return t.deliver(ctx, &raft.RequestPreVoteRequest{RPCHeader: header, Term: m.term, LastLogIndex: m.index, LastLogTerm: m.logTerm}, nil)
 	case kindElection:
-		return t.pass(ctx, &raft.TimeoutNowRequest{RPCHeader: header}, nil)
+		return t.deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: header}, nil)
 	}
 	if m.snapshot == nil {
 		return nil, foci.Errorf(foci.Protocol, "the Raft message of kind %d has no snapshot", kind)
@@ -40,19 +40,19 @@ func (t *transport) receive(ctx context.Context, kind byte, from foci.NodeID, m 
 
 // install passes a snapshot to Raft unless this server has already applied the snapshot's last
 // entry. Otherwise a duplicated message would make Raft roll back to an old snapshot.
-func (t *transport) install(ctx context.Context, header raft.RPCHeader, m *rpc, applied func() uint64) (*answer, error) {
+func (t *transport) install(ctx context.Context, header raft.RPCHeader, m *rpc, applied func() uint64) (*rpcResponse, error) {
 	t.installing.Lock()
 	defer t.installing.Unlock()
 	if applied() >= m.snapshot.index {
-		return &answer{term: m.term, yes: true}, nil
+		return &rpcResponse{term: m.term, success: true}, nil
 	}
 	// Send a heartbeat first. Raft panics if a leader receives a snapshot of its
 	// own term, and a server that has accepted the heartbeat never leads in that
 	// term.
-	if a, err := t.pass(ctx, &raft.AppendEntriesRequest{RPCHeader: header, Term: m.term}, nil); err != nil || !a.yes {
+	if a, err := t.deliver(ctx, &raft.AppendEntriesRequest{RPCHeader: header, Term: m.term}, nil); err != nil || !a.success {
 		return a, err
 	}
-	return t.pass(ctx, &raft.InstallSnapshotRequest{
+	return t.deliver(ctx, &raft.InstallSnapshotRequest{
 		RPCHeader: header, SnapshotVersion: raft.SnapshotVersionMax, Term: m.term,
 		LastLogIndex: m.snapshot.index, LastLogTerm: m.snapshot.term,
 		Configuration: raft.EncodeConfiguration(m.snapshot.servers), ConfigurationIndex: m.snapshot.serversIndex,
@@ -60,9 +60,9 @@ func (t *transport) install(ctx context.Context, header raft.RPCHeader, m *rpc, 
 	}, bytes.NewReader(m.snapshot.data))
 }
 
-// pass hands a request to Raft and waits for the response. ctx bounds only the
+// deliver hands a request to Raft and waits for the response. ctx bounds only the
 // wait for Raft to accept the request.
-func (t *transport) pass(ctx context.Context, q any, data io.Reader) (*answer, error) {
+func (t *transport) deliver(ctx context.Context, q any, data io.Reader) (*rpcResponse, error) {
 	answers := make(chan raft.RPCResponse, 1)
 	select {
 	case t.requests <- raft.RPC{Command: q, Reader: data, RespChan: answers}:
@@ -84,13 +84,13 @@ func (t *transport) pass(ctx context.Context, q any, data io.Reader) (*answer, e
 	}
 	switch a := r.Response.(type) {
 	case *raft.AppendEntriesResponse:
-		return &answer{term: a.Term, last: a.LastLog, yes: a.Success, noBackoff: a.NoRetryBackoff}, nil
+		return &rpcResponse{term: a.Term, lastIndex: a.LastLog, success: a.Success, noBackoff: a.NoRetryBackoff}, nil
 	case *raft.RequestVoteResponse:
-		return &answer{term: a.Term, yes: a.Granted}, nil
+		return &rpcResponse{term: a.Term, success: a.Granted}, nil
 	case *raft.RequestPreVoteResponse:
-		return &answer{term: a.Term, yes: a.Granted}, nil
+		return &rpcResponse{term: a.Term, success: a.Granted}, nil
 	case *raft.InstallSnapshotResponse:
-		return &answer{term: a.Term, yes: a.Success}, nil
+		return &rpcResponse{term: a.Term, success: a.Success}, nil
 	}
-	return &answer{yes: true}, nil
+	return &rpcResponse{success: true}, nil
 }

@@ -37,7 +37,7 @@ func TestRaftOwnsEntries(t *testing.T) {
 			q.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 			q = <-trans.Consumer()
 		}
-		trans.cut()
+		trans.disconnect()
 		if err := <-answered; !errors.Is(err, errStopped) {
 			t.Fatal(err)
 		}

@@ -42,65 +42,65 @@ func (k *Keeper) run() {
 // step performs the next pending action and returns the delay before the next
 // step. Zero means to wait for an event.
 func (k *Keeper) step() time.Duration {
-	now := k.c.Host.Layout()
-	if now == nil {
+	current := k.c.Host.Layout()
+	if current == nil {
 		return 0
 	}
-	keeper := slices.Contains(now.KeeperIDs(), k.c.Node)
+	keeper := slices.Contains(current.KeeperIDs(), k.c.Node)
 	s := k.server.Load()
 	if s == nil {
 		if _, err := k.c.FS.Stat(k.dir()); err != nil {
 			if !keeper {
-				k.trouble.Store(nil)
+				k.stoppedReason.Store(nil)
 				return 0
 			}
-			if idle := k.c.Idle - time.Since(k.began); idle > 0 && !k.wanted.Load() {
+			if idle := k.c.Idle - time.Since(k.startedAt); idle > 0 && !k.needed.Load() {
 				return idle
 			}
 		}
 		var err error
-		if s, err = k.open(now.Lineage); err != nil {
-			return k.stuck(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" cannot be opened: "+err.Error()+"; if the directory is damaged, remove it, and the keeper will rejoin with a new one")
+		if s, err = k.open(current.Lineage); err != nil {
+			return k.reportNotRunning(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" cannot be opened: "+err.Error()+"; if the directory is damaged, remove it, and the keeper will rejoin with a new one")
 		}
 		k.server.Store(s)
 	}
-	if now.Ends(s.lineage) > 0 {
+	if current.Ends(s.lineage) > 0 {
 		// A recovery of the keepers has ended the lineage of the layouts in this server's log, so the
 		// server must not commit any more layouts.
-		return max(k.leave(s), time.Millisecond)
+		return max(k.removeServer(s), time.Millisecond)
 	}
 	r := s.raft.Load()
 	switch f := s.failure.Load(); {
 	case f != nil:
 		s.halt()
-		return k.stuck(slog.LevelWarn, 0, "the directory "+k.dir()+" has failed: "+(*f).Error()+"; restart the node")
+		return k.reportNotRunning(slog.LevelWarn, 0, "the directory "+k.dir()+" has failed: "+(*f).Error()+"; restart the node")
 	case r == nil:
-		return k.begin(s, now)
-	case s.leads() && k.leadsStrayCluster(s, r, now):
-		return max(k.leave(s), time.Millisecond) // afterwards the node joins the Raft cluster that committed the layout
+		return k.startRaft(s, current)
+	case s.leads() && k.leadsStrayCluster(s, r, current):
+		return max(k.removeServer(s), time.Millisecond) // afterwards the node joins the Raft cluster that committed the layout
 	case s.leads():
 		return k.reconcileMembers(s, r)
 	default:
-		return k.joinOrLeave(s, r, now, keeper)
+		return k.joinOrLeave(s, r, current, keeper)
 	}
 }
 
-// stuck records why the Raft server is not running. It returns the wait argument unchanged.
-func (k *Keeper) stuck(level slog.Level, wait time.Duration, why string) time.Duration {
-	if old := k.trouble.Swap(&why); old == nil || *old != why {
-		k.c.Log.Log(k.ctx, level, "this node's keeper is not running", "reason", why)
+// reportNotRunning records why the Raft server is not running. It returns the retryAfter argument unchanged.
+func (k *Keeper) reportNotRunning(level slog.Level, retryAfter time.Duration, reason string) time.Duration {
+	if old := k.stoppedReason.Swap(&reason); old == nil || *old != reason {
+		k.c.Log.Log(k.ctx, level, "this node's keeper is not running", "reason", reason)
 	}
-	return wait
+	return retryAfter
 }
 
 func (k *Keeper) dir() string { return k.c.FS.PathJoin(k.c.Dir, "keeper") }
 
-// leaving returns the path to which the directory is renamed before it is deleted. The rename ensures
+// removedDir returns the path to which the directory is renamed before it is deleted. The rename ensures
 // that a partly deleted directory is never opened.
-func (k *Keeper) leaving() string { return k.dir() + ".removed" }
+func (k *Keeper) removedDir() string { return k.dir() + ".removed" }
 
 func (k *Keeper) open(lineage foci.Birth) (*server, error) {
-	if err := k.c.FS.RemoveAll(k.leaving()); err != nil {
+	if err := k.c.FS.RemoveAll(k.removedDir()); err != nil {
 		return nil, err
 	}
 	s, err := openServer(&k.c, k.dir(), lineage, k.ctx.Done(), k.Adopted)
@@ -113,14 +113,14 @@ func (k *Keeper) open(lineage foci.Birth) (*server, error) {
 
 // joinOrLeave runs on a non-leader. It prompts the leader to add this server, or
 // removes the server once it is neither a keeper nor a Raft member.
-func (k *Keeper) joinOrLeave(s *server, r *raft.Raft, now *layout.Snapshot, keeper bool) time.Duration {
+func (k *Keeper) joinOrLeave(s *server, r *raft.Raft, current *layout.Snapshot, keeper bool) time.Duration {
 	if keeper && slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter()) {
 		return 0
 	}
 	// The query itself tells the leader about this server.
-	for _, v := range k.survey(k.ctx, now.KeeperIDs()) {
+	for _, v := range k.queryNodes(k.ctx, current.KeeperIDs()) {
 		if v.leads() && v.removed && !keeper {
-			return k.leave(s)
+			return k.removeServer(s)
 		}
 	}
 	return k.c.Heartbeat
@@ -129,30 +129,30 @@ func (k *Keeper) joinOrLeave(s *server, r *raft.Raft, now *layout.Snapshot, keep
 // leadsStrayCluster reports whether this server leads a single-server Raft cluster while
 // another cluster has committed the current layout. That happens when a node
 // loses all its data and restarts with the cluster's initial layout.
-func (k *Keeper) leadsStrayCluster(s *server, r *raft.Raft, now *layout.Snapshot) bool {
-	if s.epoch() >= now.Epoch || len(r.GetConfiguration().Configuration().Servers) > 1 {
+func (k *Keeper) leadsStrayCluster(s *server, r *raft.Raft, current *layout.Snapshot) bool {
+	if s.epoch() >= current.Epoch || len(r.GetConfiguration().Configuration().Servers) > 1 {
 		return false
 	}
-	return slices.ContainsFunc(k.survey(k.ctx, now.KeeperIDs()), func(v view) bool {
+	return slices.ContainsFunc(k.queryNodes(k.ctx, current.KeeperIDs()), func(v view) bool {
 		return v.err == nil && v.joined && !v.leader.IsZero() && v.leader != k.c.Node
 	})
 }
 
-// leave stops the server and deletes its directory.
-func (k *Keeper) leave(s *server) time.Duration {
+// removeServer stops the server and deletes its directory.
+func (k *Keeper) removeServer(s *server) time.Duration {
 	k.server.Store(nil)
 	err := s.stop()
 	if err == nil {
-		err = k.c.FS.Rename(k.dir(), k.leaving())
+		err = k.c.FS.Rename(k.dir(), k.removedDir())
 	}
 	if err == nil {
 		err = vfs.SyncDir(k.c.FS, k.c.Dir)
 	}
 	if err == nil {
-		err = k.c.FS.RemoveAll(k.leaving())
+		err = k.c.FS.RemoveAll(k.removedDir())
 	}
 	if err != nil {
-		return k.stuck(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" of a former keeper cannot be removed: "+err.Error())
+		return k.reportNotRunning(slog.LevelWarn, reopenInterval, "the directory "+k.dir()+" of a former keeper cannot be removed: "+err.Error())
 	}
 	k.c.Log.Info("removed this node's keeper directory, because its Raft log is no longer in use")
 	return 0
@@ -166,12 +166,12 @@ func (k *Keeper) adopt(s *server) {
 			return
 		case <-s.state.changed:
 		}
-		now := s.state.present()
-		if have := k.c.Host.Layout(); have == nil || have.Epoch < now.epoch {
-			if l, err := now.layout(); err == nil {
+		current := s.state.current()
+		if have := k.c.Host.Layout(); have == nil || have.Epoch < current.epoch {
+			if l, err := current.layout(); err == nil {
 				k.c.Host.Adopt(l)
 			} else {
-				k.c.Log.Error("the keepers have committed a layout that this node cannot read; upgrade this node", "epoch", now.epoch, "err", err)
+				k.c.Log.Error("the keepers have committed a layout that this node cannot read; upgrade this node", "epoch", current.epoch, "err", err)
 			}
 		}
 		k.Adopted() // the set of keepers may have changed

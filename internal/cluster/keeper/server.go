@@ -42,15 +42,15 @@ type server struct {
 	raft    atomic.Pointer[raft.Raft] // nil until the server knows whether to bootstrap
 	log     *slog.Logger
 
-	caughtUp atomic.Uint64 // the term in which this server, as leader, applied all earlier entries
-	changing atomic.Bool   // a membership change is in progress
+	caughtUpTerm atomic.Uint64 // the term in which this server, as leader, applied all earlier entries
+	changing     atomic.Bool   // a membership change is in progress
 
-	failure atomic.Pointer[error] // the storage error, or nil
-	failed  func()                // called after failure is set
-	halted  sync.Once
-	end     raft.Future   // completes when Raft has shut down; set once by halt
-	done    chan struct{} // closed by stop
-	adopter sync.WaitGroup
+	failure   atomic.Pointer[error] // the storage error, or nil
+	onFailure func()                // called after failure is set
+	halted    sync.Once
+	shutdown  raft.Future   // completes when Raft has shut down; set once by halt
+	done      chan struct{} // closed by stop
+	adopter   sync.WaitGroup
 }
 
 func openServer(c *Config, dir string, lineage foci.Birth, closing <-chan struct{}, failed func()) (*server, error) {
@@ -59,18 +59,18 @@ func openServer(c *Config, dir string, lineage foci.Birth, closing <-chan struct
 		return nil, err
 	}
 	s := &server{
-		self: st.self, lineage: st.lineage, store: st, state: newState(), log: c.Log, done: make(chan struct{}), failed: failed,
+		self: st.self, lineage: st.lineage, store: st, state: newState(), log: c.Log, done: make(chan struct{}), onFailure: failed,
 		trans: newTransport(st.self, c.Host.Call, c.Heartbeat),
 	}
 	return s, nil
 }
 
-// lost disconnects the server after a storage failure.
-func (s *server) lost(err error) {
-	s.trans.cut()
+// storageFailed disconnects the server after a storage failure.
+func (s *server) storageFailed(err error) {
+	s.trans.disconnect()
 	if s.failure.CompareAndSwap(nil, &err) {
 		s.log.Error("the keeper's directory failed; restart this node to make it a keeper again", "err", err)
-		s.failed()
+		s.onFailure()
 	}
 }
 
@@ -88,7 +88,7 @@ func (s *server) start(heartbeat time.Duration) error {
 	if !s.log.Enabled(context.Background(), slog.LevelDebug) {
 		c.LogLevel = "OFF"
 	}
-	st := panicFreeStore{s.store, s.lost}
+	st := panicFreeStore{s.store, s.storageFailed}
 	r, err := raft.NewRaft(c, s.state, st, st, s.store, s.trans)
 	if err != nil {
 		return err
@@ -99,14 +99,14 @@ func (s *server) start(heartbeat time.Duration) error {
 	}
 	// Lowering the timeout wakes Raft, so it looks for a leader now instead of
 	// after the first timeout.
-	now := r.ReloadableConfig()
-	now.HeartbeatTimeout += time.Millisecond
-	now.ElectionTimeout += time.Millisecond
-	if err := r.ReloadConfig(now); err != nil {
+	timeouts := r.ReloadableConfig()
+	timeouts.HeartbeatTimeout += time.Millisecond
+	timeouts.ElectionTimeout += time.Millisecond
+	if err := r.ReloadConfig(timeouts); err != nil {
 		return err
 	}
-	now.HeartbeatTimeout -= time.Millisecond
-	return r.ReloadConfig(now)
+	timeouts.HeartbeatTimeout -= time.Millisecond
+	return r.ReloadConfig(timeouts)
 }
 
 // halt starts Raft's shutdown and returns a future for its completion, or nil
@@ -116,13 +116,13 @@ func (s *server) halt() raft.Future {
 	if r == nil {
 		return nil
 	}
-	s.halted.Do(func() { s.end = r.Shutdown() }) // a second Shutdown would not wait
-	return s.end
+	s.halted.Do(func() { s.shutdown = r.Shutdown() }) // a second Shutdown would not wait
+	return s.shutdown
 }
 
 // stop ends raft and closes the store.
 func (s *server) stop() error {
-	s.trans.cut()
+	s.trans.disconnect()
 	if end := s.halt(); end != nil {
 		_ = end.Error() // waits for the shutdown; the error is always nil
 	}

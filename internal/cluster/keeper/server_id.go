@@ -17,20 +17,20 @@ const maxServers = 16
 // serverID identifies a Raft server. A keeper gets a new ID with each new
 // directory.
 type serverID struct {
-	node  foci.NodeID
-	birth foci.Birth // disk generation of the directory
+	node       foci.NodeID
+	generation foci.Birth // disk generation of the directory
 }
 
 // String returns the text that Raft uses as both the ID and the address of the server.
-func (s serverID) String() string { return s.node.String() + "/" + s.birth.String() }
+func (s serverID) String() string { return s.node.String() + "/" + s.generation.String() }
 
 func parseServerID[T ~string](text T) (serverID, error) {
 	var s serverID
-	node, birth, _ := strings.Cut(string(text), "/")
+	node, generation, _ := strings.Cut(string(text), "/")
 	if err := s.node.UnmarshalText([]byte(node)); err != nil {
 		return serverID{}, err
 	}
-	if err := s.birth.UnmarshalText([]byte(birth)); err != nil {
+	if err := s.generation.UnmarshalText([]byte(generation)); err != nil {
 		return serverID{}, err
 	}
 	return s, nil
@@ -54,7 +54,7 @@ func appendServers(b []byte, c raft.Configuration) []byte {
 	b = codec.AppendU32(b, uint32(len(c.Servers)))
 	for _, s := range c.Servers {
 		id, _ := parseServerID(s.ID) // cannot fail: every ID comes from serverID.String
-		b = append(append(b, id.node[:]...), id.birth[:]...)
+		b = append(append(b, id.node[:]...), id.generation[:]...)
 		b = codec.AppendBool(b, s.Suffrage == raft.Voter)
 	}
 	return b
@@ -67,7 +67,7 @@ func readServers(r *codec.Reader) raft.Configuration {
 	for range r.Count(maxServers, 33) {
 		var id serverID
 		r.Fixed(id.node[:])
-		r.Fixed(id.birth[:])
+		r.Fixed(id.generation[:])
 		s := id.voter()
 		if r.Bool() {
 			voters++

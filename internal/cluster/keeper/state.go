@@ -23,8 +23,8 @@ type state struct {
 
 func newState() *state { return &state{changed: make(chan struct{}, 1)} }
 
-// present returns the last applied change, or nil if there is none.
-func (s *state) present() *change {
+// current returns the last applied change, or nil if there is none.
+func (s *state) current() *change {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.last
@@ -40,22 +40,22 @@ func (s *state) set(c *change) {
 	}
 }
 
-// Apply implements [raft.FSM]. It returns nil if the entry's layout is now
+// Apply implements [raft.FSM]. It returns nil if the entry's layout is current
 // current, and an error otherwise.
 func (s *state) Apply(entry *raft.Log) any {
 	next := new(change)
 	if err := codec.Unmarshal(entry.Data, next); err != nil {
 		return err
 	}
-	now := s.present()
-	if now != nil {
+	current := s.current()
+	if current != nil {
 		switch {
-		case next.proposal == now.proposal:
+		case next.proposal == current.proposal:
 			return nil // a resent proposal whose first response was lost
-		case next.cluster != now.cluster:
-			return foci.Errorf(foci.Invalid, "the layout belongs to cluster %s, want %s", next.cluster, now.cluster)
-		case next.base != now.epoch:
-			return stale(next.base, now.epoch)
+		case next.cluster != current.cluster:
+			return foci.Errorf(foci.Invalid, "the layout belongs to cluster %s, want %s", next.cluster, current.cluster)
+		case next.base != current.epoch:
+			return staleError(next.base, current.epoch)
 		case next.epoch != next.base+1:
 			return foci.Errorf(foci.Invalid, "the layout has epoch %d, want %d", next.epoch, next.base+1)
 		}
@@ -64,25 +64,25 @@ func (s *state) Apply(entry *raft.Log) any {
 	return nil
 }
 
-// stale returns the error for a change that is not based on the current layout.
-func stale(base, present foci.Epoch) error {
-	if base > present {
+// staleError returns the error for a change that is not based on the current layout.
+func staleError(base, current foci.Epoch) error {
+	if base > current {
 		return &foci.Error{
 			Kind: foci.NotReady, Op: "change", Where: "the layout",
-			Msg: "the cluster uses layout " + epochText(base) + ", but its keepers know only " + epochText(present) + ": their directories were restored from an older copy",
+			Msg: "the cluster uses layout " + epochText(base) + ", but its keepers know only " + epochText(current) + ": their directories were restored from an older copy",
 			Fix: "run foci layout recover to restart the keepers from the cluster's layout",
 		}
 	}
 	return &foci.Error{
 		Kind: foci.StaleLayout, Op: "change", Where: "the layout",
-		Msg: "the change was made from layout " + epochText(base) + ", but the current layout is " + epochText(present),
+		Msg: "the change was made from layout " + epochText(base) + ", but the current layout is " + epochText(current),
 		Fix: "make the change again from the current layout",
 	}
 }
 
 // Snapshot implements [raft.FSM].
 func (s *state) Snapshot() (raft.FSMSnapshot, error) {
-	c := s.present()
+	c := s.current()
 	if c == nil {
 		return nil, raft.ErrNothingNewToSnapshot
 	}

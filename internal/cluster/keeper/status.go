@@ -24,7 +24,7 @@ type Status struct {
 // until the survey times out if a keeper is down.
 func (k *Keeper) Status(ctx context.Context) Status {
 	out := Status{Role: "none"}
-	if t := k.trouble.Load(); t != nil {
+	if t := k.stoppedReason.Load(); t != nil {
 		out.Trouble = *t
 	}
 	if s := k.server.Load(); s != nil {
@@ -32,11 +32,11 @@ func (k *Keeper) Status(ctx context.Context) Status {
 			out.Role = strings.ToLower(r.State().String())
 		}
 	}
-	views := k.surveyKeepers(ctx)
+	views := k.queryKeepers(ctx)
 	out.Leader = leaderOf(views)
 	for _, v := range views {
-		out.Keepers = append(out.Keepers, status.Keeper{Node: v.node, Up: v.err == nil, Joined: v.votes})
-		out.Term, out.Index = max(out.Term, v.term), max(out.Index, v.last)
+		out.Keepers = append(out.Keepers, status.Keeper{Node: v.node, Up: v.err == nil, Joined: v.isVoter})
+		out.Term, out.Index = max(out.Term, v.term), max(out.Index, v.lastIndex)
 	}
 	return out
 }
@@ -59,36 +59,36 @@ type Apart struct {
 
 // Outlook queries all nodes of the layout. It takes about as long as Status.
 func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
-	now := k.c.Host.Layout()
-	if now == nil {
+	current := k.c.Host.Layout()
+	if current == nil {
 		return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 	}
-	nodes := make([]foci.NodeID, len(now.Nodes))
-	for i := range now.Nodes {
-		nodes[i] = now.Nodes[i].ID
+	nodes := make([]foci.NodeID, len(current.Nodes))
+	for i := range current.Nodes {
+		nodes[i] = current.Nodes[i].ID
 	}
-	o, keepers, voters, begun, forgot, doubts := new(Outlook), now.KeeperIDs(), 0, false, false, false
-	for _, v := range k.survey(ctx, nodes) {
+	o, keepers, voters, raftExists, leaderBehind, distrusted := new(Outlook), current.KeeperIDs(), 0, false, false, false
+	for _, v := range k.queryNodes(ctx, nodes) {
 		if v.err != nil {
 			o.Silent = append(o.Silent, v.node)
 			continue
 		}
 		o.Up = append(o.Up, v.node)
-		if v.epoch > now.Epoch || v.epoch == now.Epoch && v.sum != now.Sum() || v.lineage != now.Lineage && v.epoch > now.Ends(v.lineage) {
+		if v.epoch > current.Epoch || v.epoch == current.Epoch && v.sum != current.Sum() || v.lineage != current.Lineage && v.epoch > current.Ends(v.lineage) {
 			o.Apart = append(o.Apart, Apart{Node: v.node, Ended: layout.Ended{Lineage: v.lineage, Epoch: v.epoch}})
 		}
-		if v.worked > now.Epoch || now.Forgets(v.worked) != nil {
-			o.Apart = append(o.Apart, Apart{Node: v.node, Ended: now.Unknown(v.worked), Lost: true})
+		if v.lostEpoch > current.Epoch || current.Forgets(v.lostEpoch) != nil {
+			o.Apart = append(o.Apart, Apart{Node: v.node, Ended: current.Unknown(v.lostEpoch), Lost: true})
 		}
-		if v.votes && slices.Contains(keepers, v.node) {
+		if v.isVoter && slices.Contains(keepers, v.node) {
 			voters++
 		}
-		begun, doubts = begun || v.joined, doubts || v.doubts
-		forgot = forgot || v.leads() && v.applied == v.last && v.decided < now.Epoch // the leader was restored from an old backup
+		raftExists, distrusted = raftExists || v.joined, distrusted || v.distrustsLayout
+		leaderBehind = leaderBehind || v.leads() && v.applied == v.lastIndex && v.appliedEpoch < current.Epoch // the leader was restored from an old backup
 	}
 	// If no Raft cluster exists yet, the keepers bootstrap one on demand, provided that every node
 	// that Keeper.bootstrap queries responds.
-	begin := !begun && !slices.ContainsFunc(o.Silent, func(n foci.NodeID) bool { return !now.Begins() || slices.Contains(keepers, n) })
-	o.Works = (begin || 2*voters > len(keepers)) && len(o.Apart) == 0 && !forgot && !doubts
+	canBootstrap := !raftExists && !slices.ContainsFunc(o.Silent, func(n foci.NodeID) bool { return !current.Begins() || slices.Contains(keepers, n) })
+	o.Works = (canBootstrap || 2*voters > len(keepers)) && len(o.Apart) == 0 && !leaderBehind && !distrusted
 	return o, nil
 }

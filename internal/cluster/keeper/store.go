@@ -92,13 +92,13 @@ func (s *store) identify(node foci.NodeID, lineage foci.Birth) error {
 	}
 	copy(s.lineage[:], old)
 	if id == nil {
-		birth, err := foci.NewUUID(rand.Reader)
+		generation, err := foci.NewUUID(rand.Reader)
 		if err != nil {
 			return err
 		}
-		s.self, s.lineage = serverID{node, birth}, lineage
+		s.self, s.lineage = serverID{node, generation}, lineage
 		return s.write(func(b *pebble.Batch) error {
-			return errors.Join(b.Set(keyIdentity, append(node[:], birth[:]...), nil), b.Set(keyLineage, lineage[:], nil))
+			return errors.Join(b.Set(keyIdentity, append(node[:], generation[:]...), nil), b.Set(keyLineage, lineage[:], nil))
 		})
 	}
 	if len(id) != 32 || foci.NodeID(id[:16]) != node {

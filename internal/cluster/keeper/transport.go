@@ -18,32 +18,32 @@ type transport struct {
 	self     serverID
 	call     func(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error)
 	requests chan raft.RPC
-	patience time.Duration // response timeout for a small message
+	timeout  time.Duration // response timeout for a small message
 
 	// ctx ends when the server stops or its storage fails. No Raft message leaves
 	// the node after that.
-	ctx context.Context
-	cut context.CancelFunc
+	ctx        context.Context
+	disconnect context.CancelFunc
 
 	installing sync.Mutex // held while raft installs a snapshot
 
-	mu    sync.Mutex
-	heard map[raft.ServerID]heartbeat // guarded by mu
+	mu            sync.Mutex
+	lastHeartbeat map[raft.ServerID]heartbeat // guarded by mu
 }
 
 // heartbeat is the last response of a follower to its leader.
 type heartbeat struct {
-	at     time.Time
-	term   uint64
-	answer raft.AppendEntriesResponse
+	at       time.Time
+	term     uint64
+	response raft.AppendEntriesResponse
 }
 
-func newTransport(self serverID, call func(context.Context, foci.NodeID, []byte) ([]byte, error), patience time.Duration) *transport {
+func newTransport(self serverID, call func(context.Context, foci.NodeID, []byte) ([]byte, error), timeout time.Duration) *transport {
 	t := &transport{
-		self: self, call: call, requests: make(chan raft.RPC), patience: patience,
-		heard: make(map[raft.ServerID]heartbeat),
+		self: self, call: call, requests: make(chan raft.RPC), timeout: timeout,
+		lastHeartbeat: make(map[raft.ServerID]heartbeat),
 	}
-	t.ctx, t.cut = context.WithCancel(context.Background())
+	t.ctx, t.disconnect = context.WithCancel(context.Background())
 	return t
 }
 
@@ -72,7 +72,7 @@ func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (ra
 // timeout. To reduce traffic, most are answered locally from the follower's
 // last response, if that response is recent.
 func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	if len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0 && t.recent(to, q.Term, a) {
+	if len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0 && t.cachedHeartbeat(to, q.Term, a) {
 		return nil
 	}
 	m := rpc{term: q.Term, index: q.PrevLogEntry, logTerm: q.PrevLogTerm, commit: q.LeaderCommitIndex}
@@ -83,37 +83,37 @@ func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raf
 	if err != nil {
 		return err
 	}
-	*a = raft.AppendEntriesResponse{Term: r.term, LastLog: r.last, Success: r.yes, NoRetryBackoff: r.noBackoff}
+	*a = raft.AppendEntriesResponse{Term: r.term, LastLog: r.lastIndex, Success: r.success, NoRetryBackoff: r.noBackoff}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heard[to] = heartbeat{time.Now(), q.Term, *a}
+	t.lastHeartbeat[to] = heartbeat{time.Now(), q.Term, *a}
 	return nil
 }
 
-// recent copies the follower's last response into the argument a and returns true, provided that the
+// cachedHeartbeat copies the follower's last response into the argument a and returns true, provided that the
 // response was successful and recent.
-func (t *transport) recent(to raft.ServerID, term uint64, a *raft.AppendEntriesResponse) bool {
+func (t *transport) cachedHeartbeat(to raft.ServerID, term uint64, a *raft.AppendEntriesResponse) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	h := t.heard[to]
-	if h.term != term || !h.answer.Success || time.Since(h.at) > t.patience/3 {
+	h := t.lastHeartbeat[to]
+	if h.term != term || !h.response.Success || time.Since(h.at) > t.timeout/3 {
 		return false
 	}
-	*a = h.answer
+	*a = h.response
 	return true
 }
 
 // RequestVote implements [raft.Transport].
 func (t *transport) RequestVote(to raft.ServerID, _ raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
 	r, err := t.send(kindVote, to, &rpc{term: q.Term, index: q.LastLogIndex, logTerm: q.LastLogTerm, transfer: q.LeadershipTransfer})
-	a.Term, a.Granted = r.term, r.yes
+	a.Term, a.Granted = r.term, r.success
 	return err
 }
 
 // RequestPreVote implements [raft.WithPreVote].
 func (t *transport) RequestPreVote(to raft.ServerID, _ raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
 	r, err := t.send(kindPreVote, to, &rpc{term: q.Term, index: q.LastLogIndex, logTerm: q.LastLogTerm})
-	a.Term, a.Granted = r.term, r.yes
+	a.Term, a.Granted = r.term, r.success
 	return err
 }
 
@@ -127,7 +127,7 @@ func (t *transport) InstallSnapshot(to raft.ServerID, _ raft.ServerAddress, q *r
 		index: q.LastLogIndex, term: q.LastLogTerm,
 		servers: raft.DecodeConfiguration(q.Configuration), serversIndex: q.ConfigurationIndex, data: b,
 	}})
-	a.Term, a.Success = r.term, r.yes
+	a.Term, a.Success = r.term, r.success
 	return err
 }
 
@@ -142,26 +142,26 @@ func (t *transport) TimeoutNow(to raft.ServerID, _ raft.ServerAddress, _ *raft.T
 func transferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second >> 20 }
 
 // send sends a message to a server and waits for the response. The timeout is
-// t.patience plus the transfer time.
-func (t *transport) send(kind byte, to raft.ServerID, m *rpc) (answer, error) {
+// t.timeout plus the transfer time.
+func (t *transport) send(kind byte, to raft.ServerID, m *rpc) (rpcResponse, error) {
 	id, err := parseServerID(to)
 	if err != nil {
-		return answer{}, err
+		return rpcResponse{}, err
 	}
-	m.from, m.to = t.self.birth, id.birth
+	m.from, m.to = t.self.generation, id.generation
 	q := m.Append([]byte{kind})
-	ctx, cancel := context.WithTimeout(t.ctx, t.patience+transferTime(len(q)))
+	ctx, cancel := context.WithTimeout(t.ctx, t.timeout+transferTime(len(q)))
 	defer cancel()
 	b, err := t.call(ctx, id.node, q)
 	if err != nil {
-		return answer{}, err
+		return rpcResponse{}, err
 	}
-	var a answer
+	var a rpcResponse
 	if err := codec.Unmarshal(b, &a); err != nil {
-		return answer{}, err
+		return rpcResponse{}, err
 	}
 	if t.ctx.Err() != nil {
-		return answer{}, errStopped
+		return rpcResponse{}, errStopped
 	}
 	return a, nil
 }

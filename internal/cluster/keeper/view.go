@@ -14,20 +14,20 @@ import (
 
 // view is a node's report on its layout and its Raft server.
 type view struct {
-	birth   foci.Birth // disk generation of the node's keeper directory; zero if there is no directory
-	joined  bool       // the node's Raft server has a log or a snapshot
-	removed bool       // the node is the leader, and the requester is not a Raft member
-	leader  foci.NodeID
-	term    uint64
-	last    uint64 // the last index of the Raft log
-	applied uint64
-	epoch   foci.Epoch // epoch of the node's current layout
-	lineage foci.Birth // lineage of the current layout
-	sum     uint64     // checksum of the current layout; 0 if unknown
-	decided foci.Epoch // epoch of the last layout that the node's Raft server applied
-	votes   bool       // the node is a voter according to its own log
-	worked  foci.Epoch // epoch of a layout that the node has lost, or 0; see Host.Worked
-	doubts  bool       // the node distrusts its layout; see Host.Doubt
+	generation      foci.Birth // disk generation of the node's keeper directory; zero if there is no directory
+	joined          bool       // the node's Raft server has a log or a snapshot
+	removed         bool       // the node is the leader, and the requester is not a Raft member
+	leader          foci.NodeID
+	term            uint64
+	lastIndex       uint64 // the last index of the Raft log
+	applied         uint64
+	epoch           foci.Epoch // epoch of the node's current layout
+	lineage         foci.Birth // lineage of the current layout
+	sum             uint64     // checksum of the current layout; 0 if unknown
+	appliedEpoch    foci.Epoch // epoch of the last layout that the node's Raft server applied
+	isVoter         bool       // the node is a voter according to its own log
+	lostEpoch       foci.Epoch // epoch of a layout that the node has lost, or 0; see Host.Worked
+	distrustsLayout bool       // the node distrusts its layout; see Host.Doubt
 
 	node foci.NodeID // the node that was queried; not encoded
 	err  error       // why the query failed; not encoded
@@ -35,29 +35,29 @@ type view struct {
 
 // Append implements [codec.Message].
 func (v *view) Append(b []byte) []byte {
-	b = append(b, v.birth[:]...)
+	b = append(b, v.generation[:]...)
 	b = codec.AppendBool(codec.AppendBool(b, v.joined), v.removed)
 	b = append(b, v.leader[:]...)
-	for _, n := range []uint64{v.term, v.last, v.applied, uint64(v.epoch)} {
+	for _, n := range []uint64{v.term, v.lastIndex, v.applied, uint64(v.epoch)} {
 		b = codec.AppendU64(b, n)
 	}
 	b = append(b, v.lineage[:]...)
-	b = codec.AppendBool(codec.AppendU64(codec.AppendU64(b, v.sum), uint64(v.decided)), v.votes)
-	return codec.AppendBool(codec.AppendU64(b, uint64(v.worked)), v.doubts)
+	b = codec.AppendBool(codec.AppendU64(codec.AppendU64(b, v.sum), uint64(v.appliedEpoch)), v.isVoter)
+	return codec.AppendBool(codec.AppendU64(b, uint64(v.lostEpoch)), v.distrustsLayout)
 }
 
 // Decode implements [codec.Message].
 func (v *view) Decode(r *codec.Reader) {
-	r.Fixed(v.birth[:])
+	r.Fixed(v.generation[:])
 	v.joined, v.removed = r.Bool(), r.Bool()
 	r.Fixed(v.leader[:])
-	v.term, v.last, v.applied, v.epoch = r.U64(), r.U64(), r.U64(), foci.Epoch(r.U64())
+	v.term, v.lastIndex, v.applied, v.epoch = r.U64(), r.U64(), r.U64(), foci.Epoch(r.U64())
 	if r.More() {
 		r.Fixed(v.lineage[:])
-		v.sum, v.decided, v.votes = r.U64(), foci.Epoch(r.U64()), r.Bool()
+		v.sum, v.appliedEpoch, v.isVoter = r.U64(), foci.Epoch(r.U64()), r.Bool()
 	}
 	if r.More() {
-		v.worked, v.doubts = foci.Epoch(r.U64()), r.Bool()
+		v.lostEpoch, v.distrustsLayout = foci.Epoch(r.U64()), r.Bool()
 	}
 }
 
@@ -71,29 +71,29 @@ func (k *Keeper) localView(requester serverID) *view {
 	if l := k.c.Host.Layout(); l != nil {
 		v.epoch, v.lineage, v.sum = l.Epoch, l.Lineage, l.Sum()
 	}
-	v.worked = k.c.Host.Worked()
-	v.doubts = k.c.Host.Doubt() != nil
+	v.lostEpoch = k.c.Host.Worked()
+	v.distrustsLayout = k.c.Host.Doubt() != nil
 	s := k.server.Load()
 	if s == nil || s.lineage != v.lineage {
 		return v
 	}
-	v.birth = s.self.birth
+	v.generation = s.self.generation
 	r := s.raft.Load()
 	if r == nil || s.trans.ctx.Err() != nil {
 		return v
 	}
-	v.term, v.last, v.applied = r.CurrentTerm(), r.LastIndex(), r.AppliedIndex()
-	v.joined, v.decided = v.last > 0, s.epoch()
-	v.votes = slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter())
+	v.term, v.lastIndex, v.applied = r.CurrentTerm(), r.LastIndex(), r.AppliedIndex()
+	v.joined, v.appliedEpoch = v.lastIndex > 0, s.epoch()
+	v.isVoter = slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter())
 	if _, id := r.LeaderWithID(); id != "" {
 		leader, _ := parseServerID(id) // cannot fail: every ID comes from serverID.String
 		v.leader = leader.node
 	}
-	if s.leads() && !requester.birth.IsZero() {
+	if s.leads() && !requester.generation.IsZero() {
 		known := slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(o raft.Server) bool { return o.ID == raft.ServerID(requester.String()) })
-		v.removed = !known && !s.changing.Load() && s.caughtUp.Load() == v.term
+		v.removed = !known && !s.changing.Load() && s.caughtUpTerm.Load() == v.term
 		if !known {
-			k.news.Store(true)
+			k.recheckMembers.Store(true)
 			k.Adopted()
 		}
 	}
@@ -102,13 +102,13 @@ func (k *Keeper) localView(requester serverID) *view {
 
 const maxConcurrentQueries = 64 // maximum number of nodes queried at once
 
-// survey queries nodes concurrently for their views.
-func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
+// queryNodes queries nodes concurrently for their views.
+func (k *Keeper) queryNodes(ctx context.Context, nodes []foci.NodeID) []view {
 	ctx, cancel := context.WithTimeout(ctx, max(k.c.Heartbeat, time.Second))
 	defer cancel()
 	q := []byte{kindView}
 	if s := k.server.Load(); s != nil {
-		q = append(q, s.self.birth[:]...)
+		q = append(q, s.self.generation[:]...)
 	} else {
 		q = append(q, make([]byte, 16)...)
 	}
@@ -118,7 +118,7 @@ func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
 	for i, node := range nodes {
 		all.Go(func() error {
 			v := &views[i]
-			b, err := k.ask(ctx, node, q)
+			b, err := k.callNode(ctx, node, q)
 			if err == nil {
 				err = codec.Unmarshal(b, v)
 			}
@@ -130,8 +130,8 @@ func (k *Keeper) survey(ctx context.Context, nodes []foci.NodeID) []view {
 	return views
 }
 
-// ask sends a message to a node, which may be this one.
-func (k *Keeper) ask(ctx context.Context, node foci.NodeID, q []byte) ([]byte, error) {
+// callNode sends a message to a node, which may be this one.
+func (k *Keeper) callNode(ctx context.Context, node foci.NodeID, q []byte) ([]byte, error) {
 	if node == k.c.Node {
 		return k.Serve(ctx, node, q)
 	}

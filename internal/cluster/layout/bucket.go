@@ -73,15 +73,15 @@ func (b Bucket) clone() Bucket {
 // or reads an object of the bucket. [Layout.DecideBucket] ends that state.
 func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*Layout, error) {
 	next := l.next()
-	now, known := next.Buckets[name]
+	existing, known := next.Buckets[name]
 	where := "bucket " + foci.Clip(name)
 	switch {
 	case rights.IsReserved(name):
 		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another name")
-	case now.Creating != nil:
+	case existing.Creating != nil:
 		return nil, refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
-	case known && !now.Removed:
-		return nil, refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(now.Groups), "use another name, or first remove the bucket with foci bucket rm")
+	case known && !existing.Removed:
+		return nil, refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(existing.Groups), "use another name, or first remove the bucket with foci bucket rm")
 	case !known && len(next.Buckets) >= MaxBuckets:
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
 	}
@@ -90,17 +90,17 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 		groups = have
 	}
 	groups = slices.Sorted(slices.Values(groups))
-	b := Bucket{Groups: slices.Clone(have), Retention: now.Retention, Since: now.Since}
-	if !sameGroups(groups, have) || !sameRetention(r, now.Retention) {
+	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, Since: existing.Since}
+	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) {
 		if len(next.CreatingBuckets()) >= MaxCreating {
 			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
 		}
-		b.Removed = now.Removed
+		b.Removed = existing.Removed
 		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}
-		next.remember([]TokenRange{{}}) // the whole ring
+		next.recordSwitch([]TokenRange{{}}) // the whole ring
 	}
 	next.setBucket(name, b)
-	return next.valid()
+	return next.validated()
 }
 
 // DecideBucket ends the creation of a bucket. If the empty argument is true, enough owners
@@ -121,7 +121,7 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 	default:
 		delete(next.Buckets, name)
 	}
-	return next.valid()
+	return next.validated()
 }
 
 // RemoveBucket removes a bucket from the list of created buckets, or cancels
@@ -141,7 +141,7 @@ func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 		b.Removed = true
 		next.Buckets[name] = b
 	}
-	return next.valid()
+	return next.validated()
 }
 
 func (l *Layout) setBucket(name string, b Bucket) {

@@ -67,7 +67,7 @@ func (l *Layout) Change(c *Change, random io.Reader) (*Layout, error) {
 			return nil, err
 		}
 	}
-	return next.valid()
+	return next.validated()
 }
 
 // add appends new nodes and backends.
@@ -120,7 +120,7 @@ func (l *Layout) leaving(c *Change, touched map[foci.Group]bool) (map[foci.Backe
 		if i < 0 {
 			return nil, refuse(foci.NotFound, "node "+id.String(), "not in the layout", "foci layout show lists the nodes")
 		}
-		l.leave(&l.Nodes[i])
+		l.markLeaving(&l.Nodes[i])
 		for j := range l.Backends {
 			if l.Backends[j].Node == id {
 				out[l.Backends[j].ID] = true
@@ -165,23 +165,23 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 		}
 	}
 	before, index := l.members(g)
-	after, old := slices.Clone(before), false
-	stay := false
+	after, hasPoints := slices.Clone(before), false
+	anyRemains := false
 	for i := range after {
-		old = old || len(after[i].Points) > 0
+		hasPoints = hasPoints || len(after[i].Points) > 0
 		if leaving[after[i].ID] {
 			after[i].Weight = 0
 		} else {
-			stay = true
+			anyRemains = true
 		}
 	}
-	if !stay {
+	if !anyRemains {
 		return refuse(foci.Invalid, fmt.Sprintf("group %d", g), "the group would lose its last backend", "first add another backend to the group with foci backend add")
 	}
 	if err := ring.Place(after, len(l.Backends)); err != nil {
 		return err
 	}
-	if !old { // a new group: there is nothing to move
+	if !hasPoints { // a new group: there is nothing to move
 		l.setPoints(after, index)
 		return nil
 	}

@@ -8,29 +8,29 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Claim assigns a backend whose directory was lost to a new, empty directory. The birth argument is
+// Claim assigns a backend whose directory was lost to a new, empty directory. The generation argument is
 // the disk generation of the new directory. All token ranges of the backend enter a switched move,
 // so the backend refills from the other groups and stays out of quorum until the refill is
 // complete. A running move to the backend restarts. Claim fails if the backend's group is the only
-// group of some bucket, unless the accept argument is true. That argument also has the effect of
+// group of some bucket, unless the acceptLoss argument is true. That argument also has the effect of
 // [Layout.AcceptLoss].
 //
 // Unlike a switch, a claim may overlap a switched move of another group. Both
 // backends are then out of quorum, and each must be in sync before it counts as
 // a source for the other.
-func (l *Layout) Claim(id foci.BackendID, birth foci.Birth, accept bool) (*Layout, error) {
+func (l *Layout) Claim(id foci.BackendID, generation foci.Birth, acceptLoss bool) (*Layout, error) {
 	next := l.next()
 	b, err := next.backend(id)
 	switch {
 	case err != nil:
 		return nil, err
-	case birth.IsZero():
+	case generation.IsZero():
 		return nil, refuse(foci.Invalid, next.name(id), "the claim does not identify the new directory", "include the birth (disk generation) of the new directory")
-	case b.Birth == birth:
+	case b.Birth == generation:
 		return nil, refuse(foci.Invalid, next.name(id), "nothing to claim: the directory is already assigned to this backend", "no action is needed")
 	}
-	b.Birth = birth
-	lost := next.loseCopies(id)
+	b.Birth = generation
+	lost := next.markCopiesLost(id)
 	group, _ := next.members(b.Group)
 	owned, err := ring.Owned(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == id }))
 	if err != nil {
@@ -40,16 +40,16 @@ func (l *Layout) Claim(id foci.BackendID, birth foci.Birth, accept bool) (*Layou
 		if err := next.refill(b, owned); err != nil {
 			return nil, err
 		}
-		if m, err := next.moveTo(id); err == nil && accept {
+		if m, err := next.moveTo(id); err == nil && acceptLoss {
 			m.Accepted = true
 		}
 		lost = true
 	}
-	if set, alone := next.alone(b.Group); lost && alone && !accept {
+	if set, alone := next.isOnlyGroup(b.Group); lost && alone && !acceptLoss {
 		return nil, refuse(foci.Invalid, next.name(id), "the content of its directory is lost: "+set+" has no other group", "use --accept-loss to continue with an empty directory")
 	}
-	next.dropLeavers()
-	return next.valid()
+	next.dropUnusedBackends()
+	return next.validated()
 }
 
 // AcceptLoss lets a move finish even though too few of its old owners remain.
@@ -64,7 +64,7 @@ func (l *Layout) AcceptLoss(to foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "run foci layout show to see the progress")
 	}
 	m.Accepted = true
-	return next.valid()
+	return next.validated()
 }
 
 // GiveUp stops waiting for an old owner that will never return. The backends that take over the old
@@ -94,15 +94,15 @@ func (l *Layout) GiveUp(id foci.BackendID) (*Layout, error) {
 	if len(tokenRanges) == 0 {
 		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends with foci backend remove")
 	}
-	next.loseCopies(id)
-	next.remember(tokenRanges)
-	next.dropLeavers()
-	return next.valid()
+	next.markCopiesLost(id)
+	next.recordSwitch(tokenRanges)
+	next.dropUnusedBackends()
+	return next.validated()
 }
 
-// loseCopies marks a backend as unavailable as a source in the switched moves
+// markCopiesLost marks a backend as unavailable as a source in the switched moves
 // of other backends. It reports whether any range was affected.
-func (l *Layout) loseCopies(id foci.BackendID) (lost bool) {
+func (l *Layout) markCopiesLost(id foci.BackendID) (lost bool) {
 	for i := range l.Moves {
 		m := &l.Moves[i]
 		for j := range m.TokenRanges {
@@ -138,17 +138,17 @@ func (l *Layout) refill(b *Backend, owned []ring.Range) error {
 		m = &l.Moves[len(l.Moves)-1]
 	}
 	m.Birth, m.Began, m.Switched = b.Birth, l.Epoch, l.Epoch
-	for _, r := range without(owned, m.TokenRanges) {
+	for _, r := range subtractRanges(owned, m.TokenRanges) {
 		m.TokenRanges = append(m.TokenRanges, TokenRange{From: Point(r.From), End: Point(r.To), Owner: b.ID})
 	}
 	slices.SortFunc(m.TokenRanges, func(a, b TokenRange) int { return cmp.Compare(a.From, b.From) })
-	l.remember(m.TokenRanges)
+	l.recordSwitch(m.TokenRanges)
 	return nil
 }
 
-// without subtracts the second list of ranges from the first. Each element of the second list must
+// subtractRanges subtracts the second list of ranges from the first. Each element of the second list must
 // lie within one element of the first.
-func without(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
+func subtractRanges(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
 	var out []ring.Range
 	for _, r := range ranges {
 		var in []ring.Range
@@ -179,9 +179,9 @@ func without(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
 	return out
 }
 
-// alone reports whether g is the only default group or the only group of some bucket. It also returns
+// isOnlyGroup reports whether g is the only default group or the only group of some bucket. It also returns
 // a description of the affected buckets for an error message.
-func (l *Layout) alone(g foci.Group) (string, bool) {
+func (l *Layout) isOnlyGroup(g foci.Group) (string, bool) {
 	if len(l.DefaultGroups) == 1 && l.DefaultGroups[0] == g {
 		return "default_groups", true
 	}

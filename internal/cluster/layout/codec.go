@@ -162,12 +162,12 @@ func (m *bucketMap) UnmarshalJSON(b []byte) error {
 }
 
 // decodeList reads a JSON list element by element and stops above its limit.
-func decodeList[T any](b []byte, out *[]T, limit int, what string) error {
-	return decodeInto(b, out, limit, what, func(v T) (T, error) { return v, nil })
+func decodeList[T any](b []byte, out *[]T, limit int, subject string) error {
+	return decodeInto(b, out, limit, subject, func(v T) (T, error) { return v, nil })
 }
 
 // decodeInto is like decodeList, but for elements whose JSON form F differs from their type T.
-func decodeInto[F, T any](b []byte, out *[]T, limit int, what string, convert func(F) (T, error)) error {
+func decodeInto[F, T any](b []byte, out *[]T, limit int, subject string, convert func(F) (T, error)) error {
 	d := strict(b)
 	t, err := d.Token()
 	if err != nil {
@@ -178,12 +178,12 @@ func decodeInto[F, T any](b []byte, out *[]T, limit int, what string, convert fu
 		return nil
 	}
 	if t != json.Delim('[') {
-		return foci.Errorf(foci.Invalid, "%s: want a list", what)
+		return foci.Errorf(foci.Invalid, "%s: want a list", subject)
 	}
 	list := []T{}
 	for d.More() {
 		if len(list) == limit {
-			return foci.Errorf(foci.TooLarge, "more than %d %s", limit, what)
+			return foci.Errorf(foci.TooLarge, "more than %d %s", limit, subject)
 		}
 		var v F
 		err := d.Decode(&v)
@@ -193,7 +193,7 @@ func decodeInto[F, T any](b []byte, out *[]T, limit int, what string, convert fu
 			list = append(list, element)
 		}
 		if err != nil {
-			return invalid(fmt.Sprintf("%s[%d]", what, len(list)), err)
+			return invalid(fmt.Sprintf("%s[%d]", subject, len(list)), err)
 		}
 	}
 	*out = list

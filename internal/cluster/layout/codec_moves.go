@@ -9,12 +9,12 @@ type fileMove struct {
 	Began       foci.Epoch     `json:"began"`
 	Switched    foci.Epoch     `json:"switched"`
 	Accepted    bool           `json:"accepted"`
-	TokenRanges arcList        `json:"arcs"`
+	TokenRanges rangeList      `json:"arcs"`
 }
 
 type fileSwitch struct {
 	Epoch       foci.Epoch `json:"epoch"`
-	TokenRanges arcList    `json:"arcs"`
+	TokenRanges rangeList  `json:"arcs"`
 }
 
 // fileRange is the JSON form of a token range. Both ring points must be present, so that a short input
@@ -29,7 +29,7 @@ type (
 	keeperList []foci.NodeID
 	moveList   []Move
 	switchList []Switch
-	arcList    []TokenRange
+	rangeList  []TokenRange
 	endedList  []Ended
 	eventList  []Event
 )
@@ -58,7 +58,7 @@ func (l *eventList) UnmarshalJSON(b []byte) error {
 	return decodeList(b, (*[]Event)(l), MaxHistory, "events")
 }
 
-func (l *arcList) UnmarshalJSON(b []byte) error {
+func (l *rangeList) UnmarshalJSON(b []byte) error {
 	return decodeInto(b, (*[]TokenRange)(l), MaxTokenRanges, "arcs", func(a fileRange) (TokenRange, error) {
 		if a.From == nil || a.End == nil {
 			return TokenRange{}, foci.Errorf(foci.Invalid, "a token range lacks from or end")

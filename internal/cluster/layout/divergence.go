@@ -14,7 +14,7 @@ func divergedAt(one, other *Layout) foci.Epoch {
 	to := min(one.Epoch, other.Epoch)
 	switches := firstDifference(one.Recent, other.Recent, max(one.Since, other.Since), to,
 		func(s *Switch) foci.Epoch { return s.Epoch }, func(a, b *Switch) bool { return slices.Equal(a.TokenRanges, b.TokenRanges) })
-	events := firstDifference(one.History, other.History, max(one.forgotten(), other.forgotten()), to,
+	events := firstDifference(one.History, other.History, max(one.historyStart(), other.historyStart()), to,
 		func(e *Event) foci.Epoch { return e.Epoch }, func(a, b *Event) bool { return a.Why == b.Why && a.Time.Equal(b.Time) })
 	if switches == 0 || events != 0 && events < switches {
 		return events
@@ -22,8 +22,8 @@ func divergedAt(one, other *Layout) foci.Epoch {
 	return switches
 }
 
-// forgotten returns the highest epoch whose events may be missing from the history.
-func (l *Layout) forgotten() foci.Epoch {
+// historyStart returns the highest epoch whose events may be missing from the history.
+func (l *Layout) historyStart() foci.Epoch {
 	if len(l.History) < MaxHistory {
 		return 0
 	}

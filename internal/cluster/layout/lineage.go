@@ -37,25 +37,25 @@ func (l *Layout) Ends(lineage foci.Birth) foci.Epoch {
 	return 0
 }
 
-// Follows checks that a node may replace its current layout (the now argument) with l, a different
+// Follows checks that a node may replace its current layout (the current argument) with l, a different
 // layout with an equal or higher epoch. Follows returns an error if l would undo changes that the
 // node has seen. The error has kind Denied if the layouts are unrelated, and NotReady otherwise.
-func (l *Layout) Follows(now *Layout) error {
-	end := l.Ends(now.Lineage)
+func (l *Layout) Follows(current *Layout) error {
+	end := l.Ends(current.Lineage)
 	branched := foci.Epoch(0)
-	if l.Lineage == now.Lineage && l.Epoch > now.Epoch {
-		branched = divergedAt(l, now)
+	if l.Lineage == current.Lineage && l.Epoch > current.Epoch {
+		branched = divergedAt(l, current)
 	}
 	switch {
 	case branched > 0:
-		return divergedError(fmt.Sprintf("the layout of epoch %d does not descend from this node's layout of epoch %d: there are two layouts of epoch %d, because the keepers were restored from an older copy", l.Epoch, now.Epoch, branched))
-	case l.Lineage == now.Lineage && l.Epoch > now.Epoch, l.Lineage != now.Lineage && now.Epoch <= end:
+		return divergedError(fmt.Sprintf("the layout of epoch %d does not descend from this node's layout of epoch %d: there are two layouts of epoch %d, because the keepers were restored from an older copy", l.Epoch, current.Epoch, branched))
+	case l.Lineage == current.Lineage && l.Epoch > current.Epoch, l.Lineage != current.Lineage && current.Epoch <= end:
 		return nil
-	case l.Lineage == now.Lineage && (!l.Lineage.IsZero() || l.hasNodeOf(now)):
+	case l.Lineage == current.Lineage && (!l.Lineage.IsZero() || l.hasNodeOf(current)):
 		return divergedError(fmt.Sprintf("there are two different layouts of epoch %d: the keepers were restored from an older copy", l.Epoch))
 	case end > 0:
-		return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but this node has the layout of epoch %d", end, now.Epoch))
-	case slices.ContainsFunc(l.Ended, func(e Ended) bool { return now.Ends(e.Lineage) > 0 }):
+		return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but this node has the layout of epoch %d", end, current.Epoch))
+	case slices.ContainsFunc(l.Ended, func(e Ended) bool { return current.Ends(e.Lineage) > 0 }):
 		return divergedError("the keepers were recovered twice, each time without some of the nodes")
 	}
 	return refuse(foci.Denied, "layout", fmt.Sprintf("the layout of epoch %d belongs to another cluster with the same name", l.Epoch),
@@ -109,11 +109,11 @@ func divergedError(msg string) error {
 }
 
 // Recover returns a copy of l that starts a new lineage, with keepers chosen
-// from the nodes that are up. The others argument identifies the layouts that other nodes use.
+// from the nodes that are up. The otherLayouts argument identifies the layouts that other nodes use.
 // Those nodes will accept the new layout even if they have seen later changes.
-func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Reader) (*Layout, error) {
+func (l *Layout) Recover(isUp func(foci.NodeID) bool, otherLayouts []Ended, random io.Reader) (*Layout, error) {
 	next := l.Clone()
-	if next.Keepers = l.liveKeepers(up); len(next.Keepers) == 0 {
+	if next.Keepers = l.liveKeepers(isUp); len(next.Keepers) == 0 {
 		return nil, refuse(foci.Unreachable, "layout", "no node that can be a keeper is up", "start a node that is not leaving the cluster")
 	}
 	lineage, err := foci.NewUUID(random)
@@ -121,7 +121,7 @@ func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Re
 		return nil, err
 	}
 	next.Lineage = lineage
-	for _, e := range append([]Ended{{l.Lineage, l.Epoch}}, others...) {
+	for _, e := range append([]Ended{{l.Lineage, l.Epoch}}, otherLayouts...) {
 		next.Epoch = max(next.Epoch, e.Epoch)
 		if i := slices.IndexFunc(next.Ended, func(old Ended) bool { return old.Lineage == e.Lineage }); i >= 0 {
 			next.Ended[i].Epoch = max(next.Ended[i].Epoch, e.Epoch)
@@ -133,24 +133,24 @@ func (l *Layout) Recover(up func(foci.NodeID) bool, others []Ended, random io.Re
 	// Make all requests with earlier epochs stale, because they may be based on a layout that this node
 	// has never seen.
 	next.Since, next.Recent = next.Epoch, nil
-	return next.valid()
+	return next.validated()
 }
 
 // MoreKeepers returns a layout with three keepers, if l has fewer and three
 // nodes are up. A recovery may have left just one keeper.
-func (l *Layout) MoreKeepers(up func(foci.NodeID) bool) (*Layout, error) {
+func (l *Layout) MoreKeepers(isUp func(foci.NodeID) bool) (*Layout, error) {
 	next := l.next()
-	next.Keepers = l.liveKeepers(up)
+	next.Keepers = l.liveKeepers(isUp)
 	if len(next.Keepers) <= len(l.KeeperIDs()) {
 		return nil, refuse(foci.Invalid, "layout", "no more nodes can be keepers now", "start or add nodes")
 	}
-	return next.valid()
+	return next.validated()
 }
 
 // liveKeepers returns three keeper candidates that are up, or at most one if fewer
 // than three are up.
-func (l *Layout) liveKeepers(up func(foci.NodeID) bool) []foci.NodeID {
-	all := slices.DeleteFunc(l.candidates(len(l.Nodes)), func(n foci.NodeID) bool { return !up(n) })
+func (l *Layout) liveKeepers(isUp func(foci.NodeID) bool) []foci.NodeID {
+	all := slices.DeleteFunc(l.candidates(len(l.Nodes)), func(n foci.NodeID) bool { return !isUp(n) })
 	if len(all) < 3 {
 		return all[:min(len(all), 1)]
 	}

@@ -16,9 +16,9 @@ const MaxSets = 16
 // sets indexes the non-default group sets that buckets use. Each set has a
 // number that is the same in every layout.
 type sets struct {
-	of     map[string]uint32 // set number by bucket name; nil if all buckets use the default groups
-	groups map[uint32][]foci.Group
-	all    []uint32
+	byBucket map[string]uint32 // set number by bucket name; nil if all buckets use the default groups
+	groups   map[uint32][]foci.Group
+	all      []uint32
 }
 
 func (l *Layout) findSets() (s sets) {
@@ -26,11 +26,11 @@ func (l *Layout) findSets() (s sets) {
 		if sameGroups(b.Groups, l.DefaultGroups) {
 			continue
 		}
-		if s.of == nil {
-			s.of, s.groups = make(map[string]uint32), make(map[uint32][]foci.Group)
+		if s.byBucket == nil {
+			s.byBucket, s.groups = make(map[string]uint32), make(map[uint32][]foci.Group)
 		}
 		n := setNumber(b.Groups)
-		s.of[name], s.groups[n] = n, b.Groups
+		s.byBucket[name], s.groups[n] = n, b.Groups
 	}
 	s.all = slices.Sorted(maps.Keys(s.groups))
 	return s
@@ -47,7 +47,7 @@ func setNumber(groups []foci.Group) uint32 {
 
 // SetOf returns the number of a bucket's group set, or 0 for the default
 // groups.
-func (s *Snapshot) SetOf(bucket string) uint32 { return s.sets.of[bucket] }
+func (s *Snapshot) SetOf(bucket string) uint32 { return s.sets.byBucket[bucket] }
 
 // Sets returns the numbers of all non-default sets. The caller must not modify
 // the slice.

@@ -15,13 +15,13 @@ import (
 // needs no lock.
 type Snapshot struct {
 	*Layout
-	Ring     *ring.Ring
-	nodes    map[foci.NodeID]*Node
-	backends map[foci.BackendID]*Backend
-	moves    map[foci.BackendID]*Move // keyed by the backend that takes over; nil if there are no moves
-	since    epochs
-	merging  map[foci.Group]epochs // switch epochs of unfinished switched moves; nil if there are none
-	sum      func() uint64
+	Ring         *ring.Ring
+	nodes        map[foci.NodeID]*Node
+	backends     map[foci.BackendID]*Backend
+	moves        map[foci.BackendID]*Move // keyed by the backend that takes over; nil if there are no moves
+	switchEpochs epochMap
+	merging      map[foci.Group]epochMap // switch epochs of unfinished switched moves; nil if there are none
+	sum          func() uint64
 
 	retentions map[string]compaction.Retention // by bucket name; nil if no bucket sets its own retention
 	sets       sets
@@ -40,7 +40,7 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 		return nil, err
 	}
 	s := &Snapshot{
-		Layout: l, Ring: r, since: epochsOf(l.Since, l.Recent), retentions: l.retentions(), sets: l.findSets(),
+		Layout: l, Ring: r, switchEpochs: epochsOf(l.Since, l.Recent), retentions: l.retentions(), sets: l.findSets(),
 		sum:      sync.OnceValue(l.sum),
 		nodes:    make(map[foci.NodeID]*Node, len(l.Nodes)),
 		backends: make(map[foci.BackendID]*Backend, len(l.Backends)),

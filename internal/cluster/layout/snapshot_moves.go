@@ -8,17 +8,17 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// epochs maps each ID prefix, which is a position on the ring, to an epoch. at[i] applies from
+// epochMap maps each ID prefix, which is a position on the ring, to an epoch. at[i] applies from
 // starts[i] up to the next start.
-type epochs struct {
+type epochMap struct {
 	starts []uint64 // ascending, from 0
 	at     []foci.Epoch
 }
 
 // epochsOf maps each prefix to the epoch of the last switch that covers it, or
 // to base if none does.
-func epochsOf(base foci.Epoch, switches []Switch) epochs {
-	e := epochs{starts: []uint64{0}}
+func epochsOf(base foci.Epoch, switches []Switch) epochMap {
+	e := epochMap{starts: []uint64{0}}
 	flat := make([][]ring.TokenRange, len(switches))
 	for i := range switches {
 		flat[i] = ringRanges(switches[i].TokenRanges)
@@ -39,7 +39,7 @@ func epochsOf(base foci.Epoch, switches []Switch) epochs {
 	return e
 }
 
-func (e *epochs) of(prefix uint64) foci.Epoch {
+func (e *epochMap) of(prefix uint64) foci.Epoch {
 	i, exact := slices.BinarySearch(e.starts, prefix)
 	if !exact {
 		i--
@@ -61,7 +61,7 @@ func (s *Snapshot) indexMoves() {
 		}
 	}
 	if len(switched) > 0 {
-		s.merging = make(map[foci.Group]epochs, len(switched))
+		s.merging = make(map[foci.Group]epochMap, len(switched))
 	}
 	for g, all := range switched {
 		s.merging[g] = epochsOf(0, all)
@@ -71,7 +71,7 @@ func (s *Snapshot) indexMoves() {
 // OwnedSince returns the epoch of the last ownership change of a prefix in any
 // group, or Layout.Since if no recent switch covers the prefix. A request with an older epoch is stale.
 // OwnedSince neither locks nor allocates.
-func (s *Snapshot) OwnedSince(prefix uint64) foci.Epoch { return s.since.of(prefix) }
+func (s *Snapshot) OwnedSince(prefix uint64) foci.Epoch { return s.switchEpochs.of(prefix) }
 
 // LastSwitch returns the epoch of the last ownership change, or 0 if there was
 // none.
@@ -172,12 +172,12 @@ func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 			held[i].By = a.Owner
 		}
 	}
-	pieces := s.Ring.Fragments(m.Group, held)
-	for i := range pieces {
-		pieces[i].Owners = slices.DeleteFunc(pieces[i].Owners, func(o ring.Member) bool {
+	fragments := s.Ring.Fragments(m.Group, held)
+	for i := range fragments {
+		fragments[i].Owners = slices.DeleteFunc(fragments[i].Owners, func(o ring.Member) bool {
 			other := s.MoveTo(o.Backend)
-			return m.Accepted && other != nil && other.Accepted && !other.Birth.IsZero() && !s.IsWhole(o.Backend, pieces[i].TokenRanges)
+			return m.Accepted && other != nil && other.Accepted && !other.Birth.IsZero() && !s.IsWhole(o.Backend, fragments[i].TokenRanges)
 		})
 	}
-	return pieces
+	return fragments
 }

@@ -25,8 +25,8 @@ func (l *Layout) SwitchMove(to foci.BackendID) (*Layout, error) {
 	if err := next.switchOwners(m); err != nil {
 		return nil, err
 	}
-	next.remember(m.TokenRanges)
-	return next.valid()
+	next.recordSwitch(m.TokenRanges)
+	return next.validated()
 }
 
 func (l *Layout) switchOwners(m *Move) error {
@@ -57,8 +57,8 @@ func (l *Layout) switchOwners(m *Move) error {
 	return nil
 }
 
-// remember records that the owners of the token ranges changed at this epoch.
-func (l *Layout) remember(tokenRanges []TokenRange) {
+// recordSwitch records that the owners of the token ranges changed at this epoch.
+func (l *Layout) recordSwitch(tokenRanges []TokenRange) {
 	s := Switch{Epoch: l.Epoch}
 	for _, a := range tokenRanges {
 		if n := len(s.TokenRanges); n > 0 && s.TokenRanges[n-1].End == a.From && s.TokenRanges[n-1].From != a.End {
@@ -75,10 +75,10 @@ func (l *Layout) remember(tokenRanges []TokenRange) {
 }
 
 // FinishMove ends a switched move: the backend has caught up with the old
-// owners and joins quorums. The birth argument is the disk generation of the directory that reports
+// owners and joins quorums. The generation argument is the disk generation of the directory that reports
 // completion. That generation becomes the backend's Birth, so any other directory counts as lost.
 // FinishMove fails if the backend already has a different Birth.
-func (l *Layout) FinishMove(to foci.BackendID, birth foci.Birth) (*Layout, error) {
+func (l *Layout) FinishMove(to foci.BackendID, generation foci.Birth) (*Layout, error) {
 	next := l.next()
 	m, err := next.moveTo(to)
 	if err != nil {
@@ -91,13 +91,13 @@ func (l *Layout) FinishMove(to foci.BackendID, birth foci.Birth) (*Layout, error
 	if err != nil {
 		return nil, err
 	}
-	if !b.Birth.IsZero() && b.Birth != birth {
+	if !b.Birth.IsZero() && b.Birth != generation {
 		return nil, refuse(foci.Invalid, next.name(to), "another directory has replaced this backend's directory", "remove the old directory from the node's configuration")
 	}
-	b.Birth = birth
+	b.Birth = generation
 	next.Moves = slices.DeleteFunc(next.Moves, func(m Move) bool { return m.To == to })
-	next.dropLeavers()
-	return next.valid()
+	next.dropUnusedBackends()
+	return next.validated()
 }
 
 // CancelMove cancels a move in its copy phase. It also cancels the group's
@@ -114,8 +114,8 @@ func (l *Layout) CancelMove(to foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(to), "the move cannot be canceled, because the backend already owns the token ranges", "if the backend's directory is lost, start its node with an empty directory, which is then refilled")
 	}
 	next.cancelCopies(m.Group)
-	next.dropLeavers()
-	return next.valid()
+	next.dropUnusedBackends()
+	return next.validated()
 }
 
 // cancelCopies cancels the moves of a group that are still in their copy phase.

@@ -14,7 +14,7 @@ func (l *Layout) next() *Layout {
 	return c
 }
 
-func (l *Layout) valid() (*Layout, error) {
+func (l *Layout) validated() (*Layout, error) {
 	if err := l.Validate(); err != nil {
 		return nil, err
 	}
@@ -58,9 +58,9 @@ func (l *Layout) moveTo(to foci.BackendID) (*Move, error) {
 	return nil, refuse(foci.NotFound, l.name(to), "no data is moving to this backend", "foci layout show lists the moves")
 }
 
-// dropLeavers removes backends that have no ring points and are neither the
+// dropUnusedBackends removes backends that have no ring points and are neither the
 // source nor the target of a move.
-func (l *Layout) dropLeavers() {
+func (l *Layout) dropUnusedBackends() {
 	needed := make(map[foci.BackendID]bool)
 	for i := range l.Moves {
 		needed[l.Moves[i].To] = true
@@ -71,9 +71,9 @@ func (l *Layout) dropLeavers() {
 	l.Backends = slices.DeleteFunc(l.Backends, func(b Backend) bool { return len(b.Points) == 0 && !needed[b.ID] })
 }
 
-// leave marks a node as leaving. If the node is a keeper, another node replaces
+// markLeaving marks a node as leaving. If the node is a keeper, another node replaces
 // it. If there is no replacement, the keeper list shrinks to an odd length.
-func (l *Layout) leave(n *Node) {
+func (l *Layout) markLeaving(n *Node) {
 	n.Leaving = true
 	i := slices.Index(l.Keepers, n.ID)
 	if i < 0 {
@@ -100,5 +100,5 @@ func (l *Layout) DropNodes() (*Layout, error) {
 	if len(next.Nodes) == len(l.Nodes) {
 		return nil, refuse(foci.Invalid, "layout", "no node is waiting to leave", "use foci node remove to remove a node")
 	}
-	return next.valid()
+	return next.validated()
 }

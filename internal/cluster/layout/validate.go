@@ -132,16 +132,16 @@ func (l *Layout) checkBackends(nodes map[foci.NodeID]bool) (map[foci.Group]bool,
 
 // checkGroups checks that list has 1 to MaxGroups distinct groups, each with a
 // backend.
-func checkGroups(what string, list []foci.Group, known map[foci.Group]bool) error {
+func checkGroups(subject string, list []foci.Group, known map[foci.Group]bool) error {
 	if len(list) == 0 || len(list) > foci.MaxGroups {
-		return foci.Errorf(foci.Invalid, "%s: %d groups, want 1 to %d", what, len(list), foci.MaxGroups)
+		return foci.Errorf(foci.Invalid, "%s: %d groups, want 1 to %d", subject, len(list), foci.MaxGroups)
 	}
 	for i, g := range list {
 		if !known[g] {
-			return foci.Errorf(foci.Invalid, "%s: group %d has no backend", what, g)
+			return foci.Errorf(foci.Invalid, "%s: group %d has no backend", subject, g)
 		}
 		if slices.Contains(list[:i], g) {
-			return foci.Errorf(foci.Invalid, "%s: group %d is listed twice", what, g)
+			return foci.Errorf(foci.Invalid, "%s: group %d is listed twice", subject, g)
 		}
 	}
 	return nil
@@ -149,13 +149,13 @@ func checkGroups(what string, list []foci.Group, known map[foci.Group]bool) erro
 
 // checkName validates a cluster or node name. These names are typed, printed
 // and compared, but never used in a path.
-func checkName(what, s string) error {
+func checkName(subject, s string) error {
 	if s == "" || len(s) > MaxNameLen {
-		return foci.Errorf(foci.Invalid, "%s name %q: %d bytes long, want 1 to %d", what, foci.Clip(s), len(s), MaxNameLen)
+		return foci.Errorf(foci.Invalid, "%s name %q: %d bytes long, want 1 to %d", subject, foci.Clip(s), len(s), MaxNameLen)
 	}
 	for _, c := range []byte(s) {
 		if !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '.' || c == '_') {
-			return foci.Errorf(foci.Invalid, "%s name %q: only letters, digits, '-', '.' and '_' are allowed", what, foci.Clip(s))
+			return foci.Errorf(foci.Invalid, "%s name %q: only letters, digits, '-', '.' and '_' are allowed", subject, foci.Clip(s))
 		}
 	}
 	return nil

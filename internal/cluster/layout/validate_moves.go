@@ -63,7 +63,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 	for i := range l.Backends {
 		groups[l.Backends[i].ID] = l.Backends[i].Group
 	}
-	part := make(map[foci.BackendID]bool)
+	inMove := make(map[foci.BackendID]bool)
 	moving := make(map[foci.BackendID]bool)
 	copied := make(map[foci.Group][]TokenRange)
 	for i := range l.Moves {
@@ -77,7 +77,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 		if err := checkTokenRanges(m.TokenRanges); err != nil {
 			return foci.Errorf(foci.KindOf(err), "move to backend %v: %w", m.To, err)
 		}
-		moving[m.To], part[m.To] = true, true
+		moving[m.To], inMove[m.To] = true, true
 		if m.Switched == 0 {
 			copied[m.Group] = append(copied[m.Group], m.TokenRanges...)
 		}
@@ -85,7 +85,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 			if groups[a.Owner] != m.Group || m.Switched == 0 && a.Owner == m.To {
 				return foci.Errorf(foci.Invalid, "move to backend %v: backend %v is not a valid previous owner of a moved token range", m.To, a.Owner)
 			}
-			part[a.Owner] = true
+			inMove[a.Owner] = true
 		}
 	}
 	for g, tokenRanges := range copied {
@@ -94,7 +94,7 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 		}
 	}
 	for i := range l.Backends {
-		if b := &l.Backends[i]; len(b.Points) == 0 && !part[b.ID] {
+		if b := &l.Backends[i]; len(b.Points) == 0 && !inMove[b.ID] {
 			return foci.Errorf(foci.Invalid, "backend %v has no ring point and takes part in no move", b.ID)
 		}
 	}

@@ -46,10 +46,10 @@ func (d *dialer) keepLinksTo(ids []foci.NodeID) {
 // keepLink updates the link to a node with the currently known addresses, or
 // removes the link if the node has left.
 func (d *dialer) keepLink(id foci.NodeID) {
-	want, at := d.view.want(id, placed(d.Layout(), id))
+	want, at := d.view.want(id, layoutPlacement(d.Layout(), id))
 	switch {
 	case want == route.HangUp:
-		d.hangUp(id)
+		d.removeLink(id)
 	case want == route.Dial && d.MayLink(id):
 		d.dial(id, at)
 	}
@@ -65,8 +65,8 @@ func (d *dialer) dial(id foci.NodeID, at []route.Address) {
 	d.cfg.Links.Add(l)
 }
 
-// hangUp closes the link to a node that has left the cluster.
-func (d *dialer) hangUp(id foci.NodeID) {
+// removeLink closes the link to a node that has left the cluster.
+func (d *dialer) removeLink(id foci.NodeID) {
 	d.cfg.Links.Remove(id)
 	d.mesh.RemovePeer(id)
 }
@@ -80,8 +80,8 @@ func (d *dialer) retry(id foci.NodeID) {
 	d.cfg.Paths.ReachableAgain(id)
 }
 
-// placed reports whether a node is in the layout l, and at which addresses. l may be nil.
-func placed(l *layout.Snapshot, id foci.NodeID) route.Placed {
+// layoutPlacement reports whether a node is in the layout l, and at which addresses. l may be nil.
+func layoutPlacement(l *layout.Snapshot, id foci.NodeID) route.Placed {
 	if l == nil {
 		return route.Placed{}
 	}

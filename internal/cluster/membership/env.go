@@ -63,9 +63,9 @@ func (e *env) linksUp() []*mesh.Link {
 
 // peersUp returns randomly chosen peers whose links are up. It returns no more than the given
 // number of peers.
-func (e *env) peersUp(most int) []foci.NodeID {
+func (e *env) peersUp(limit int) []foci.NodeID {
 	up := e.linksUp()
-	ids := make([]foci.NodeID, min(most, len(up)))
+	ids := make([]foci.NodeID, min(limit, len(up)))
 	for i := range ids {
 		ids[i] = up[i].Node()
 	}

@@ -40,12 +40,12 @@ func (x *exchanger) add(id foci.NodeID) {
 	if !slices.Contains(x.waiting, id) && len(x.waiting) < foci.MaxNodes {
 		x.waiting = append(x.waiting, id)
 	}
-	more := x.workers < maxExchanges
-	if more {
+	startWorker := x.workers < maxExchanges
+	if startWorker {
 		x.workers++
 	}
 	x.mu.Unlock()
-	if more {
+	if startWorker {
 		x.tasks.Go(x.work)
 	}
 }
@@ -99,7 +99,7 @@ func (x *exchanger) compare(ctx context.Context, l *mesh.Link) (epoch foci.Epoch
 	x.counters.compared.Add(1)
 	mine := wire.Digest{Epoch: x.epoch(), Sums: x.view.digest()}
 	if x.view.empty() {
-		epoch, err = x.swap(ctx, l, &wire.Routes{Epoch: mine.Epoch, All: true})
+		epoch, err = x.exchangeRoutes(ctx, l, &wire.Routes{Epoch: mine.Epoch, All: true})
 		return epoch, 0, err
 	}
 	r, err := l.Call(ctx, foci.State, wire.MethodDigest, mine.Append(nil), nil)
@@ -118,12 +118,12 @@ func (x *exchanger) compare(ctx context.Context, l *mesh.Link) (epoch foci.Epoch
 	if len(q.Routes)+len(q.Want) == 0 {
 		return theirs.Epoch, theirs.Layout, nil
 	}
-	epoch, err = x.swap(ctx, l, &q)
+	epoch, err = x.exchangeRoutes(ctx, l, &q)
 	return epoch, theirs.Layout, err
 }
 
-// swap sends and requests routes, and merges the response.
-func (x *exchanger) swap(ctx context.Context, l *mesh.Link, q *wire.Routes) (foci.Epoch, error) {
+// exchangeRoutes sends and requests routes, and merges the response.
+func (x *exchanger) exchangeRoutes(ctx context.Context, l *mesh.Link, q *wire.Routes) (foci.Epoch, error) {
 	r, err := l.Call(ctx, foci.State, wire.MethodRoutes, q.Append(nil), nil)
 	if err != nil {
 		return 0, err

@@ -17,12 +17,12 @@ func TestWhoIsAwayForLongIsGivenUp(t *testing.T) {
 	p.Learn(foci.NodeID{9}, away)
 	id := foci.NodeID{2}
 	now := p.now()
-	p.giveUpAbsent(now)
-	p.giveUpAbsent(now + route.MaxAbsence - time.Second)
+	p.dropAbsentNodes(now)
+	p.dropAbsentNodes(now + route.MaxAbsence - time.Second)
 	if p.mesh.Peer(id) == nil || len(p.Known()) != 2 {
 		t.Fatal("given up too soon")
 	}
-	p.giveUpAbsent(now + route.MaxAbsence)
+	p.dropAbsentNodes(now + route.MaxAbsence)
 	if p.mesh.Peer(id) != nil || len(p.Known()) != 1 {
 		t.Fatal("not given up")
 	}

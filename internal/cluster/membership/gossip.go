@@ -42,16 +42,16 @@ func (g *gossip) run() {
 			return
 		case <-g.kick:
 		}
-		g.tell(nil)
+		g.sendChanges(nil)
 		if !g.pause(gossipEvery) {
 			return
 		}
 	}
 }
 
-// tell sends the pending changes and returns the number of messages. If the done callback is not
+// sendChanges sends the pending changes and returns the number of messages. If the done callback is not
 // nil, it is called once per message, when the response arrives or the message is lost.
-func (g *gossip) tell(done func()) (sent int) {
+func (g *gossip) sendChanges(done func()) (sent int) {
 	tells, msgs := g.view.flush(g.cfg.Node, g.epoch())
 	for i := range tells {
 		if g.sendTo(tells[i].To, &msgs[i], done) {
@@ -73,7 +73,7 @@ func (g *gossip) sendTo(to foci.NodeID, msg *wire.Routes, done func()) bool {
 		Done: func(r *mesh.Reply, err error) {
 			g.view.finishSend(to)
 			if err == nil {
-				g.acknowledge(to, r)
+				g.handleResponse(to, r)
 			}
 			if done != nil {
 				done()
@@ -84,13 +84,13 @@ func (g *gossip) sendTo(to foci.NodeID, msg *wire.Routes, done func()) bool {
 		g.view.finishSend(to)
 		return false
 	}
-	g.counters.told.Add(1)
+	g.counters.gossipSent.Add(1)
 	return true
 }
 
-// acknowledge queues an exchange if the response to gossip shows that the peer has newer routes or
+// handleResponse queues an exchange if the response to gossip shows that the peer has newer routes or
 // a newer layout. It must not block, as it runs on the goroutine that reads the channel.
-func (g *gossip) acknowledge(to foci.NodeID, r *mesh.Reply) {
+func (g *gossip) handleResponse(to foci.NodeID, r *mesh.Reply) {
 	var theirs wire.Routes
 	if codec.Unmarshal(r.Head, &theirs) != nil {
 		return // the next anti-entropy exchange catches up
@@ -106,12 +106,12 @@ func (g *gossip) Leave() {
 	if g.view.leave(g.cfg.Host.Wall()) != nil {
 		return // this is a transport client, which nodes do not track, or our route is invalid; peers expire the route eventually
 	}
-	heard := make(chan struct{}, foci.MaxNodes)
+	responded := make(chan struct{}, foci.MaxNodes)
 	end := time.NewTimer(leaveTimeout)
 	defer end.Stop()
-	for n := g.tell(func() { heard <- struct{}{} }); n > 0; n-- {
+	for n := g.sendChanges(func() { responded <- struct{}{} }); n > 0; n-- {
 		select {
-		case <-heard:
+		case <-responded:
 		case <-end.C:
 			return
 		}

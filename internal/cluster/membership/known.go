@@ -49,10 +49,10 @@ func (m *Members) Self() wire.Route { return m.view.self() }
 // Tables returns the route tables in which a node has addresses. It uses the
 // node's announced route, or else the layout.
 func (m *Members) Tables(id foci.NodeID) []foci.Table {
-	if told := m.view.tablesOf(id); len(told) > 0 {
-		return told
+	if announced := m.view.tablesOf(id); len(announced) > 0 {
+		return announced
 	}
-	return route.TablesOf(placed(m.Layout(), id).Addrs)
+	return route.TablesOf(layoutPlacement(m.Layout(), id).Addrs)
 }
 
 // OwnTables returns the route tables that this process uses, best first.
@@ -79,12 +79,12 @@ type RouteCounters struct {
 	Watched  uint64 `json:"watched"`  // responses to watches
 }
 
-type counters struct{ told, compared, watched atomic.Uint64 }
+type counters struct{ gossipSent, compared, watched atomic.Uint64 }
 
 // RouteCounters returns the counters of this process.
 func (m *Members) RouteCounters() RouteCounters {
 	c := &m.counters
-	return RouteCounters{Told: c.told.Load(), Compared: c.compared.Load(), Watched: c.watched.Load()}
+	return RouteCounters{Told: c.gossipSent.Load(), Compared: c.compared.Load(), Watched: c.watched.Load()}
 }
 
 // present returns the routes of nodes that have neither left nor expired.

@@ -41,15 +41,15 @@ type layouts struct {
 	// Guarded by mu.
 	waiting   []layoutWaiter // callers that wait for a newer layout
 	searching bool           // a goroutine is asking peers for their layouts
-	claimed   time.Duration  // when a request last caused a search; 0 = never
+	lastClaim time.Duration  // when a request last caused a search; 0 = never
 }
 
 // layoutWaiter is a caller that waits for a layout with at least the given epoch. The tell callback
 // is called once with that layout, or never if the deadline passes first.
 type layoutWaiter struct {
-	epoch foci.Epoch
-	until time.Duration // deadline, measured on Host.Clock
-	tell  func(*layout.Snapshot)
+	epoch    foci.Epoch
+	deadline time.Duration // deadline, measured on Host.Clock
+	notify   func(*layout.Snapshot)
 }
 
 // NoLayout returns the error for an action that needs a layout before one is
@@ -62,8 +62,8 @@ func NoLayout() error {
 // epoch but different content, which indicates divergence. sum is the checksum
 // of the peer's layout, or 0 if unknown.
 func (l *layouts) isNewLayout(epoch foci.Epoch, sum uint64) bool {
-	now := l.cfg.Layout.Load()
-	return epoch > l.epoch() || now != nil && epoch == now.Epoch && sum != 0 && sum != now.Sum()
+	current := l.cfg.Layout.Load()
+	return epoch > l.epoch() || current != nil && epoch == current.Epoch && sum != 0 && sum != current.Sum()
 }
 
 // Adopt makes v the current layout if it is newer.
@@ -89,7 +89,7 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 	if l.cfg.Layout.Adopt(s) {
 		event.Of(l.log, event.Layout).Info("layout adopted", "epoch", s.Epoch)
 		l.keepLinks()
-		l.tell(s)
+		l.notifyWaiters(s)
 		l.cfg.Paths.RoutesChanged()
 		l.cfg.Host.Changed()
 		for _, id := range l.peersUp(maxSearched) { // the exchange tells peers about the new epoch
@@ -126,17 +126,17 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	return l.Adopt(parsed)
 }
 
-// NeedLayout searches for a layout of at least the given epoch and passes that layout to the tell
-// callback once. The until argument is a deadline on Host.Clock. If the deadline passes first, the
+// NeedLayout searches for a layout of at least the given epoch and passes that layout to the notify
+// callback once. The deadline argument is a deadline on Host.Clock. If the deadline passes first, the
 // callback is not called.
-func (l *layouts) NeedLayout(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot)) {
-	l.add(layoutWaiter{epoch, until, tell})
+func (l *layouts) NeedLayout(epoch foci.Epoch, deadline time.Duration, notify func(*layout.Snapshot)) {
+	l.add(layoutWaiter{epoch, deadline, notify})
 	select {
 	case l.needed <- struct{}{}:
 	default:
 	}
 	if s := l.Layout(); s != nil {
-		l.tell(s)
+		l.notifyWaiters(s)
 	}
 	l.SearchLayout()
 }
@@ -163,14 +163,14 @@ func (l *layouts) AwaitLayout(ctx context.Context, epoch foci.Epoch, deadline ti
 // wrong or hostile, so requests trigger at most one search per claimEvery.
 // Regular exchanges with other members also find a newer layout.
 func (l *layouts) ClaimLayout() {
-	if l.claim(l.cfg.Host.Clock()) {
+	if l.mayClaimSearch(l.cfg.Host.Clock()) {
 		l.SearchLayout()
 	}
 }
 
 // SearchLayout starts a search for a newer layout, unless one is running.
 func (l *layouts) SearchLayout() {
-	if l.ctx.Err() == nil && l.begin() {
+	if l.ctx.Err() == nil && l.beginSearch() {
 		l.tasks.Go(l.search)
 	}
 }
@@ -182,17 +182,17 @@ func (l *layouts) search() {
 		for _, id := range l.peersUp(maxSearched) {
 			l.exchange(id)
 		}
-		if !l.pause(minSearchPause) || l.end(l.cfg.Host.Clock()) {
+		if !l.pause(minSearchPause) || l.endSearchIfIdle(l.cfg.Host.Clock()) {
 			return
 		}
-		rest := time.NewTimer(pause - minSearchPause)
+		backoff := time.NewTimer(pause - minSearchPause)
 		select {
 		case <-l.needed:
 			pause = minSearchPause / 2
-		case <-rest.C:
+		case <-backoff.C:
 		case <-l.ctx.Done():
 		}
-		rest.Stop()
+		backoff.Stop()
 	}
 }
 
@@ -202,8 +202,8 @@ func (l *layouts) add(w layoutWaiter) {
 	l.waiting = append(l.waiting, w)
 }
 
-// tell passes s to every waiter whose required epoch s has reached.
-func (l *layouts) tell(s *layout.Snapshot) {
+// notifyWaiters passes s to every waiter whose required epoch s has reached.
+func (l *layouts) notifyWaiters(s *layout.Snapshot) {
 	var ready []layoutWaiter
 	l.mu.Lock()
 	l.waiting = slices.DeleteFunc(l.waiting, func(w layoutWaiter) bool {
@@ -215,23 +215,23 @@ func (l *layouts) tell(s *layout.Snapshot) {
 	})
 	l.mu.Unlock()
 	for _, w := range ready {
-		w.tell(s)
+		w.notify(s)
 	}
 }
 
-// claim reports whether a request may cause a search now.
-func (l *layouts) claim(now time.Duration) bool {
+// mayClaimSearch reports whether a request may cause a search now.
+func (l *layouts) mayClaimSearch(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.claimed != 0 && now-l.claimed < claimEvery {
+	if l.lastClaim != 0 && now-l.lastClaim < claimEvery {
 		return false
 	}
-	l.claimed = max(now, 1)
+	l.lastClaim = max(now, 1)
 	return true
 }
 
-// begin marks a search as running. It returns false if one was already running.
-func (l *layouts) begin() bool {
+// beginSearch marks a search as running. It returns false if one was already running.
+func (l *layouts) beginSearch() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.searching {
@@ -241,12 +241,12 @@ func (l *layouts) begin() bool {
 	return true
 }
 
-// end drops expired waiters, and reports whether the search ends because no waiter is
+// endSearchIfIdle drops expired waiters, and reports whether the search ends because no waiter is
 // left.
-func (l *layouts) end(now time.Duration) bool {
+func (l *layouts) endSearchIfIdle(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.waiting = slices.DeleteFunc(l.waiting, func(w layoutWaiter) bool { return w.until <= now })
+	l.waiting = slices.DeleteFunc(l.waiting, func(w layoutWaiter) bool { return w.deadline <= now })
 	l.searching = len(l.waiting) > 0
 	return !l.searching
 }

@@ -106,7 +106,7 @@ func New(cfg Config) (*Members, error) {
 	}
 	e.view.init(routes, tables)
 	m := &Members{env: e}
-	m.proofs = proofs{env: e, told: m.gossip.wake}
+	m.proofs = proofs{env: e, onResigned: m.gossip.wake}
 	m.dialer = dialer{env: e, hints: make(chan struct{}, maxHints), observe: m.observe}
 	m.exchanger = exchanger{env: e, learn: m.learn, fetch: m.layouts.fetch}
 	m.gossip = gossip{env: e, kick: make(chan struct{}, 1), acceptableRoutes: m.proofs.acceptableRoutes, exchange: m.exchanger.add}
@@ -119,8 +119,8 @@ func New(cfg Config) (*Members, error) {
 }
 
 // Start begins to discover the other members over a mesh.
-func (m *Members) Start(over *mesh.Mesh) {
-	m.mesh = over
+func (m *Members) Start(transport *mesh.Mesh) {
+	m.mesh = transport
 	m.dialer.keepLinks()
 	m.dialer.dialSeeds()
 	m.tasks.Go(m.upkeep)
@@ -157,7 +157,7 @@ func (m *Members) LinkDown(node foci.NodeID) { m.view.peerDown(node) }
 // only until it has routes and a layout; after that, its watch delivers
 // changes.
 func (m *Members) observe(peer mesh.Identity) {
-	m.view.enter(peer.Table)
+	m.view.setInitialTable(peer.Table)
 	if m.isMember() {
 		m.view.peerUp(peer.Node)
 		m.gossip.wake()
@@ -170,7 +170,7 @@ func (m *Members) observe(peer mesh.Identity) {
 
 // learn merges routes that a peer has sent on a channel.
 func (m *Members) learn(from *mesh.Identity, entries []wire.Route) {
-	if entries = m.proofs.proved(from, entries); len(entries) == 0 {
+	if entries = m.proofs.verifiedRoutes(from, entries); len(entries) == 0 {
 		return
 	}
 	c := m.view.merge(from.Node, entries, m.cfg.Host.Wall(), m.isMember())
@@ -180,7 +180,7 @@ func (m *Members) learn(from *mesh.Identity, entries []wire.Route) {
 	for _, err := range c.Refused {
 		m.log.Warn("route refused", "err", err)
 	}
-	if c.tell {
+	if c.needsGossip {
 		m.gossip.wake()
 	}
 	if len(c.Nodes) == 0 && !c.Self {

@@ -37,8 +37,8 @@ const maxBadProofs = 16
 // proofs signs our own route and verifies the routes of other nodes.
 type proofs struct {
 	*env
-	prover prover // nil if the cluster does not sign routes
-	told   func() // called after our own route is signed again
+	prover     prover // nil if the cluster does not sign routes
+	onResigned func() // called after our own route is signed again
 }
 
 // init signs our own route if this process is a member and has certificates.
@@ -75,7 +75,7 @@ func (p *proofs) renew() {
 		return // the old proof stays valid until its certificate expires
 	}
 	if p.view.renew(cert, p.cfg.Host.Wall()) {
-		p.told()
+		p.onResigned()
 	}
 }
 
@@ -88,10 +88,10 @@ func (p *proofs) acceptableRoutes(peer mesh.Identity, routes []wire.Route) []wir
 	return slices.DeleteFunc(routes, func(e wire.Route) bool { return e.Proof.IsZero() })
 }
 
-// proved returns the received entries that would change the known routes and carry a
+// verifiedRoutes returns the received entries that would change the known routes and carry a
 // valid proof. Without certificates, it returns all entries with their proofs
 // removed.
-func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route {
+func (p *proofs) verifiedRoutes(from *mesh.Identity, entries []wire.Route) []wire.Route {
 	if p.prover == nil {
 		for i := range entries {
 			entries[i].Proof = wire.RouteProof{}
@@ -99,11 +99,11 @@ func (p *proofs) proved(from *mesh.Identity, entries []wire.Route) []wire.Route 
 		return entries
 	}
 	now := p.cfg.Host.Wall()
-	look := p.view.unproved(entries, now)
+	candidates := p.view.unverifiedRoutes(entries, now)
 	var good []wire.Route
 	bad := 0
-	for i := range look {
-		e := &look[i]
+	for i := range candidates {
+		e := &candidates[i]
 		err := p.verify(from, e, time.Unix(0, now))
 		if err == nil {
 			good = append(good, *e)
@@ -161,9 +161,9 @@ func (v *view) renew(cert []byte, now int64) bool {
 	return true
 }
 
-// unproved returns the entries that would change the known routes, and whose proofs must therefore be
+// unverifiedRoutes returns the entries that would change the known routes, and whose proofs must therefore be
 // checked.
-func (v *view) unproved(entries []wire.Route, now int64) []wire.Route {
+func (v *view) unverifiedRoutes(entries []wire.Route, now int64) []wire.Route {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.routes.Unproved(entries, now)

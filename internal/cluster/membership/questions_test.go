@@ -116,7 +116,7 @@ func TestRequestEpochsAreLimited(t *testing.T) {
 func TestQuestionsAreBounded(t *testing.T) {
 	p, _ := watched(t)
 	p.quota.mu.Lock()
-	p.quota.by.Spend(share.Who{Principal: "127.0.0.1"}, 1<<40, p.now())
+	p.quota.budgets.Spend(share.Who{Principal: "127.0.0.1"}, 1<<40, p.now())
 	p.quota.mu.Unlock()
 	client, member := questions(t, p, foci.NodeID{}), questions(t, p, foci.NodeID{7})
 	for method, q := range map[wire.Method]codec.Message{
@@ -134,7 +134,7 @@ func TestQuestionsAreBounded(t *testing.T) {
 func TestShortAnswersCostSomething(t *testing.T) {
 	p, _ := watched(t)
 	p.quota.mu.Lock()
-	p.quota.by = share.Budget{Rate: 1, Burst: minRequestCost / 2}
+	p.quota.budgets = share.Budget{Rate: 1, Burst: minRequestCost / 2}
 	p.quota.mu.Unlock()
 	client := questions(t, p, foci.NodeID{})
 	if _, err := client(wire.MethodDigest, &wire.Digest{}); err != nil {

@@ -25,12 +25,12 @@ const (
 type quota struct {
 	clock func() time.Duration
 
-	mu lockorder.Mutex[lockorder.Leaf]
-	by share.Budget // the remaining quota of each requester; guarded by mu
+	mu      lockorder.Mutex[lockorder.Leaf]
+	budgets share.Budget // the remaining quota of each requester; guarded by mu
 }
 
 func (q *quota) init(clock func() time.Duration) {
-	q.clock, q.by = clock, share.Budget{Rate: routeRate, Burst: routeBurst}
+	q.clock, q.budgets = clock, share.Budget{Rate: routeRate, Burst: routeBurst}
 }
 
 // source returns the identity that a request is charged to. An unauthenticated
@@ -49,7 +49,7 @@ func source(in *mesh.Incoming) share.Who {
 func (q *quota) admit(in *mesh.Incoming) bool {
 	w := source(in)
 	q.mu.Lock()
-	ok := !q.by.Overdrawn(w, q.clock())
+	ok := !q.budgets.Overdrawn(w, q.clock())
 	q.mu.Unlock()
 	if !ok {
 		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "too many route requests from " + string(w.Principal), RetryAfter: time.Second})
@@ -61,7 +61,7 @@ func (q *quota) admit(in *mesh.Incoming) bool {
 func (q *quota) reply(in *mesh.Incoming, a codec.Message) {
 	b := a.Append(nil)
 	q.mu.Lock()
-	q.by.Spend(source(in), max(len(b), minRequestCost), q.clock())
+	q.budgets.Spend(source(in), max(len(b), minRequestCost), q.clock())
 	q.mu.Unlock()
 	in.Reply(b, nil)
 }

@@ -18,15 +18,15 @@ const settleTime = time.Second
 // route tables.
 func (m *Members) Ready(ctx context.Context) error {
 	var settled <-chan time.Time
-	look := time.NewTicker(20 * time.Millisecond) // poll, because dial failures send no notification
-	defer look.Stop()
+	poll := time.NewTicker(20 * time.Millisecond) // poll, because dial failures send no notification
+	defer poll.Stop()
 	for {
 		change := m.view.change()
 		err := m.view.seedsError()
 		up, tried := m.linked()
 		switch {
 		case up && tried:
-			return m.inTables()
+			return m.checkTables()
 		case up && settled == nil:
 			settled = time.After(settleTime)
 		case err != nil:
@@ -34,9 +34,9 @@ func (m *Members) Ready(ctx context.Context) error {
 		}
 		select {
 		case <-change:
-		case <-look.C:
+		case <-poll.C:
 		case <-settled:
-			return m.inTables()
+			return m.checkTables()
 		case <-ctx.Done():
 			return foci.Errorf(foci.Unreachable, "no node sent its layout in time: %w", context.Cause(ctx))
 		}
@@ -67,9 +67,9 @@ func (m *Members) linked() (up, tried bool) {
 	return up, tried
 }
 
-// inTables returns NoRoute if no other node has an address in our route tables. This can happen even
+// checkTables returns NoRoute if no other node has an address in our route tables. This can happen even
 // after the process has fetched a layout, because seeds are dialed regardless of their route table.
-func (m *Members) inTables() error {
+func (m *Members) checkTables() error {
 	l := m.Layout()
 	others := 0
 	for i := range l.Nodes {
@@ -77,7 +77,7 @@ func (m *Members) inTables() error {
 		if id == m.cfg.Node {
 			continue
 		}
-		if len(m.view.usable(id, placed(l, id))) > 0 {
+		if len(m.view.usable(id, layoutPlacement(l, id))) > 0 {
 			return nil
 		}
 		others++

@@ -63,8 +63,8 @@ func (d *dialer) reached(n int, l *mesh.Link, at route.Address) {
 	if !ok {
 		return
 	}
-	tables, news := d.view.seedReached(n, table)
-	if !news {
+	tables, changed := d.view.seedReached(n, table)
+	if !changed {
 		return
 	}
 	d.cfg.Host.Prefer(tables)
@@ -101,7 +101,7 @@ func (d *dialer) dialAny(found []route.Address, reached func(*mesh.Link, route.A
 	}
 	dials.Wait()
 	var self error
-	rest := errs[:0:0]
+	failures := errs[:0:0]
 	for _, err := range errs {
 		switch {
 		case err == nil:
@@ -109,11 +109,11 @@ func (d *dialer) dialAny(found []route.Address, reached func(*mesh.Link, route.A
 		case errors.Is(err, mesh.ErrSelf):
 			self = err
 		default:
-			rest = append(rest, err)
+			failures = append(failures, err)
 		}
 	}
-	if len(rest) > 0 {
-		return errors.Join(rest...)
+	if len(failures) > 0 {
+		return errors.Join(failures...)
 	}
 	return self
 }
@@ -132,11 +132,11 @@ func (d *dialer) dialAddress(ctx context.Context, at route.Address, reached func
 
 // seedReached records the route table in which a seed has responded. If that changes the tables that
 // this process uses, seedReached returns the new tables.
-func (v *view) seedReached(n int, table foci.Table) (tables []foci.Table, news bool) {
+func (v *view) seedReached(n int, table foci.Table) (tables []foci.Table, changed bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	tables = v.seeds.Reached(n, table)
-	if v.given || slices.Equal(tables, v.tables) {
+	if v.tablesFixed || slices.Equal(tables, v.tables) {
 		return nil, false
 	}
 	v.tables = tables

@@ -25,7 +25,7 @@ func (m *Members) serveRoutes(in *mesh.Incoming, q *wire.Routes) {
 	if !m.quota.admit(in) {
 		return
 	}
-	m.quota.reply(in, &wire.Routes{Epoch: m.epoch(), Routes: m.view.answer(q, verifies(in.From))})
+	m.quota.reply(in, &wire.Routes{Epoch: m.epoch(), Routes: m.view.requestedRoutes(q, verifies(in.From))})
 	m.observeEpoch(in, q.Epoch)
 }
 
@@ -67,7 +67,7 @@ func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 	in.Reply(nil, b)
 }
 
-func (v *view) answer(q *wire.Routes, proofs bool) []wire.Route {
+func (v *view) requestedRoutes(q *wire.Routes, proofs bool) []wire.Route {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.routes.Answer(q, proofs)

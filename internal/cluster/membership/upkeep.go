@@ -20,16 +20,16 @@ const MaxRemembered = 64
 // upkeep periodically exchanges routes with a random peer, expires absent
 // nodes, saves the known nodes and renews the signature of our route.
 func (m *Members) upkeep() {
-	look := time.NewTicker(upkeepEvery)
-	defer look.Stop()
+	tick := time.NewTicker(upkeepEvery)
+	defer tick.Stop()
 	next := time.After(exchangeEvery/2 + rand.N(exchangeEvery))
 	for {
 		select {
 		case <-m.ctx.Done():
 			m.remember()
 			return
-		case <-look.C:
-			m.giveUpAbsent(m.cfg.Host.Clock())
+		case <-tick.C:
+			m.dropAbsentNodes(m.cfg.Host.Clock())
 			m.remember()
 			m.proofs.renew()
 		case <-next:
@@ -41,22 +41,22 @@ func (m *Members) upkeep() {
 	}
 }
 
-// giveUpAbsent removes nodes that disappeared without calling Leave. These are
+// dropAbsentNodes removes nodes that disappeared without calling Leave. These are
 // nodes outside the layout that have been unreachable for a long time.
-func (m *Members) giveUpAbsent(now time.Duration) {
+func (m *Members) dropAbsentNodes(now time.Duration) {
 	l := m.Layout()
 	for _, k := range m.mesh.Peers() {
 		id := k.Node()
-		if m.view.giveUp(id, !k.Up() && !placed(l, id).Is, now) {
+		if m.view.expireIfAbsent(id, !k.Up() && !layoutPlacement(l, id).Is, now) {
 			m.log.Info("dropped a node that is not in the layout and has been unreachable for a long time", "peer", id)
-			m.dialer.hangUp(id)
+			m.dialer.removeLink(id)
 		}
 	}
 }
 
-// giveUp records whether a node is absent, and expires its route after a long
+// expireIfAbsent records whether a node is absent, and expires its route after a long
 // absence. It reports whether the route expired.
-func (v *view) giveUp(id foci.NodeID, absent bool, now time.Duration) bool {
+func (v *view) expireIfAbsent(id foci.NodeID, absent bool, now time.Duration) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	expired := v.absent.Observe(id, absent, now)

@@ -15,18 +15,18 @@ type view struct {
 	mu lockorder.Mutex[lockorder.Members]
 
 	// Guarded by mu.
-	routes  *route.Routes
-	spread  route.Spread
-	tables  []foci.Table // route tables in use, best first; may be empty until the first handshake
-	given   bool         // tables come from the configuration or from our own addresses
-	seeds   route.Seeds
-	absent  route.Absences
-	unsaved bool          // the routes have changed since they were last saved
-	changed chan struct{} // closed and replaced at each change
+	routes      *route.Routes
+	spread      route.Spread
+	tables      []foci.Table // route tables in use, best first; may be empty until the first handshake
+	tablesFixed bool         // tables come from the configuration or from our own addresses
+	seeds       route.Seeds
+	absent      route.Absences
+	unsaved     bool          // the routes have changed since they were last saved
+	changed     chan struct{} // closed and replaced at each change
 }
 
 func (v *view) init(routes *route.Routes, tables []foci.Table) {
-	v.routes, v.tables, v.given, v.changed = routes, tables, len(tables) > 0, make(chan struct{})
+	v.routes, v.tables, v.tablesFixed, v.changed = routes, tables, len(tables) > 0, make(chan struct{})
 }
 
 // notify wakes the goroutines that wait for something to change.
@@ -44,9 +44,9 @@ func (v *view) change() <-chan struct{} {
 	return v.changed
 }
 
-// enter makes t, the route table of a link, the only table in use. It does nothing if a table is
+// setInitialTable makes t, the route table of a link, the only table in use. It does nothing if a table is
 // already in use.
-func (v *view) enter(t foci.Table) {
+func (v *view) setInitialTable(t foci.Table) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.tables) == 0 {
@@ -111,8 +111,8 @@ func (v *view) entries() []wire.Route {
 // merged describes the changes that a merge made.
 type merged struct {
 	route.Changes
-	restarted []foci.NodeID // the subset of Nodes whose incarnation changed
-	tell      bool          // the merge produced changes to gossip
+	restarted   []foci.NodeID // the subset of Nodes whose incarnation changed
+	needsGossip bool          // the merge produced changes to gossip
 }
 
 // merge merges entries that a node has sent. The now argument is the wall-clock time.
@@ -126,7 +126,7 @@ func (v *view) merge(from foci.NodeID, entries []wire.Route, now int64, member b
 		}
 	}
 	m.Changes = v.routes.Merge(from, entries, now)
-	m.tell = member && v.spread.Learned(from, &m.Changes)
+	m.needsGossip = member && v.spread.Learned(from, &m.Changes)
 	v.unsaved = v.unsaved || len(m.Nodes) > 0
 	for _, id := range m.Nodes {
 		v.absent.Forget(id)

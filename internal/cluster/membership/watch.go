@@ -36,7 +36,7 @@ func (w *watch) run() {
 	}
 	for {
 		for _, id := range w.peersUp(1) {
-			err := w.node(id)
+			err := w.pollNode(id)
 			if w.ctx.Err() != nil {
 				return
 			}
@@ -48,8 +48,8 @@ func (w *watch) run() {
 	}
 }
 
-// node long-polls one node until a request fails.
-func (w *watch) node(id foci.NodeID) error {
+// pollNode long-polls one node until a request fails.
+func (w *watch) pollNode(id foci.NodeID) error {
 	l := w.mesh.Peer(id)
 	if l == nil {
 		return foci.Errorf(foci.NoRoute, "no channel to the node") // the node left after it was chosen

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	maxWatchers = 8192                   // pending watches; one principal may use an eighth, and a quarter is reserved for members
-	answerEvery = 200 * time.Millisecond // minimum interval between rounds of responses
+	maxWatchers  = 8192                   // pending watches; one principal may use an eighth, and a quarter is reserved for members
+	respondEvery = 200 * time.Millisecond // minimum interval between rounds of responses
 )
 
 // watchers holds the pending watches of transport clients. A watch costs memory but no goroutine,
@@ -34,10 +34,10 @@ type watchers struct {
 }
 
 type watcher struct {
-	in    *mesh.Incoming
-	query wire.Watch
-	until time.Time
-	slot  *share.Part
+	in       *mesh.Incoming
+	query    wire.Watch
+	deadline time.Time
+	slot     *share.Part
 }
 
 func (w *watchers) init(e *env, q *quota) {
@@ -51,14 +51,14 @@ func (w *watchers) serve(in *mesh.Incoming, q *wire.Watch) {
 	if !w.quota.admit(in) {
 		return
 	}
-	n := &watcher{in: in, query: *q, until: time.Now().Add(q.Wait)}
+	n := &watcher{in: in, query: *q, deadline: time.Now().Add(q.Wait)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case w.closed:
 		in.Fail(foci.Errorf(foci.Closed, "this node is shutting down"))
-	case w.news(&n.query):
-		w.answer(n)
+	case w.hasChanged(&n.query):
+		w.respond(n)
 	default:
 		w.park(n)
 	}
@@ -86,9 +86,9 @@ func (w *watchers) unpark(n *watcher) {
 	w.slots.Give(n.slot, 1)
 }
 
-// news reports whether anything has changed since the state described by q; mu
+// hasChanged reports whether anything has changed since the state described by q; mu
 // is held.
-func (w *watchers) news(q *wire.Watch) bool {
+func (w *watchers) hasChanged(q *wire.Watch) bool {
 	if w.ups.Count() != q.Ups || w.epoch() != q.Epoch {
 		return true
 	}
@@ -98,8 +98,8 @@ func (w *watchers) news(q *wire.Watch) bool {
 	return w.view.differs(q.Sums)
 }
 
-// answer responds to a watch, which ends the watch. The caller holds mu.
-func (w *watchers) answer(n *watcher) {
+// respond responds to a watch, which ends the watch. The caller holds mu.
+func (w *watchers) respond(n *watcher) {
 	a := wire.Watched{
 		Epoch: w.epoch(), Ups: w.ups.Count(), Up: w.ups.Since(n.query.Ups), Authorities: w.cfg.Renewal.Authorities(),
 	}
@@ -128,33 +128,33 @@ func (w *watchers) wake() {
 func (w *watchers) run() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var told []byte // the digest of authorities last sent to watchers
+	var announced []byte // the digest of authorities last sent to watchers
 	for {
 		select {
 		case <-w.ctx.Done():
 			return
 		case <-w.kick:
-			w.look(true, time.Now())
-			if !w.pause(answerEvery) {
+			w.respondToDue(true, time.Now())
+			if !w.pause(respondEvery) {
 				return
 			}
 		case now := <-tick.C:
 			trusted := w.cfg.Renewal.Authorities()
-			w.look(!bytes.Equal(trusted, told), now)
-			told = trusted
+			w.respondToDue(!bytes.Equal(trusted, announced), now)
+			announced = trusted
 		}
 	}
 }
 
-// look responds to watches that have expired or were canceled. If the changed argument is true, it
+// respondToDue responds to watches that have expired or were canceled. If the changed argument is true, it
 // also responds to watches that are out of date.
-func (w *watchers) look(changed bool, now time.Time) {
+func (w *watchers) respondToDue(changed bool, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for n := range w.waiting {
-		if n.in.Canceled() || now.After(n.until) || changed && w.news(&n.query) {
+		if n.in.Canceled() || now.After(n.deadline) || changed && w.hasChanged(&n.query) {
 			w.unpark(n)
-			w.answer(n)
+			w.respond(n)
 		}
 	}
 }

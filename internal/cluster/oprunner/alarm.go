@@ -9,8 +9,8 @@ import (
 // alarm is the only timer of a runner. It calls the ring function at the earliest time that was
 // scheduled.
 type alarm struct {
-	now  func() time.Duration
-	ring func()
+	now     func() time.Duration
+	onAlarm func()
 
 	mu lockorder.Mutex[lockorder.Leaf]
 
@@ -20,12 +20,12 @@ type alarm struct {
 	closed bool
 }
 
-func newAlarm(now func() time.Duration, ring func()) *alarm {
-	return &alarm{now: now, ring: ring}
+func newAlarm(now func() time.Duration, onAlarm func()) *alarm {
+	return &alarm{now: now, onAlarm: onAlarm}
 }
 
-// by schedules the alarm to ring no later than t.
-func (a *alarm) by(t time.Duration) {
+// scheduleBy schedules the alarm to ring no later than t.
+func (a *alarm) scheduleBy(t time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed || a.at != 0 && a.at <= t {
@@ -46,7 +46,7 @@ func (a *alarm) fire() {
 	closed := a.closed
 	a.mu.Unlock()
 	if !closed {
-		a.ring()
+		a.onAlarm()
 	}
 }
 

@@ -13,18 +13,18 @@ func TestAlarm(t *testing.T) {
 	var a *alarm
 	a = newAlarm(now, func() {
 		rings <- now()
-		a.by(time.Hour) // set from within
+		a.scheduleBy(time.Hour) // set from within
 	})
-	a.by(time.Hour)
-	a.by(20 * time.Millisecond)
-	a.by(30 * time.Millisecond) // later than asked already
+	a.scheduleBy(time.Hour)
+	a.scheduleBy(20 * time.Millisecond)
+	a.scheduleBy(30 * time.Millisecond) // later than asked already
 	if at := <-rings; at < 20*time.Millisecond || at > 10*time.Second {
 		t.Errorf("rang at %v", at)
 	}
-	a.by(now() - time.Second) // the past
+	a.scheduleBy(now() - time.Second) // the past
 	<-rings
 	a.close()
-	a.by(0)
+	a.scheduleBy(0)
 	a.fire() // as when the timer had run out a moment before
 	select {
 	case at := <-rings:

@@ -18,24 +18,24 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// sending is the mesh request of one attempt and the receiver of its response.
+// attemptRequest is the mesh request of one attempt and the receiver of its response.
 // It is never reused, because the mesh, a cancellation or the state machine may
 // refer to it long after the caller has its result.
-type sending struct {
+type attemptRequest struct {
 	runner     *Runner
 	attempt    *core.Attempt
 	req        mesh.Request
-	body       *reading    // nil: the body is in memory, or there is none
-	ended      atomic.Bool // the outcome was delivered to the state machine
+	body       *payloadReader // nil: the body is in memory, or there is none
+	ended      atomic.Bool    // the outcome was delivered to the state machine
 	reader     codec.Reader
 	stored     wire.StoreReply       // space for a store response
 	queryReply *wire.QueryReply      // space for a query response
-	room       [typicalHeadSize]byte // inline buffer for the encoded request head
+	headBuf    [typicalHeadSize]byte // inline buffer for the encoded request head
 }
 
-// querySending is a sending for a version query, with space for the response.
-type querySending struct {
-	sending
+// queryRequest is a sending for a version query, with space for the response.
+type queryRequest struct {
+	attemptRequest
 	queryReply wire.QueryReply
 }
 
@@ -51,25 +51,25 @@ const maxPerAllocation = 3
 // pointer in the attempt. The caller holds the runner's lock. Once the lock is released, any
 // goroutine may cancel the requests.
 func (r *Runner) prepare(out []core.Effect) {
-	var room []sending
-	var queries []querySending
+	var requests []attemptRequest
+	var queries []queryRequest
 	for i := range out {
 		e := &out[i]
 		switch {
 		case e.Do == core.Send && e.Attempt.Method == wire.MethodQuery:
 			if len(queries) == 0 {
-				queries = make([]querySending, sends(out[i:]))
+				queries = make([]queryRequest, sends(out[i:]))
 			}
 			v := &queries[0]
 			v.init(r, e.Attempt)
-			v.sending.queryReply = &v.queryReply
+			v.attemptRequest.queryReply = &v.queryReply
 			queries = queries[1:]
 		case e.Do == core.Send:
-			if len(room) == 0 {
-				room = make([]sending, sends(out[i:]))
+			if len(requests) == 0 {
+				requests = make([]attemptRequest, sends(out[i:]))
 			}
-			room[0].init(r, e.Attempt)
-			room = room[1:]
+			requests[0].init(r, e.Attempt)
+			requests = requests[1:]
 		case e.Do == core.Answer && e.Op.Reread > 0 && r.machine.Queued(e.Op):
 			e.Op.Ref.(*Running).Payload.expect()
 			continue
@@ -90,7 +90,7 @@ func sends(out []core.Effect) (n int) {
 	return min(n, maxPerAllocation)
 }
 
-func (s *sending) init(r *Runner, a *core.Attempt) {
+func (s *attemptRequest) init(r *Runner, a *core.Attempt) {
 	s.runner, s.attempt, a.Ref = r, a, s
 	s.req.Class, s.req.Method, s.req.Body, s.req.Avoid = a.Op.Class, a.Method, a.Body, link.Conn(a.Avoid)
 	s.req.Sums = a.Op.Ref.(*Running).Payload.sumsOf(a.Body)
@@ -104,7 +104,7 @@ func (s *sending) init(r *Runner, a *core.Attempt) {
 
 // channel returns the current channel of an attempt, or 0 if it has none.
 func channel(a *core.Attempt) txn.Channel {
-	s, prepared := a.Ref.(*sending)
+	s, prepared := a.Ref.(*attemptRequest)
 	if !prepared {
 		return 0
 	}
@@ -113,10 +113,10 @@ func channel(a *core.Attempt) txn.Channel {
 }
 
 // send gives the request to the mesh.
-func (s *sending) send() {
+func (s *attemptRequest) send() {
 	r, a := s.runner, s.attempt
 	s.req.Head = s.head()
-	r.noteAttempt(a)
+	r.traceAttempt(a)
 	if err := r.cfg.Paths.Send(a, &s.req); err != nil {
 		s.deliver(&txn.Delivery{AttemptOutcome: txn.NotSent, Err: err}, nil)
 		return
@@ -136,8 +136,8 @@ func (s *sending) send() {
 
 // head encodes the message. Resends are always traced, so that an operator can
 // see what is slow.
-func (s *sending) head() []byte {
-	b := s.attempt.Msg.Append(s.room[:0])
+func (s *attemptRequest) head() []byte {
+	b := s.attempt.Msg.Append(s.headBuf[:0])
 	if s.attempt.Number > 1 {
 		binary.LittleEndian.PutUint64(b[wire.TraceOffset:], uint64(s.attempt.Op.Trace.Note()))
 	}
@@ -146,7 +146,7 @@ func (s *sending) head() []byte {
 
 // Receive delivers the response. The mesh calls it after it has stopped reading
 // the request body.
-func (s *sending) Receive(reply *mesh.Reply, err error) {
+func (s *attemptRequest) Receive(reply *mesh.Reply, err error) {
 	d := txn.Delivery{AttemptOutcome: txn.Answered}
 	var memory *buffer.Buffer // backs the response body
 	if err == nil {
@@ -168,18 +168,18 @@ func (s *sending) Receive(reply *mesh.Reply, err error) {
 // response buffer to the operation. Only the first call counts. A second call
 // can happen when an attempt is canceled before it is sent and the send then
 // finds no link.
-func (s *sending) deliver(d *txn.Delivery, memory *buffer.Buffer) {
+func (s *attemptRequest) deliver(d *txn.Delivery, memory *buffer.Buffer) {
 	if !s.ended.CompareAndSwap(false, true) {
 		memory.Free()
 		return
 	}
 	s.attempt.Op.Ref.(*Running).Bodies.keep(memory) // safe: the operation is not idle yet, so it holds a reference to Bodies
 	if s.body != nil {
-		s.body.explain(d)
+		s.body.correctOutcome(d)
 		s.body.end()
 	}
 	r := s.runner
-	r.noteDelivery(s.attempt, d.Err)
+	r.traceDelivery(s.attempt, d.Err)
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
 		s.attempt.Ref = nil // free the request: a put that waits for one replica keeps its other attempts alive
 		return r.machine.Delivered(out, now, s.attempt, d)
@@ -205,7 +205,7 @@ func failure(err error, sent bool) txn.Delivery {
 
 // decode decodes a response and verifies its content. The result does not alias
 // the head, which belongs to the mesh.
-func (s *sending) decode(r *mesh.Reply) (codec.Message, error) {
+func (s *attemptRequest) decode(r *mesh.Reply) (codec.Message, error) {
 	switch s.attempt.Method {
 	case wire.MethodQuery:
 		m := s.queryReply

@@ -21,7 +21,7 @@ type Bodies struct {
 
 	// mu guards both fields together, because a reader that repeats its request may
 	// take a new reference during the last release.
-	holders int
+	refs    int
 	buffers []*buffer.Buffer
 }
 
@@ -31,7 +31,7 @@ func (b *Bodies) Hold() {
 		return
 	}
 	b.mu.Lock()
-	b.holders++
+	b.refs++
 	b.mu.Unlock()
 }
 
@@ -42,9 +42,9 @@ func (b *Bodies) Release() {
 	}
 	var free []*buffer.Buffer
 	b.mu.Lock()
-	b.holders--
-	invariant.Check(b.holders >= 0, "bodies are released as often as they are held")
-	if b.holders == 0 {
+	b.refs--
+	invariant.Check(b.refs >= 0, "bodies are released as often as they are held")
+	if b.refs == 0 {
 		free, b.buffers = b.buffers, nil
 	}
 	b.mu.Unlock()

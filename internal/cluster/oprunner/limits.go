@@ -35,24 +35,24 @@ func (l *limits) init(ops int, held int64) {
 // fails with Busy. The caller must call release once, after the operation has
 // ended.
 func (r *Runner) Admit(bytes int64) (release func(), err error) {
-	if err := r.limits.take(bytes); err != nil {
+	if err := r.limits.acquire(bytes); err != nil {
 		return nil, err
 	}
-	return func() { r.limits.give(bytes) }, nil
+	return func() { r.limits.release(bytes) }, nil
 }
 
 // AdmitPayload reserves capacity like Admit and initializes p, which must be
 // zero, as an in-memory payload. The last release of p returns the capacity.
 func (r *Runner) AdmitPayload(p *Payload, bytes int64) error {
-	if err := r.limits.take(bytes); err != nil {
+	if err := r.limits.acquire(bytes); err != nil {
 		return err
 	}
 	p.limits, p.admitted = &r.limits, bytes
-	p.holders.Store(1)
+	p.refs.Store(1)
 	return nil
 }
 
-func (l *limits) take(bytes int64) error {
+func (l *limits) acquire(bytes int64) error {
 	if !l.ops.TryAcquire(1) {
 		return busy("the limit of concurrent operations is reached")
 	}
@@ -63,7 +63,7 @@ func (l *limits) take(bytes int64) error {
 	return nil
 }
 
-func (l *limits) give(bytes int64) {
+func (l *limits) release(bytes int64) {
 	l.held.Release(bytes)
 	l.ops.Release(1)
 }

@@ -20,9 +20,9 @@ import (
 // each attempt. In the second case the record's own payload is empty.
 type Payload struct {
 	size    int64
-	holders atomic.Int32
+	refs    atomic.Int32
 	reads   atomic.Int32 // attempts that may still read the payload
-	again   bool         // the payload is reread for each attempt
+	rereads bool         // the payload is reread for each attempt
 
 	limits   *limits        // the limits that admitted the operation; may be nil
 	admitted int64          // bytes reserved in limits
@@ -30,16 +30,16 @@ type Payload struct {
 	summed   []byte         // the record's bytes that sums covers, if sums is set
 	sums     []uint32
 
-	mu    sync.RWMutex // held for reading while r is read
-	r     io.ReaderAt  // guarded by mu; nil if detached, released, or stored in the record
-	freed []func()     // guarded by mu; called by the last release
+	mu        sync.RWMutex // held for reading while r is read
+	r         io.ReaderAt  // guarded by mu; nil if detached, released, or stored in the record
+	onRelease []func()     // guarded by mu; called by the last release
 }
 
 // NewPayload returns the payload for a record that holds its bytes in memory. The caller holds a
 // reference. The last release calls the free function.
 func NewPayload(free func()) *Payload {
-	p := &Payload{freed: []func(){free}}
-	p.holders.Store(1)
+	p := &Payload{onRelease: []func(){free}}
+	p.refs.Store(1)
 	return p
 }
 
@@ -53,9 +53,9 @@ func RereadPayload(r io.ReaderAt, size int64, free func()) *Payload {
 
 // Reread sets up a new payload to be read from r for each attempt. See
 // [RereadPayload].
-func (p *Payload) Reread(r io.ReaderAt, size int64) { p.r, p.size, p.again = r, size, true }
+func (p *Payload) Reread(r io.ReaderAt, size int64) { p.r, p.size, p.rereads = r, size, true }
 
-func (p *Payload) hold() { p.holders.Add(1) }
+func (p *Payload) hold() { p.refs.Add(1) }
 
 // expect registers an attempt that has not started yet, so that Detach keeps a copy of the payload for
 // that attempt.
@@ -81,26 +81,26 @@ func (p *Payload) sumsOf(body []byte) []uint32 {
 
 // Release drops a reference.
 func (p *Payload) Release() {
-	if p.holders.Add(-1) > 0 {
+	if p.refs.Add(-1) > 0 {
 		return
 	}
 	p.mu.Lock()
-	freed := p.freed
-	p.r, p.freed = nil, nil
+	freed := p.onRelease
+	p.r, p.onRelease = nil, nil
 	p.mu.Unlock()
 	for _, free := range freed {
 		free()
 	}
 	p.memory.Free()
 	if p.limits != nil {
-		p.limits.give(p.admitted)
+		p.limits.release(p.admitted)
 	}
 }
 
 // Detach stops all reads from the underlying reader. If an attempt has not finished reading and the
-// keep callback grants the memory, Detach first copies the payload. The copy lives until the last
+// reserve callback grants the memory, Detach first copies the payload. The copy lives until the last
 // release.
-func (p *Payload) Detach(keep func(bytes int64) (free func(), err error)) {
+func (p *Payload) Detach(reserve func(bytes int64) (free func(), err error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.r
@@ -108,7 +108,7 @@ func (p *Payload) Detach(keep func(bytes int64) (free func(), err error)) {
 	if r == nil || p.reads.Load() == 0 {
 		return
 	}
-	free, err := keep(p.size)
+	free, err := reserve(p.size)
 	if err != nil {
 		return // attempts that are still reading will fail
 	}
@@ -118,37 +118,37 @@ func (p *Payload) Detach(keep func(bytes int64) (free func(), err error)) {
 		free()
 		return
 	}
-	p.r, p.freed = bytes.NewReader(v.B), append(p.freed, v.Free, free)
+	p.r, p.onRelease = bytes.NewReader(v.B), append(p.onRelease, v.Free, free)
 }
 
 // reread returns the number of bytes to read for each attempt, or 0 if the
 // bytes are stored in the record.
 func (p *Payload) reread() int64 {
-	if !p.again {
+	if !p.rereads {
 		return 0
 	}
 	return p.size
 }
 
-// reading gives one attempt access to the payload. It implements [mesh.Source].
-type reading struct {
-	of       *Payload
+// payloadReader gives one attempt access to the payload. It implements [mesh.Source].
+type payloadReader struct {
+	payload  *Payload
 	complete atomic.Bool // the payload was read to the end
-	wrong    atomic.Pointer[error]
+	readErr  atomic.Pointer[error]
 	ended    atomic.Bool
 }
 
-func (p *Payload) read() *reading {
+func (p *Payload) read() *payloadReader {
 	p.reads.Add(1)
-	return &reading{of: p}
+	return &payloadReader{payload: p}
 }
 
 // Size returns the length of the payload in bytes.
-func (g *reading) Size() int64 { return g.of.size }
+func (g *payloadReader) Size() int64 { return g.payload.size }
 
 // ReadAt reads the payload. It fails after Detach, unless Detach kept a copy.
-func (g *reading) ReadAt(b []byte, off int64) (int, error) {
-	p := g.of
+func (g *payloadReader) ReadAt(b []byte, off int64) (int, error) {
+	p := g.payload
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.r == nil {
@@ -169,25 +169,25 @@ func (g *reading) ReadAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
-func (g *reading) fail(err error) error {
-	g.wrong.Store(&err)
+func (g *payloadReader) fail(err error) error {
+	g.readErr.Store(&err)
 	return err
 }
 
 // end marks the attempt as finished with the payload. Only the first call has an effect.
-func (g *reading) end() {
+func (g *payloadReader) end() {
 	if g.ended.CompareAndSwap(false, true) {
-		g.of.reads.Add(-1)
+		g.payload.reads.Add(-1)
 	}
 }
 
-// explain corrects the outcome of an attempt whose payload could not be read.
+// correctOutcome corrects the outcome of an attempt whose payload could not be read.
 // The payload was never sent completely, so the replica has not stored it.
-func (g *reading) explain(d *txn.Delivery) {
+func (g *payloadReader) correctOutcome(d *txn.Delivery) {
 	if d.Err == nil {
 		return
 	}
-	if wrong := g.wrong.Load(); wrong != nil && !g.complete.Load() {
-		d.AttemptOutcome, d.Err = txn.NotSent, foci.Errorf(foci.Invalid, "the content cannot be read again: %w", *wrong)
+	if readErr := g.readErr.Load(); readErr != nil && !g.complete.Load() {
+		d.AttemptOutcome, d.Err = txn.NotSent, foci.Errorf(foci.Invalid, "the content cannot be read again: %w", *readErr)
 	}
 }

@@ -50,10 +50,10 @@ type Owner interface{ Ended() }
 // Running is an operation that was started.
 type Running struct {
 	Op
-	runner *Runner
-	core   core.Operation
-	held   atomic.Int32 // references to Payload and Bodies: one is held until the operation is idle, another until Done has returned
-	room   [64]byte     // inline buffer for the scope of an object
+	runner   *Runner
+	core     core.Operation
+	refs     atomic.Int32 // references to Payload and Bodies: one is held until the operation is idle, another until Done has returned
+	scopeBuf [64]byte     // inline buffer for the scope of an object
 }
 
 // GiveUp ends the operation for its caller now, as if the deadline had come.
@@ -69,12 +69,12 @@ func (r *Runner) Run(m quorum.Machine, op Op) (giveUp func()) { return r.Start(m
 // Start starts an operation and returns at once.
 func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 	o := &Running{Op: op, runner: r}
-	o.held.Store(2)
+	o.refs.Store(2)
 	if o.Trace == 0 {
 		o.Trace = newTrace()
 	}
 	if op.Object != (foci.Name{}) {
-		op.Scope = wire.ObjectScopeIn(o.room[:0], op.Object)
+		op.Scope = wire.ObjectScopeIn(o.scopeBuf[:0], op.Object)
 	}
 	o.core.Op = core.Op{
 		Quorum: m, Scope: op.Scope, Class: op.Class, Deadline: op.Deadline, Trace: o.Trace, Stall: op.Stall, Resends: op.Resends,
@@ -109,8 +109,8 @@ func (r *Runner) Wait(ctx context.Context, m quorum.Machine, op Op) {
 	waits.Put(ended)
 }
 
-// answer notifies the caller that the result is known.
-func (o *Running) answer() {
+// notifyCaller notifies the caller that the result is known.
+func (o *Running) notifyCaller() {
 	if o.ended != nil {
 		o.ended <- struct{}{}
 		return
@@ -124,7 +124,7 @@ func (o *Running) answer() {
 
 // release drops a reference of the operation; the last one releases payload and bodies.
 func (o *Running) release() {
-	if o.held.Add(-1) > 0 {
+	if o.refs.Add(-1) > 0 {
 		return
 	}
 	if o.Payload != nil {

@@ -59,10 +59,10 @@ type Config struct {
 
 // Runner runs operations.
 type Runner struct {
-	cfg    Config
-	alarm  *alarm
-	limits limits
-	quiet  chan struct{} // signals during shutdown that finished operations have no replica requests left
+	cfg     Config
+	alarm   *alarm
+	limits  limits
+	drained chan struct{} // signals during shutdown that finished operations have no replica requests left
 
 	mu lockorder.Mutex[lockorder.Operations]
 
@@ -73,7 +73,7 @@ type Runner struct {
 
 // New returns a runner that initially treats every node as down.
 func New(cfg Config) *Runner {
-	r := &Runner{cfg: cfg, quiet: make(chan struct{}, 1)}
+	r := &Runner{cfg: cfg, drained: make(chan struct{}, 1)}
 	r.limits.init(cfg.MaxOps, cfg.MaxHeld)
 	r.machine = core.New(core.Config{
 		// Admit limits operations before they start, so the limits on replica requests are set too high to be
@@ -90,8 +90,8 @@ const maxLatencySample = 64 << 10
 
 // observeLatency records the latency of a query. Large responses are skipped, because
 // their transfer time hides the distance to the node.
-func (r *Runner) observeLatency(asked codec.Message, o txn.Outcome) {
-	if _, query := asked.(*wire.Query); query && o.Err == nil && len(o.Body) <= maxLatencySample {
+func (r *Runner) observeLatency(request codec.Message, o txn.Outcome) {
+	if _, query := request.(*wire.Query); query && o.Err == nil && len(o.Body) <= maxLatencySample {
 		r.cfg.Paths.Observe(o.Peer, o.Took)
 	}
 }
@@ -110,14 +110,14 @@ func (r *Runner) step(event func(out []core.Effect, now time.Duration) []core.Ef
 	quiet := r.closing && r.machine.Lingering() == 0
 	r.mu.Unlock()
 	if ok {
-		r.alarm.by(wake)
+		r.alarm.scheduleBy(wake)
 	}
 	for i := range out {
-		r.carryOut(&out[i])
+		r.execute(&out[i])
 	}
 	if quiet {
 		select {
-		case r.quiet <- struct{}{}:
+		case r.drained <- struct{}{}:
 		default:
 		}
 	}
@@ -126,32 +126,32 @@ func (r *Runner) step(event func(out []core.Effect, now time.Duration) []core.Ef
 	effectBuffers.Put(buf)
 }
 
-func (r *Runner) carryOut(e *core.Effect) {
+func (r *Runner) execute(e *core.Effect) {
 	switch e.Do {
 	case core.Send:
-		e.Ref.(*sending).send()
+		e.Ref.(*attemptRequest).send()
 	case core.Cancel:
-		e.Ref.(*sending).req.Cancel()
+		e.Ref.(*attemptRequest).req.Cancel()
 	case core.Answer:
 		run := e.Op.Ref.(*Running)
-		run.answer()
+		run.notifyCaller()
 		run.release()
 	case core.Idle:
 		e.Op.Ref.(*Running).release()
 	case core.NeedLayout:
-		o, until := e.Op, e.Until // copy, because e is reused
-		r.cfg.Layouts.Need(e.Epoch, until, func(s *layout.Snapshot) { r.replan(o, until, s) })
+		o, deadline := e.Op, e.Until // copy, because e is reused
+		r.cfg.Layouts.Need(e.Epoch, deadline, func(s *layout.Snapshot) { r.replan(o, deadline, s) })
 	}
 }
 
 // replan gives an operation the layout that it was waiting for. If the bucket
 // is still being created in that layout, replan waits for the next layout.
-func (r *Runner) replan(o *core.Operation, until time.Duration, s *layout.Snapshot) {
+func (r *Runner) replan(o *core.Operation, deadline time.Duration, s *layout.Snapshot) {
 	run := o.Ref.(*Running)
 	groups := run.Among
 	if groups == nil {
 		if _, created := s.PlannedBy(run.Bucket); !created {
-			r.cfg.Layouts.Need(s.Epoch+1, until, func(s *layout.Snapshot) { r.replan(o, until, s) })
+			r.cfg.Layouts.Need(s.Epoch+1, deadline, func(s *layout.Snapshot) { r.replan(o, deadline, s) })
 			return
 		}
 		groups = r.cfg.Layouts.Nearest(s, run.Bucket, run.ID)
@@ -165,7 +165,7 @@ func (r *Runner) replan(o *core.Operation, until time.Duration, s *layout.Snapsh
 func (r *Runner) tick() {
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
 		for _, a := range r.machine.Look(now) {
-			own, others := a.Ref.(*sending).req.Moved()
+			own, others := a.Ref.(*attemptRequest).req.Moved()
 			r.machine.Progress(now, a, own, others)
 		}
 		return r.machine.Tick(out, now)
@@ -194,12 +194,12 @@ func (r *Runner) RouteChanged() {
 // and for the hints that are sent for replicas that did not respond. A hint asks another replica to
 // repair the missed write later.
 func (r *Runner) Linger() {
-	patience := r.cfg.Linger
-	if patience == 0 {
-		patience = core.DefaultLinger
+	timeout := r.cfg.Linger
+	if timeout == 0 {
+		timeout = core.DefaultLinger
 	}
-	patience += core.HintPatience
-	end := time.NewTimer(patience)
+	timeout += core.HintPatience
+	end := time.NewTimer(timeout)
 	defer end.Stop()
 	for {
 		r.mu.Lock()
@@ -213,7 +213,7 @@ func (r *Runner) Linger() {
 			return
 		}
 		select {
-		case <-r.quiet: // check again: more operations may have started to linger
+		case <-r.drained: // check again: more operations may have started to linger
 		case <-end.C:
 			return
 		}

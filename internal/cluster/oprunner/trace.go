@@ -10,12 +10,12 @@ import (
 // newTrace returns a random trace ID with step recording turned off.
 func newTrace() foci.TraceID { return foci.TraceID(rand.Uint64() &^ 1) }
 
-// noted reports whether the steps of an attempt are recorded. They are recorded
+// isTraced reports whether the steps of an attempt are recorded. They are recorded
 // for resends and for traces that request it.
-func noted(a *core.Attempt) bool { return a.Op.Trace.Noted() || a.Number > 1 }
+func isTraced(a *core.Attempt) bool { return a.Op.Trace.Noted() || a.Number > 1 }
 
-func (r *Runner) noteAttempt(a *core.Attempt) {
-	if !noted(a) {
+func (r *Runner) traceAttempt(a *core.Attempt) {
+	if !isTraced(a) {
 		return
 	}
 	by := ""
@@ -25,10 +25,10 @@ func (r *Runner) noteAttempt(a *core.Attempt) {
 	r.cfg.Traces.Note(a.Op.Trace, "attempt %d of %v for group %d to node %s%s, class %v", a.Number, a.Method, a.Group(), a.Peer.Short(), by, a.Op.Class)
 }
 
-// noteDelivery records the outcome of an attempt in the operation's trace.
-func (r *Runner) noteDelivery(a *core.Attempt, err error) {
+// traceDelivery records the outcome of an attempt in the operation's trace.
+func (r *Runner) traceDelivery(a *core.Attempt, err error) {
 	switch {
-	case !noted(a):
+	case !isTraced(a):
 	case err != nil:
 		r.cfg.Traces.Note(a.Op.Trace, "attempt %d for group %d: %v", a.Number, a.Group(), err)
 	default:

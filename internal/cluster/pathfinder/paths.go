@@ -161,10 +161,10 @@ func (p *Paths) ReachableAgain(node foci.NodeID) {
 // Relayed records the result of a request sent through a relay: see
 // [core.Machine.Relayed].
 func (p *Paths) Relayed(relay, node foci.NodeID, err error) core.Verdict {
-	var answer *mesh.PeerError
+	var peerErr *mesh.PeerError
 	var author foci.NodeID
-	if errors.As(err, &answer) {
-		author = answer.Node
+	if errors.As(err, &peerErr) {
+		author = peerErr.Node
 	}
 	p.mu.Lock()
 	v := p.machine.Relayed(relay, node, author, err, p.cfg.Host.Now())

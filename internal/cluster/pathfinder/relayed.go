@@ -14,11 +14,11 @@ import (
 // are not authenticated, or if the target speaks protocol 1, which has no
 // rights.
 func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, []byte) {
-	who := &in.From
-	if protocol < 2 || who.Rights.Everything() && (who.Principal == "" || who.Principal.IsNode()) {
+	requester := &in.From
+	if protocol < 2 || requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) {
 		return f.Method, f.Head
 	}
-	m := wire.Relayed{Requester: who.Principal, Rights: who.Rights, Protocol: who.Protocol, Method: f.Method, Head: f.Head}
+	m := wire.Relayed{Requester: requester.Principal, Rights: requester.Rights, Protocol: requester.Protocol, Method: f.Method, Head: f.Head}
 	return wire.MethodRelayed, m.Append(make([]byte, 0, len(f.Head)+256))
 }
 

@@ -61,9 +61,9 @@ func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec
 	return nil
 }
 
-// ChangeLayout asks a node to change the layout. If the plan argument is true, the node only
+// ChangeLayout asks a node to change the layout. If the dryRun argument is true, the node only
 // reports which data the change would move.
-func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.ChangeRequest, plan bool) (*status.Change, error) {
+func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.ChangeRequest, dryRun bool) (*status.Change, error) {
 	text, err := json.Marshal(q)
 	switch {
 	case err != nil:
@@ -72,23 +72,23 @@ func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.Cha
 		return nil, foci.Errorf(foci.TooLarge, "a change of the layout takes %d bytes, want at most %d: split it into several changes", len(text), wire.MaxChange)
 	}
 	s := new(status.Change)
-	err = p.ask(ctx, node, wire.MethodChange, &wire.Change{Plan: plan, Request: text}, s)
+	err = p.ask(ctx, node, wire.MethodChange, &wire.Change{Plan: dryRun, Request: text}, s)
 	return s, p.Layout().NameNodesIn(err)
 }
 
 // Answered reports whether err came from a remote node rather than from the
 // transport.
 func Answered(err error) bool {
-	var answered *mesh.PeerError
-	return errors.As(err, &answered)
+	var peerErr *mesh.PeerError
+	return errors.As(err, &peerErr)
 }
 
 // StaleEpoch returns the epoch of the node that rejected a request for using an
 // older layout. It returns 0 for any other error.
 func StaleEpoch(err error) foci.Epoch {
-	var answered *mesh.PeerError
-	if errors.As(err, &answered) && foci.KindOf(err) == foci.StaleLayout {
-		return answered.Epoch
+	var peerErr *mesh.PeerError
+	if errors.As(err, &peerErr) && foci.KindOf(err) == foci.StaleLayout {
+		return peerErr.Epoch
 	}
 	return 0
 }

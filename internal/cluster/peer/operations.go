@@ -46,7 +46,9 @@ func (p *Peer) Start(m quorum.Machine, op Op) *Running { return p.ops.Start(m, o
 func (p *Peer) RunAndWait(ctx context.Context, m quorum.Machine, op Op) { p.ops.Wait(ctx, m, op) }
 
 // AdmitPayload reserves capacity for an operation with a payload. See [oprunner.Runner.AdmitPayload].
-func (p *Peer) AdmitPayload(of *Payload, bytes int64) error { return p.ops.AdmitPayload(of, bytes) }
+func (p *Peer) AdmitPayload(payload *Payload, bytes int64) error {
+	return p.ops.AdmitPayload(payload, bytes)
+}
 
 // Admit reserves capacity for an operation. See [oprunner.Runner.Admit].
 func (p *Peer) Admit(bytes int64) (release func(), err error) { return p.ops.Admit(bytes) }
@@ -70,17 +72,17 @@ func (p *Peer) Inquire(q *wire.Query, class foci.Class, timeout time.Duration, d
 // resent after stalls and lost channels.
 func (p *Peer) Call(ctx context.Context, m codec.Message, class foci.Class, deadline time.Duration) (codec.Message, []byte, error) {
 	a := p.ops.Call(ctx, m, class, deadline)
-	return a.Msg, a.Body, p.named(a.Node, a.Err)
+	return a.Msg, a.Body, p.withNodeName(a.Node, a.Err)
 }
 
-// named adds the node's name next to its ID in the error of a replica request.
-func (p *Peer) named(node foci.NodeID, err error) error {
+// withNodeName adds the node's name next to its ID in the error of a replica request.
+func (p *Peer) withNodeName(node foci.NodeID, err error) error {
 	e, ok := err.(*foci.Error)
 	l := p.Layout()
 	if !ok || l == nil || e.Where != "node "+node.Short() || l.NodeName(node) == "" {
 		return err
 	}
-	more := *e
-	more.Where = "node " + l.NodeName(node) + " (" + node.Short() + ")"
-	return &more
+	renamed := *e
+	renamed.Where = "node " + l.NodeName(node) + " (" + node.Short() + ")"
+	return &renamed
 }

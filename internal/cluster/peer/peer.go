@@ -43,7 +43,7 @@ type Peer struct {
 	prober  prober
 	names   func(foci.NodeID) string // the method value nodeName, cached because every operation uses it
 
-	reachable reachable
+	reachable reachabilityLog
 	*membership.Members
 }
 

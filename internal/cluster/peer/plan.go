@@ -125,6 +125,6 @@ func (p planner) Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.G
 }
 
 // Need lets an operation wait for a newer layout.
-func (p planner) Need(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot)) {
-	p.NeedLayout(epoch, until, tell)
+func (p planner) Need(epoch foci.Epoch, deadline time.Duration, notify func(*layout.Snapshot)) {
+	p.NeedLayout(epoch, deadline, notify)
 }

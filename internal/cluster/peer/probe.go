@@ -12,11 +12,11 @@ import (
 
 // prober lets concurrent callers of ProbePaths share one probe.
 type prober struct {
-	mu  sync.Mutex
-	now *probing // the running probe, or nil; guarded by mu
+	mu      sync.Mutex
+	running *probeRun // the running probe, or nil; guarded by mu
 }
 
-type probing struct {
+type probeRun struct {
 	done  chan struct{} // closed when paths is set
 	paths status.Paths
 }
@@ -26,20 +26,20 @@ type probing struct {
 func (p *Peer) ProbePaths() status.Paths {
 	t := &p.prober
 	t.mu.Lock()
-	if now := t.now; now != nil {
+	if run := t.running; run != nil {
 		t.mu.Unlock()
-		<-now.done
-		return now.paths
+		<-run.done
+		return run.paths
 	}
-	now := &probing{done: make(chan struct{})}
-	t.now = now
+	run := &probeRun{done: make(chan struct{})}
+	t.running = run
 	t.mu.Unlock()
-	now.paths = p.probePaths()
+	run.paths = p.probePaths()
 	t.mu.Lock()
-	t.now = nil
+	t.running = nil
 	t.mu.Unlock()
-	close(now.done)
-	return now.paths
+	close(run.done)
+	return run.paths
 }
 
 func (p *Peer) probePaths() status.Paths {

@@ -9,25 +9,25 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// reachable logs when peers become unreachable and when they recover. Only
+// reachabilityLog logs when peers become unreachable and when they recover. Only
 // onPeer uses it, so it needs no lock.
-type reachable struct {
+type reachabilityLog struct {
 	log   *slog.Logger
-	peers map[foci.NodeID]sighting
+	peers map[foci.NodeID]peerStatus
 }
 
-// sighting records the last change in a peer's reachability.
-type sighting struct {
+// peerStatus records the last change in a peer's reachability.
+type peerStatus struct {
 	up    bool
 	lost  bool // the peer is down but was reachable earlier
 	since time.Time
 }
 
-// maxSightings bounds the map of peers. Without a bound, peers that never
+// maxTrackedPeers bounds the map of peers. Without a bound, peers that never
 // return would accumulate.
-const maxSightings = 4096
+const maxTrackedPeers = 4096
 
-func (r *reachable) observe(e *mesh.PeerEvent, name string) {
+func (r *reachabilityLog) observe(e *mesh.PeerEvent, name string) {
 	last, known := r.peers[e.Peer.Node]
 	if e.Up == last.up && known || !e.Up && e.State != link.Down {
 		return // no change, or the link is only suspected to be down
@@ -43,8 +43,8 @@ func (r *reachable) observe(e *mesh.PeerEvent, name string) {
 	default: // at startup, other nodes may still be starting too
 		r.log.Info("peer not reached yet", "peer", name, "err", e.Err)
 	}
-	if r.peers == nil || len(r.peers) == maxSightings {
-		r.peers = map[foci.NodeID]sighting{}
+	if r.peers == nil || len(r.peers) == maxTrackedPeers {
+		r.peers = map[foci.NodeID]peerStatus{}
 	}
-	r.peers[e.Peer.Node] = sighting{e.Up, known && last.up && !e.Up || last.lost && !e.Up, time.Now()}
+	r.peers[e.Peer.Node] = peerStatus{e.Up, known && last.up && !e.Up || last.lost && !e.Up, time.Now()}
 }

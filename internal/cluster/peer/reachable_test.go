@@ -15,7 +15,7 @@ import (
 // one that was there.
 func TestReachable(t *testing.T) {
 	var out bytes.Buffer
-	r := reachable{log: slog.New(slog.NewTextHandler(&out, nil))}
+	r := reachabilityLog{log: slog.New(slog.NewTextHandler(&out, nil))}
 	tell := func(state link.State) string {
 		out.Reset()
 		r.observe(&mesh.PeerEvent{Peer: mesh.Identity{Node: foci.NodeID{1}}, State: state, Up: state == link.Up}, "n2")

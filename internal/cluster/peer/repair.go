@@ -20,7 +20,7 @@ import (
 const repairRestarts = 2
 
 // Repair makes two groups agree on the current content of an object, and on the voids (transactions
-// that delete one version) in the object's history, starting at the version in the from argument.
+// that delete one version) in the object's history, starting at the version in the firstVersion argument.
 // Repair runs a read with read repair against just these groups: both report their state, and each
 // receives the records that it lacks. Two groups need not form a quorum, so the result of the read
 // is discarded.
@@ -29,13 +29,13 @@ const repairRestarts = 2
 // quorum agrees, but one of the two groups still rejects a record that it
 // lacks. If both group arguments name the same group, Repair confirms the content
 // with a compare-and-set.
-func (p *Peer) Repair(id foci.ID, from foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
-	r := &repair{p: p, id: id, from: from, among: []foci.Group{one, other}, deadline: p.Now() + timeout, done: done}
+func (p *Peer) Repair(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
+	r := &repair{p: p, id: id, from: firstVersion, groups: []foci.Group{one, other}, deadline: p.Now() + timeout, done: done}
 	switch {
 	case p.Layout() == nil:
 		r.finish(membership.NoLayout())
 	case one == other: // the content that the group received in a range transfer has not been confirmed
-		r.among = r.among[:1]
+		r.groups = r.groups[:1]
 		r.confirm()
 	default:
 		r.compare(func(err error) {
@@ -53,7 +53,7 @@ type repair struct {
 	p        *Peer
 	id       foci.ID
 	from     foci.Version
-	among    []foci.Group
+	groups   []foci.Group
 	deadline time.Duration
 	effort   quorum.Effort // summed over all operations of the repair
 	done     func(quorum.Effort, error)
@@ -64,14 +64,14 @@ func (r *repair) finish(err error) { r.done(r.effort, err) }
 // config returns the configuration for an operation on the groups being repaired.
 func (r *repair) config() quorum.Config {
 	return quorum.Config{
-		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.among}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
+		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.groups}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
 		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Owners: foci.MaxGroups,
 	}
 }
 
 // compare compares the groups being repaired and copies the missing records to each group.
 func (r *repair) compare(done func(error)) {
-	r.read(r.config(), oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among}, done)
+	r.read(r.config(), oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.groups}, done)
 }
 
 // read runs one comparison of the replicas' logs and adds its work to r.effort.
@@ -89,20 +89,20 @@ func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
 // group.
 const copyHedge = 5 * time.Second
 
-// Copy fetches one transaction of an object from any group except the caller's group, which the own
+// Copy fetches one transaction of an object from any group except the caller's group, which the excluded
 // argument names. The done callback is called once.
-func (p *Peer) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
+func (p *Peer) Copy(id foci.ID, v foci.Version, excluded foci.Group, timeout time.Duration, done func(*record.Record, error)) {
 	l := p.Layout()
 	if l == nil {
 		done(nil, membership.NoLayout())
 		return
 	}
-	among := slices.DeleteFunc(slices.Collect(l.Ring.Groups()), func(g foci.Group) bool { return g == own })
+	groups := slices.DeleteFunc(slices.Collect(l.Ring.Groups()), func(g foci.Group) bool { return g == excluded })
 	deadline := p.Now() + timeout
 	y := quorum.NewAny(quorum.Config{
-		Plan: quorum.Plan{Epoch: l.Epoch, Groups: among}, Level: foci.One, Deadline: deadline, Hedge: copyHedge,
+		Plan: quorum.Plan{Epoch: l.Epoch, Groups: groups}, Level: foci.One, Deadline: deadline, Hedge: copyHedge,
 	}, wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload})
-	p.Run(y, oprunner.Op{ID: id, Class: foci.Recovery, Deadline: deadline, Among: among, Done: func() {
+	p.Run(y, oprunner.Op{ID: id, Class: foci.Recovery, Deadline: deadline, Among: groups, Done: func() {
 		m, body, err := y.Result()
 		if err != nil {
 			done(nil, err)

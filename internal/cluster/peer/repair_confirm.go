@@ -21,7 +21,7 @@ import (
 // Outbid, and a later repair of the two groups finishes the job.
 func (r *repair) confirm() {
 	y := quorum.NewAny(r.config(), wire.Fetch{ID: r.id, Limit: 1})
-	r.p.Run(y, oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.among, Done: func() {
+	r.p.Run(y, oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.groups, Done: func() {
 		m, _, err := y.Result()
 		if err != nil {
 			r.finish(err)
@@ -58,7 +58,7 @@ func (r *repair) confirmByCAS(n foci.Name) {
 		r.finish(err)
 		return
 	}
-	cfg.Plan.Ask(r.among) // the rejecting group receives the content only if it takes part
+	cfg.Plan.Ask(r.groups) // the rejecting group receives the content only if it takes part
 	c := paxos.New(cfg, paxos.Change{Record: record.Record{ID: r.id, Name: n}})
 	r.p.Run(c, oprunner.Op{ID: r.id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: r.deadline, Done: func() {
 		if _, err := c.Result(); err != nil {

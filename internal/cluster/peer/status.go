@@ -53,9 +53,9 @@ func (p *Peer) Mesh() mesh.Stats { return p.mesh.Stats() }
 // Txns describes the pending replica requests of this process, oldest first.
 func (p *Peer) Txns() status.Txns {
 	s := p.ops.Status()
-	now := p.Status()
-	s.Served = now.Served
-	for _, b := range now.Backends {
+	node := p.Status()
+	s.Served = node.Served
+	for _, b := range node.Backends {
 		s.Hints += b.Hints
 	}
 	return s

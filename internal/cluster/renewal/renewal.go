@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	every      = time.Minute // mean time between checks of the certificate
-	minPause   = 5 * time.Second
-	maxPause   = 10 * time.Minute
-	askTimeout = 5 * time.Second // timeout for one node's response
-	maxAsked   = 8               // maximum number of nodes tried per renewal
+	checkInterval  = time.Minute // mean time between checks of the certificate
+	minPause       = 5 * time.Second
+	maxPause       = 10 * time.Minute
+	requestTimeout = 5 * time.Second // timeout for one node's response
+	maxSigners     = 8               // maximum number of nodes tried per renewal
 	// settleTimeout is how long Settle waits for a running renewal. The wait lets
 	// even a command that finishes in milliseconds renew its certificate.
 	settleTimeout = time.Second
@@ -27,15 +27,15 @@ const (
 // Renewal renews the certificate of this process. Without certificates it does
 // nothing.
 type Renewal struct {
-	certs *auth.Certificates // nil if there is nothing to renew
-	log   *slog.Logger
-	kick  chan struct{} // capacity 1; tells Run to check the certificate now
-	turn  chan struct{} // capacity 1; acts as a lock while a renewal runs
+	certs    *auth.Certificates // nil if there is nothing to renew
+	log      *slog.Logger
+	kick     chan struct{} // capacity 1; tells Run to check the certificate now
+	renewing chan struct{} // capacity 1; acts as a lock while a renewal runs
 }
 
 // New returns a Renewal for the certificates of a process. certs may be nil.
 func New(certs *auth.Certificates, log *slog.Logger) *Renewal {
-	return &Renewal{certs: certs, log: log, kick: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	return &Renewal{certs: certs, log: log, kick: make(chan struct{}, 1), renewing: make(chan struct{}, 1)}
 }
 
 // Authorities returns the digest of the certificate authorities that this process trusts, or nil if
@@ -53,7 +53,7 @@ func (r *Renewal) Observe(authorities []byte) {
 	if r.certs == nil {
 		return
 	}
-	if r.certs.Heard(authorities); r.certs.Due() {
+	if r.certs.ObserveDigest(authorities); r.certs.Due() {
 		r.Check()
 	}
 }
@@ -69,8 +69,8 @@ func (r *Renewal) Check() {
 // Settle waits up to settleTimeout for a renewal that has begun.
 func (r *Renewal) Settle() {
 	select {
-	case r.turn <- struct{}{}:
-		<-r.turn
+	case r.renewing <- struct{}{}:
+		<-r.renewing
 	case <-time.After(settleTimeout):
 	}
 }
@@ -84,7 +84,7 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 	var pause time.Duration
 	var last time.Time // time of the last renewal attempt
 	for {
-		wait := every/2 + rand.N(every)
+		wait := checkInterval/2 + rand.N(checkInterval)
 		if pause > 0 && r.certs.Due() { // the last attempt failed, or the signer did not have the new authority of a key rotation yet
 			wait = max(0, pause-time.Since(last)) // an intervening check does not postpone the retry
 		}
@@ -98,9 +98,9 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 			continue
 		}
 		last = time.Now()
-		r.turn <- struct{}{}
+		r.renewing <- struct{}{}
 		err := r.renew(ctx, links())
-		<-r.turn
+		<-r.renewing
 		switch {
 		case err == nil:
 			pause = minPause
@@ -125,7 +125,7 @@ func (r *Renewal) renew(ctx context.Context, links []*mesh.Link) error {
 	rand.Shuffle(len(links), func(i, j int) { links[i], links[j] = links[j], links[i] })
 	asked := 0
 	for _, l := range links {
-		if !l.Up() || asked == maxAsked {
+		if !l.Up() || asked == maxSigners {
 			continue
 		}
 		asked++
@@ -138,7 +138,7 @@ func (r *Renewal) renew(ctx context.Context, links []*mesh.Link) error {
 
 // request asks one node to sign a renewal.
 func (r *Renewal) request(ctx context.Context, l *mesh.Link, q *auth.Renewal) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	reply, err := l.Call(ctx, foci.State, wire.MethodRenew, q.Request.Append(nil), nil)
 	if err != nil {

@@ -87,13 +87,13 @@ func requester(in *mesh.Incoming) access.Requester {
 
 // Handlers is the table of the handlers of one process.
 type Handlers struct {
-	by []func(*mesh.Incoming) // by method number
+	byMethod []func(*mesh.Incoming) // byMethod method number
 }
 
-// New builds the table from exactly one handler per method. Slow methods go through the apart
+// New builds the table from exactly one handler per method. Slow methods go through the runSlow
 // function, which runs the handler on a separate goroutine or fails the request. If that function
 // is nil, slow methods run on the goroutine that reads the channel.
-func New(apart func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Handlers, error) {
+func New(runSlow func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Handlers, error) {
 	s := new(Handlers)
 	for _, h := range all {
 		row := h.method.Row()
@@ -111,8 +111,8 @@ func New(apart func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Han
 					s.Serve(in)
 				}
 			}
-		case row.Slow && apart != nil:
-			serve = func(in *mesh.Incoming) { apart(in, h.serve) }
+		case row.Slow && runSlow != nil:
+			serve = func(in *mesh.Incoming) { runSlow(in, h.serve) }
 		}
 		s.set(h.method, serve)
 	}
@@ -134,17 +134,17 @@ func Only(all ...Handler) *Handlers {
 }
 
 func (s *Handlers) set(m wire.Method, serve func(*mesh.Incoming)) {
-	if int(m) >= len(s.by) {
-		s.by = append(s.by, make([]func(*mesh.Incoming), int(m)+1-len(s.by))...)
+	if int(m) >= len(s.byMethod) {
+		s.byMethod = append(s.byMethod, make([]func(*mesh.Incoming), int(m)+1-len(s.byMethod))...)
 	}
-	s.by[m] = serve
+	s.byMethod[m] = serve
 }
 
 func (s *Handlers) get(m wire.Method) func(*mesh.Incoming) {
-	if int(m) >= len(s.by) {
+	if int(m) >= len(s.byMethod) {
 		return nil
 	}
-	return s.by[m]
+	return s.byMethod[m]
 }
 
 // Serve serves one request. It blocks only if a slow method runs on the calling goroutine; see [New].

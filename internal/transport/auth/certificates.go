@@ -14,9 +14,9 @@ import (
 // maxPEM is the maximum size of a certificate file, in bytes.
 const maxPEM = 256 << 10
 
-// loaded is one version of the process's certificate, private key and trusted authorities. A reload
+// certSet is one version of the process's certificate, private key and trusted authorities. A reload
 // creates a new version.
-type loaded struct {
+type certSet struct {
 	name        Name
 	own         tls.Certificate
 	authorities []*x509.Certificate // in source order
@@ -27,7 +27,7 @@ type loaded struct {
 }
 
 // parse parses the PEM contents of the certificate, key and CA files.
-func parse(certPEM, keyPEM, caPEM []byte) (*loaded, error) {
+func parse(certPEM, keyPEM, caPEM []byte) (*certSet, error) {
 	own, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, foci.Errorf(foci.Invalid, "certificate and private key: %w", err)
@@ -36,12 +36,12 @@ func parse(certPEM, keyPEM, caPEM []byte) (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newLoaded(own, authorities)
+	return newCertSet(own, authorities)
 }
 
-// newLoaded combines the process's own certificate with the trusted authorities.
-func newLoaded(own tls.Certificate, authorities []*x509.Certificate) (*loaded, error) {
-	l := &loaded{own: own, authorities: authorities, roots: x509.NewCertPool()}
+// newCertSet combines the process's own certificate with the trusted authorities.
+func newCertSet(own tls.Certificate, authorities []*x509.Certificate) (*certSet, error) {
+	l := &certSet{own: own, authorities: authorities, roots: x509.NewCertPool()}
 	switch {
 	case len(authorities) == 0:
 		return nil, foci.Errorf(foci.Invalid, "the CA file contains no PEM certificate")
@@ -62,7 +62,7 @@ func newLoaded(own tls.Certificate, authorities []*x509.Certificate) (*loaded, e
 
 // configure builds the TLS configurations. Peers are validated by [Certificates.check], not by
 // host name.
-func (c *Certificates) configure(l *loaded) {
+func (c *Certificates) configure(l *certSet) {
 	both := tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{l.own},
@@ -76,7 +76,7 @@ func (c *Certificates) configure(l *loaded) {
 	l.listen.ClientAuth = tls.RequireAnyClientCert
 	l.dial = both.Clone()
 	l.dial.InsecureSkipVerify = true // VerifyConnection below verifies the certificate instead, because nodes have no host names
-	l.dial.ClientSessionCache = tls.NewLRUClientSessionCache(sessions)
+	l.dial.ClientSessionCache = tls.NewLRUClientSessionCache(sessionCacheSize)
 	l.dial.VerifyConnection = func(s tls.ConnectionState) error {
 		_, err := c.check(c.cur.Load(), s.PeerCertificates, x509.ExtKeyUsageServerAuth, c.now())
 		return err
@@ -88,28 +88,28 @@ func (c *Certificates) configure(l *loaded) {
 // can cause.
 const maxChain = 3
 
-// sessions is the size of the cache for TLS session resumption.
-const sessions = 1024
+// sessionCacheSize is the size of the cache for TLS session resumption.
+const sessionCacheSize = 1024
 
 // check verifies the certificates of a peer and reads its name.
-func (c *Certificates) check(l *loaded, chain []*x509.Certificate, use x509.ExtKeyUsage, now time.Time) (Name, error) {
+func (c *Certificates) check(l *certSet, chain []*x509.Certificate, use x509.ExtKeyUsage, now time.Time) (Name, error) {
 	switch {
 	case len(chain) == 0:
 		return Name{}, foci.Errorf(foci.Denied, "there is no certificate")
 	case len(chain) > maxChain:
 		return Name{}, foci.Errorf(foci.Denied, "the certificate chain has %d certificates, want at most %d", len(chain), maxChain)
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	leaf := chain[0]
 	when := now
-	if now.After(leaf.NotAfter) && !pastSlack(leaf, now) {
+	if now.After(leaf.NotAfter) && !isExpired(leaf, now) {
 		when = leaf.NotAfter
 	}
 	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: l.roots, Intermediates: between, CurrentTime: when, KeyUsages: []x509.ExtKeyUsage{use},
+		Roots: l.roots, Intermediates: intermediates, CurrentTime: when, KeyUsages: []x509.ExtKeyUsage{use},
 	})
 	if err != nil {
 		return Name{}, untrustedError(err, leaf, now)
@@ -121,10 +121,10 @@ func (c *Certificates) check(l *loaded, chain []*x509.Certificate, use x509.ExtK
 	return n, err
 }
 
-// pastSlack reports whether a certificate has expired even after allowing for
+// isExpired reports whether a certificate has expired even after allowing for
 // clock skew.
-func pastSlack(leaf *x509.Certificate, now time.Time) bool {
-	return now.After(leaf.NotAfter.Add(slack))
+func isExpired(leaf *x509.Certificate, now time.Time) bool {
+	return now.After(leaf.NotAfter.Add(clockSkew))
 }
 
 // untrustedError returns the error for a certificate that failed verification.

@@ -148,9 +148,9 @@ func TestUnbelieved(t *testing.T) {
 	home, other := authority(t, "home"), authority(t, "home")
 	good := newPlace(t, home, nodeA).load()
 	expired := newPlace(t, home, foci.NodeID{9})
-	expired.put(home, foci.NodeID{9}, time.Now().Add(-certificateLife-slack-time.Hour))
+	expired.put(home, foci.NodeID{9}, time.Now().Add(-certificateLife-clockSkew-time.Hour))
 	early := newPlace(t, home, foci.NodeID{9})
-	early.put(home, foci.NodeID{9}, time.Now().Add(slack+time.Hour))
+	early.put(home, foci.NodeID{9}, time.Now().Add(clockSkew+time.Hour))
 	for name, tc := range map[string]struct {
 		bad  *Certificates
 		want string
@@ -183,7 +183,7 @@ func TestReload(t *testing.T) {
 	now := time.Now()
 	c.now = func() time.Time { return now }
 	first := c.current()
-	next := func() *loaded {
+	next := func() *certSet {
 		now = now.Add(reloadEvery)
 		return c.current()
 	}

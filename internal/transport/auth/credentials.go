@@ -40,18 +40,18 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	if c == nil || c.tls != nil {
 		return c, nil
 	}
-	who := Name{Cluster: cluster, Node: node, Rights: rights.Full()}
+	identity := Name{Cluster: cluster, Node: node, Rights: rights.Full()}
 	if cluster == "" {
-		who.Cluster = AnyCluster
+		identity.Cluster = AnyCluster
 	}
 	if role == foci.RoleTransport {
-		who.Node, who.Client = foci.NodeID{}, keyClient
+		identity.Node, identity.Client = foci.NodeID{}, keyClient
 	}
 	_, leaf, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
-	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, who, leaf})
+	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, identity, leaf})
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (c *Credentials) denyBy(unread denyFile) error {
 	if c.tls != nil {
 		return c.deny(c.tls)
 	}
-	_, err := fresh().look()
+	_, err := fresh().reload()
 	return err
 }
 
@@ -124,9 +124,9 @@ func (c *Credentials) Fit(role foci.Role) error {
 	return nil
 }
 
-func notForMembers(who string) error {
+func notForMembers(identity string) error {
 	return &foci.Error{
-		Kind: foci.Denied, Msg: "the credential of " + who + " cannot be used by a cluster member",
+		Kind: foci.Denied, Msg: "the credential of " + identity + " cannot be used by a cluster member",
 		Fix: "a node needs the cluster key or its own node certificate; foci init creates them",
 	}
 }

@@ -22,9 +22,9 @@ const (
 // maxSerial is the maximum length of a certificate's serial number, in bytes.
 const maxSerial = 20
 
-// denied is a deny list. It revokes single certificates by serial number, and
+// denyList is a deny list. It revokes single certificates by serial number, and
 // all certificates of an identity by name.
-type denied struct {
+type denyList struct {
 	serials map[string]bool // keyed by the bytes of the serial number, without leading zeros
 	names   map[rights.Principal]bool
 }
@@ -32,11 +32,11 @@ type denied struct {
 // parseDenied parses a deny list. Each line has the form "serial HEX", "name client/NAME" or "name
 // node/UUID". A # starts a comment that runs to the end of the line. parseDenied fails with Invalid or
 // TooLarge.
-func parseDenied(text []byte) (*denied, error) {
+func parseDenied(text []byte) (*denyList, error) {
 	if len(text) > maxDenyText {
 		return nil, foci.Errorf(foci.TooLarge, "a deny list has at most %d bytes", maxDenyText)
 	}
-	d := &denied{map[string]bool{}, map[rights.Principal]bool{}}
+	d := &denyList{map[string]bool{}, map[rights.Principal]bool{}}
 	n := 0
 	// A lone CR ends a line too: otherwise a comment would hide the entries after it.
 	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))) {
@@ -57,7 +57,7 @@ func parseDenied(text []byte) (*denied, error) {
 }
 
 // add adds one line. It reports whether the line has the right form.
-func (d *denied) add(kind, what string) bool {
+func (d *denyList) add(kind, what string) bool {
 	switch strings.ToLower(kind) {
 	case "serial":
 		what = strings.ReplaceAll(what, ":", "")
@@ -83,7 +83,7 @@ func (d *denied) add(kind, what string) bool {
 }
 
 // empty reports whether nothing is denied.
-func (d *denied) empty() bool { return d == nil || len(d.serials)+len(d.names) == 0 }
+func (d *denyList) empty() bool { return d == nil || len(d.serials)+len(d.names) == 0 }
 
 // DeniedName fails with Denied if an identity is on the deny list. It is for
 // relayed requests, which arrive without the client's certificate.
@@ -99,7 +99,7 @@ func (c *Certificates) DeniedName(p rights.Principal) error {
 }
 
 // check fails with Denied if a certificate or its identity is on the deny list.
-func (d *denied) check(leaf *x509.Certificate, n Name) error {
+func (d *denyList) check(leaf *x509.Certificate, n Name) error {
 	if d == nil || !d.names[n.Principal()] && !d.serials[string(leaf.SerialNumber.Bytes())] {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (d *denied) check(leaf *x509.Certificate, n Name) error {
 
 // watchDenied loads the deny list from a file and watches the file for changes.
 func (c *Certificates) watchDenied(w *denyFile) error {
-	if _, err := w.look(); err != nil {
+	if _, err := w.reload(); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -130,7 +130,7 @@ func (c *Certificates) DenyError() string {
 }
 
 // setDenied makes d the active deny list. The caller holds c.mu.
-func (c *Certificates) setDenied(d *denied) {
+func (c *Certificates) setDenied(d *denyList) {
 	c.denied.Store(d)
 	c.changes.Add(1)
 }
@@ -140,7 +140,7 @@ func (c *Certificates) reloadDenied() {
 	if c.denyFile == nil {
 		return
 	}
-	changed, err := c.denyFile.look()
+	changed, err := c.denyFile.reload()
 	switch {
 	case c.denyFile.isNew(err):
 		c.log.Error("the new deny list cannot be used; the old one stays in force", "err", err)
@@ -153,10 +153,10 @@ func (c *Certificates) reloadDenied() {
 
 // denyFile is the file of a deny list.
 type denyFile struct {
-	fs   files.FS
-	path string
-	seen string // modification time, size and mode of the loaded file; see stamps
-	list *denied
+	fs          files.FS
+	path        string
+	loadedStamp string // modification time, size and mode of the loaded file; see stamps
+	list        *denyList
 	lastError
 
 	expected bool // expected reports whether the operator named the file, so that it should exist.
@@ -171,10 +171,10 @@ func (w *denyFile) problem() string {
 	return w.last
 }
 
-// look reloads the deny list if its file has changed.
-func (w *denyFile) look() (changed bool, err error) {
+// reload reloads the deny list if its file has changed.
+func (w *denyFile) reload() (changed bool, err error) {
 	stamp := stamps(w.fs, w.path)
-	if stamp == w.seen {
+	if stamp == w.loadedStamp {
 		return false, nil
 	}
 	text, err := files.ReadTextFile(w.fs, w.path, maxDenyText)
@@ -187,8 +187,8 @@ func (w *denyFile) look() (changed bool, err error) {
 	missing := err != nil
 	list, err := parseDenied(text)
 	if err != nil {
-		return false, at(w.path, err)
+		return false, withPath(w.path, err)
 	}
-	w.seen, w.list, w.missing = stamp, list, missing
+	w.loadedStamp, w.list, w.missing = stamp, list, missing
 	return true, nil
 }

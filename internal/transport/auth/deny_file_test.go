@@ -29,7 +29,7 @@ func TestDenyFileAsPeopleWriteIt(t *testing.T) {
 		if err := os.WriteFile(w.path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.look(); err != nil || !reflect.DeepEqual(w.list, want) {
+		if _, err := w.reload(); err != nil || !reflect.DeepEqual(w.list, want) {
 			t.Errorf("%q: got %v, %v", text, w.list, err)
 		}
 	}

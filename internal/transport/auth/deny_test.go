@@ -59,7 +59,7 @@ func TestDenyListIsReadAgain(t *testing.T) {
 	}
 	a, b := creds.Certificates(), member(t, foci.NodeID{9}, testKey(1))
 	a.now = func() time.Time { return now }
-	shown := &Shown{chain: []*x509.Certificate{b.current().own.Leaf}, use: x509.ExtKeyUsageServerAuth}
+	shown := &PeerCertificate{chain: []*x509.Certificate{b.current().own.Leaf}, use: x509.ExtKeyUsageServerAuth}
 	serial := hex.EncodeToString(b.current().own.Leaf.SerialNumber.Bytes())
 	for i, step := range []struct {
 		text string

@@ -23,9 +23,9 @@ import (
 const (
 	authorityLife   = 10 * 365 * 24 * time.Hour
 	certificateLife = 90 * 24 * time.Hour
-	// slack is the tolerated clock skew. A certificate's validity is extended by this much at both
+	// clockSkew is the tolerated clock skew. A certificate's validity is extended by this much at both
 	// ends: before it was issued and after it expires.
-	slack = 48 * time.Hour
+	clockSkew = 48 * time.Hour
 )
 
 // Authority signs the certificates of one cluster.
@@ -48,7 +48,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	return newAuthority(cluster, key, &x509.Certificate{
 		SerialNumber: serial(),
 		Subject:      pkix.Name{CommonName: "foci " + cluster, Organization: []string{cluster}},
-		NotBefore:    now.Add(-slack),
+		NotBefore:    now.Add(-clockSkew),
 		NotAfter:     now.Add(authorityLife),
 	})
 }
@@ -158,12 +158,12 @@ func bundleText(name string, r rights.Rights, cert, key, ca []byte) []byte {
 }
 
 // issue generates a private key and signs a certificate for it.
-func (a *Authority) issue(who Name, called string, now time.Time) (cert, key []byte, err error) {
+func (a *Authority) issue(identity Name, commonName string, now time.Time) (cert, key []byte, err error) {
 	public, secret, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
-	der, err := a.sign(who, called, public, now)
+	der, err := a.sign(identity, commonName, public, now)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -172,19 +172,19 @@ func (a *Authority) issue(who Name, called string, now time.Time) (cert, key []b
 }
 
 // sign issues a certificate that binds an identity to a public key.
-func (a *Authority) sign(who Name, called string, public crypto.PublicKey, now time.Time) ([]byte, error) {
-	uris, err := who.uris()
+func (a *Authority) sign(identity Name, commonName string, public crypto.PublicKey, now time.Time) ([]byte, error) {
+	uris, err := identity.uris()
 	if err != nil {
 		return nil, err
 	}
 	uses := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-	if !who.Node.IsZero() {
+	if !identity.Node.IsZero() {
 		uses = append(uses, x509.ExtKeyUsageServerAuth)
 	}
 	c := &x509.Certificate{
 		SerialNumber: serial(),
-		Subject:      pkix.Name{CommonName: called, Organization: []string{who.Cluster}},
-		NotBefore:    now.Add(-slack),
+		Subject:      pkix.Name{CommonName: commonName, Organization: []string{identity.Cluster}},
+		NotBefore:    now.Add(-clockSkew),
 		NotAfter:     now.Add(certificateLife),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  uses,
@@ -192,7 +192,7 @@ func (a *Authority) sign(who Name, called string, public crypto.PublicKey, now t
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, a.cert, public, a.key)
 	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "creating the certificate of %v: %w", who, err)
+		return nil, foci.Errorf(foci.Internal, "creating the certificate of %v: %w", identity, err)
 	}
 	return der, nil
 }

@@ -24,7 +24,7 @@ func (c *Certificates) Issues() bool { return c.current().signer != nil }
 // Renew issues a new certificate with the same identity and rights as the
 // peer's certificate s. It fails with Denied if this process has no issuing key
 // or s is not valid, and with Busy above the rate limits.
-func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
+func (c *Certificates) Renew(s *PeerCertificate, q *wire.Renew) (*wire.Renewed, error) {
 	l := c.current()
 	if s == nil || l.signer == nil {
 		return nil, &foci.Error{
@@ -39,13 +39,13 @@ func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 	if err != nil || !goodPublicKey(public) {
 		return nil, foci.Errorf(foci.Invalid, "want an Ed25519 or ECDSA public key in PKIX format")
 	}
-	who := s.Name()
-	if err := c.renewals.admit(who.Principal(), c.now()); err != nil {
+	identity := s.Name()
+	if err := c.renewals.admit(identity.Principal(), c.now()); err != nil {
 		return nil, err
 	}
-	who.Cluster = l.signer.cluster
+	identity.Cluster = l.signer.cluster
 	a := new(wire.Renewed)
-	if a.Certificate, err = l.signer.sign(who, string(who.Principal()), public, c.now()); err != nil {
+	if a.Certificate, err = l.signer.sign(identity, string(identity.Principal()), public, c.now()); err != nil {
 		return nil, err
 	}
 	for _, ca := range l.authorities {
@@ -54,8 +54,8 @@ func (c *Certificates) Renew(s *Shown, q *wire.Renew) (*wire.Renewed, error) {
 	return a, nil
 }
 
-// renewals rate-limits the certificates that are signed for other processes.
-type renewals struct {
+// renewalLimiter rate-limits the certificates that are signed for other processes.
+type renewalLimiter struct {
 	mu     sync.Mutex
 	last   map[rights.Principal]time.Time
 	tokens float64
@@ -63,7 +63,7 @@ type renewals struct {
 }
 
 // admit fails with Busy if a renewal for the principal would exceed a rate limit.
-func (r *renewals) admit(who rights.Principal, now time.Time) error {
+func (r *renewalLimiter) admit(identity rights.Principal, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.last == nil {
@@ -71,10 +71,10 @@ func (r *renewals) admit(who rights.Principal, now time.Time) error {
 	}
 	r.tokens = min(renewalsPerSecond, r.tokens+now.Sub(r.filled).Seconds()*renewalsPerSecond)
 	r.filled = now
-	last, known := r.last[who]
+	last, known := r.last[identity]
 	switch {
 	case known && now.Sub(last).Abs() < renewalPause:
-		return &foci.Error{Kind: foci.Busy, Msg: "the certificate of " + string(who) + " was renewed a moment ago", RetryAfter: renewalPause - now.Sub(last).Abs()}
+		return &foci.Error{Kind: foci.Busy, Msg: "the certificate of " + string(identity) + " was renewed a moment ago", RetryAfter: renewalPause - now.Sub(last).Abs()}
 	case r.tokens < 1:
 		return &foci.Error{Kind: foci.Busy, Msg: "this node is renewing too many certificates", RetryAfter: time.Second}
 	}
@@ -85,6 +85,6 @@ func (r *renewals) admit(who rights.Principal, now time.Time) error {
 		}
 	}
 	r.tokens--
-	r.last[who] = now
+	r.last[identity] = now
 	return nil
 }

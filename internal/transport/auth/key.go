@@ -62,7 +62,7 @@ func KeysText(keys ...Key) []byte {
 	text := "# Foci cluster key: a process that has it is a member. Copy it to every node, mode 0600, and to nothing else.\n" +
 		"# During a rotation there are two keys: the first signs, and both are trusted.\n"
 	for _, k := range keys {
-		text += seal(keyPrefix, k[:]) + "\n"
+		text += encodeKey(keyPrefix, k[:]) + "\n"
 	}
 	return []byte(text)
 }
@@ -92,7 +92,7 @@ func ParseKeys(text []byte) ([]Key, error) {
 		case !is:
 			return nil, noKey()
 		}
-		k, err := unseal(keyPrefix, rest)
+		k, err := decodeKey(keyPrefix, rest)
 		if err != nil {
 			return nil, err
 		}
@@ -133,18 +133,18 @@ func secretLines(text []byte) (found []string, err error) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// seal encodes a secret as text that starts with prefix and includes a checksum of the prefix and the
+// encodeKey encodes a secret as text that starts with prefix and includes a checksum of the prefix and the
 // secret.
-func seal(prefix string, secret []byte) string {
+func encodeKey(prefix string, secret []byte) string {
 	b := append([]byte(nil), secret...)
 	sum := crc32.Update(crc32.Checksum([]byte(prefix), castagnoli), castagnoli, secret)
 	b = append(b, byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24))
 	return prefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
-func unseal(prefix, sealed string) ([KeySize]byte, error) {
+func decodeKey(prefix, sealed string) ([KeySize]byte, error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(sealed)
-	if err != nil || len(b) != KeySize+4 || seal(prefix, b[:KeySize]) != prefix+sealed {
+	if err != nil || len(b) != KeySize+4 || encodeKey(prefix, b[:KeySize]) != prefix+sealed {
 		return [KeySize]byte{}, foci.Errorf(foci.Invalid, "the key is damaged: it is incomplete, or its checksum does not match; copy the file again")
 	}
 	return [KeySize]byte(b), nil

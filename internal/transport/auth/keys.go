@@ -16,10 +16,10 @@ type Keys struct {
 	read  func() ([]Key, error) // nil if the keys are fixed
 	stamp func() string
 
-	mu     sync.Mutex
-	list   []Key
-	looked time.Time
-	seen   string // modification time, size and mode of the loaded file; see stamps
+	mu          sync.Mutex
+	list        []Key
+	checkedAt   time.Time
+	loadedStamp string // modification time, size and mode of the loaded file; see stamps
 	lastError
 }
 
@@ -31,7 +31,7 @@ func LoadKeys(fs files.FS, path string, log *slog.Logger) (*Keys, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	k := &Keys{log: log, stamp: func() string { return stamps(fs, path) }, looked: time.Now()}
+	k := &Keys{log: log, stamp: func() string { return stamps(fs, path) }, checkedAt: time.Now()}
 	k.read = func() ([]Key, error) {
 		text, err := readFile(fs, path, maxText, true)
 		if err != nil {
@@ -39,11 +39,11 @@ func LoadKeys(fs files.FS, path string, log *slog.Logger) (*Keys, error) {
 		}
 		keys, err := ParseKeys(text)
 		if err != nil {
-			err = at(path, err)
+			err = withPath(path, err)
 		}
 		return keys, err
 	}
-	k.seen = k.stamp()
+	k.loadedStamp = k.stamp()
 	var err error
 	k.list, err = k.read()
 	return k, err
@@ -61,12 +61,12 @@ func (k *Keys) Derive(label string, now time.Time) (out [][KeySize]byte) {
 func (k *Keys) All(now time.Time) []Key {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.read == nil || now.Sub(k.looked) < reloadEvery {
+	if k.read == nil || now.Sub(k.checkedAt) < reloadEvery {
 		return k.list
 	}
-	k.looked = now
+	k.checkedAt = now
 	stamp := k.stamp()
-	if stamp == k.seen {
+	if stamp == k.loadedStamp {
 		return k.list
 	}
 	list, err := k.read()
@@ -74,7 +74,7 @@ func (k *Keys) All(now time.Time) []Key {
 		k.log.Error("the new cluster keys cannot be used; the old ones stay in use", "err", err)
 	}
 	if err == nil {
-		k.seen = stamp // only on success, to keep retrying: a fix such as chown leaves the stamp unchanged
+		k.loadedStamp = stamp // only on success, to keep retrying: a fix such as chown leaves the stamp unchanged
 	}
 	if err != nil {
 		return k.list

@@ -34,7 +34,7 @@ func LoadAuthority(fsys files.FS, cert, key string) (*Authority, error) {
 	}
 	a, err := ParseAuthority(certText, keyText)
 	if err != nil {
-		return nil, at(key, err)
+		return nil, withPath(key, err)
 	}
 	return a, nil
 }
@@ -50,7 +50,7 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 	case bytes.Contains(text, []byte("-----BEGIN ")):
 		c, err := newCertificates(log, time.Now, &bundleSource{fsys, path})
 		if err != nil {
-			return nil, at(path, err)
+			return nil, withPath(path, err)
 		}
 		return WithCertificates(c, nil), nil
 	case bytes.Contains(text, []byte(oldClientPrefix)):
@@ -59,7 +59,7 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 			Fix: "create a new credential with foci credential NAME --key cluster.key",
 		}
 	case !bytes.Contains(text, []byte(keyPrefix)):
-		return nil, at(path, foci.Errorf(foci.Invalid, "this is not a client credential: it contains neither PEM certificates nor a cluster key"))
+		return nil, withPath(path, foci.Errorf(foci.Invalid, "this is not a client credential: it contains neither PEM certificates nor a cluster key"))
 	}
 	k, err := LoadKeys(fsys, path, log)
 	if err != nil {
@@ -90,7 +90,7 @@ func readFile(fsys files.FS, path string, limit int64, secret bool) ([]byte, err
 	}
 	text, err := files.ReadText(f, limit)
 	if foci.KindOf(err) == foci.Invalid {
-		return nil, at(path, err)
+		return nil, withPath(path, err)
 	}
 	if err != nil {
 		return nil, unreadable(path, err)
@@ -123,8 +123,8 @@ func withoutPath(err error) error {
 	return err
 }
 
-// at adds the file's path to an error about its content.
-func at(path string, err error) error {
+// withPath adds the file's path to an error about its content.
+func withPath(path string, err error) error {
 	var e *foci.Error
 	if errors.As(err, &e) && e.Where != "" {
 		return err

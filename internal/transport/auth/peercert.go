@@ -4,9 +4,9 @@ import (
 	"crypto/x509"
 )
 
-// Shown is the certificate that a peer presented. It is kept for revalidation
+// PeerCertificate is the certificate that a peer presented. It is kept for revalidation
 // while the channel is open. A nil *Shown means no certificate.
-type Shown struct {
+type PeerCertificate struct {
 	name        Name
 	chain       []*x509.Certificate
 	use         x509.ExtKeyUsage
@@ -14,7 +14,7 @@ type Shown struct {
 }
 
 // Name returns the identity in the certificate, or the zero Name if there is no certificate.
-func (s *Shown) Name() Name {
+func (s *PeerCertificate) Name() Name {
 	if s == nil {
 		return Name{}
 	}
@@ -24,12 +24,12 @@ func (s *Shown) Name() Name {
 // Validate returns Denied if a previously accepted certificate has become invalid.
 // It verifies signatures only if the authorities or the deny list may have
 // changed.
-func (c *Certificates) Validate(s *Shown) error {
+func (c *Certificates) Validate(s *PeerCertificate) error {
 	c.current()                 // reload changed files
 	changes := c.changes.Load() // load first, so that a concurrent change causes another validation
 	l, now := c.cur.Load(), c.now()
 	if s.validatedAt == changes {
-		if pastSlack(s.chain[0], now) {
+		if isExpired(s.chain[0], now) {
 			return expired(s.chain[0])
 		}
 		return nil

@@ -16,8 +16,8 @@ import (
 // reloadEvery is the minimum interval between checks of the files for changes.
 const reloadEvery = time.Second
 
-// soon is the remaining lifetime below which loading a certificate logs a warning.
-const soon = certificateLife / 6
+// expiryWarning is the remaining lifetime below which loading a certificate logs a warning.
+const expiryWarning = certificateLife / 6
 
 // Certificates holds this process's TLS certificate and the trusted
 // authorities. They are reloaded when their source changes. If the new certificates are invalid,
@@ -26,21 +26,21 @@ type Certificates struct {
 	now    func() time.Time
 	log    *slog.Logger
 	source source
-	cur    atomic.Pointer[loaded]
+	cur    atomic.Pointer[certSet]
 	// changes counts the updates that could invalidate an accepted certificate.
 	changes atomic.Uint64
 
-	denied    atomic.Pointer[denied] // the active deny list; nil if nothing is denied
-	denyError atomic.Value           // the string that DenyError returns
+	denied    atomic.Pointer[denyList] // the active deny list; nil if nothing is denied
+	denyError atomic.Value             // the string that DenyError returns
 
-	heard    atomic.Uint64 // the latest authority digest received from a node; 0 if none
-	renewals renewals
+	nodeDigest atomic.Uint64 // the latest authority digest received from a node; 0 if none
+	renewals   renewalLimiter
 
-	mu        sync.Mutex
-	looked    time.Time
-	seen      string    // result of source.stamp for the certificates in use
-	lastError           // the last reload error
-	denyFile  *denyFile // nil if there is no deny file
+	mu          sync.Mutex
+	checkedAt   time.Time
+	loadedStamp string    // result of source.stamp for the certificates in use
+	lastError             // the last reload error
+	denyFile    *denyFile // nil if there is no deny file
 }
 
 // LoadCertificates loads certificates from the files in f and watches the files for changes.
@@ -56,7 +56,7 @@ func newCertificates(log *slog.Logger, now func() time.Time, from source) (*Cert
 		log = slog.New(slog.DiscardHandler)
 	}
 	c := &Certificates{now: now, log: log, source: from}
-	c.seen, c.looked = from.stamp(now()), now()
+	c.loadedStamp, c.checkedAt = from.stamp(now()), now()
 	l, err := c.load()
 	if err != nil {
 		return nil, err
@@ -65,30 +65,30 @@ func newCertificates(log *slog.Logger, now func() time.Time, from source) (*Cert
 	return c, nil
 }
 
-func (c *Certificates) load() (*loaded, error) {
+func (c *Certificates) load() (*certSet, error) {
 	l, err := c.source.read(c.now())
 	if err != nil {
 		return nil, err
 	}
-	if left := l.own.Leaf.NotAfter.Sub(c.now()); left < soon {
+	if left := l.own.Leaf.NotAfter.Sub(c.now()); left < expiryWarning {
 		c.log.Warn("this process's certificate expires soon or has expired, and must be replaced", "name", l.name, "ends", l.own.Leaf.NotAfter)
 	}
 	return l, nil
 }
 
 // adopt makes l the current set of certificates.
-func (c *Certificates) adopt(l *loaded) {
+func (c *Certificates) adopt(l *certSet) {
 	c.configure(l)
 	c.cur.Store(l)
 	c.changes.Add(1)
 }
 
 // current returns the current certificates, after reloading them if their source has changed.
-func (c *Certificates) current() *loaded {
+func (c *Certificates) current() *certSet {
 	if c.mu.TryLock() { // one goroutine reloads, so the others need not wait for the disk
 		defer c.mu.Unlock()
-		if now := c.now(); now.Sub(c.looked) >= reloadEvery {
-			c.looked = now
+		if now := c.now(); now.Sub(c.checkedAt) >= reloadEvery {
+			c.checkedAt = now
 			c.reload(now)
 			c.reloadDenied()
 		}
@@ -100,7 +100,7 @@ func (c *Certificates) current() *loaded {
 func (c *Certificates) reload(now time.Time) {
 	old := c.cur.Load()
 	stamp := c.source.stamp(now)
-	if stamp == c.seen && !c.source.remake(old.own.Leaf, now) {
+	if stamp == c.loadedStamp && !c.source.needsReissue(old.own.Leaf, now) {
 		return
 	}
 	l, err := c.load()
@@ -113,7 +113,7 @@ func (c *Certificates) reload(now time.Time) {
 	if err != nil {
 		return // retry later: a fix such as chown may leave the stamp unchanged
 	}
-	c.seen = stamp
+	c.loadedStamp = stamp
 	c.adopt(l)
 	c.log.Info("certificates reloaded", "name", l.name, "ends", l.own.Leaf.NotAfter)
 }
@@ -141,8 +141,8 @@ func (c *Certificates) Ends() time.Time { return c.cur.Load().own.Leaf.NotAfter 
 // Conn is a connection with TLS to a peer that has a certificate.
 type Conn struct {
 	*tls.Conn
-	of  *Certificates
-	use x509.ExtKeyUsage
+	certs *Certificates
+	use   x509.ExtKeyUsage
 }
 
 // Dial returns the client side of TLS on conn. Its handshake fails unless the server presents a node's
@@ -160,11 +160,11 @@ func (c *Certificates) Accept(conn net.Conn) Conn {
 // Peer validates and returns the peer's certificate after the handshake. It
 // uses the current authorities and deny list, which may have changed since the
 // handshake began, and fails with Denied.
-func (c Conn) Peer() (*Shown, error) {
+func (c Conn) Peer() (*PeerCertificate, error) {
 	// Load the counter first, so that a concurrent change causes a revalidation.
-	s := &Shown{chain: c.ConnectionState().PeerCertificates, use: c.use, validatedAt: c.of.changes.Load()}
-	l := c.of.current()
+	s := &PeerCertificate{chain: c.ConnectionState().PeerCertificates, use: c.use, validatedAt: c.certs.changes.Load()}
+	l := c.certs.current()
 	var err error
-	s.name, err = c.of.check(l, s.chain, c.use, c.of.now())
+	s.name, err = c.certs.check(l, s.chain, c.use, c.certs.now())
 	return s, err
 }

@@ -17,7 +17,7 @@ func (c *Certificates) Digest() []byte {
 	return binary.LittleEndian.AppendUint64(nil, c.current().digest())
 }
 
-func (l *loaded) digest() uint64 {
+func (l *certSet) digest() uint64 {
 	h := sha256.New()
 	for _, a := range l.authorities {
 		h.Write(a.Raw) // never fails
@@ -25,10 +25,10 @@ func (l *loaded) digest() uint64 {
 	return binary.LittleEndian.Uint64(h.Sum(nil)) | 1 // never 0, which means no digest
 }
 
-// Heard records the digest of trusted authorities that a node sent in its welcome.
-func (c *Certificates) Heard(digest []byte) {
+// ObserveDigest records the digest of trusted authorities that a node sent in its welcome.
+func (c *Certificates) ObserveDigest(digest []byte) {
 	if len(digest) == 8 {
-		c.heard.Store(binary.LittleEndian.Uint64(digest))
+		c.nodeDigest.Store(binary.LittleEndian.Uint64(digest))
 	}
 }
 
@@ -36,12 +36,12 @@ func (c *Certificates) Heard(digest []byte) {
 // That is the case after two thirds of the certificate's lifetime, or when a
 // client's trusted authorities differ from the nodes'.
 func (c *Certificates) Due() bool {
-	from, is := c.source.(renewed)
+	from, is := c.source.(renewableSource)
 	if !is {
 		return false // a holder of the cluster key signs its own new certificate
 	}
-	l, heard := c.current(), c.heard.Load()
-	return renewable(l.own.Leaf, c.now()) || from.follows() && heard != 0 && heard != l.digest()
+	l, heard := c.current(), c.nodeDigest.Load()
+	return renewalDue(l.own.Leaf, c.now()) || from.updatesAuthorities() && heard != 0 && heard != l.digest()
 }
 
 // Renewal is a request for a certificate.
@@ -52,12 +52,12 @@ type Renewal struct {
 
 // NewRenewal prepares a request for a certificate.
 func (c *Certificates) NewRenewal() (*Renewal, error) {
-	from, is := c.source.(renewed)
+	from, is := c.source.(renewableSource)
 	own, signs := c.current().own.PrivateKey.(crypto.Signer)
 	if !is || !signs {
 		return nil, foci.Errorf(foci.Internal, "this certificate cannot be renewed through a node")
 	}
-	key, err := from.draw(own)
+	key, err := from.nextKey(own)
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
@@ -73,17 +73,17 @@ func (c *Certificates) NewRenewal() (*Renewal, error) {
 // or is not signed by an authority that is already trusted, because only a trusted authority may
 // introduce new authorities.
 func (c *Certificates) Adopt(r *Renewal, a *wire.Renewed) error {
-	l, err := c.answered(r, a)
+	l, err := c.parseRenewal(r, a)
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.adopt(l)
-	if err := c.source.(renewed).store(l); err != nil {
+	if err := c.source.(renewableSource).store(l); err != nil {
 		c.log.Warn("the renewed certificate cannot be stored; it is used until this process ends", "name", l.name, "err", err)
 	}
-	c.seen = c.source.stamp(c.now())
+	c.loadedStamp = c.source.stamp(c.now())
 	c.log.Info("certificate renewed", "name", l.name, "ends", l.own.Leaf.NotAfter)
 	return nil
 }
@@ -98,8 +98,8 @@ func (c *Certificates) RenewOwn(r *Renewal) error {
 	return c.Adopt(r, &wire.Renewed{Certificate: der})
 }
 
-// answered validates a renewal response and returns the new certificate and authorities in it.
-func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
+// parseRenewal validates a renewal response and returns the new certificate and authorities in it.
+func (c *Certificates) parseRenewal(r *Renewal, a *wire.Renewed) (*certSet, error) {
 	old := c.cur.Load()
 	leaf, err := x509.ParseCertificate(a.Certificate)
 	if err != nil {
@@ -109,7 +109,7 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 		return nil, foci.Errorf(foci.Denied, "the renewed certificate does not match this process's private key")
 	}
 	authorities := old.authorities
-	if c.source.(renewed).follows() {
+	if c.source.(renewableSource).updatesAuthorities() {
 		authorities = nil
 		for _, der := range a.Authorities {
 			ca, err := x509.ParseCertificate(der)
@@ -119,7 +119,7 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 			authorities = append(authorities, ca)
 		}
 	}
-	l, err := newLoaded(tls.Certificate{Certificate: [][]byte{a.Certificate}, PrivateKey: r.key, Leaf: leaf}, authorities)
+	l, err := newCertSet(tls.Certificate{Certificate: [][]byte{a.Certificate}, PrivateKey: r.key, Leaf: leaf}, authorities)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 	if !l.name.Equal(old.name) {
 		return nil, foci.Errorf(foci.Denied, "the renewed certificate is for %v with rights %q, but the current one is for %v with rights %q", l.name, l.name.Rights, old.name, old.name.Rights)
 	}
-	for _, by := range []*loaded{old, l} {
+	for _, by := range []*certSet{old, l} {
 		if _, err := c.check(by, []*x509.Certificate{leaf}, x509.ExtKeyUsageClientAuth, c.now()); err != nil {
 			return nil, foci.Errorf(foci.Denied, "the renewed certificate: %w", err)
 		}
@@ -137,7 +137,7 @@ func (c *Certificates) answered(r *Renewal, a *wire.Renewed) (*loaded, error) {
 
 // Valid fails with Denied if the peer's certificate has become invalid. Unlike
 // [Certificates.Validate], it always verifies the signatures and does not modify s.
-func (c *Certificates) Valid(s *Shown) error {
+func (c *Certificates) Valid(s *PeerCertificate) error {
 	_, err := c.check(c.current(), s.chain, s.use, c.now())
 	return err
 }

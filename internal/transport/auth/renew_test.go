@@ -36,9 +36,9 @@ func loadClient(t *testing.T, path string) *Certificates {
 }
 
 // shownBy is what a process shows to a node.
-func shownBy(c *Certificates) *Shown {
+func shownBy(c *Certificates) *PeerCertificate {
 	l := c.current()
-	return &Shown{name: l.name, chain: []*x509.Certificate{l.own.Leaf}, use: x509.ExtKeyUsageClientAuth}
+	return &PeerCertificate{name: l.name, chain: []*x509.Certificate{l.own.Leaf}, use: x509.ExtKeyUsageClientAuth}
 }
 
 // TestRenewedIsTheSame: a renewed certificate is of the same client with the same
@@ -157,7 +157,7 @@ func TestDeniedIsNotRenewed(t *testing.T) {
 
 // TestRenewalsAreBounded for each principal and for the process.
 func TestRenewalsAreBounded(t *testing.T) {
-	var r renewals
+	var r renewalLimiter
 	now := time.Now()
 	served := 0
 	for i := range 100 {
@@ -200,7 +200,7 @@ func TestClientFollowsRotation(t *testing.T) {
 		if dialled, accepted := meet(t, c, node); dialled != nil || accepted != nil {
 			t.Fatalf("%d keys: %v; %v", len(keys), dialled, accepted)
 		}
-		c.Heard(node.Digest())
+		c.ObserveDigest(node.Digest())
 		if len(keys) == 1 && keys[0] == old {
 			if c.Due() {
 				t.Error("due without a change")

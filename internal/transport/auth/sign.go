@@ -55,14 +55,14 @@ func (c *Certificates) VerifyMember(certDER, msg, sig []byte, now time.Time) (fo
 	if name.Node.IsZero() {
 		return foci.NodeID{}, notForMembers("client " + name.Client)
 	}
-	if !signed(cert.PublicKey, append([]byte(signedPrefix), msg...), sig) {
+	if !validSignature(cert.PublicKey, append([]byte(signedPrefix), msg...), sig) {
 		return foci.NodeID{}, foci.Errorf(foci.Denied, "the signature was not made by node %v", name.Node)
 	}
 	return name.Node, nil
 }
 
-// signed reports whether sig is key's signature of msg.
-func signed(key crypto.PublicKey, msg, sig []byte) bool {
+// validSignature reports whether sig is key's signature of msg.
+func validSignature(key crypto.PublicKey, msg, sig []byte) bool {
 	switch k := key.(type) {
 	case ed25519.PublicKey:
 		return ed25519.Verify(k, msg, sig)

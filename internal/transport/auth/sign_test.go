@@ -90,7 +90,7 @@ func TestSignedByAMember(t *testing.T) {
 			"no signature":       second(tc.judge.VerifyMember(cert, []byte("msg"), nil, now)),
 			"another authority":  second(foreign.VerifyMember(cert, []byte("msg"), sig, now)),
 			"a client's":         second(tc.judge.VerifyMember(clientCert, []byte("msg"), clientSig, now)),
-			"expired":            second(tc.judge.VerifyMember(cert, []byte("msg"), sig, now.Add(certificateLife+slack+time.Hour))),
+			"expired":            second(tc.judge.VerifyMember(cert, []byte("msg"), sig, now.Add(certificateLife+clockSkew+time.Hour))),
 			"no certificate":     second(tc.judge.VerifyMember(nil, []byte("msg"), sig, now)),
 			"a long certificate": second(tc.judge.VerifyMember(make([]byte, wire.MaxCertificate+1), []byte("msg"), sig, now)),
 			"half a certificate": second(tc.judge.VerifyMember(cert[:len(cert)-1], []byte("msg"), sig, now)),
@@ -99,7 +99,7 @@ func TestSignedByAMember(t *testing.T) {
 				t.Errorf("%s, %s: %v", name, what, err)
 			}
 		}
-		if _, err := tc.judge.VerifyMember(cert, []byte("msg"), sig, now.Add(certificateLife+slack-time.Hour)); err != nil {
+		if _, err := tc.judge.VerifyMember(cert, []byte("msg"), sig, now.Add(certificateLife+clockSkew-time.Hour)); err != nil {
 			t.Errorf("%s: within the slack: %v", name, err)
 		}
 	}

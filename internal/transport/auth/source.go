@@ -17,24 +17,24 @@ import (
 // source is where certificates come from.
 type source interface {
 	// read loads the certificates that are valid at the given time.
-	read(now time.Time) (*loaded, error)
+	read(now time.Time) (*certSet, error)
 	// stamp returns a string that changes whenever the source changes.
 	stamp(now time.Time) string
-	// remake reports whether the certificate must be reissued even though the
+	// needsReissue reports whether the certificate must be reissued even though the
 	// source is unchanged.
-	remake(own *x509.Certificate, now time.Time) bool
+	needsReissue(own *x509.Certificate, now time.Time) bool
 }
 
-// renewed is a source whose certificates are renewed by a node that can sign them, and are then
+// renewableSource is a source whose certificates are renewed by a node that can sign them, and are then
 // written back.
-type renewed interface {
+type renewableSource interface {
 	source
-	// draw returns the private key for a renewed certificate, given the current private key.
-	draw(own crypto.Signer) (crypto.Signer, error)
-	// follows reports whether a renewal also replaces the trusted authorities.
-	follows() bool
+	// nextKey returns the private key for a renewed certificate, given the current private key.
+	nextKey(own crypto.Signer) (crypto.Signer, error)
+	// updatesAuthorities reports whether a renewal also replaces the trusted authorities.
+	updatesAuthorities() bool
 	// store writes renewed certificates back to the source.
-	store(l *loaded) error
+	store(l *certSet) error
 }
 
 // Files holds the paths of the PEM files for TLS.
@@ -55,7 +55,7 @@ type fileSource struct {
 	files Files
 }
 
-func (s *fileSource) read(time.Time) (*loaded, error) {
+func (s *fileSource) read(time.Time) (*certSet, error) {
 	cert, err := readFile(s.fs, s.files.Cert, maxPEM, false)
 	if err != nil {
 		return nil, err
@@ -80,17 +80,17 @@ func (s *fileSource) stamp(time.Time) string {
 	return stamps(s.fs, s.files.Cert, s.files.Key, s.files.CA, s.files.IssuingKey)
 }
 
-// draw reuses the private key, because the key and certificate files cannot be
+// nextKey reuses the private key, because the key and certificate files cannot be
 // replaced atomically together.
-func (s *fileSource) draw(own crypto.Signer) (crypto.Signer, error) { return own, nil }
+func (s *fileSource) nextKey(own crypto.Signer) (crypto.Signer, error) { return own, nil }
 
-func (s *fileSource) follows() bool { return false }
+func (s *fileSource) updatesAuthorities() bool { return false }
 
-func (s *fileSource) store(l *loaded) error {
+func (s *fileSource) store(l *certSet) error {
 	return s.fs.WriteFile(s.files.Cert, certPEM(l.own.Certificate...))
 }
 
-func (s *fileSource) remake(*x509.Certificate, time.Time) bool { return false }
+func (s *fileSource) needsReissue(*x509.Certificate, time.Time) bool { return false }
 
 // bundleSource is a client's credential file.
 type bundleSource struct {
@@ -98,30 +98,30 @@ type bundleSource struct {
 	path string
 }
 
-func (s *bundleSource) read(time.Time) (*loaded, error) {
+func (s *bundleSource) read(time.Time) (*certSet, error) {
 	text, err := readFile(s.fs, s.path, maxPEM, true)
 	if err != nil {
 		return nil, err
 	}
 	cert, key, ca, err := splitBundle(text)
 	if err != nil {
-		return nil, at(s.path, err)
+		return nil, withPath(s.path, err)
 	}
 	return parse(cert, key, ca)
 }
 
 func (s *bundleSource) stamp(time.Time) string { return stamps(s.fs, s.path) }
 
-func (s *bundleSource) remake(*x509.Certificate, time.Time) bool { return false }
+func (s *bundleSource) needsReissue(*x509.Certificate, time.Time) bool { return false }
 
-func (s *bundleSource) draw(crypto.Signer) (crypto.Signer, error) {
+func (s *bundleSource) nextKey(crypto.Signer) (crypto.Signer, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	return key, err
 }
 
-func (s *bundleSource) follows() bool { return true }
+func (s *bundleSource) updatesAuthorities() bool { return true }
 
-func (s *bundleSource) store(l *loaded) error {
+func (s *bundleSource) store(l *certSet) error {
 	key, err := keyPEM(l.own.PrivateKey.(crypto.Signer))
 	if err != nil {
 		return err
@@ -137,12 +137,12 @@ func (s *bundleSource) store(l *loaded) error {
 // own certificate with the first key, and trusts certificates from any of the
 // keys.
 type keySource struct {
-	keys *Keys
-	who  Name
-	leaf ed25519.PrivateKey // generated at startup; never stored
+	keys     *Keys
+	identity Name
+	leaf     ed25519.PrivateKey // generated at startup; never stored
 }
 
-func (s *keySource) read(now time.Time) (*loaded, error) {
+func (s *keySource) read(now time.Time) (*certSet, error) {
 	var authorities []*x509.Certificate
 	var own []byte
 	var signer *Authority
@@ -156,7 +156,7 @@ func (s *keySource) read(now time.Time) (*loaded, error) {
 			continue
 		}
 		signer = a
-		if own, err = a.sign(s.who, string(s.who.Principal()), s.leaf.Public(), now); err != nil {
+		if own, err = a.sign(s.identity, string(s.identity.Principal()), s.leaf.Public(), now); err != nil {
 			return nil, err
 		}
 	}
@@ -164,7 +164,7 @@ func (s *keySource) read(now time.Time) (*loaded, error) {
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "the certificate of this process: %w", err)
 	}
-	l, err := newLoaded(tls.Certificate{Certificate: [][]byte{own}, PrivateKey: s.leaf, Leaf: leaf}, authorities)
+	l, err := newCertSet(tls.Certificate{Certificate: [][]byte{own}, PrivateKey: s.leaf, Leaf: leaf}, authorities)
 	if err != nil {
 		return nil, err
 	}
@@ -183,10 +183,12 @@ func (s *keySource) stamp(now time.Time) string {
 	return string(b)
 }
 
-func (s *keySource) remake(own *x509.Certificate, now time.Time) bool { return renewable(own, now) }
+func (s *keySource) needsReissue(own *x509.Certificate, now time.Time) bool {
+	return renewalDue(own, now)
+}
 
-// renewable reports whether two thirds of a certificate's lifetime have passed.
-func renewable(own *x509.Certificate, now time.Time) bool {
-	begun := own.NotBefore.Add(slack)
+// renewalDue reports whether two thirds of a certificate's lifetime have passed.
+func renewalDue(own *x509.Certificate, now time.Time) bool {
+	begun := own.NotBefore.Add(clockSkew)
 	return now.Sub(begun) >= own.NotAfter.Sub(begun)*2/3
 }

@@ -38,13 +38,13 @@ type Config struct {
 	Logger *slog.Logger // nil = silent
 }
 
-// early is the schedule of the first announcements. There are several because
+// initialSchedule is the schedule of the first announcements. There are several because
 // packets can be lost.
-var early = []time.Duration{0, 100 * time.Millisecond, 300 * time.Millisecond, time.Second}
+var initialSchedule = []time.Duration{0, 100 * time.Millisecond, 300 * time.Millisecond, time.Second}
 
 const (
-	whileAlone = 10 * time.Second
-	otherwise  = time.Minute
+	intervalAlone  = 10 * time.Second
+	intervalLinked = time.Minute
 )
 
 // Beacon announces a node by multicast and listens for other nodes.
@@ -121,12 +121,12 @@ func (b *Beacon) announce() {
 	for n := 0; ; n++ {
 		var wait time.Duration
 		switch {
-		case n < len(early):
-			wait = time.Until(began.Add(early[n]))
+		case n < len(initialSchedule):
+			wait = time.Until(began.Add(initialSchedule[n]))
 		case b.cfg.Host.Alone():
-			wait = whileAlone/2 + rand.N(whileAlone)
+			wait = intervalAlone/2 + rand.N(intervalAlone)
 		default:
-			wait = otherwise/2 + rand.N(otherwise)
+			wait = intervalLinked/2 + rand.N(intervalLinked)
 		}
 		select {
 		case <-b.ctx.Done():
@@ -161,7 +161,7 @@ func (b *Beacon) receive() {
 			continue
 		}
 		b.mu.Lock()
-		r := b.guard.take(buf[:n], from, time.Now())
+		r := b.guard.validate(buf[:n], from, time.Now())
 		b.mu.Unlock()
 		if r != nil {
 			b.cfg.Host.Hint(*r)

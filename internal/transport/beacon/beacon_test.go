@@ -67,7 +67,7 @@ func TestWhichPacketsCount(t *testing.T) {
 		{"one of the future", packet(1, wire.Beacon{Time: now.Add(window + 1).UnixNano(), Nonce: 8, Cluster: "c", Route: entry(4)}), false, &g.count.Untimely},
 	} {
 		before := *c.count
-		if r := g.take(c.p, host, now); (r != nil) != c.taken || *c.count != before+1 {
+		if r := g.validate(c.p, host, now); (r != nil) != c.taken || *c.count != before+1 {
 			t.Errorf("%d, %s: taken %v, counted %+v", i, c.what, r != nil, g.count)
 		}
 	}
@@ -78,7 +78,7 @@ func TestAnyKeyCounts(t *testing.T) {
 	g := newGuard()
 	g.cfg.Keys = keysOf(1, 2)
 	for key, taken := range map[byte]bool{1: true, 2: true, 3: false} {
-		if r := g.take(packet(key, wire.Beacon{Time: now.UnixNano(), Cluster: "c", Route: entry(key)}), host, now); (r != nil) != taken {
+		if r := g.validate(packet(key, wire.Beacon{Time: now.UnixNano(), Cluster: "c", Route: entry(key)}), host, now); (r != nil) != taken {
 			t.Errorf("key %d: taken %v", key, r != nil)
 		}
 	}
@@ -90,7 +90,7 @@ func TestBeaconsAreBounded(t *testing.T) {
 	send := func(from netip.Addr, node int, at time.Time) bool {
 		r := entry(1)
 		r.Node = foci.NodeID{1, byte(node), byte(node >> 8)}
-		return g.take(packet(1, wire.Beacon{Time: at.UnixNano(), Cluster: "c", Route: r}), from, at) != nil
+		return g.validate(packet(1, wire.Beacon{Time: at.UnixNano(), Cluster: "c", Route: r}), from, at) != nil
 	}
 	for n := range 10 * perSecond {
 		send(host, n, now)
@@ -118,10 +118,10 @@ func TestJunkDropsNoBeacon(t *testing.T) {
 	junk := packet(2, wire.Beacon{Time: now.UnixNano(), Cluster: "c", Route: entry(3)})
 	old := packet(1, wire.Beacon{Time: now.UnixNano(), Cluster: "c", Route: entry(2)})
 	for range 1000 {
-		g.take(junk, host, now)
-		g.take(old, host, now)
+		g.validate(junk, host, now)
+		g.validate(old, host, now)
 	}
-	if g.take(packet(1, wire.Beacon{Time: now.UnixNano(), Cluster: "c", Route: entry(1)}), host, now) == nil {
+	if g.validate(packet(1, wire.Beacon{Time: now.UnixNano(), Cluster: "c", Route: entry(1)}), host, now) == nil {
 		t.Errorf("a member was not heard: %+v", g.count)
 	}
 }
@@ -129,9 +129,9 @@ func TestJunkDropsNoBeacon(t *testing.T) {
 // BenchmarkJunk is what one of the longest packets costs that is made without the key.
 func BenchmarkJunk(b *testing.B) {
 	g := newGuard()
-	junk := append([]byte(mark), make([]byte, wire.MaxBeacon-len(mark))...)
+	junk := append([]byte(magic), make([]byte, wire.MaxBeacon-len(magic))...)
 	for b.Loop() {
-		g.take(junk, host, now)
+		g.validate(junk, host, now)
 	}
 }
 
@@ -193,12 +193,12 @@ func TestTwoNodesHearEachOther(t *testing.T) {
 
 func FuzzOpen(f *testing.F) {
 	f.Add(packet(1, wire.Beacon{Time: 1, Nonce: 2, Cluster: "c", Route: entry(1)})[:40], true)
-	f.Add([]byte(mark), false)
+	f.Add([]byte(magic), false)
 	f.Fuzz(func(t *testing.T, p []byte, sealed bool) {
 		key := [32]byte{1}
 		if sealed { // else nothing would ever be parsed
-			p = append([]byte(mark), p...)
-			p = append(p, code(newMAC(&key), p)...)
+			p = append([]byte(magic), p...)
+			p = append(p, computeMAC(newMAC(&key), p)...)
 		}
 		b, err := open(newMAC(&key), p)
 		if err != nil {

@@ -40,13 +40,13 @@ type Counters struct {
 // replays and spoofed source addresses cannot silence a node. A junk packet
 // costs one hash of at most wire.MaxBeacon bytes per valid key.
 type guard struct {
-	cfg     *Config
-	keys    [][32]byte  // cached result of Config.Keys
-	macs    []hash.Hash // one MAC per element of keys
-	looked  time.Time
-	count   Counters
-	seen    map[foci.NodeID]last
-	sources map[netip.Addr]*bucket
+	cfg           *Config
+	keys          [][32]byte  // cached result of Config.Keys
+	macs          []hash.Hash // one MAC per element of keys
+	keysCheckedAt time.Time
+	count         Counters
+	seen          map[foci.NodeID]lastPacket
+	sources       map[netip.Addr]*bucket
 }
 
 // bucket is the token bucket of one source address.
@@ -55,8 +55,8 @@ type bucket struct {
 	filled time.Time
 }
 
-// last identifies the newest packet that was accepted from a node.
-type last struct {
+// lastPacket identifies the newest packet that was accepted from a node.
+type lastPacket struct {
 	time  int64
 	nonce uint64
 }
@@ -87,13 +87,13 @@ func (g *guard) admit(from netip.Addr, now time.Time) bool {
 	return true
 }
 
-// codes returns the MACs of the current keys. It refreshes the keys at most
+// currentMACs returns the MACs of the current keys. It refreshes the keys at most
 // once a second.
-func (g *guard) codes(now time.Time) []hash.Hash {
-	if len(g.macs) > 0 && now.Sub(g.looked).Abs() < time.Second {
+func (g *guard) currentMACs(now time.Time) []hash.Hash {
+	if len(g.macs) > 0 && now.Sub(g.keysCheckedAt).Abs() < time.Second {
 		return g.macs
 	}
-	g.looked = now
+	g.keysCheckedAt = now
 	if keys := g.cfg.Keys(); !slices.Equal(keys, g.keys) {
 		g.keys, g.macs = keys, nil
 		for i := range keys {
@@ -103,15 +103,15 @@ func (g *guard) codes(now time.Time) []hash.Hash {
 	return g.macs
 }
 
-// take validates a packet and returns its route entry, or nil if the packet is
+// validate validates a packet and returns its route entry, or nil if the packet is
 // dropped. A packet must be newer than the node's previous one.
-func (g *guard) take(p []byte, from netip.Addr, now time.Time) *wire.Route {
-	b, err := openAny(g.codes(now), p)
+func (g *guard) validate(p []byte, from netip.Addr, now time.Time) *wire.Route {
+	b, err := openAny(g.currentMACs(now), p)
 	if err != nil {
 		g.count.Strange++
 		return nil
 	}
-	at := last{b.Time, b.Nonce}
+	at := lastPacket{b.Time, b.Nonce}
 	before, known := g.seen[b.Route.Node]
 	switch {
 	case b.Cluster != g.cfg.Cluster:
@@ -134,7 +134,7 @@ func (g *guard) take(p []byte, from netip.Addr, now time.Time) *wire.Route {
 		}
 	}
 	if g.seen == nil {
-		g.seen = map[foci.NodeID]last{}
+		g.seen = map[foci.NodeID]lastPacket{}
 	}
 	g.seen[b.Route.Node] = at
 	g.count.Taken++

@@ -12,8 +12,8 @@ import (
 
 // A packet consists of a magic string, a wire.Beacon, and an HMAC over both.
 const (
-	mark     = "FOCB\x01" // the magic string, ending in the format version
-	codeSize = sha256.Size
+	magic   = "FOCB\x01" // the magic string, ending in the format version
+	macSize = sha256.Size
 )
 
 // KeyLabel is the label for deriving the beacon key from the cluster key.
@@ -21,22 +21,22 @@ const KeyLabel = "foci beacon 1"
 
 // seal encodes a beacon and its MAC as a packet of at most wire.MaxBeacon bytes.
 func seal(key *[32]byte, b *wire.Beacon) []byte {
-	b.Fit(wire.MaxBeacon - len(mark) - codeSize)
-	p := b.Append([]byte(mark))
-	return append(p, code(newMAC(key), p)...)
+	b.Fit(wire.MaxBeacon - len(magic) - macSize)
+	p := b.Append([]byte(magic))
+	return append(p, computeMAC(newMAC(key), p)...)
 }
 
 // open verifies a packet's MAC and only then decodes the packet.
 func open(mac hash.Hash, p []byte) (*wire.Beacon, error) {
-	if len(p) < len(mark)+codeSize || len(p) > wire.MaxBeacon || string(p[:len(mark)]) != mark {
+	if len(p) < len(magic)+macSize || len(p) > wire.MaxBeacon || string(p[:len(magic)]) != magic {
 		return nil, foci.Errorf(foci.Protocol, "a packet of %d bytes is not a beacon", len(p))
 	}
-	said, proof := p[:len(p)-codeSize], p[len(p)-codeSize:]
-	if !hmac.Equal(proof, code(mac, said)) {
+	message, sum := p[:len(p)-macSize], p[len(p)-macSize:]
+	if !hmac.Equal(sum, computeMAC(mac, message)) {
 		return nil, foci.Errorf(foci.Denied, "the beacon was not authenticated with this cluster's key")
 	}
 	b := new(wire.Beacon)
-	return b, codec.Unmarshal(said[len(mark):], b)
+	return b, codec.Unmarshal(message[len(magic):], b)
 }
 
 // openAny is like open, but accepts a packet that matches any of the MACs.
@@ -51,8 +51,8 @@ func openAny(macs []hash.Hash, p []byte) (b *wire.Beacon, err error) {
 
 func newMAC(key *[32]byte) hash.Hash { return hmac.New(sha256.New, key[:]) }
 
-func code(mac hash.Hash, said []byte) []byte {
+func computeMAC(mac hash.Hash, message []byte) []byte {
 	mac.Reset()
-	mac.Write(said) // never fails
+	mac.Write(message) // never fails
 	return mac.Sum(nil)
 }

@@ -50,10 +50,10 @@ func listen(ctx context.Context, group netip.AddrPort) (socket, error) {
 	return s, errors.Join(s.c.SetMulticastLoopback(true), s.c.SetMulticastHopLimit(hops))
 }
 
-// each calls f for every multicast-capable interface that is up. That includes
-// loopback, which supports multicast without setting net.FlagMulticast. each fails if f
+// forEachInterface calls f for every multicast-capable interface that is up. That includes
+// loopback, which supports multicast without setting net.FlagMulticast. forEachInterface fails if f
 // never succeeds.
-func each(f func(*net.Interface) error) error {
+func forEachInterface(f func(*net.Interface) error) error {
 	all, err := net.Interfaces()
 	if err != nil {
 		return err
@@ -105,12 +105,12 @@ func address(from net.Addr) netip.Addr {
 }
 
 func (s *socket4) join() error {
-	return each(func(i *net.Interface) error { return joined(s.c.JoinGroup(i, s.dst)) })
+	return forEachInterface(func(i *net.Interface) error { return joined(s.c.JoinGroup(i, s.dst)) })
 }
 
 func (s *socket4) send(p []byte) error {
 	_ = s.join() // pick up new interfaces; the send reports any failure
-	return each(func(i *net.Interface) error {
+	return forEachInterface(func(i *net.Interface) error {
 		_, err := s.c.WriteTo(p, &ipv4.ControlMessage{IfIndex: i.Index}, s.dst)
 		return err
 	})
@@ -129,12 +129,12 @@ func (s *socket6) receive(p []byte) (int, netip.Addr, error) {
 }
 
 func (s *socket6) join() error {
-	return each(func(i *net.Interface) error { return joined(s.c.JoinGroup(i, s.dst)) })
+	return forEachInterface(func(i *net.Interface) error { return joined(s.c.JoinGroup(i, s.dst)) })
 }
 
 func (s *socket6) send(p []byte) error {
 	_ = s.join()
-	return each(func(i *net.Interface) error {
+	return forEachInterface(func(i *net.Interface) error {
 		_, err := s.c.WriteTo(p, &ipv6.ControlMessage{IfIndex: i.Index}, s.dst)
 		return err
 	})

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/base/buffer"
 )
 
-// most returns the largest compressed length at which compressing n bytes is worthwhile.
-func most(n int) int { return n - n/10 }
+// maxCompressed returns the largest compressed length at which compressing n bytes is worthwhile.
+func maxCompressed(n int) int { return n - n/10 }
 
 var zstdWriter = sync.OnceValue(func() *zstd.Encoder {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
@@ -34,9 +34,9 @@ var zstdReader = sync.OnceValue(func() *zstd.Decoder {
 
 // Compress compresses src into dst, which must be as long as src. It returns the part of dst to send,
 // or nil if compression saves too little.
-func Compress(how Packing, dst, src []byte) []byte {
-	limit := most(len(src))
-	switch how {
+func Compress(format Packing, dst, src []byte) []byte {
+	limit := maxCompressed(len(src))
+	switch format {
 	case LZ4:
 		if n, err := lz4.CompressBlock(src, dst[:limit], nil); err == nil && n > 0 {
 			return dst[:n]
@@ -50,9 +50,9 @@ func Compress(how Packing, dst, src []byte) []byte {
 }
 
 // decompress decompresses src into dst. It fails unless the result is exactly as long as dst.
-func decompress(how Packing, dst, src []byte) error {
+func decompress(format Packing, dst, src []byte) error {
 	n, err := 0, error(nil)
-	switch how {
+	switch format {
 	case LZ4:
 		n, err = lz4.UncompressBlock(src, dst)
 	case Zstd:

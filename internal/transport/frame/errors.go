@@ -31,14 +31,14 @@ func (e *PeerError) Unwrap() error { return e.err }
 
 // DecodeError decodes an error that a peer sent. The argument who is the peer's node ID, or zero if
 // the peer has not identified itself yet.
-func DecodeError(who foci.NodeID, head []byte) error {
+func DecodeError(peer foci.NodeID, head []byte) error {
 	var w wire.Error
 	if err := codec.Unmarshal(head, &w); err != nil {
 		return err
 	}
-	e := &PeerError{Node: who, Epoch: w.Epoch, Overload: w.Overload}
-	if !w.From.IsZero() && w.From != who {
-		e.Node, e.Via = w.From, who
+	e := &PeerError{Node: peer, Epoch: w.Epoch, Overload: w.Overload}
+	if !w.From.IsZero() && w.From != peer {
+		e.Node, e.Via = w.From, peer
 	}
 	where := ""
 	if !e.Node.IsZero() {

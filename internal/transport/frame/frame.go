@@ -143,15 +143,15 @@ func ParseHeader(b []byte, h *Header) error {
 		Size:   binary.LittleEndian.Uint32(b[20:]),
 		Sum:    binary.LittleEndian.Uint32(b[24:]),
 	}
-	if what := h.broken(); what != "" {
+	if what := h.violation(); what != "" {
 		return foci.Errorf(foci.Protocol, "frame of type %d on stream %d: %s (head %d, body %d, size %d)",
 			h.Type, h.Stream, what, h.Head, h.Body, h.Size)
 	}
 	return nil
 }
 
-// broken describes the rule that the header violates, or returns "".
-func (h *Header) broken() string {
+// violation describes the rule that the header violates, or returns "".
+func (h *Header) violation() string {
 	if h.Size > MaxFrame {
 		return "exceeds the maximum frame size"
 	}
@@ -201,7 +201,7 @@ func (h *Header) messageViolation() string {
 }
 
 func (h *Header) otherViolation() string {
-	most := uint32(0)
+	limit := uint32(0)
 	if h.Type == Data && h.Packing() != 0 {
 		if h.Method != 0 || h.Head != 0 {
 			return "sets fields that are invalid for its type"
@@ -210,20 +210,20 @@ func (h *Header) otherViolation() string {
 	}
 	switch h.Type {
 	case Hello, Welcome, Refuse:
-		most = MaxHello
+		limit = MaxHello
 	case Abort, GoAway:
-		most = 2 * wire.MaxErrorText
+		limit = 2 * wire.MaxErrorText
 	case Ping:
-		most = MaxPing
+		limit = MaxPing
 	case Pong:
-		most = MaxPing + PongClock
+		limit = MaxPing + PongClock
 	case Data:
-		if most = MaxFrame; h.Size == 0 {
+		if limit = MaxFrame; h.Size == 0 {
 			return "has an empty payload"
 		}
 	}
 	switch {
-	case h.Size > most:
+	case h.Size > limit:
 		return "exceeds the size limit of its type"
 	case h.Flags != 0 || h.Method != 0 || h.Head != 0 || h.Body != 0 && h.Type != Credit:
 		return "sets fields that are invalid for its type"

@@ -10,7 +10,7 @@ import (
 // Mark sets the DSCP value of a connection's packets. A value of 0 leaves the packets unchanged. The
 // packets of the TCP handshake are sent before Mark is called, so they are not marked.
 func Mark(conn net.Conn, dscp uint8) error {
-	tcp := tcpBelow(conn)
+	tcp := unwrapTCP(conn)
 	if dscp == 0 || tcp == nil {
 		return nil
 	}

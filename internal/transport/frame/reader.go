@@ -12,14 +12,14 @@ import (
 // that one system call reads many of them. Long payloads are read directly into
 // their destination. An idle Reader holds no pooled buffer.
 type Reader struct {
-	src  io.Reader
-	bare *bareReader // used instead of src on a plain TCP connection
-	few  [HeaderSize]byte
-	pool *buffer.Buffer // backs buf; nil if buf is nil or points into the array f.few
-	buf  []byte
-	r, w int
-	size int  // size of the next buffer; grows while reads fill the buffer
-	long bool // the last payload was long, so the next probably is too
+	src       io.Reader
+	bare      *bareReader // used instead of src on a plain TCP connection
+	headerBuf [HeaderSize]byte
+	pool      *buffer.Buffer // backs buf; nil if buf is nil or points into the array f.headerBuf
+	buf       []byte
+	r, w      int
+	size      int  // size of the next buffer; grows while reads fill the buffer
+	long      bool // the last payload was long, so the next probably is too
 }
 
 const (
@@ -55,50 +55,50 @@ func (f *Reader) Header(h *Header) error {
 // are valid until the next call.
 func (f *Reader) peek(n int) ([]byte, error) {
 	for f.w-f.r < n {
-		if err := f.more(n); err != nil {
+		if err := f.fill(n); err != nil {
 			if f.w > f.r && err == io.EOF {
 				err = io.ErrUnexpectedEOF
 			}
-			f.drop()
+			f.releaseBuffer()
 			return nil, err
 		}
 	}
 	return f.buf[f.r : f.r+n], nil
 }
 
-// more performs one read, after making room in the buffer for a total of n bytes.
-func (f *Reader) more(n int) error {
+// fill performs one read, after making room in the buffer for a total of n bytes.
+func (f *Reader) fill(n int) error {
 	if f.r == f.w {
 		f.r, f.w = 0, 0
 		if f.bare != nil {
-			return f.first(n)
+			return f.awaitData(n)
 		}
-		f.drop()
-		f.buf = f.few[:]
-		if n <= len(f.few) {
-			return f.read(len(f.few))
+		f.releaseBuffer()
+		f.buf = f.headerBuf[:]
+		if n <= len(f.headerBuf) {
+			return f.read(len(f.headerBuf))
 		}
 	}
 	if n > len(f.buf) || f.r > 0 {
-		f.room(n)
+		f.compact(n)
 	}
-	most := len(f.buf)
+	limit := len(f.buf)
 	if f.long {
-		most = max(n, min(peekLong, most))
+		limit = max(n, min(peekLong, limit))
 	}
-	return f.read(most)
+	return f.read(limit)
 }
 
-// first waits until data is available, without holding a buffer while it waits.
-func (f *Reader) first(n int) error {
-	most := max(n, f.size)
+// awaitData waits until data is available, without holding a buffer while it waits.
+func (f *Reader) awaitData(n int) error {
+	limit := max(n, f.size)
 	if f.long {
-		most = max(n, peekLong)
+		limit = max(n, peekLong)
 	}
-	if f.pool != nil && len(f.buf) < most {
-		f.drop()
+	if f.pool != nil && len(f.buf) < limit {
+		f.releaseBuffer()
 	}
-	pool, got, err := f.bare.wait(f.pool, most)
+	pool, got, err := f.bare.wait(f.pool, limit)
 	f.pool, f.buf, f.w = pool, nil, got
 	if pool != nil {
 		f.buf = pool.B
@@ -108,10 +108,10 @@ func (f *Reader) first(n int) error {
 }
 
 // read reads once, filling the buffer no further than the given offset.
-func (f *Reader) read(most int) error {
-	got, err := f.src.Read(f.buf[f.w:most])
+func (f *Reader) read(limit int) error {
+	got, err := f.src.Read(f.buf[f.w:limit])
 	f.w += got
-	if f.pool != nil && got == most {
+	if f.pool != nil && got == limit {
 		f.size = min(4*f.size, maxRead)
 	}
 	if got > 0 {
@@ -135,8 +135,8 @@ func readSize(size, got int) int {
 	return size
 }
 
-// room moves the unread bytes to the start of a buffer that can hold n bytes.
-func (f *Reader) room(n int) {
+// compact moves the unread bytes to the start of a buffer that can hold n bytes.
+func (f *Reader) compact(n int) {
 	if len(f.buf) < n || f.pool == nil {
 		v := buffer.New(max(n, f.size))
 		copy(v.B, f.buf[f.r:f.w])
@@ -148,8 +148,8 @@ func (f *Reader) room(n int) {
 	f.r, f.w = 0, f.w-f.r
 }
 
-// drop returns the buffer to its pool.
-func (f *Reader) drop() {
+// releaseBuffer returns the buffer to its pool.
+func (f *Reader) releaseBuffer() {
 	f.pool.Free()
 	f.pool, f.buf, f.r, f.w = nil, nil, 0, 0
 }

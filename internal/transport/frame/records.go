@@ -22,9 +22,9 @@ type recordConn struct {
 	at   int     // header bytes already returned
 	left int     // payload bytes not returned yet
 
-	mu   sync.Mutex     // guards the fields below
-	out  []byte         // records that wait for uncork
-	kept *buffer.Buffer // the memory of out; nil unless the connection is corked
+	mu      sync.Mutex     // guards the fields below
+	out     []byte         // records that wait for uncork
+	corkBuf *buffer.Buffer // the memory of out; nil unless the connection is corked
 }
 
 // UnderTLS wraps conn with buffering for TLS records. Pass the result to package tls instead of conn.
@@ -40,8 +40,8 @@ func UnderTLS(conn net.Conn) net.Conn {
 	return &recordConn{Conn: nowait.Wrap(tcp), bare: bare, size: minRead}
 }
 
-// below unwraps a connection until it finds one of type T.
-func below[T net.Conn](conn net.Conn) (found T, ok bool) {
+// unwrapConn unwraps a connection until it finds one of type T.
+func unwrapConn[T net.Conn](conn net.Conn) (found T, ok bool) {
 	for {
 		if found, ok = conn.(T); ok {
 			return found, true
@@ -54,9 +54,9 @@ func below[T net.Conn](conn net.Conn) (found T, ok bool) {
 	}
 }
 
-// tcpBelow returns the TCP connection that conn wraps, or nil if there is none.
-func tcpBelow(conn net.Conn) *net.TCPConn {
-	tcp, _ := below[*net.TCPConn](conn)
+// unwrapTCP returns the TCP connection that conn wraps, or nil if there is none.
+func unwrapTCP(conn net.Conn) *net.TCPConn {
+	tcp, _ := unwrapConn[*net.TCPConn](conn)
 	return tcp
 }
 
@@ -99,7 +99,7 @@ func (c *recordConn) Read(p []byte) (int, error) {
 func (c *recordConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.kept == nil {
+	if c.corkBuf == nil {
 		return c.Conn.Write(p)
 	}
 	if len(c.out)+len(p) > cap(c.out) {
@@ -124,8 +124,8 @@ const maxCorked = 272 << 10
 func (c *recordConn) cork(n int) {
 	const overhead = 1 << 10 // allowance for TLS record overhead, in bytes
 	c.mu.Lock()
-	c.kept = buffer.New(min(n+overhead, maxCorked))
-	c.out = c.kept.B[:0]
+	c.corkBuf = buffer.New(min(n+overhead, maxCorked))
+	c.out = c.corkBuf.B[:0]
 	c.mu.Unlock()
 }
 
@@ -134,7 +134,7 @@ func (c *recordConn) uncork() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, err := c.Conn.Write(c.out)
-	c.kept.Free()
-	c.out, c.kept = nil, nil
+	c.corkBuf.Free()
+	c.out, c.corkBuf = nil, nil
 	return err
 }

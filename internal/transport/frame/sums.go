@@ -9,9 +9,9 @@ const sumStep = 4 * MaxFragment
 // ReadSummed fills b[have:] from r. It returns the number of valid bytes in b
 // and the checksum of each [MaxFragment] block of them; the last block may be
 // shorter. Its errors are those of [io.ReadFull].
-func ReadSummed(r io.Reader, b []byte, have int) (n int, sums []uint32, err error) {
+func ReadSummed(r io.Reader, b []byte, filled int) (n int, sums []uint32, err error) {
 	sums = make([]uint32, 0, (len(b)+MaxFragment-1)/MaxFragment)
-	for n = have; n < len(b) && err == nil; {
+	for n = filled; n < len(b) && err == nil; {
 		var got int
 		got, err = r.Read(b[n:min(n+sumStep, len(b))])
 		n += got
@@ -20,7 +20,7 @@ func ReadSummed(r io.Reader, b []byte, have int) (n int, sums []uint32, err erro
 	switch {
 	case n == len(b):
 		err = nil
-	case err == io.EOF && n > have:
+	case err == io.EOF && n > filled:
 		err = io.ErrUnexpectedEOF
 	}
 	return n, appendSums(sums, b[:n]), err

@@ -14,7 +14,7 @@ const maxUnsent = 256 << 10
 // BoundUnsent limits the unsent bytes that the kernel queues for conn. It does
 // nothing if conn is closed or is not TCP.
 func BoundUnsent(conn net.Conn) {
-	tcp := tcpBelow(conn)
+	tcp := unwrapTCP(conn)
 	if tcp == nil {
 		return
 	}

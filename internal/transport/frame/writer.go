@@ -13,11 +13,11 @@ import (
 // Writer writes frames with few system calls. It uses one vectored write over
 // plain TCP, and batches records over TLS.
 type Writer struct {
-	conn    net.Conn
-	written *atomic.Int64
-	tcp     *nowait.Conn   // set for plain TCP, which supports vectored writes
-	records *recordConn    // the connection under TLS, if any
-	joint   *buffer.Buffer // buffer for a record that spans several slices
+	conn      net.Conn
+	written   *atomic.Int64
+	tcp       *nowait.Conn   // set for plain TCP, which supports vectored writes
+	records   *recordConn    // the connection under TLS, if any
+	recordBuf *buffer.Buffer // buffer for a record that spans several slices
 }
 
 // Init sets the connection to write to, and a counter of the bytes written.
@@ -28,7 +28,7 @@ func (w *Writer) Init(conn net.Conn, written *atomic.Int64) {
 		w.tcp = nowait.Wrap(c)
 		w.conn = w.tcp
 	case *tls.Conn:
-		w.records, _ = below[*recordConn](c.NetConn())
+		w.records, _ = unwrapConn[*recordConn](c.NetConn())
 	}
 }
 
@@ -68,10 +68,10 @@ func (w *Writer) writeRecords(slices ...[]byte) error {
 // join writes the slices as full-size TLS records. Separate writes would end a record after each
 // slice, however short. join copies only the records that span several slices.
 func (w *Writer) join(slices [][]byte) error {
-	if w.joint == nil {
-		w.joint = buffer.New(maxRecord)
+	if w.recordBuf == nil {
+		w.recordBuf = buffer.New(maxRecord)
 	}
-	begun := w.joint.B[:0]
+	begun := w.recordBuf.B[:0]
 	for _, s := range slices {
 		if len(begun) > 0 {
 			n := min(len(s), maxRecord-len(begun))
@@ -103,8 +103,8 @@ func (w *Writer) write(parts ...[]byte) error {
 	return nil
 }
 
-// Rest returns the buffer to its pool until the next write.
-func (w *Writer) Rest() {
-	w.joint.Free()
-	w.joint = nil
+// ReleaseBuffer returns the buffer to its pool until the next write.
+func (w *Writer) ReleaseBuffer() {
+	w.recordBuf.Free()
+	w.recordBuf = nil
 }

@@ -53,7 +53,7 @@ func TestRecordsAreFull(t *testing.T) {
 		if err != nil || !bytes.Equal(conn.got, all) || written.Load() != int64(n) || conn.short != min(n%maxRecord, 1) {
 			t.Errorf("%d bytes: %d written, %d counted, %d short records: %v", n, len(conn.got), written.Load(), conn.short, err)
 		}
-		w.Rest()
+		w.ReleaseBuffer()
 	}
 }
 

@@ -22,8 +22,8 @@ type Arrival struct {
 // the hello. The table argument is the listener's route table. If Accept rejects the peer's
 // hello or certificate, it sends the reason to the peer. Otherwise the caller
 // must answer through the returned Arrival.
-func (e *Endpoint) Accept(bare net.Conn, table foci.Table) (*Arrival, error) {
-	conn, shown, err := e.acceptTLS(bare)
+func (e *Endpoint) Accept(raw net.Conn, table foci.Table) (*Arrival, error) {
+	conn, cert, err := e.acceptTLS(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -39,20 +39,20 @@ func (e *Endpoint) Accept(bare net.Conn, table foci.Table) (*Arrival, error) {
 	}
 	hello, protocol, err := e.parseHello(contents)
 	if err == nil {
-		err = e.checkHello(&hello, shown.Name())
+		err = e.checkHello(&hello, cert.Name())
 	}
 	if err != nil {
 		return nil, refuse(conn, err)
 	}
-	peer := identity(shown.Name(), conn, Identity{Node: hello.Node, Incarnation: hello.Incarnation, Role: hello.Role, Table: table, Protocol: protocol})
+	peer := identity(cert.Name(), conn, Identity{Node: hello.Node, Incarnation: hello.Incarnation, Role: hello.Role, Table: table, Protocol: protocol})
 	if !peer.Node.IsZero() {
-		if err := e.meet(&peer); err != nil {
+		if err := e.checkIncarnation(&peer); err != nil {
 			return nil, refuse(conn, err)
 		}
 	}
 	a := &Arrival{
 		Opened: Opened{
-			Conn: conn, Peer: peer, Certificate: shown, Class: hello.Class, Index: int(hello.Index),
+			Conn: conn, Peer: peer, Certificate: cert, Class: hello.Class, Index: int(hello.Index),
 			Window: hello.Window, Streams: e.cfg.Streams, Packing: hello.Packing,
 		},
 		welcome: Welcome{
@@ -68,14 +68,14 @@ func (e *Endpoint) Accept(bare net.Conn, table foci.Table) (*Arrival, error) {
 
 // Welcome opens the channel.
 func (a *Arrival) Welcome() error {
-	unbind(a.Conn)
+	removeLimits(a.Conn)
 	_, err := a.Conn.Write(frame.Append(nil, &frame.Header{Type: frame.Welcome}, a.welcome.Append(nil), nil))
 	return err
 }
 
 // Refuse rejects the channel. It sends the given error to the peer as the reason, and returns that
 // error.
-func (a *Arrival) Refuse(why error) error { return refuse(a.Conn, why) }
+func (a *Arrival) Refuse(cause error) error { return refuse(a.Conn, cause) }
 
 // parseHello decodes a hello and chooses the protocol. It reads the versions first, so
 // that a peer with other versions gets a clear error.
@@ -106,8 +106,8 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 
 const upgradeOlder = "upgrade the older side to a build that speaks protocol 2; see docs/operations/upgrade.md"
 
-// checkHello validates a hello. With TLS, the who argument is the name in the peer's certificate.
-func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
+// checkHello validates a hello. With TLS, the certName argument is the name in the peer's certificate.
+func (e *Endpoint) checkHello(h *Hello, certName auth.Name) error {
 	ours := e.Cluster()
 	switch {
 	case h.Auth > auth.StepTLS:
@@ -119,13 +119,13 @@ func (e *Endpoint) checkHello(h *Hello, who auth.Name) error {
 	case !h.Expect.IsZero() && h.Expect != e.cfg.Node:
 		return foci.Errorf(foci.Denied, "the dialling side expects node %v, this is node %v", h.Expect, e.cfg.Node)
 	case h.Node == e.cfg.Node:
-		e.selves.recognise(h.Proof)
+		e.selfDials.recognise(h.Proof)
 		return foci.Errorf(foci.Denied, "the dialling side has the same node ID as this node, %v", h.Node)
 	case h.Node.IsZero() != (h.Role == foci.RoleTransport):
 		return foci.Errorf(foci.Denied, "members must have a node ID and transport clients must not; the dialling side is a %v with ID %v", h.Role, h.Node)
 	}
 	if h.Auth == auth.StepTLS {
-		return who.Admit(ours, h.Node, h.Role)
+		return certName.Admit(ours, h.Node, h.Role)
 	}
 	return nil
 }
@@ -149,8 +149,8 @@ func (e *Endpoint) wrongStep(theirs uint8) error {
 }
 
 // refuse sends the given error to the peer in a refuse frame, and returns that error.
-func refuse(conn net.Conn, why error) error {
-	w := frame.EncodeError(why)
+func refuse(conn net.Conn, cause error) error {
+	w := frame.EncodeError(cause)
 	_, _ = conn.Write(frame.Append(nil, &frame.Header{Type: frame.Refuse}, w.Append(nil), nil)) // best effort
-	return why
+	return cause
 }

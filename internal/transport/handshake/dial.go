@@ -20,7 +20,7 @@ type Target struct {
 
 // Dial runs the dialling side of a handshake on a connection.
 func (e *Endpoint) Dial(conn net.Conn, to Target) (*Opened, error) {
-	conn, shown, err := e.dialTLS(conn)
+	conn, cert, err := e.dialTLS(conn)
 	if err != nil {
 		return nil, err
 	}
@@ -30,27 +30,27 @@ func (e *Endpoint) Dial(conn net.Conn, to Target) (*Opened, error) {
 		Expect: to.Node, Class: to.Class, Index: uint16(to.Index), Table: to.Table, Window: e.cfg.Window,
 		Auth: e.cfg.Auth.Step(), Packing: frame.AllPackings,
 	}
-	w, err := e.greet(conn, hello)
+	w, err := e.sendHello(conn, hello)
 	if err != nil {
 		return nil, err
 	}
-	peer := identity(shown.Name(), conn, Identity{Node: w.Node, Incarnation: w.Incarnation, Role: w.Role, Table: w.Table, Protocol: w.Protocol})
-	if err := e.checkWelcome(w, hello, shown.Name()); err != nil {
+	peer := identity(cert.Name(), conn, Identity{Node: w.Node, Incarnation: w.Incarnation, Role: w.Role, Table: w.Table, Protocol: w.Protocol})
+	if err := e.checkWelcome(w, hello, cert.Name()); err != nil {
 		return nil, err
 	}
-	if err := e.meet(&peer); err != nil {
+	if err := e.checkIncarnation(&peer); err != nil {
 		return nil, err
 	}
 	return &Opened{
-		Conn: conn, Peer: peer, Certificate: shown, Class: to.Class, Index: to.Index,
+		Conn: conn, Peer: peer, Certificate: cert, Class: to.Class, Index: to.Index,
 		Window: w.Window, Streams: w.Streams, Packing: w.Packing,
 	}, nil
 }
 
-// greet sends hello and reads the welcome or the refusal.
-func (e *Endpoint) greet(conn net.Conn, hello *Hello) (*Welcome, error) {
-	nonce := e.selves.begin()
-	defer e.selves.end(nonce)
+// sendHello sends hello and reads the welcome or the refusal.
+func (e *Endpoint) sendHello(conn net.Conn, hello *Hello) (*Welcome, error) {
+	nonce := e.selfDials.begin()
+	defer e.selfDials.end(nonce)
 	hello.Proof = nonce[:]
 	if _, err := conn.Write(frame.Append(nil, &frame.Header{Type: frame.Hello}, hello.Append(nil), nil)); err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (e *Endpoint) greet(conn net.Conn, hello *Hello) (*Welcome, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case h.Type == frame.Refuse && e.selves.received(nonce):
+	case h.Type == frame.Refuse && e.selfDials.received(nonce):
 		return nil, ErrSelf
 	case h.Type == frame.Refuse:
 		return nil, frame.DecodeError(foci.NodeID{}, contents)
@@ -70,9 +70,9 @@ func (e *Endpoint) greet(conn net.Conn, hello *Hello) (*Welcome, error) {
 	return w, codec.Unmarshal(contents, w)
 }
 
-// checkWelcome validates a welcome. With TLS, the who argument is the name in the peer's
+// checkWelcome validates a welcome. With TLS, the certName argument is the name in the peer's
 // certificate.
-func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, who auth.Name) error {
+func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, certName auth.Name) error {
 	switch {
 	case w.Protocol < hello.MinProtocol || w.Protocol > hello.MaxProtocol:
 		return foci.Errorf(foci.Protocol, "the peer chose protocol %d, but this process speaks %d to %d", w.Protocol, hello.MinProtocol, hello.MaxProtocol)
@@ -88,12 +88,12 @@ func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, who auth.Name) error {
 		return foci.Errorf(foci.Denied, "the node at this address is %v, not %v", w.Node, hello.Expect)
 	}
 	if w.Auth == auth.StepTLS {
-		if err := who.Admit(w.Cluster, w.Node, foci.RoleData); err != nil {
+		if err := certName.Admit(w.Cluster, w.Node, foci.RoleData); err != nil {
 			return foci.Errorf(foci.Denied, "the peer presented a certificate that is not its own: %w", err)
 		}
-		e.cfg.Auth.Certificates().Heard(w.Proof)
+		e.cfg.Auth.Certificates().ObserveDigest(w.Proof)
 	}
-	return e.join(w.Cluster)
+	return e.checkCluster(w.Cluster)
 }
 
 // ReadFrame reads exactly one handshake frame, with no read-ahead. The frame must be short, which

@@ -9,5 +9,5 @@
 //
 // The cluster name, the incarnations, the nonces and each connection set have
 // their own lock. These locks never nest, and none is held during I/O or a call
-// of Config.Holds.
+// of Config.HasChannel.
 package handshake

@@ -24,18 +24,18 @@ type Config struct {
 
 	Unauthenticated int // limit on accepted connections that are not authenticated yet
 	Now             func() int64
-	// Holds reports whether a channel to or from the given incarnation of a node is open.
-	Holds func(foci.NodeID, foci.Incarnation) bool
+	// HasChannel reports whether a channel to or from the given incarnation of a node is open.
+	HasChannel func(foci.NodeID, foci.Incarnation) bool
 }
 
 // Endpoint holds the state that all handshakes of this process share.
 type Endpoint struct {
-	cfg     Config
-	waiting connSet       // connections that are not authenticated yet
-	shaking connSet       // unauthenticated connections that are in the middle of a TLS handshake
-	turns   chan struct{} // semaphore for the CPU work of incoming TLS handshakes
-	selves  selves
-	newest  newest
+	cfg          Config
+	waiting      connSet       // connections that are not authenticated yet
+	inTLS        connSet       // unauthenticated connections that are in the middle of a TLS handshake
+	cpuSlots     chan struct{} // semaphore for the CPU work of incoming TLS handshakes
+	selfDials    selfDialDetector
+	incarnations incarnations
 
 	mu      sync.Mutex
 	cluster string // guarded by mu
@@ -43,9 +43,9 @@ type Endpoint struct {
 
 // New returns the endpoint of a process.
 func New(cfg Config) *Endpoint {
-	e := &Endpoint{cfg: cfg, cluster: cfg.Cluster, turns: make(chan struct{}, runtime.GOMAXPROCS(0))}
-	e.waiting.most = cfg.Unauthenticated
-	e.shaking.most = max(1, cfg.Unauthenticated/shaking)
+	e := &Endpoint{cfg: cfg, cluster: cfg.Cluster, cpuSlots: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	e.waiting.limit = cfg.Unauthenticated
+	e.inTLS.limit = max(1, cfg.Unauthenticated/tlsLimitDivisor)
 	return e
 }
 
@@ -53,7 +53,7 @@ func New(cfg Config) *Endpoint {
 type Opened struct {
 	Conn        net.Conn // with TLS if configured
 	Peer        Identity
-	Certificate *auth.Shown // the peer's certificate; nil without TLS
+	Certificate *auth.PeerCertificate // the peer's certificate; nil without TLS
 	Class       foci.Class
 	Index       int           // the channel's index within its class
 	Window      uint32        // initial credit of a stream that the peer receives
@@ -69,9 +69,9 @@ func (e *Endpoint) Cluster() string {
 	return e.cluster
 }
 
-// join checks that a peer's cluster name matches ours. If this process has no cluster name yet, join
+// checkCluster checks that a peer's cluster name matches ours. If this process has no cluster name yet, join
 // adopts the peer's name.
-func (e *Endpoint) join(cluster string) error {
+func (e *Endpoint) checkCluster(cluster string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.cluster != "" && cluster != "" && e.cluster != cluster {
@@ -93,7 +93,7 @@ func (e *Endpoint) Unauthenticated() int { return e.waiting.count() }
 // Close closes the unauthenticated connections, including any that are passed to Enter later.
 func (e *Endpoint) Close() { e.waiting.close() }
 
-// Doubt marks all recorded incarnations as unauthenticated. Call it when the
+// DistrustIncarnations marks all recorded incarnations as unauthenticated. Call it when the
 // trusted authorities change. Each node proves its incarnation again in its
 // next handshake.
-func (e *Endpoint) Doubt() { e.newest.doubt(e.cfg.Now()) }
+func (e *Endpoint) DistrustIncarnations() { e.incarnations.markUnauthenticated(e.cfg.Now()) }

@@ -33,10 +33,10 @@ func (id Identity) Who() share.Who {
 
 // identity builds a peer's Identity from the peer's own claims, its address and, with TLS, the name in
 // its certificate. Without authentication, every peer has full rights.
-func identity(who auth.Name, conn net.Conn, told Identity) Identity {
-	told.Addr, told.Rights = conn.RemoteAddr().String(), rights.Full()
-	if !who.IsZero() {
-		told.Principal, told.Rights = who.Principal(), who.Rights
+func identity(certName auth.Name, conn net.Conn, claimed Identity) Identity {
+	claimed.Addr, claimed.Rights = conn.RemoteAddr().String(), rights.Full()
+	if !certName.IsZero() {
+		claimed.Principal, claimed.Rights = certName.Principal(), certName.Rights
 	}
-	return told
+	return claimed
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// unprovenFor is how long an unauthenticated incarnation stays in force after it was last seen.
-const unprovenFor = time.Minute
+// unauthenticatedTTL is how long an unauthenticated incarnation stays in force after it was last seen.
+const unauthenticatedTTL = time.Minute
 
-// newest records the newest incarnation seen of each node, on incoming and
+// incarnations records the newest incarnation seen of each node, on incoming and
 // outgoing channels. Older incarnations are rejected: such a process should
 // have exited, or runs on a copy of the node's directory.
 //
@@ -27,39 +27,39 @@ const unprovenFor = time.Minute
 //     minute after the incarnation was last seen, and beyond that while a
 //     channel of that incarnation is open. This bounds how long a forged
 //     incarnation can lock the node out.
-type newest struct {
+type incarnations struct {
 	mu   sync.Mutex
-	seen map[foci.NodeID]sighting // guarded by mu
+	seen map[foci.NodeID]incarnationRecord // guarded by mu
 }
 
-type sighting struct {
-	inc    foci.Incarnation
-	proved bool  // a certificate authenticated the incarnation
-	at     int64 // nanoseconds since 1970
+type incarnationRecord struct {
+	inc           foci.Incarnation
+	authenticated bool  // a certificate authenticated the incarnation
+	at            int64 // nanoseconds since 1970
 }
 
-// lapsed returns the node's recorded incarnation. It also reports whether that
+// expired returns the node's recorded incarnation. It also reports whether that
 // incarnation is newer than inc, unauthenticated and expired, so that only an
 // open channel can keep it in force.
-func (n *newest) lapsed(node foci.NodeID, inc foci.Incarnation, now int64) (foci.Incarnation, bool) {
+func (n *incarnations) expired(node foci.NodeID, inc foci.Incarnation, now int64) (foci.Incarnation, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	m, found := n.seen[node]
 	age := time.Duration(now - m.at)
-	return m.inc, found && inc < m.inc && !m.proved && (age < 0 || age >= unprovenFor)
+	return m.inc, found && inc < m.inc && !m.authenticated && (age < 0 || age >= unauthenticatedTTL)
 }
 
-// doubt marks all incarnations as unauthenticated, and as last seen at the given time.
-func (n *newest) doubt(now int64) {
+// markUnauthenticated marks all incarnations as unauthenticated, and as last seen at the given time.
+func (n *incarnations) markUnauthenticated(now int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for id, m := range n.seen {
-		n.seen[id] = sighting{m.inc, false, now}
+		n.seen[id] = incarnationRecord{m.inc, false, now}
 	}
 }
 
 // forget drops an incarnation of a node.
-func (n *newest) forget(node foci.NodeID, inc foci.Incarnation) {
+func (n *incarnations) forget(node foci.NodeID, inc foci.Incarnation) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.seen[node].inc == inc {
@@ -68,7 +68,7 @@ func (n *newest) forget(node foci.NodeID, inc foci.Incarnation) {
 }
 
 // record records an incarnation, or fails with Denied when a newer one is known.
-func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now int64) error {
+func (n *incarnations) record(node foci.NodeID, inc foci.Incarnation, authenticated bool, now int64) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	known, found := n.seen[node]
@@ -81,7 +81,7 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 		}
 	}
 	if n.seen == nil {
-		n.seen = map[foci.NodeID]sighting{}
+		n.seen = map[foci.NodeID]incarnationRecord{}
 	}
 	if !found && len(n.seen) >= foci.MaxNodes {
 		for other := range n.seen { // evict any node; it is recorded again when it returns
@@ -89,13 +89,13 @@ func (n *newest) record(node foci.NodeID, inc foci.Incarnation, proved bool, now
 			break
 		}
 	}
-	n.seen[node] = sighting{inc, proved, now}
+	n.seen[node] = incarnationRecord{inc, authenticated, now}
 	return nil
 }
 
-// meet checks that a peer's incarnation is plausible and that no newer incarnation of the same node is
+// checkIncarnation checks that a peer's incarnation is plausible and that no newer incarnation of the same node is
 // known.
-func (e *Endpoint) meet(peer *Identity) error {
+func (e *Endpoint) checkIncarnation(peer *Identity) error {
 	now := e.cfg.Now()
 	if !route.Plausible(peer.Incarnation, now) {
 		return &foci.Error{
@@ -104,19 +104,19 @@ func (e *Endpoint) meet(peer *Identity) error {
 			Fix: "correct the wrong clock, and restart the node whose clock was ahead",
 		}
 	}
-	if known, lapsed := e.newest.lapsed(peer.Node, peer.Incarnation, now); lapsed {
-		if e.cfg.Holds(peer.Node, known) {
-			_ = e.newest.record(peer.Node, known, false, now) // refresh the record; fails only if a newer one exists
+	if known, expired := e.incarnations.expired(peer.Node, peer.Incarnation, now); expired {
+		if e.cfg.HasChannel(peer.Node, known) {
+			_ = e.incarnations.record(peer.Node, known, false, now) // refresh the record; fails only if a newer one exists
 		} else {
-			e.newest.forget(peer.Node, known)
+			e.incarnations.forget(peer.Node, known)
 		}
 	}
-	return e.Newest(peer)
+	return e.RecordIncarnation(peer)
 }
 
-// Newest records the peer's incarnation, and fails with Denied if a newer one
+// RecordIncarnation records the peer's incarnation, and fails with Denied if a newer one
 // is known. Call it again after the handshake, because a newer process may have
 // connected in the meantime.
-func (e *Endpoint) Newest(peer *Identity) error {
-	return e.newest.record(peer.Node, peer.Incarnation, peer.Principal.IsNode(), e.cfg.Now())
+func (e *Endpoint) RecordIncarnation(peer *Identity) error {
+	return e.incarnations.record(peer.Node, peer.Incarnation, peer.Principal.IsNode(), e.cfg.Now())
 }

@@ -9,22 +9,22 @@ import (
 // connSet is a bounded set of connections, ordered by arrival. When the set exceeds its limit, the
 // oldest connection is closed.
 type connSet struct {
-	most int
+	limit int
 
-	mu    sync.Mutex
-	conns list.List // conns and shut are guarded by mu
-	shut  bool
+	mu     sync.Mutex
+	conns  list.List // conns and shut are guarded by mu
+	closed bool
 }
 
 // enter adds a connection; the returned function removes it.
 func (s *connSet) enter(conn net.Conn) (leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.shut {
+	if s.closed {
 		_ = conn.Close() // the set is closed
 		return func() {}
 	}
-	if s.conns.Len() >= s.most {
+	if s.conns.Len() >= s.limit {
 		oldest := s.conns.Front()
 		s.conns.Remove(oldest)
 		_ = oldest.Value.(net.Conn).Close() // nothing was served on it
@@ -47,7 +47,7 @@ func (s *connSet) count() int {
 func (s *connSet) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.shut = true
+	s.closed = true
 	for e := s.conns.Front(); e != nil; e = e.Next() {
 		_ = e.Value.(net.Conn).Close() // nothing was served on it
 	}

@@ -11,16 +11,16 @@ import (
 // [errors.Is]. It does not indicate a faulty address.
 var ErrSelf = foci.Errorf(foci.Denied, "the address belongs to this node")
 
-// selves holds the nonces of this process's unanswered hellos. If one of its
+// selfDialDetector holds the nonces of this process's unanswered hellos. If one of its
 // own listeners receives such a nonce, the process has dialled itself. Another
 // process with the same node ID sends a different nonce.
-type selves struct {
+type selfDialDetector struct {
 	mu  sync.Mutex
 	out map[[NonceSize]byte]bool // true if a listener has received the nonce; guarded by mu
 }
 
 // begin generates and registers a nonce for a hello.
-func (s *selves) begin() (nonce [NonceSize]byte) {
+func (s *selfDialDetector) begin() (nonce [NonceSize]byte) {
 	_, _ = rand.Read(nonce[:]) // never fails
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,14 +32,14 @@ func (s *selves) begin() (nonce [NonceSize]byte) {
 }
 
 // end forgets a nonce.
-func (s *selves) end(nonce [NonceSize]byte) {
+func (s *selfDialDetector) end(nonce [NonceSize]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.out, nonce)
 }
 
 // recognise marks the nonce of an incoming hello as received, if this process sent that nonce.
-func (s *selves) recognise(claim []byte) {
+func (s *selfDialDetector) recognise(claim []byte) {
 	if len(claim) < NonceSize {
 		return
 	}
@@ -52,7 +52,7 @@ func (s *selves) recognise(claim []byte) {
 }
 
 // received reports whether a listener of this process has received a nonce.
-func (s *selves) received(nonce [NonceSize]byte) bool {
+func (s *selfDialDetector) received(nonce [NonceSize]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.out[nonce]

@@ -19,7 +19,7 @@ var errSpeaksTLS = foci.Errorf(foci.Protocol, "the peer uses TLS")
 
 // dialTLS runs the dialling side of TLS if this process has a certificate. It returns the peer's
 // certificate, or nil without TLS.
-func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
+func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, error) {
 	certs := e.cfg.Auth.Certificates()
 	if certs == nil {
 		return conn, nil, nil
@@ -30,8 +30,8 @@ func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 	var alert tls.AlertError
 	switch {
 	case err == nil:
-		shown, err := c.Peer()
-		return c.Conn, shown, err
+		cert, err := c.Peer()
+		return c.Conn, cert, err
 	case errors.As(err, &plain) && string(plain.RecordHeader[:4]) == "FOC1":
 		err = &foci.Error{
 			Kind: foci.Denied, Msg: "the node does not use TLS: it has neither key nor certificate, or it has a key and speaks protocol 1",
@@ -47,38 +47,38 @@ func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
 // authenticated: enough for its first message and a chain of certificates.
 const maxUnauthenticated = 16 << 10
 
-// shaking is the divisor that gives the limit on concurrent TLS handshakes from the limit on
+// tlsLimitDivisor is the divisor that gives the limit on concurrent TLS handshakes from the limit on
 // unauthenticated connections. Above that limit, the oldest handshake's connection is closed. A
 // handshake uses up to 45 KiB, and a connection that waits for its first byte uses 5 KiB, so the
 // average stays below 16 KiB.
-const shaking = 4
+const tlsLimitDivisor = 4
 
-// bounded wraps an accepted connection, below TLS, until the peer is
+// limitedConn wraps an accepted connection, below TLS, until the peer is
 // authenticated. It limits the bytes read, and thus memory. It also limits how many handshakes use
 // the CPU at once: a handshake holds a slot of the turns semaphore, except while it waits for the
 // peer.
-type bounded struct {
+type limitedConn struct {
 	net.Conn
-	turns         chan struct{}
-	left          int    // bytes that may still be read
+	cpuSlots      chan struct{}
+	remaining     int    // bytes that may still be read
 	first         []byte // bytes that await has read ahead
-	turn          bool   // the connection holds a slot of the turns semaphore
+	holdsSlot     bool   // the connection holds a slot of the turns semaphore
 	authenticated bool
 }
 
 // await waits for the first byte.
-func (s *bounded) await() error {
+func (s *limitedConn) await() error {
 	s.first = make([]byte, 1)
 	_, err := s.Conn.Read(s.first)
 	return err
 }
 
 // NetConn returns the underlying connection.
-func (s *bounded) NetConn() net.Conn { return s.Conn }
+func (s *limitedConn) NetConn() net.Conn { return s.Conn }
 
 // Read reads from the connection, subject to the limits. The fields need no lock, because a single
 // goroutine reads a channel for its whole life.
-func (s *bounded) Read(p []byte) (int, error) {
+func (s *limitedConn) Read(p []byte) (int, error) {
 	if s.authenticated {
 		return s.Conn.Read(p)
 	}
@@ -87,39 +87,39 @@ func (s *bounded) Read(p []byte) (int, error) {
 		s.first = s.first[n:]
 		return n, nil
 	}
-	if s.left == 0 {
+	if s.remaining == 0 {
 		return 0, foci.Errorf(foci.TooLarge, "an unauthenticated peer sent more than %d bytes", maxUnauthenticated)
 	}
-	if s.turn {
-		<-s.turns
-		defer func() { s.turns <- struct{}{} }()
+	if s.holdsSlot {
+		<-s.cpuSlots
+		defer func() { s.cpuSlots <- struct{}{} }()
 	}
-	n, err := s.Conn.Read(p[:min(len(p), s.left)])
-	s.left -= n
+	n, err := s.Conn.Read(p[:min(len(p), s.remaining)])
+	s.remaining -= n
 	return n, err
 }
 
 // handshake runs the server side of TLS and validates the peer's certificate.
 // Both are CPU-heavy, so both run while a slot of the turns semaphore is held. tlsOK is false if
 // TLS itself failed.
-func (s *bounded) handshake(c auth.Conn) (shown *auth.Shown, tlsOK bool, err error) {
-	s.turns <- struct{}{}
-	s.turn = true
+func (s *limitedConn) handshake(c auth.Conn) (cert *auth.PeerCertificate, tlsOK bool, err error) {
+	s.cpuSlots <- struct{}{}
+	s.holdsSlot = true
 	defer func() {
-		s.turn = false
-		<-s.turns
+		s.holdsSlot = false
+		<-s.cpuSlots
 	}()
 	if err := c.Handshake(); err != nil {
 		return nil, false, err
 	}
-	shown, err = c.Peer()
-	return shown, true, err
+	cert, err = c.Peer()
+	return cert, true, err
 }
 
-// unbind removes the limits of a bounded connection after its peer has authenticated.
-func unbind(conn net.Conn) {
+// removeLimits removes the limits of a bounded connection after its peer has authenticated.
+func removeLimits(conn net.Conn) {
 	if c, is := conn.(*tls.Conn); is {
-		if s, is := c.NetConn().(*bounded); is {
+		if s, is := c.NetConn().(*limitedConn); is {
 			s.authenticated = true
 		}
 	}
@@ -127,28 +127,28 @@ func unbind(conn net.Conn) {
 
 // acceptTLS runs the listening side of TLS if this process has a certificate. It returns the peer's
 // certificate, or nil without TLS.
-func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.Shown, error) {
+func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, error) {
 	certs := e.cfg.Auth.Certificates()
 	if certs == nil {
 		return conn, nil, nil
 	}
-	s := &bounded{Conn: frame.UnderTLS(conn), turns: e.turns, left: maxUnauthenticated}
+	s := &limitedConn{Conn: frame.UnderTLS(conn), cpuSlots: e.cpuSlots, remaining: maxUnauthenticated}
 	if err := s.await(); err != nil {
 		return conn, nil, err
 	}
 	if s.first[0] == plainFirst {
 		return conn, nil, e.refusePlain(s)
 	}
-	defer e.shaking.enter(conn)()
+	defer e.inTLS.enter(conn)()
 	c := certs.Accept(s)
-	shown, tlsOK, err := s.handshake(c)
+	cert, tlsOK, err := s.handshake(c)
 	switch {
 	case !tlsOK:
 		return conn, nil, foci.Errorf(foci.Denied, "TLS: %w", err)
 	case err != nil:
 		return conn, nil, refuse(c.Conn, err)
 	}
-	return c.Conn, shown, nil
+	return c.Conn, cert, nil
 }
 
 // plainFirst is the first byte of a frame without TLS.

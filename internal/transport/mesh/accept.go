@@ -11,10 +11,10 @@ import (
 
 // accept runs the listening side of a handshake and serves the channel. The function leave removes the
 // connection from the set of unauthenticated connections.
-func (m *Mesh) accept(conn net.Conn, table foci.Table, leave func()) {
+func (m *Mesh) accept(conn net.Conn, table foci.Table, unregister func()) {
 	_ = conn.SetDeadline(time.Now().Add(m.cfg.Timing.Handshake))
 	ch, err := m.admit(conn, table)
-	leave()
+	unregister()
 	if err != nil {
 		m.refused(conn.RemoteAddr(), err)
 		_ = conn.Close() // nothing was served on it
@@ -41,9 +41,9 @@ func (m *Mesh) admit(conn net.Conn, table foci.Table) (*stream.Server, error) {
 	if err != nil {
 		return nil, a.Refuse(err)
 	}
-	err = m.remember(ch)
+	err = m.addInbound(ch)
 	if id := a.Peer.Node; err == nil && !id.IsZero() {
-		err = m.handshakes.Newest(&a.Peer) // a newer incarnation may have connected before ch was registered
+		err = m.handshakes.RecordIncarnation(&a.Peer) // a newer incarnation may have connected before ch was registered
 	}
 	if err != nil {
 		_ = a.Refuse(err)
@@ -71,11 +71,11 @@ func (m *Mesh) refused(from net.Addr, err error) {
 }
 
 // closeOlder closes the accepted channels of earlier incarnations of a node.
-func (m *Mesh) closeOlder(node foci.NodeID, now foci.Incarnation) {
+func (m *Mesh) closeOlder(node foci.NodeID, current foci.Incarnation) {
 	var old []*stream.Server
 	m.mu.Lock()
 	for ch := range m.inbound {
-		if ch.Peer.Node == node && ch.Peer.Incarnation < now {
+		if ch.Peer.Node == node && ch.Peer.Incarnation < current {
 			old = append(old, ch)
 		}
 	}
@@ -85,8 +85,8 @@ func (m *Mesh) closeOlder(node foci.NodeID, now foci.Incarnation) {
 	}
 }
 
-// holds reports whether a channel to or from the given incarnation of a node is open.
-func (m *Mesh) holds(node foci.NodeID, inc foci.Incarnation) bool {
+// hasChannel reports whether a channel to or from the given incarnation of a node is open.
+func (m *Mesh) hasChannel(node foci.NodeID, inc foci.Incarnation) bool {
 	m.mu.Lock()
 	l := m.links[node]
 	for ch := range m.inbound {

@@ -14,9 +14,9 @@ import (
 
 // step feeds one event to the link's state machine and executes the resulting
 // effects.
-func (l *Link) step(tell func(out []link.Effect, now time.Duration) []link.Effect) {
+func (l *Link) step(event func(out []link.Effect, now time.Duration) []link.Effect) {
 	l.mu.Lock()
-	out := tell(nil, l.now())
+	out := event(nil, l.now())
 	l.record(out, l.peer)
 	l.mu.Unlock()
 	l.execute(out)
@@ -32,14 +32,14 @@ func (l *Link) record(out []link.Effect, peer Identity) {
 	for i := range out {
 		if e := &out[i]; e.Do == link.Report {
 			l.state.Store(uint32(e.State))
-			of := l.peer
+			identity := l.peer
 			if e.State == link.Up {
-				of = peer
+				identity = peer
 			}
-			if of.Node = l.node; e.Err != nil {
+			if identity.Node = l.node; e.Err != nil {
 				l.lastAt = time.Now()
 			}
-			l.events = append(l.events, PeerEvent{Peer: of, Up: e.State == link.Up, State: e.State, Err: e.Err})
+			l.events = append(l.events, PeerEvent{Peer: identity, Up: e.State == link.Up, State: e.State, Err: e.Err})
 		}
 	}
 	if len(l.events) > 0 {
@@ -57,17 +57,17 @@ const maxEvents = 8
 
 // collapse reduces a list longer than maxEvents to the most recent loss of the
 // peer and the peer's current state.
-func collapse(told []PeerEvent) []PeerEvent {
-	if len(told) <= maxEvents {
-		return told
+func collapse(queued []PeerEvent) []PeerEvent {
+	if len(queued) <= maxEvents {
+		return queued
 	}
-	last := told[len(told)-1]
-	for i := len(told) - 2; i >= 0; i-- {
-		if !told[i].Up {
-			return append(told[:0], told[i], last)
+	last := queued[len(queued)-1]
+	for i := len(queued) - 2; i >= 0; i-- {
+		if !queued[i].Up {
+			return append(queued[:0], queued[i], last)
 		}
 	}
-	return append(told[:0], last)
+	return append(queued[:0], last)
 }
 
 // execute applies the state machine's effects. l.mu is not held.
@@ -75,8 +75,8 @@ func (l *Link) execute(out []link.Effect) {
 	for i := range out {
 		switch e := &out[i]; e.Do {
 		case link.Dial:
-			if where, attempt, addr := e.Slot, e.Attempt, e.Addr; !l.mesh.begin(func() { l.dial(where, attempt, addr) }) {
-				l.dialFailed(where, attempt, errClosed)
+			if slot, attempt, addr := e.Slot, e.Attempt, e.Addr; !l.mesh.startTask(func() { l.dial(slot, attempt, addr) }) {
+				l.dialFailed(slot, attempt, errClosed)
 			}
 		case link.Close:
 			l.mu.Lock()
@@ -131,16 +131,16 @@ func (l *Link) wakeTimers() {
 }
 
 // dial opens one channel and serves it.
-func (l *Link) dial(where link.Slot, attempt uint64, addr route.Address) {
+func (l *Link) dial(slot link.Slot, attempt uint64, addr route.Address) {
 	ctx, cancel := context.WithTimeout(l.mesh.ctx, l.mesh.cfg.Timing.Handshake)
-	ch, err := l.mesh.open(ctx, addr, l.node, where.Class, where.Index)
+	ch, err := l.mesh.open(ctx, addr, l.node, slot.Class, slot.Index)
 	cancel()
 	if err != nil {
-		l.dialFailed(where, attempt, err)
+		l.dialFailed(slot, attempt, err)
 		return
 	}
-	if l.adopt(ch, where, attempt, addr) == nil {
-		if where.Class == foci.Ping {
+	if l.adopt(ch, slot, attempt, addr) == nil {
+		if slot.Class == foci.Ping {
 			ch.Ping() // measure the peer's clock offset immediately
 		}
 		ch.Run()
@@ -148,11 +148,11 @@ func (l *Link) dial(where link.Slot, attempt uint64, addr route.Address) {
 }
 
 // dialFailed records a channel that could not be opened.
-func (l *Link) dialFailed(where link.Slot, attempt uint64, err error) {
+func (l *Link) dialFailed(slot link.Slot, attempt uint64, err error) {
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect {
-		l.recordEnd(where, err)
+		l.recordEnd(slot, err)
 		first := l.machine.Failures() == 0
-		out = l.machine.DialFailed(out, now, where, attempt, err)
+		out = l.machine.DialFailed(out, now, slot, attempt, err)
 		if first && l.mesh.ctx.Err() == nil {
 			// Debug is enough: the mesh's owner gets a PeerEvent and logs it with the
 			// peer's name.
@@ -160,7 +160,7 @@ func (l *Link) dialFailed(where link.Slot, attempt uint64, err error) {
 			if foci.KindOf(err) == foci.Denied { // a misconfiguration on either side, which will persist
 				level = slog.LevelWarn
 			}
-			l.mesh.log.Log(l.mesh.ctx, level, "peer cannot be reached", "peer", l.node, "class", where.Class, "err", err)
+			l.mesh.log.Log(l.mesh.ctx, level, "peer cannot be reached", "peer", l.node, "class", slot.Class, "err", err)
 		}
 		return out
 	})
@@ -168,14 +168,14 @@ func (l *Link) dialFailed(where link.Slot, attempt uint64, err error) {
 
 // adopt puts a newly opened channel into its slot, which is its class and index within the link.
 // If the slot is taken or the link was removed, adopt closes the channel and fails.
-func (l *Link) adopt(ch *stream.Client, where link.Slot, attempt uint64, addr route.Address) error {
+func (l *Link) adopt(ch *stream.Client, slot link.Slot, attempt uint64, addr route.Address) error {
 	l.mu.Lock()
-	if attempt == 0 && where.Class == foci.Ping {
-		where = l.machine.PingSlot(addr)
+	if attempt == 0 && slot.Class == foci.Ping {
+		slot = l.machine.PingSlot(addr)
 	}
-	ch.Attach((*owner)(l), link.Conn(l.mesh.conns.Add(1)), where.Index)
+	ch.Attach((*owner)(l), link.Conn(l.mesh.conns.Add(1)), slot.Index)
 	l.channels[ch.ID] = ch
-	out, err := l.machine.Opened(nil, l.now(), where, attempt, ch.ID, ch.Peer.Incarnation, addr)
+	out, err := l.machine.Opened(nil, l.now(), slot, attempt, ch.ID, ch.Peer.Incarnation, addr)
 	if err != nil {
 		delete(l.channels, ch.ID)
 	}
@@ -197,28 +197,28 @@ func (l *Link) adopt(ch *stream.Client, where link.Slot, attempt uint64, addr ro
 type owner Link
 
 // Lost removes a closed channel.
-func (o *owner) Lost(ch *stream.Client, why error) {
+func (o *owner) Lost(ch *stream.Client, cause error) {
 	l := (*Link)(o)
-	l.mesh.log.Debug("channel lost", "peer", l.node, "class", ch.Class, "n", ch.Index, "err", why)
+	l.mesh.log.Debug("channel lost", "peer", l.node, "class", ch.Class, "n", ch.Index, "err", cause)
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect {
 		delete(l.channels, ch.ID)
-		l.recordEnd(link.Slot{Class: ch.Class, Index: ch.Index}, why)
-		return l.machine.Lost(out, now, ch.ID, why)
+		l.recordEnd(link.Slot{Class: ch.Class, Index: ch.Index}, cause)
+		return l.machine.Lost(out, now, ch.ID, cause)
 	})
 }
 
 // Orphaned handles a request whose channel was lost before the reply: the request is
 // sent again on another channel, waits for one, or fails.
-func (o *owner) Orphaned(q *Request, ch *stream.Client, why error) {
+func (o *owner) Orphaned(q *Request, ch *stream.Client, cause error) {
 	l := (*Link)(o)
 	if q.Finished() {
 		return
 	}
 	l.mu.Lock()
-	ask := l.describe(q)
-	ask.Since = 0 // restart its wait for a channel
-	q.Move()      // record the move before another goroutine can send the request
-	out, waits, err := l.machine.Move(nil, l.now(), ask, ch.Peer.Incarnation, why)
+	request := l.machineRequest(q)
+	request.Since = 0 // restart its wait for a channel
+	q.Move()          // record the move before another goroutine can send the request
+	out, waits, err := l.machine.Move(nil, l.now(), request, ch.Peer.Incarnation, cause)
 	l.record(out, l.peer)
 	l.mu.Unlock()
 	l.execute(out)
@@ -257,13 +257,13 @@ func (l *Link) inbound(change int) {
 func (l *Link) Retry() { l.step(l.machine.Revive) }
 
 // remove ends the link.
-func (l *Link) remove(why error) {
+func (l *Link) remove(cause error) {
 	l.step(func(out []link.Effect, _ time.Duration) []link.Effect {
 		if !l.removed {
 			l.removed = true
 			close(l.ended)
 		}
-		return l.machine.Remove(out, why)
+		return l.machine.Remove(out, cause)
 	})
 }
 

@@ -39,7 +39,7 @@ func (l *Link) pickShared(class foci.Class, lanes []path.Lane, list []*stream.Cl
 		return nil
 	}
 	if n, b := best[i].Load(); (n >= busyRequests || b >= busyBytes) && len(list) < l.mesh.cfg.Channels[class] {
-		l.widen(class)
+		l.addChannel(class)
 	}
 	return best[i]
 }

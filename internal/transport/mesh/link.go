@@ -56,16 +56,16 @@ type Link struct {
 	channels map[link.Conn]*stream.Client
 	peer     Identity // from the latest handshake
 	lastAt   time.Time
-	closes   map[link.Slot]ending // each slot's most recent close
-	wakeAt   time.Duration        // when runTimers next wakes
-	events   []PeerEvent          // not yet reported to OnPeer
+	closes   map[link.Slot]closeRecord // each slot's most recent close
+	wakeAt   time.Duration             // when runTimers next wakes
+	events   []PeerEvent               // not yet reported to OnPeer
 	removed  bool
 }
 
 func newLink(m *Mesh, p Peer) *Link {
 	l := &Link{
 		mesh: m, node: p.Node, kick: make(chan struct{}, 1), ended: make(chan struct{}),
-		channels: map[link.Conn]*stream.Client{}, closes: map[link.Slot]ending{}, wakeAt: math.MaxInt64,
+		channels: map[link.Conn]*stream.Client{}, closes: map[link.Slot]closeRecord{}, wakeAt: math.MaxInt64,
 	}
 	var queues [foci.NumClasses]int64
 	for c := range queues {
@@ -173,10 +173,10 @@ func (l *Link) dispatch(q *Request) error {
 // submit asks the state machine for a channel on which to send q.
 func (l *Link) submit(q *Request) (waits bool, err error) {
 	l.mu.Lock()
-	out, waits, err := l.machine.Submit(nil, l.now(), l.describe(q))
+	out, waits, err := l.machine.Submit(nil, l.now(), l.machineRequest(q))
 	if foci.KindOf(err) == foci.Busy { // canceled requests may fill the queue
 		l.machine.Forget(func(ref any) bool { return ref.(*Request).Finished() })
-		out, waits, err = l.machine.Submit(out, l.now(), l.describe(q))
+		out, waits, err = l.machine.Submit(out, l.now(), l.machineRequest(q))
 	}
 	l.record(out, l.peer)
 	l.mu.Unlock()
@@ -187,15 +187,15 @@ func (l *Link) submit(q *Request) (waits bool, err error) {
 // requeue queues a request from a lost channel if no other channel has room for it.
 func (l *Link) requeue(q *Request) error {
 	l.mu.Lock()
-	out, _, err := l.machine.Requeue(nil, l.now(), l.describe(q))
+	out, _, err := l.machine.Requeue(nil, l.now(), l.machineRequest(q))
 	l.record(out, l.peer)
 	l.mu.Unlock()
 	l.execute(out)
 	return err
 }
 
-// describe converts a request to the type that the state machine uses.
-func (l *Link) describe(q *Request) link.Request {
+// machineRequest converts a request to the type that the state machine uses.
+func (l *Link) machineRequest(q *Request) link.Request {
 	since, moves := q.Waiting()
 	return link.Request{Ref: q, Class: q.Class, Fixed: q.NoReplay, Moves: moves, Since: since}
 }
@@ -242,7 +242,7 @@ func (l *Link) pick(class foci.Class, avoid link.Conn) *stream.Client {
 		}
 	}
 	if len(*list) < l.mesh.cfg.Channels[class] {
-		l.widen(class)
+		l.addChannel(class)
 	}
 	if best == nil {
 		return (*list)[0]
@@ -252,8 +252,8 @@ func (l *Link) pick(class foci.Class, avoid link.Conn) *stream.Client {
 
 func cost(requests int32, bytes int64) int64 { return int64(requests)<<12 + bytes }
 
-// widen opens one more channel of a class, unless one is being opened.
-func (l *Link) widen(class foci.Class) {
+// addChannel opens one more channel of a class, unless one is being opened.
+func (l *Link) addChannel(class foci.Class) {
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect { return l.machine.Widen(out, now, class) })
 }
 

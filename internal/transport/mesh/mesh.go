@@ -72,7 +72,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.handshakes = handshake.New(handshake.Config{
 		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Protocols: cfg.Protocols, Auth: cfg.Auth,
 		Window: cfg.Window, Streams: uint32(cfg.Limits.ChannelRequests), Unauthenticated: cfg.Limits.Unauthenticated,
-		Now: cfg.Now, Holds: m.holds,
+		Now: cfg.Now, HasChannel: m.hasChannel,
 	})
 	m.events.kick = make(chan struct{}, 1)
 	m.sent.Limit(cfg.Limits.Requests, cfg.Limits.Bytes)
@@ -106,7 +106,7 @@ type streamHost struct{ m *Mesh }
 
 func (h streamHost) Now() int64                                   { return h.m.cfg.Now() }
 func (h streamHost) Go(task func())                               { h.m.tasks.Go(task) }
-func (h streamHost) ServerClosed(ch *stream.Server, reason error) { h.m.forget(ch, reason) }
+func (h streamHost) ServerClosed(ch *stream.Server, reason error) { h.m.removeInbound(ch, reason) }
 
 // Addrs returns the bound addresses, in the order of Config.Listen.
 func (m *Mesh) Addrs() []net.Addr {
@@ -221,9 +221,9 @@ func (m *Mesh) Dial(ctx context.Context, addr route.Address, eager bool) (*Link,
 		}
 	}
 	addr.Table = ch.Peer.Table
-	where := link.Slot{Class: foci.Ping}
-	if err := l.adopt(ch, where, 0, addr); err == nil {
-		if !m.begin(func() { ch.Ping(); ch.Run() }) {
+	slot := link.Slot{Class: foci.Ping}
+	if err := l.adopt(ch, slot, 0, addr); err == nil {
+		if !m.startTask(func() { ch.Ping(); ch.Run() }) {
 			ch.Close(errClosed)
 		}
 	} else if !l.Up() {
@@ -238,8 +238,8 @@ func (m *Mesh) Dial(ctx context.Context, addr route.Address, eager bool) (*Link,
 	return m.AddPeer(p)
 }
 
-// begin starts a task, unless the mesh is closed.
-func (m *Mesh) begin(task func()) bool {
+// startTask starts a task, unless the mesh is closed.
+func (m *Mesh) startTask(task func()) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.closed {
@@ -248,8 +248,8 @@ func (m *Mesh) begin(task func()) bool {
 	return !m.closed
 }
 
-// remember adds an accepted channel, unless the mesh is closed.
-func (m *Mesh) remember(ch *stream.Server) error {
+// addInbound adds an accepted channel, unless the mesh is closed.
+func (m *Mesh) addInbound(ch *stream.Server) error {
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()
@@ -276,8 +276,8 @@ func (m *Mesh) countInbound(node foci.NodeID, change int) *Link {
 	return m.links[node]
 }
 
-// forget drops an accepted channel that has closed.
-func (m *Mesh) forget(ch *stream.Server, why error) {
+// removeInbound drops an accepted channel that has closed.
+func (m *Mesh) removeInbound(ch *stream.Server, cause error) {
 	m.mu.Lock()
 	var l *Link
 	if _, known := m.inbound[ch]; known {
@@ -288,7 +288,7 @@ func (m *Mesh) forget(ch *stream.Server, why error) {
 	if l != nil {
 		l.inbound(-1)
 	}
-	m.log.Debug("incoming channel closed", "peer", ch.Peer.Node, "addr", ch.Peer.Addr, "class", ch.Class, "err", why)
+	m.log.Debug("incoming channel closed", "peer", ch.Peer.Node, "addr", ch.Peer.Addr, "class", ch.Class, "err", cause)
 }
 
 var (

@@ -62,7 +62,7 @@ func TestLockOutEnds(t *testing.T) {
 		t.Fatalf("while the forger's channel is open: %v", err)
 	}
 	_ = forged.conn.Close()
-	waitFor(t, "the channel to be dropped", func() bool { return !nd.holds(nodeID(2), claimed) })
+	waitFor(t, "the channel to be dropped", func() bool { return !nd.hasChannel(nodeID(2), claimed) })
 	if err := dial(); foci.KindOf(err) != foci.Denied {
 		t.Fatalf("at once: %v", err)
 	}
@@ -166,7 +166,7 @@ func TestRemovedKeyProvesNothing(t *testing.T) {
 	<-judged.C
 	judged.Stop()
 	later.Store(int64(time.Minute) + int64(time.Second))
-	waitFor(t, "the thief's channel to be closed", func() bool { return !nd.holds(nodeID(2), now+23*3_600_000) })
+	waitFor(t, "the thief's channel to be closed", func() bool { return !nd.hasChannel(nodeID(2), now+23*3_600_000) })
 	if err := dial(twoKeys(t, 2), now); err != nil {
 		t.Errorf("the true node: %v", err)
 	}

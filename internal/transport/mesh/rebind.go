@@ -31,7 +31,7 @@ func (m *Mesh) followInterfaces() {
 	for i := range open {
 		open[i] = true // initially all addresses are advertised
 	}
-	var told error
+	var lastErr error
 	err := interfaces.Watch(m.ctx, func() bool {
 		failed := m.rebind(func(l Listener) bool { return !l.ip().IsValid() || interfaces.Has(l.ip()) })
 		if now := m.listening(); !slices.Equal(now, open) {
@@ -39,10 +39,10 @@ func (m *Mesh) followInterfaces() {
 				m.cfg.Observer.OnListen(slices.Clone(open))
 			}
 		}
-		if failed != nil && told == nil {
+		if failed != nil && lastErr == nil {
 			m.log.Warn("an address is available again but cannot be bound; retrying every second", "err", failed)
 		}
-		told = failed
+		lastErr = failed
 		return failed == nil
 	})
 	if err != nil {

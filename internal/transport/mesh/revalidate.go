@@ -24,7 +24,7 @@ func (m *Mesh) revalidate() {
 		}
 		if now := m.cfg.Auth.Certificates().Digest(); !bytes.Equal(now, trusted) {
 			trusted = now
-			m.handshakes.Doubt()
+			m.handshakes.DistrustIncarnations()
 		}
 		for _, ch := range m.accepted() {
 			m.revalidateOne(&ch.Opened, ch.Close)

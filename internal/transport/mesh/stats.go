@@ -56,16 +56,16 @@ type LinkStats struct {
 	Classes []path.ClassStatus `json:"classes"` // the route table that each class uses
 }
 
-// ending records when and why a channel was lost or could not be opened.
-type ending struct {
-	why error
-	at  time.Time
+// closeRecord records when and why a channel was lost or could not be opened.
+type closeRecord struct {
+	cause error
+	at    time.Time
 }
 
 // recordEnd records the end of a channel, or of an attempt to open one; l.mu is held.
-func (l *Link) recordEnd(where link.Slot, why error) {
+func (l *Link) recordEnd(slot link.Slot, cause error) {
 	l.lastAt = time.Now()
-	l.closes[where] = ending{why, l.lastAt}
+	l.closes[slot] = closeRecord{cause, l.lastAt}
 }
 
 // Stats returns a snapshot of the mesh's statistics.
@@ -117,13 +117,13 @@ func (l *Link) Stats() LinkStats {
 	}
 	for c := range foci.NumClasses {
 		for i := range l.machine.Slots(c) {
-			where := link.Slot{Class: c, Index: i}
-			cs := stream.Stats{Class: c, Index: i, State: l.machine.SlotState(where)}
-			if ch := at[where]; ch != nil {
+			slot := link.Slot{Class: c, Index: i}
+			cs := stream.Stats{Class: c, Index: i, State: l.machine.SlotState(slot)}
+			if ch := at[slot]; ch != nil {
 				cs = ch.Stats()
 			}
-			if end, ok := l.closes[where]; ok {
-				cs.LastClose, cs.LastAt = end.why.Error(), end.at
+			if end, ok := l.closes[slot]; ok {
+				cs.LastClose, cs.LastAt = end.cause.Error(), end.at
 			}
 			s.Channels = append(s.Channels, cs)
 		}

@@ -25,9 +25,9 @@ import (
 const Within = 10 * time.Second
 
 const (
-	atATime = 32              // maximum number of addresses tested concurrently
-	step    = 3 * time.Second // timeout of each step; allows for a lost packet or two
-	long    = 64 << 10        // bytes of a long message: far more than one packet
+	maxConcurrent   = 32              // maximum number of addresses tested concurrently
+	stepTimeout     = 3 * time.Second // timeout of each step; allows for a lost packet or two
+	longMessageSize = 64 << 10        // bytes of a long message: far more than one packet
 )
 
 // Target is an address of a node.
@@ -53,7 +53,7 @@ func All(ctx context.Context, cfg mesh.Config, targets []Target) []Result {
 	ctx, cancel := context.WithTimeout(ctx, Within)
 	defer cancel()
 	all := make([]Result, len(targets))
-	slots := make(chan struct{}, atATime)
+	slots := make(chan struct{}, maxConcurrent)
 	var tests sync.WaitGroup
 	for i, t := range targets {
 		slots <- struct{}{}
@@ -68,10 +68,10 @@ func All(ctx context.Context, cfg mesh.Config, targets []Target) []Result {
 
 func test(ctx context.Context, cfg mesh.Config, t Target) Result {
 	r := Result{Node: t.Node, Addr: t.Addr.String(), Table: t.Addr.Table}
-	err := message(ctx, cfg, t)
+	err := sendLongMessage(ctx, cfg, t)
 	switch {
 	case err == nil:
-	case late(err) && reacts(ctx, t.Addr):
+	case isTimeout(err) && answersSmallPacket(ctx, t.Addr):
 		r.Long = err.Error()
 	default:
 		r.Error = err.Error()
@@ -79,11 +79,11 @@ func test(ctx context.Context, cfg mesh.Config, t Target) Result {
 	return r
 }
 
-// message opens a link to the node and sends the node a long message.
-func message(ctx context.Context, cfg mesh.Config, t Target) error {
+// sendLongMessage opens a link to the node and sends the node a long message.
+func sendLongMessage(ctx context.Context, cfg mesh.Config, t Target) error {
 	m, err := mesh.New(mesh.Config{
 		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Auth: cfg.Auth,
-		Now: cfg.Now, Timing: mesh.Timing{Handshake: step},
+		Now: cfg.Now, Timing: mesh.Timing{Handshake: stepTimeout},
 	})
 	if err != nil {
 		return err
@@ -96,31 +96,31 @@ func message(ctx context.Context, cfg mesh.Config, t Target) error {
 	if l.Node() != t.Node {
 		return foci.Errorf(foci.Denied, "the address belongs to node %s, not node %s", l.Node().Short(), t.Node.Short())
 	}
-	ctx, cancel := context.WithTimeout(ctx, step)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	_, err = l.Call(ctx, foci.Bulk, wire.MethodPing, nil, make([]byte, long))
+	_, err = l.Call(ctx, foci.Bulk, wire.MethodPing, nil, make([]byte, longMessageSize))
 	return err
 }
 
-// late reports whether err is a timeout.
-func late(err error) bool {
+// isTimeout reports whether err is a timeout.
+func isTimeout(err error) bool {
 	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// reacts reports whether an address responds in any way to a small packet. The
+// answersSmallPacket reports whether an address responds in any way to a small packet. The
 // packet is invalid, so a node responds by closing the connection.
-func reacts(ctx context.Context, addr route.Address) bool {
-	ctx, cancel := context.WithTimeout(ctx, step)
+func answersSmallPacket(ctx context.Context, addr route.Address) bool {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, addr.Family.Network(), addr.HostPort())
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(step)) // if this fails, Read fails too
+	_ = conn.SetDeadline(time.Now().Add(stepTimeout)) // if this fails, Read fails too
 	if _, err := conn.Write(make([]byte, 64)); err != nil {
-		return !late(err)
+		return !isTimeout(err)
 	}
 	_, err = conn.Read(make([]byte, 1))
-	return err == nil || !late(err)
+	return err == nil || !isTimeout(err)
 }

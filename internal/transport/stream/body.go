@@ -24,30 +24,30 @@ type Body struct {
 	in      *Incoming // the request that the body belongs to; set on the listening side only
 	sums    []uint32  // block checksums of a request body; see [Incoming.Sums]
 
-	served atomic.Bool // the head was delivered, or the request was answered first
-	owed   int64       // bytes consumed whose credit has not been returned yet; guarded by ch.mu
+	delivered     atomic.Bool // the head was delivered, or the request was answered first
+	pendingCredit int64       // bytes consumed whose credit has not been returned yet; guarded by ch.mu
 
 	received atomic.Int64 // received counts the bytes that have arrived. It can be read without holding mu.
 	withheld bool         // the body waits for admission and gets no stream credit; guarded by ch.mu
 
-	mu      sync.Mutex // guards the fields below
-	more    sync.Cond
-	queue   queue[*buffer.Buffer] // buffers not read yet
-	at      int                   // read offset in the first buffer
-	arrived int64
-	read    int64
-	waiting int64          // unread bytes in the queued buffers
-	dst     []byte         // the destination of the whole body, once fill or gather was called
-	own     *buffer.Buffer // backs dst when gather grows it
-	filled  func(error)
-	err     error // why the body ended early
-	closed  bool
-	piped   func() // called when data arrives; see pipe
+	mu          sync.Mutex // guards the fields below
+	dataReady   sync.Cond
+	queue       queue[*buffer.Buffer] // buffers not read yet
+	readOffset  int                   // read offset in the first buffer
+	arrived     int64
+	read        int64
+	unreadBytes int64          // unread bytes in the queued buffers
+	dst         []byte         // the destination of the whole body, once fill or gather was called
+	dstBuf      *buffer.Buffer // backs dst when gather grows it
+	onFilled    func(error)
+	err         error // why the body ended early
+	closed      bool
+	onData      func() // called when data arrives; see pipe
 }
 
 func newBody(ch *conn, h *frame.Header) *Body {
 	b := &Body{ch: ch, id: h.Stream, size: int64(h.Body), headLen: int(h.Head)}
-	b.more.L = &b.mu
+	b.dataReady.L = &b.mu
 	return b
 }
 
@@ -59,7 +59,7 @@ func (b *Body) Len() int64 { return b.size }
 func (b *Body) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	for b.queue.len() == 0 && b.err == nil && !b.closed && b.read < b.size {
-		b.more.Wait()
+		b.dataReady.Wait()
 	}
 	switch {
 	case b.closed:
@@ -83,15 +83,15 @@ func (b *Body) take(p []byte) int {
 	n := 0
 	for n < len(p) && b.queue.len() > 0 {
 		first := b.queue.items[b.queue.at]
-		k := copy(p[n:], first.B[b.at:])
-		n, b.at = n+k, b.at+k
-		if b.at == len(first.B) {
+		k := copy(p[n:], first.B[b.readOffset:])
+		n, b.readOffset = n+k, b.readOffset+k
+		if b.readOffset == len(first.B) {
 			b.queue.pop().Free()
-			b.at = 0
+			b.readOffset = 0
 		}
 	}
 	b.read += int64(n)
-	b.waiting -= int64(n)
+	b.unreadBytes -= int64(n)
 	return n
 }
 
@@ -117,16 +117,16 @@ func (b *Body) discard() bool {
 	n := 0
 	for b.queue.len() > 0 {
 		v := b.queue.pop()
-		n += len(v.B) - b.at
-		b.at = 0
+		n += len(v.B) - b.readOffset
+		b.readOffset = 0
 		v.Free()
 	}
-	b.waiting = 0
+	b.unreadBytes = 0
 	open := !b.closed && b.err == nil && b.arrived < b.size
 	b.closed = true
-	filled := b.filled
-	b.filled = nil
-	b.more.Broadcast()
+	filled := b.onFilled
+	b.onFilled = nil
+	b.dataReady.Broadcast()
 	b.mu.Unlock()
 	if n > 0 {
 		b.ch.consumed(nil, n)
@@ -156,7 +156,7 @@ func (b *Body) start(done func(error)) {
 	if b.read == b.size {
 		err = nil
 	} else if err == nil {
-		b.filled = done
+		b.onFilled = done
 		done = nil
 	}
 	b.mu.Unlock()
@@ -167,35 +167,35 @@ func (b *Body) start(done func(error)) {
 		done(err)
 		return
 	}
-	b.ch.grantRest(b)
+	b.ch.grantRemainder(b)
 }
 
 // gather collects the whole body in a buffer that grows as data arrives. It then calls the done
 // callback, on the channel's reader goroutine or on the caller's goroutine.
 func (b *Body) gather(done func(*buffer.Buffer, error)) {
 	b.mu.Lock()
-	if err := b.reach(b.waiting); err != nil {
+	if err := b.growDst(b.unreadBytes); err != nil {
 		b.mu.Unlock()
 		done(nil, err)
 		return
 	}
-	b.start(func(err error) { done(b.own, err) })
+	b.start(func(err error) { done(b.dstBuf, err) })
 }
 
-// reach grows dst to at least n bytes. It fails if that would exceed the memory
+// growDst grows dst to at least n bytes. It fails if that would exceed the memory
 // limits. b.mu is held.
-func (b *Body) reach(n int64) error {
+func (b *Body) growDst(n int64) error {
 	if n <= int64(len(b.dst)) {
 		return nil
 	}
 	to := buffer.Stage(n, b.size)
-	if err := b.afford(int64(cap(b.head)) + to); err != nil {
+	if err := b.charge(int64(cap(b.head)) + to); err != nil {
 		return err
 	}
 	v := buffer.New(int(to))
 	copy(v.B, b.dst[:b.read])
-	b.own.Free()
-	b.own, b.dst = v, v.B
+	b.dstBuf.Free()
+	b.dstBuf, b.dst = v, v.B
 	return nil
 }
 
@@ -211,9 +211,9 @@ func (b *Body) end(err error) {
 		b.err = err
 	}
 	err = b.err
-	filled, piped := b.filled, b.piped
-	b.filled = nil
-	b.more.Broadcast()
+	filled, piped := b.onFilled, b.onData
+	b.onFilled = nil
+	b.dataReady.Broadcast()
 	b.mu.Unlock()
 	if filled != nil {
 		filled(err)
@@ -230,10 +230,10 @@ func (b *Body) failed() error {
 	return b.err
 }
 
-// failHeadless fails the request if its head has not been delivered to a
+// failUndelivered fails the request if its head has not been delivered to a
 // handler.
-func (b *Body) failHeadless(cause error) {
-	if b.served.CompareAndSwap(false, true) {
+func (b *Body) failUndelivered(cause error) {
+	if b.delivered.CompareAndSwap(false, true) {
 		b.in.Fail(cause)
 	}
 }

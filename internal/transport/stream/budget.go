@@ -14,32 +14,32 @@ type Budget struct {
 	maxCount, maxBytes int64
 }
 
-// take reserves one message of n bytes and reports whether it fit. An empty
+// reserve reserves one message of n bytes and reports whether it fit. An empty
 // budget accepts a message of any size.
-func (b *Budget) take(n int64) bool {
+func (b *Budget) reserve(n int64) bool {
 	if b.count.Add(1) > b.maxCount {
 		b.count.Add(-1)
 		return false
 	}
 	if sum := b.bytes.Add(n); sum > b.maxBytes && sum != n {
-		b.give(n)
+		b.release(n)
 		return false
 	}
 	return true
 }
 
-// raise grows a message's reservation to n bytes, and reports whether the new size fits. The held
+// grow grows a message's reservation to n bytes, and reports whether the new size fits. The reserved
 // argument is the current reservation.
-func (b *Budget) raise(held, n int64) bool {
-	if sum := b.bytes.Add(n - held); sum > b.maxBytes && sum != n {
-		b.bytes.Add(held - n)
+func (b *Budget) grow(reserved, n int64) bool {
+	if sum := b.bytes.Add(n - reserved); sum > b.maxBytes && sum != n {
+		b.bytes.Add(reserved - n)
 		return false
 	}
 	return true
 }
 
-// give releases a reservation that take made.
-func (b *Budget) give(n int64) {
+// release releases a reservation that take made.
+func (b *Budget) release(n int64) {
 	b.bytes.Add(-n)
 	b.count.Add(-1)
 }
@@ -52,19 +52,19 @@ func (b *Budget) Used() (count, bytes int64) { return b.count.Load(), b.bytes.Lo
 
 // Sent counts the requests that this process has sent and that are not answered.
 type Sent struct {
-	all   Budget
-	vital Budget // ping and state requests, which are counted but not limited
+	all     Budget
+	control Budget // ping and state requests, which are counted but not limited
 }
 
 // Limit sets the maximum number of requests and bytes.
 func (s *Sent) Limit(count, bytes int64) {
 	s.all.Limit(count, bytes)
-	s.vital.Limit(math.MaxInt64, math.MaxInt64)
+	s.control.Limit(math.MaxInt64, math.MaxInt64)
 }
 
 // Used returns the requests and bytes in flight.
 func (s *Sent) Used() (count, bytes int64) {
-	return s.all.count.Load() + s.vital.count.Load(), s.all.bytes.Load() + s.vital.bytes.Load()
+	return s.all.count.Load() + s.control.count.Load(), s.all.bytes.Load() + s.control.bytes.Load()
 }
 
 // Quota limits the requests in flight to one peer, per class and in total. It
@@ -98,43 +98,43 @@ func (u *Quota) Used() (count, bytes int64) {
 	return count, bytes
 }
 
-// take charges a request of n bytes to the limits of its class, the peer and
+// reserve charges a request of n bytes to the limits of its class, the peer and
 // the process. Ping and state requests are subject only to the class limit, so
 // the mesh keeps working when data traffic fills the other limits.
-func (u *Quota) take(c foci.Class, n int64) error {
-	if !u.classes[c].take(n) {
+func (u *Quota) reserve(c foci.Class, n int64) error {
+	if !u.classes[c].reserve(n) {
 		return busy("too many requests of class " + c.String() + " in flight to node " + u.node.Short())
 	}
-	if vital(c) {
-		u.sent.vital.take(n)
+	if isControlClass(c) {
+		u.sent.control.reserve(n)
 		return nil
 	}
-	if !u.flow.take(n) {
-		u.classes[c].give(n)
+	if !u.flow.reserve(n) {
+		u.classes[c].release(n)
 		return busy("too many requests in flight to node " + u.node.Short())
 	}
-	if !u.sent.all.take(n) {
-		u.classes[c].give(n)
-		u.flow.give(n)
+	if !u.sent.all.reserve(n) {
+		u.classes[c].release(n)
+		u.flow.release(n)
 		return busy("too many requests in flight in this process")
 	}
 	return nil
 }
 
-// give releases the charges that take made.
-func (u *Quota) give(c foci.Class, n int64) {
-	u.classes[c].give(n)
-	if vital(c) {
-		u.sent.vital.give(n)
+// release releases the charges that take made.
+func (u *Quota) release(c foci.Class, n int64) {
+	u.classes[c].release(n)
+	if isControlClass(c) {
+		u.sent.control.release(n)
 		return
 	}
-	u.flow.give(n)
-	u.sent.all.give(n)
+	u.flow.release(n)
+	u.sent.all.release(n)
 }
 
-// vital reports whether the mesh itself depends on a class, which is true of ping and state. These
+// isControlClass reports whether the mesh itself depends on a class, which is true of ping and state. These
 // classes are exempt from the budgets that other classes can fill.
-func vital(c foci.Class) bool { return c == foci.Ping || c == foci.State }
+func isControlClass(c foci.Class) bool { return c == foci.Ping || c == foci.State }
 
 // busy returns the error for a full queue. RetryAfter is about the time that a
 // few messages take to drain.

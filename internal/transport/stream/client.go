@@ -66,7 +66,7 @@ func (c *Client) Send(q *Request) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err != nil || c.drain {
+	if c.err != nil || c.draining {
 		return ErrGone
 	}
 	if q.copied && q.moves == 0 && int64(len(c.out)) > c.cfg.QueueBytes {
@@ -91,7 +91,7 @@ func (c *Client) Send(q *Request) error {
 		c.out = append(append(frame.AppendHeader(c.out, &h), q.Head...), q.Body...)
 		c.outN++
 	} else {
-		q.out = &outgoing{header: h, head: q.Head, body: q.Body, sums: q.Sums, source: q.Source, size: q.size, credit: int64(c.Window), pack: c.packs(q.size - int64(len(q.Head)))}
+		q.out = &outgoing{header: h, head: q.Head, body: q.Body, sums: q.Sums, source: q.Source, size: q.size, credit: int64(c.Window), compress: c.mayCompress(q.size - int64(len(q.Head)))}
 		c.send(s, q.out)
 	}
 	c.wakeWriter()
@@ -106,7 +106,7 @@ func (c *Client) serve(f *frame.Reader, h *frame.Header) error {
 	case frame.Reply:
 		return c.onReply(f, h)
 	}
-	contents, err := c.contents(f, h)
+	contents, err := c.readControl(f, h)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (c *Client) serve(f *frame.Reader, h *frame.Header) error {
 	case frame.GoAway:
 		return c.onGoAway()
 	}
-	return misplaced(h)
+	return unexpectedFrame(h)
 }
 
 // onMore reads more of a long reply.
@@ -144,14 +144,14 @@ func (c *Client) onMore(f *frame.Reader, h *frame.Header) error {
 // onReply reads the first frame of a reply, and finishes the request when the reply is
 // complete.
 func (c *Client) onReply(f *frame.Reader, h *frame.Header) error {
-	whole := h.Whole()
-	q, b, err := c.begin(h, whole)
+	singleFrame := h.Whole()
+	q, b, err := c.begin(h, singleFrame)
 	switch {
 	case err != nil:
 		return err
 	case q == nil:
-		return c.skip(f, h, !whole)
-	case !whole:
+		return c.skip(f, h, !singleFrame)
+	case !singleFrame:
 		return c.onFragment(f, h, b)
 	case q.Receiver != nil && q.copied && h.Packing() == 0 && h.Raw() <= maxLend:
 		return c.lend(f, h, q)
@@ -166,7 +166,7 @@ func (c *Client) onReply(f *frame.Reader, h *frame.Header) error {
 	case damaged:
 		c.finish(q, nil, errDamaged)
 	case h.Flags&frame.FlagError != 0:
-		c.finish(q, nil, q.answeredError(c.Peer, contents[:h.Head]))
+		c.finish(q, nil, q.peerError(c.Peer, contents[:h.Head]))
 	default:
 		r.Head, r.Body = contents[:h.Head:h.Head], contents[h.Head:]
 		if r.Memory != nil {
@@ -180,7 +180,7 @@ func (c *Client) onReply(f *frame.Reader, h *frame.Header) error {
 // begin returns the request that a reply answers, or nil if no request is
 // waiting. A single-frame reply ends the stream. For a longer reply, begin also returns the Body
 // that will receive it.
-func (c *Client) begin(h *frame.Header, whole bool) (q *Request, b *Body, err error) {
+func (c *Client) begin(h *frame.Header, singleFrame bool) (q *Request, b *Body, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.streams.get(h.Stream)
@@ -188,14 +188,14 @@ func (c *Client) begin(h *frame.Header, whole bool) (q *Request, b *Body, err er
 		s = nil
 	}
 	if s == nil {
-		c.count.unasked.Add(1)
+		c.count.unsolicited.Add(1)
 	} else {
 		q, s.begun = s.req, true
-		s.left, s.credit = int64(h.Head)+int64(h.Body), int64(c.cfg.Window)
+		s.remaining, s.credit = int64(h.Head)+int64(h.Body), int64(c.cfg.Window)
 	}
 	switch {
-	case !whole:
-		if err = c.spend(s, int64(h.Raw())); err == nil && q != nil {
+	case !singleFrame:
+		if err = c.spendCredit(s, int64(h.Raw())); err == nil && q != nil {
 			b = newBody(&c.conn, h)
 			s.body = b
 		}
@@ -216,14 +216,14 @@ const (
 	// struct.
 	smallReply = 104
 
-	// reuseLeast is the size above which a reply may use a pooled buffer.
-	reuseLeast = 16 << 10
+	// minPooledReply is the size above which a reply may use a pooled buffer.
+	minPooledReply = 16 << 10
 )
 
 // newReply allocates a Reply and n bytes for its content. A small reply takes a single allocation.
 func newReply(n int, reuse bool) (*Reply, []byte) {
 	switch {
-	case reuse && n > reuseLeast:
+	case reuse && n > minPooledReply:
 		v := buffer.New(n)
 		return &Reply{Memory: v}, v.B
 	case n > smallReply:
@@ -240,7 +240,7 @@ func newReply(n int, reuse bool) (*Reply, []byte) {
 // argument is not nil, deliver fails the request instead.
 func (c *Client) deliver(b *Body, failed error) {
 	c.mu.Lock()
-	s := c.take(b)
+	s := c.markDelivered(b)
 	if s == nil {
 		c.mu.Unlock()
 		return
@@ -264,14 +264,14 @@ func (c *Client) deliver(b *Body, failed error) {
 
 // collect finishes a request when the whole body of its reply has arrived.
 func (c *Client) collect(q *Request, b *Body) {
-	if !c.cfg.Collecting.take(b.size) {
+	if !c.cfg.Collecting.reserve(b.size) {
 		c.finish(q, nil, busy("too many large replies are being received"))
 		_ = b.Close() // cannot fail
 		return
 	}
 	r, body := newReply(int(b.size), q.Reuse)
 	b.fill(body, func(err error) {
-		c.cfg.Collecting.give(b.size)
+		c.cfg.Collecting.release(b.size)
 		switch { // after an error the reader may still write to the buffer, so leave the buffer to the GC
 		case err == nil:
 			r.Head, r.Body = b.head, body
@@ -289,7 +289,7 @@ func (c *Client) onAbort(h *frame.Header, contents []byte) {
 	cause := frame.DecodeError(c.Peer.Node, contents)
 	c.mu.Lock()
 	s := c.streams.get(h.Stream)
-	if s == nil || s.left == 0 || !s.begun {
+	if s == nil || s.remaining == 0 || !s.begun {
 		c.mu.Unlock()
 		return
 	}
@@ -298,7 +298,7 @@ func (c *Client) onAbort(h *frame.Header, contents []byte) {
 	c.mu.Unlock()
 	if b != nil {
 		b.fail(cause)
-		if b.served.Load() {
+		if b.delivered.Load() {
 			return // the reader of the body gets the error
 		}
 	}
@@ -311,7 +311,7 @@ func (c *Client) onAbort(h *frame.Header, contents []byte) {
 // reply has arrived.
 func (c *Client) onGoAway() error {
 	c.mu.Lock()
-	c.drain = true
+	c.draining = true
 	idle := c.streams.used == 0
 	c.mu.Unlock()
 	c.owner.Draining(c)

@@ -13,14 +13,14 @@ func (c *Client) whenReleased(q *Request, f func()) {
 	c.mu.Lock()
 	if q.channel.Load() == c && q.out != nil {
 		o := q.out
-		if first := o.after; first != nil { // chain to the earlier callback
+		if first := o.onRelease; first != nil { // chain to the earlier callback
 			next := f
 			f = func() {
 				first()
 				next()
 			}
 		}
-		o.after = f
+		o.onRelease = f
 		f = c.drop(o)
 	}
 	c.mu.Unlock()
@@ -46,13 +46,13 @@ func (c *Client) finish(q *Request, r *Reply, err error) {
 
 // orphan returns a request from a lost channel to the link, which may resend
 // it.
-func (c *Client) orphan(q *Request, why error) {
+func (c *Client) orphan(q *Request, reason error) {
 	c.whenReleased(q, func() {
 		c.mu.Lock() // q's fields must not change while another goroutine reads them under c.mu
 		mine := q.channel.CompareAndSwap(c, nil)
 		c.mu.Unlock()
 		if mine {
-			c.owner.Orphaned(q, c, why)
+			c.owner.Orphaned(q, c, reason)
 		}
 	})
 }
@@ -90,9 +90,9 @@ func (c *Client) cancel(q *Request, err error) bool {
 	return true
 }
 
-// broken ends a request whose body cannot be read: the peer is told that no more
+// sourceFailed ends a request whose body cannot be read: the peer is told that no more
 // of it will arrive.
-func (c *Client) broken(p *fragment, cause error) {
+func (c *Client) sourceFailed(p *fragment, cause error) {
 	err := foci.Errorf(foci.Internal, "reading the body to send, at byte %d: %w", p.off, cause)
 	w := frame.EncodeError(err)
 	id := p.o.header.Stream
@@ -114,15 +114,15 @@ func (c *Client) broken(p *fragment, cause error) {
 	}
 }
 
-// unwanted tells the peer that the rest of a reply is not wanted.
-func (c *Client) unwanted(id uint32) {
+// discardRest tells the peer that the rest of a reply is not wanted.
+func (c *Client) discardRest(id uint32) {
 	c.control(frame.Header{Type: frame.Cancel, Stream: id}, nil)
 }
 
 // Close closes the channel; later calls do nothing. It reports the loss to the
 // owner and then returns the unanswered requests to the owner. If a reply is
 // already streaming to its caller, the reply's body fails instead.
-func (c *Client) Close(why error) {
+func (c *Client) Close(reason error) {
 	c.mu.Lock()
 	if c.err != nil {
 		c.mu.Unlock()
@@ -138,23 +138,23 @@ func (c *Client) Close(why error) {
 			bodies = append(bodies, s.body)
 		}
 	})
-	c.shut(why)
+	c.shut(reason)
 	c.mu.Unlock()
 
-	c.hangUp()
-	c.owner.Lost(c, why)
+	c.closeConn()
+	c.owner.Lost(c, reason)
 	for _, b := range bodies {
-		b.fail(c.lost(why))
+		b.fail(c.lostError(reason))
 	}
 	for _, q := range lost {
-		c.orphan(q, why)
+		c.orphan(q, reason)
 	}
 }
 
-// lost returns the error for bodies whose channel was lost.
-func (c *conn) lost(why error) error {
+// lostError returns the error for bodies whose channel was lost.
+func (c *conn) lostError(reason error) error {
 	return &foci.Error{
-		Kind: foci.Unreachable, Where: "node " + c.Peer.Node.Short(), Msg: "the channel was lost", Err: why,
+		Kind: foci.Unreachable, Where: "node " + c.Peer.Node.Short(), Msg: "the channel was lost", Err: reason,
 	}
 }
 
@@ -175,7 +175,7 @@ func (c *Client) lend(f *frame.Reader, h *frame.Header, q *Request) error {
 	case frame.Checksum(0, contents) != h.Sum:
 		c.finish(q, nil, errDamaged)
 	case h.Flags&frame.FlagError != 0:
-		c.finish(q, nil, q.answeredError(c.Peer, contents[:h.Head]))
+		c.finish(q, nil, q.peerError(c.Peer, contents[:h.Head]))
 	default:
 		c.lent.Head = contents[:h.Head:h.Head]
 		if h.Body > 0 {

@@ -21,36 +21,36 @@ const copyMax = 16 << 10
 // one reading and one writing.
 type conn struct {
 	handshake.Opened
-	cfg   *Config
-	side  side
-	local string
-	born  time.Time
+	cfg      *Config
+	side     side
+	local    string
+	openedAt time.Time
 
-	load  atomic.Int32 // streams in use
-	heavy atomic.Int64 // bytes of messages being sent that were not copied
-	count counters
+	load          atomic.Int32 // streams in use
+	uncopiedBytes atomic.Int64 // bytes of messages being sent that were not copied
+	count         counters
 
 	closed chan struct{}
 
-	mu        sync.Mutex // guards the fields below; never held during callbacks or I/O
-	wake      sync.Cond  // wakes the writer
-	idle      bool       // the writer is waiting for work
-	retire    bool       // the writer should exit, because it has been idle for a long time
-	parked    bool       // the writer has exited; wakeWriter starts a new one
-	out       []byte     // whole frames to be written
-	outN      int        // number of frames in c.out
-	spare     []byte     // buffer that replaces c.out when the writer takes the queued frames
-	seen      int64      // bytes in and out at the last trim
-	sendq     sendQueue
-	unloaded  int64 // the part of c.heavy that is read from a Source and so is not in memory
-	streams   table
-	credit    int64     // bytes that the peer may still send
-	owed      int64     // bytes consumed whose credit has not been returned yet
-	ahead     int64     // credit granted before the bytes were consumed; see grantRest
-	unwritten unwritten // memory charged for the replies in c.out
-	received  int64     // total bytes of long messages received
-	drain     bool      // the channel accepts no new requests
-	err       error     // why the channel was closed; nil while it is open
+	mu            sync.Mutex // guards the fields below; never held during callbacks or I/O
+	wake          sync.Cond  // wakes the writer
+	idle          bool       // the writer is waiting for work
+	retire        bool       // the writer should exit, because it has been idle for a long time
+	parked        bool       // the writer has exited; wakeWriter starts a new one
+	out           []byte     // whole frames to be written
+	outN          int        // number of frames in c.out
+	spare         []byte     // buffer that replaces c.out when the writer takes the queued frames
+	bytesAtTrim   int64      // bytes in and out at the last trim
+	sendq         sendQueue
+	sourceBytes   int64 // the part of c.uncopiedBytes that is read from a Source and so is not in memory
+	streams       table
+	credit        int64        // bytes that the peer may still send
+	pendingCredit int64        // bytes consumed whose credit has not been returned yet
+	advanceCredit int64        // credit granted before the bytes were consumed; see grantRemainder
+	queuedCharges replyCharges // memory charged for the replies in c.out
+	received      int64        // total bytes of long messages received
+	draining      bool         // the channel accepts no new requests
+	err           error        // why the channel was closed; nil while it is open
 }
 
 // side is the behavior that differs between the dialling side of a channel,
@@ -61,10 +61,10 @@ type side interface {
 	// deliver passes on a long message whose head has arrived. If the failed argument is not nil, the
 	// head will never arrive.
 	deliver(b *Body, failed error)
-	// unwanted is called when the rest of a message is thrown away; mu is held.
-	unwanted(id uint32)
-	// broken ends a message whose source has failed.
-	broken(p *fragment, cause error)
+	// discardRest is called when the rest of a message is thrown away; mu is held.
+	discardRest(id uint32)
+	// sourceFailed ends a message whose source has failed.
+	sourceFailed(p *fragment, cause error)
 	Close(why error)
 	replier
 }
@@ -76,30 +76,30 @@ type replier interface {
 	pause()
 	// emptied is called when the writer has taken all queued frames; mu is held.
 	emptied()
-	// last is called when the writer takes a message's last fragment; mu is held.
-	last(id uint32)
+	// lastFragment is called when the writer takes a message's last fragment; mu is held.
+	lastFragment(id uint32)
 	// finished reports whether the channel has nothing more to write and can close. The caller holds mu.
 	finished() bool
-	// scratch reserves memory for one more fragment in the current write, and
+	// reserveScratch reserves memory for one more fragment in the current write, and
 	// reports whether it succeeded.
-	scratch() bool
-	// unread releases the memory charged for replies that were written or dropped.
-	unread(u unwritten)
+	reserveScratch() bool
+	// releaseReplyMemory releases the memory charged for replies that were written or dropped.
+	releaseReplyMemory(u replyCharges)
 }
 
 // noReplies is the replier of the dialling side, which sends no replies.
 type noReplies struct{}
 
-func (noReplies) pause()           {}
-func (noReplies) emptied()         {}
-func (noReplies) last(uint32)      {}
-func (noReplies) finished() bool   { return false }
-func (noReplies) scratch() bool    { return true }
-func (noReplies) unread(unwritten) {}
+func (noReplies) pause()                          {}
+func (noReplies) emptied()                        {}
+func (noReplies) lastFragment(uint32)             {}
+func (noReplies) finished() bool                  { return false }
+func (noReplies) reserveScratch() bool            { return true }
+func (noReplies) releaseReplyMemory(replyCharges) {}
 
 func (c *conn) init(cfg *Config, o *handshake.Opened, s side) {
 	c.Opened, c.cfg, c.side = *o, cfg, s
-	c.local, c.born, c.closed = o.Conn.LocalAddr().String(), time.Now(), make(chan struct{})
+	c.local, c.openedAt, c.closed = o.Conn.LocalAddr().String(), time.Now(), make(chan struct{})
 	c.wake.L = &c.mu
 	c.streams.limit = int(o.Streams)
 	c.sendq.credit = int64(o.Window) * frame.WindowsPer
@@ -109,7 +109,7 @@ func (c *conn) init(cfg *Config, o *handshake.Opened, s side) {
 
 // Load returns the number of open streams and the bytes of the uncopied
 // messages being sent.
-func (c *conn) Load() (streams int32, bytes int64) { return c.load.Load(), c.heavy.Load() }
+func (c *conn) Load() (streams int32, bytes int64) { return c.load.Load(), c.uncopiedBytes.Load() }
 
 // Received returns the number of bytes read from the connection.
 func (c *conn) Received() int64 { return c.count.bytesIn.Load() }
@@ -154,8 +154,8 @@ func (c *conn) end(id uint32) {
 func (c *conn) send(s *stream, o *outgoing) {
 	s.out = o
 	o.update()
-	c.heavy.Add(o.size)
-	c.unloaded += o.unloaded()
+	c.uncopiedBytes.Add(o.size)
+	c.sourceBytes += o.sourceBytes()
 	c.sendq.add(o)
 }
 
@@ -170,18 +170,18 @@ func (c *conn) drop(o *outgoing) func() {
 	if o.busy > 0 {
 		return nil
 	}
-	after := o.after
-	o.after = nil
+	after := o.onRelease
+	o.onRelease = nil
 	return after
 }
 
 // written removes a message from the channel's load after the message was sent or dropped. The caller
 // holds c.mu.
 func (c *conn) written(o *outgoing) {
-	if !o.dead {
-		o.dead = true
-		c.heavy.Add(-o.size)
-		c.unloaded -= o.unloaded()
+	if !o.done {
+		o.done = true
+		c.uncopiedBytes.Add(-o.size)
+		c.sourceBytes -= o.sourceBytes()
 	}
 }
 
@@ -195,7 +195,7 @@ func (c *conn) abandon(b *Body) {
 	}
 	s.body = nil
 	if c.err == nil {
-		c.side.unwanted(b.id)
+		c.side.discardRest(b.id)
 	}
 }
 
@@ -203,25 +203,25 @@ func (c *conn) abandon(b *Body) {
 // MB/s on a link with a 50 ms round trip.
 const maxAdvanceCredit = 32 << 20
 
-// grantRest grants credit for the entire remainder of a body that is received
+// grantRemainder grants credit for the entire remainder of a body that is received
 // directly into its destination, so the sender does not wait a round trip per
 // window. The channel credit granted in advance is deducted from the credit returned for the next
 // consumed bytes, so the total stays correct even if the remainder never arrives.
-func (c *conn) grantRest(b *Body) {
+func (c *conn) grantRemainder(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.streams.get(b.id)
 	if c.err != nil || s == nil || s.body != b || b.withheld {
 		return
 	}
-	n := s.left - s.credit
-	if n <= 0 || c.ahead+n > maxAdvanceCredit {
+	n := s.remaining - s.credit
+	if n <= 0 || c.advanceCredit+n > maxAdvanceCredit {
 		return
 	}
 	c.control(frame.Header{Type: frame.Credit, Body: uint32(n)}, nil)
 	c.grantStream(s, n)
 	c.credit += n
-	c.ahead += n
+	c.advanceCredit += n
 }
 
 // consumed returns credit for n received bytes to the channel and, if b is not
@@ -236,41 +236,41 @@ func (c *conn) consumed(b *Body, n int) {
 		return
 	}
 	enough := int64(c.cfg.Window) / 2
-	granted := min(c.ahead, int64(n))
-	c.ahead -= granted
-	if c.owed += int64(n) - granted; c.owed >= enough {
-		c.control(frame.Header{Type: frame.Credit, Body: uint32(c.owed)}, nil)
-		c.credit += c.owed
-		c.owed = 0
+	granted := min(c.advanceCredit, int64(n))
+	c.advanceCredit -= granted
+	if c.pendingCredit += int64(n) - granted; c.pendingCredit >= enough {
+		c.control(frame.Header{Type: frame.Credit, Body: uint32(c.pendingCredit)}, nil)
+		c.credit += c.pendingCredit
+		c.pendingCredit = 0
 	}
 	if b == nil {
 		return
 	}
-	b.owed += int64(n)
+	b.pendingCredit += int64(n)
 	s := c.streams.get(b.id)
-	if s == nil || s.body != b || s.left <= s.credit || b.owed < enough || b.withheld {
+	if s == nil || s.body != b || s.remaining <= s.credit || b.pendingCredit < enough || b.withheld {
 		return
 	}
-	c.grantStream(s, b.owed)
-	b.owed = 0
+	c.grantStream(s, b.pendingCredit)
+	b.pendingCredit = 0
 }
 
 // shut marks the channel as closed and drops its streams. It returns the memory charged for queued
-// replies, which a Server must release with unread. The caller holds c.mu, and must call hangUp
+// replies, which a Server must release with unread. The caller holds c.mu, and must call closeConn
 // afterwards.
-func (c *conn) shut(why error) (queued unwritten) {
-	c.err = why
+func (c *conn) shut(reason error) (queued replyCharges) {
+	c.err = reason
 	c.streams = table{}
 	c.load.Store(0)
-	queued, c.unwritten = c.unwritten, unwritten{}
+	queued, c.queuedCharges = c.queuedCharges, replyCharges{}
 	c.wakeWriter()
 	close(c.closed)
 	return queued
 }
 
-// hangUp closes the connection without the TLS close alert, which would block the
+// closeConn closes the connection without the TLS close alert, which would block the
 // caller for seconds when the peer reads nothing.
-func (c *conn) hangUp() {
+func (c *conn) closeConn() {
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		_ = t.NetConn().Close() // the caller already knows why the channel ended
 	}
@@ -299,8 +299,8 @@ func (c *conn) Trim() {
 	seen := c.count.bytesIn.Load() + c.count.bytesOut.Load()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	quiet := seen-c.seen < quietBytes
-	c.seen = seen
+	quiet := seen-c.bytesAtTrim < quietBytes
+	c.bytesAtTrim = seen
 	if !quiet || !c.idle && !c.parked || c.streams.used > 0 {
 		return
 	}

@@ -42,10 +42,10 @@ func TestCreditComesBack(t *testing.T) {
 		testwait.Until(t, 10*time.Second, "the credit of the "+name+" side", func() error {
 			side.mu.Lock()
 			defer side.mu.Unlock()
-			if side.ahead < 0 || side.ahead > maxAdvanceCredit {
-				return fmt.Errorf("%d bytes were granted ahead", side.ahead)
+			if side.advanceCredit < 0 || side.advanceCredit > maxAdvanceCredit {
+				return fmt.Errorf("%d bytes were granted ahead", side.advanceCredit)
 			}
-			if got, want := side.credit+side.owed-side.ahead, int64(frame.WindowsPer*frame.DefWindow); got != want {
+			if got, want := side.credit+side.pendingCredit-side.advanceCredit, int64(frame.WindowsPer*frame.DefWindow); got != want {
 				return fmt.Errorf("%d bytes, want %d", got, want)
 			}
 			return nil

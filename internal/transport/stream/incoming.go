@@ -30,27 +30,27 @@ type Incoming struct {
 	// its own has sum 0, and Sums is nil if no block did.
 	Sums []uint32
 
-	ch          *Server
-	account     *account     // the limits charged: the channel peer's, or the requester's after Rebill
-	local       func(answer) // receives the reply to a local request; nil on a channel
-	asked       *Request     // the local request; nil on a channel
-	id          uint32
-	began       time.Duration // arrival time of the request's first frame, on the clock of latency.Now
-	counted     bool          // the request is charged to the limits; counted and held are guarded by shares.mu
-	size        int64
-	held        int64 // bytes charged
-	buf         *buffer.Buffer
-	collect     atomic.Pointer[buffer.Buffer]
-	lent        *buffer.Buffer
-	stream      *Body
-	ticket      *share.Ticket // set by CollectFor
-	answered    atomic.Bool
-	canceled    atomic.Bool
-	cancelRelay atomic.Pointer[func()] // cancels the forwarded copy of a relayed request
+	ch           *Server
+	account      *account       // the limits charged: the channel peer's, or the requester's after Rebill
+	local        func(response) // receives the reply to a local request; nil on a channel
+	localRequest *Request       // the local request; nil on a channel
+	id           uint32
+	began        time.Duration // arrival time of the request's first frame, on the clock of latency.Now
+	counted      bool          // the request is charged to the limits; counted and held are guarded by shares.mu
+	size         int64
+	held         int64 // bytes charged
+	buf          *buffer.Buffer
+	collect      atomic.Pointer[buffer.Buffer]
+	lent         *buffer.Buffer
+	stream       *Body
+	ticket       *share.Ticket // set by CollectFor
+	answered     atomic.Bool
+	canceled     atomic.Bool
+	cancelRelay  atomic.Pointer[func()] // cancels the forwarded copy of a relayed request
 }
 
 // Certificate returns the certificate of the peer on the request's channel, or nil without TLS.
-func (in *Incoming) Certificate() *auth.Shown {
+func (in *Incoming) Certificate() *auth.PeerCertificate {
 	if in.ch == nil {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (in *Incoming) Collect(done func(error)) {
 // Canceled reports whether the requester has stopped waiting for the reply. The handler may then stop
 // its work, but it must still answer the request.
 func (in *Incoming) Canceled() bool {
-	return in.canceled.Load() || in.asked != nil && in.asked.unwanted.Load()
+	return in.canceled.Load() || in.localRequest != nil && in.localRequest.canceled.Load()
 }
 
 // Reply answers the request and takes ownership of head and body. They may
@@ -99,11 +99,11 @@ func (in *Incoming) Canceled() bool {
 func (in *Incoming) Reply(head, body []byte) {
 	if in.answered.CompareAndSwap(false, true) {
 		in.count(done)
-		in.give(answer{head: head, body: body, size: int64(len(head) + len(body))})
+		in.sendResponse(response{head: head, body: body, size: int64(len(head) + len(body))})
 	}
 }
 
-func (in *Incoming) give(a answer) {
+func (in *Incoming) sendResponse(a response) {
 	if in.local != nil {
 		in.local(a)
 		return
@@ -116,7 +116,7 @@ func (in *Incoming) give(a answer) {
 func (in *Incoming) ReplySource(head []byte, src Source) {
 	if in.answered.CompareAndSwap(false, true) {
 		in.count(done)
-		in.give(answer{head: head, source: src, size: int64(len(head)) + src.Size()})
+		in.sendResponse(response{head: head, source: src, size: int64(len(head)) + src.Size()})
 	} else {
 		closeSource(src)
 	}
@@ -132,7 +132,7 @@ func (in *Incoming) Fail(err error) {
 func (in *Incoming) FailWith(w *wire.Error) {
 	if in.answered.CompareAndSwap(false, true) {
 		in.count(failedWith(w.Kind))
-		in.give(failureOf(w))
+		in.sendResponse(failureOf(w))
 	}
 }
 
@@ -181,18 +181,18 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	q.sent.Store(true)
 	cfg.Handler.Serve(&Incoming{
 		From: self, Class: q.Class, Method: q.Method, Head: q.Head, Body: body, Sums: q.Sums,
-		asked: q,
-		local: func(a answer) {
+		localRequest: q,
+		local: func(a response) {
 			give()
-			q.done(a.whole(self, q.Reuse))
+			q.done(a.toReply(self, q.Reuse))
 		},
 	})
 	return nil
 }
 
-// whole converts an answer into the Reply to a local request. The reuse argument is the request's
+// toReply converts an answer into the Reply to a local request. The reuse argument is the request's
 // [Request.Reuse].
-func (a *answer) whole(from handshake.Identity, reuse bool) (*Reply, error) {
+func (a *response) toReply(from handshake.Identity, reuse bool) (*Reply, error) {
 	defer closeSource(a.source)
 	if a.flags&frame.FlagError != 0 {
 		return nil, frame.DecodeError(from.Node, a.head)

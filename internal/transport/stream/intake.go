@@ -85,8 +85,8 @@ func applyDecisions(decisions []share.Decision) {
 		switch b := d.Ticket.Ref.(*Body); d.Verdict {
 		case share.Admit:
 			b.withhold(false)
-			b.ch.grantRest(b)
-			b.ch.grantOwed(b)
+			b.ch.grantRemainder(b)
+			b.ch.grantPending(b)
 		case share.Wait:
 			b.ch.grantByte(b)
 		default:
@@ -114,14 +114,14 @@ func (b *Body) withhold(on bool) {
 	b.withheld = on
 }
 
-// grantOwed grants the credit that was withheld from a body, unless the sender already has enough
+// grantPending grants the credit that was withheld from a body, unless the sender already has enough
 // credit to finish the body.
-func (c *conn) grantOwed(b *Body) {
+func (c *conn) grantPending(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.streams.get(b.id); s != nil && s.body == b && s.left > s.credit && b.owed > 0 {
-		c.grantStream(s, b.owed)
-		b.owed = 0
+	if s := c.streams.get(b.id); s != nil && s.body == b && s.remaining > s.credit && b.pendingCredit > 0 {
+		c.grantStream(s, b.pendingCredit)
+		b.pendingCredit = 0
 	}
 }
 
@@ -130,7 +130,7 @@ func (c *conn) grantOwed(b *Body) {
 func (c *conn) grantByte(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.streams.get(b.id); s != nil && s.body == b && b.withheld && s.credit == 0 && s.left > 0 {
+	if s := c.streams.get(b.id); s != nil && s.body == b && b.withheld && s.credit == 0 && s.remaining > 0 {
 		c.grantStream(s, 1)
 	}
 }

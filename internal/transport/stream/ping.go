@@ -15,14 +15,14 @@ import (
 
 // pingStats holds the results of a channel's pings.
 type pingStats struct {
-	asked atomic.Int64 // send time of the oldest unanswered ping, in ns since the channel opened; 0 if none
-	clock atomic.Int64 // the local wall clock at the latest ping
-	rtt   atomic.Int64 // ns, smoothed
-	sent  atomic.Int64
-	late  atomic.Int64 // pings still unanswered when the next was sent
-	slow  atomic.Int64 // pings answered late enough to indicate packet loss
-	least atomic.Int64 // minimum round trip in ns; 0 before the first pong
-	trips roundTrips
+	pendingSince atomic.Int64 // send time of the oldest unanswered ping, in ns since the channel opened; 0 if none
+	clock        atomic.Int64 // the local wall clock at the latest ping
+	rtt          atomic.Int64 // ns, smoothed
+	sent         atomic.Int64
+	late         atomic.Int64 // pings still unanswered when the next was sent
+	slow         atomic.Int64 // pings answered late enough to indicate packet loss
+	minRTT       atomic.Int64 // minimum round trip in ns; 0 before the first pong
+	trips        roundTrips
 }
 
 // retransmitDelay is the minimum delay that a TCP retransmission adds to a round trip.
@@ -30,7 +30,7 @@ const retransmitDelay = 190 * time.Millisecond
 
 // Ping sends a ping.
 func (c *Client) Ping() {
-	now := max(int64(time.Since(c.born)), 1)
+	now := max(int64(time.Since(c.openedAt)), 1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
@@ -38,7 +38,7 @@ func (c *Client) Ping() {
 	}
 	c.pingStats.sent.Add(1)
 	c.pingStats.clock.Store(c.cfg.Host.Now())
-	if !c.pingStats.asked.CompareAndSwap(0, now) {
+	if !c.pingStats.pendingSince.CompareAndSwap(0, now) {
 		c.pingStats.late.Add(1)
 	}
 	var b [8]byte
@@ -47,7 +47,7 @@ func (c *Client) Ping() {
 }
 
 // Pinging reports whether a ping is not answered yet.
-func (c *Client) Pinging() bool { return c.pingStats.asked.Load() != 0 }
+func (c *Client) Pinging() bool { return c.pingStats.pendingSince.Load() != 0 }
 
 // Pings returns the results of the pings so far.
 func (c *Client) Pings() path.Pings {
@@ -56,11 +56,11 @@ func (c *Client) Pings() path.Pings {
 
 // onPong handles a pong. Unsolicited pongs are ignored.
 func (c *Client) onPong(contents []byte) {
-	asked, clock, known := splitPong(contents)
-	if len(asked) != 8 || c.pingStats.asked.Swap(0) == 0 {
+	echoed, clock, known := splitPong(contents)
+	if len(echoed) != 8 || c.pingStats.pendingSince.Swap(0) == 0 {
 		return
 	}
-	rtt := time.Since(c.born) - time.Duration(binary.LittleEndian.Uint64(asked))
+	rtt := time.Since(c.openedAt) - time.Duration(binary.LittleEndian.Uint64(echoed))
 	if rtt <= 0 {
 		return
 	}
@@ -68,10 +68,10 @@ func (c *Client) onPong(contents []byte) {
 	if c.cfg.Trips != nil {
 		c.cfg.Trips.Observe(Path{c.Peer.Node, c.Peer.Table}, rtt)
 	}
-	least := time.Duration(c.pingStats.least.Load())
-	if least == 0 || rtt < least {
-		c.pingStats.least.Store(int64(rtt))
-	} else if rtt-least >= retransmitDelay {
+	minRTT := time.Duration(c.pingStats.minRTT.Load())
+	if minRTT == 0 || rtt < minRTT {
+		c.pingStats.minRTT.Store(int64(rtt))
+	} else if rtt-minRTT >= retransmitDelay {
 		c.pingStats.slow.Add(1)
 	}
 	old := time.Duration(c.pingStats.rtt.Load())
@@ -123,13 +123,13 @@ func splitPong(contents []byte) (ping []byte, clock int64, known bool) {
 }
 
 // measure estimates the peer's clock offset from the clock value in a pong.
-// The began and now arguments are the local clock at the ping and at the pong. The peer read
+// The began and pongTime arguments are the local clock at the ping and at the pong. The peer read
 // its clock at some point in the round trip, so the error bound is rtt/2. If
 // the local clock was stepped in between, the bound grows by the step.
-func measure(clock, began, now int64, rtt time.Duration) *ClockReading {
+func measure(clock, pingTime, pongTime int64, rtt time.Duration) *ClockReading {
 	bound := rtt / 2
-	by := saturated(clock, now-int64(bound))
-	bound += min(saturated(now-began, int64(rtt)).Abs(), math.MaxInt64-bound)
+	by := saturated(clock, pongTime-int64(bound))
+	bound += min(saturated(pongTime-pingTime, int64(rtt)).Abs(), math.MaxInt64-bound)
 	return &ClockReading{version.Offset{By: by, Bound: bound}, time.Now()}
 }
 

@@ -181,7 +181,7 @@ func TestSendQueue(t *testing.T) {
 	}
 	c := long(4)
 	q.add(c)
-	c.dead = true
+	c.done = true
 	if _, ok := q.next(); ok {
 		t.Error("a dead message was sent")
 	}
@@ -193,20 +193,20 @@ func TestBudget(t *testing.T) {
 		n  int64
 		ok bool
 	}{{60, true}, {50, false}, {40, true}, {1, false}, {0, true}, {0, false}} {
-		if got := b.take(c.n); got != c.ok {
+		if got := b.reserve(c.n); got != c.ok {
 			t.Errorf("%d bytes: %v", c.n, got)
 		}
 	}
-	b.give(60)
-	b.give(40)
-	b.give(0)
-	if !b.take(1000) { // alone it always fits
+	b.release(60)
+	b.release(40)
+	b.release(0)
+	if !b.reserve(1000) { // alone it always fits
 		t.Error("a message alone does not fit")
 	}
-	if b.take(1) {
+	if b.reserve(1) {
 		t.Error("and another one does")
 	}
-	b.give(1000)
+	b.release(1000)
 	if b.count.Load() != 0 || b.bytes.Load() != 0 {
 		t.Error("something is left")
 	}

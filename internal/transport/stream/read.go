@@ -35,30 +35,30 @@ func readError(err error) error {
 	return foci.Errorf(foci.Unreachable, "read: %w", err)
 }
 
-// spend takes the credit for a frame of a long message; c.mu is held.
-func (c *conn) spend(s *stream, n int64) error {
+// spendCredit takes the credit for a frame of a long message; c.mu is held.
+func (c *conn) spendCredit(s *stream, n int64) error {
 	c.credit -= n
 	c.received += n
 	if s != nil {
 		s.credit -= n
-		s.left -= n
+		s.remaining -= n
 	}
 	if c.credit < 0 || s != nil && s.credit < 0 {
 		return foci.Errorf(foci.Protocol, "the peer sent more data than its flow-control credit allows")
 	}
-	if s != nil && s.left < 0 {
+	if s != nil && s.remaining < 0 {
 		return foci.Errorf(foci.Protocol, "the peer sent more bytes than the announced message size")
 	}
 	return nil
 }
 
-// skip discards a frame's payload and returns its credit to the peer if the cost argument says
+// skip discards a frame's payload and returns its credit to the peer if the usedCredit argument says
 // that the frame consumed credit.
-func (c *conn) skip(f *frame.Reader, h *frame.Header, cost bool) error {
+func (c *conn) skip(f *frame.Reader, h *frame.Header, usedCredit bool) error {
 	if err := f.Skip(int(h.Size)); err != nil {
 		return err
 	}
-	if cost {
+	if usedCredit {
 		c.consumed(nil, h.Raw())
 	}
 	return nil
@@ -68,10 +68,10 @@ func (c *conn) skip(f *frame.Reader, h *frame.Header, cost bool) error {
 func (c *conn) onData(f *frame.Reader, h *frame.Header) (last bool, err error) {
 	c.mu.Lock()
 	s := c.streams.get(h.Stream)
-	err = c.spend(s, int64(h.Raw()))
+	err = c.spendCredit(s, int64(h.Raw()))
 	var b *Body
 	if s != nil {
-		b, last = s.body, s.left == 0
+		b, last = s.body, s.remaining == 0
 	}
 	c.mu.Unlock()
 	switch {
@@ -96,24 +96,24 @@ func (c *conn) onFragment(f *frame.Reader, h *frame.Header, b *Body) error {
 	} else if failed == nil {
 		return nil
 	}
-	if !b.served.Load() {
+	if !b.delivered.Load() {
 		c.side.deliver(b, failed)
 	}
 	return nil
 }
 
-// take marks a body as delivered and returns its stream. It returns nil if the body was already
+// markDelivered marks a body as delivered and returns its stream. It returns nil if the body was already
 // delivered or is being discarded. The caller holds c.mu.
-func (c *conn) take(b *Body) *stream {
+func (c *conn) markDelivered(b *Body) *stream {
 	s := c.streams.get(b.id)
-	if s == nil || s.body != b || !b.served.CompareAndSwap(false, true) {
+	if s == nil || s.body != b || !b.delivered.CompareAndSwap(false, true) {
 		return nil
 	}
 	return s
 }
 
-// contents reads and verifies the payload of a control frame.
-func (c *conn) contents(f *frame.Reader, h *frame.Header) ([]byte, error) {
+// readControl reads and verifies the payload of a control frame.
+func (c *conn) readControl(f *frame.Reader, h *frame.Header) ([]byte, error) {
 	contents, err := f.Small(int(h.Size))
 	if err != nil {
 		return nil, foci.Errorf(foci.Unreachable, "read: %w", err)
@@ -124,7 +124,7 @@ func (c *conn) contents(f *frame.Reader, h *frame.Header) ([]byte, error) {
 	return contents, nil
 }
 
-func misplaced(h *frame.Header) error {
+func unexpectedFrame(h *frame.Header) error {
 	return foci.Errorf(foci.Protocol, "unexpected frame of type %d", h.Type)
 }
 

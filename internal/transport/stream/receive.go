@@ -8,23 +8,23 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// afford charges a request for n bytes in total, and fails above the memory
+// charge charges a request for n bytes in total, and fails above the memory
 // limits. Replies are limited by the requesting side instead.
-func (b *Body) afford(n int64) error {
+func (b *Body) charge(n int64) error {
 	if b.in == nil {
 		return nil
 	}
 	return b.in.grow(n)
 }
 
-// room makes room for k more bytes of the head.
-func (b *Body) room(k int) error {
+// growHead makes room for k more bytes of the head.
+func (b *Body) growHead(k int) error {
 	n := len(b.head) + k
 	if n <= cap(b.head) {
 		return nil
 	}
 	to := buffer.Stage(int64(n), int64(b.headLen))
-	if err := b.afford(to); err != nil {
+	if err := b.charge(to); err != nil {
 		return err
 	}
 	b.head = append(make([]byte, 0, to), b.head...)
@@ -32,12 +32,12 @@ func (b *Body) room(k int) error {
 }
 
 // refuse skips the payload of a frame that exceeds the memory limits, and fails the body.
-func (b *Body) refuse(f *frame.Reader, h *frame.Header, why error) error {
+func (b *Body) refuse(f *frame.Reader, h *frame.Header, reason error) error {
 	if err := f.Skip(int(h.Size)); err != nil {
 		return err
 	}
 	b.ch.consumed(nil, h.Raw())
-	b.fail(why)
+	b.fail(reason)
 	return nil
 }
 
@@ -50,7 +50,7 @@ func (b *Body) receive(f *frame.Reader, h *frame.Header) error {
 	rest, sum := int(h.Size), uint32(0)
 	k := min(rest, b.headLen-len(b.head))
 	rest -= k
-	err := b.room(k)
+	err := b.growHead(k)
 	var p []byte
 	var v *buffer.Buffer
 	if err == nil && rest > 0 {
@@ -119,9 +119,9 @@ func (b *Body) receivePacked(f *frame.Reader, h *frame.Header) error {
 		return nil
 	}
 	k := min(rest, b.headLen-len(b.head))
-	err = b.room(k)
+	err = b.growHead(k)
 	if err == nil {
-		err = b.afford(int64(cap(b.head)+rest) + b.held())
+		err = b.charge(int64(cap(b.head)+rest) + b.buffered())
 	}
 	if err != nil {
 		v.Free()
@@ -144,11 +144,11 @@ func (b *Body) receivePacked(f *frame.Reader, h *frame.Header) error {
 
 var errDamaged = foci.Errorf(foci.Busy, "the message was damaged in transit: its checksum does not match (send it again)")
 
-// held returns the number of buffered bytes that have not been read.
-func (b *Body) held() int64 {
+// buffered returns the number of buffered bytes that have not been read.
+func (b *Body) buffered() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.waiting
+	return b.unreadBytes
 }
 
 // space returns the memory for the next n bytes, which is either a part of dst or a buffer. It fails
@@ -156,8 +156,8 @@ func (b *Body) held() int64 {
 func (b *Body) space(n int) ([]byte, *buffer.Buffer, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.filled != nil {
-		if err := b.reach(b.read + int64(n)); err != nil {
+	if b.onFilled != nil {
+		if err := b.growDst(b.read + int64(n)); err != nil {
 			return nil, nil, err
 		}
 		return b.dst[b.read:][:n], nil, nil
@@ -166,7 +166,7 @@ func (b *Body) space(n int) ([]byte, *buffer.Buffer, error) {
 		v := buffer.New(n)
 		return v.B, v, nil
 	}
-	if err := b.afford(int64(cap(b.head)+n) + b.waiting); err != nil {
+	if err := b.charge(int64(cap(b.head)+n) + b.unreadBytes); err != nil {
 		return nil, nil, err
 	}
 	v := buffer.New(n)
@@ -185,17 +185,17 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 	}
 	unwanted, waits := b.closed || b.err != nil, false
 	var filled func(error)
-	var lacks error
-	piped := b.piped
+	var limitErr error
+	piped := b.onData
 	switch {
 	case unwanted:
 	case v == nil:
 		b.read += int64(n)
 		if b.read == b.size {
-			filled, b.filled = b.filled, nil
+			filled, b.onFilled = b.onFilled, nil
 		}
-	case b.filled != nil: // fill or gather was called while this frame was being read
-		if lacks = b.reach(b.read + int64(n)); lacks != nil {
+	case b.onFilled != nil: // fill or gather was called while this frame was being read
+		if limitErr = b.growDst(b.read + int64(n)); limitErr != nil {
 			v.Free()
 			break
 		}
@@ -203,18 +203,18 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 		b.read += int64(n)
 		v.Free()
 		if b.read == b.size {
-			filled, b.filled = b.filled, nil
+			filled, b.onFilled = b.onFilled, nil
 		}
 	default:
 		b.queue.push(v)
-		b.waiting += int64(n)
-		b.more.Broadcast()
+		b.unreadBytes += int64(n)
+		b.dataReady.Broadcast()
 		waits = true
 	}
 	b.mu.Unlock()
-	if lacks != nil {
+	if limitErr != nil {
 		b.ch.consumed(nil, n)
-		b.fail(lacks)
+		b.fail(limitErr)
 		return
 	}
 	if unwanted && v != nil {
@@ -234,10 +234,10 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 // progress tracks the arrival of a long request from one Sweep to the next. The zero value describes a
 // request that has just begun.
 type progress struct {
-	left int64         // bytes remaining at the last progress
-	mark int64         // the channel's received bytes at the last progress
-	last int64         // the channel's received bytes at the last Sweep
-	idle time.Duration // time during which the sender could have sent more but did not
+	remaining int64         // bytes remaining at the last progress
+	mark      int64         // the channel's received bytes at the last progress
+	last      int64         // the channel's received bytes at the last Sweep
+	idle      time.Duration // time during which the sender could have sent more but did not
 }
 
 // update returns how long the sender of an arriving request has been idle. The arguments are, in
@@ -247,18 +247,18 @@ type progress struct {
 //
 // A sender without credit is not idle. Neither is a sender that is busy with
 // other messages, until this request has missed its round-robin turn; see
-// [turnEvery].
-func (p *progress) update(left, credit, channelCredit, took int64, arriving int, passed time.Duration) time.Duration {
-	moves := took > p.last
-	p.last = took
-	round := 2 * turnEvery * int64(arriving) * frame.MaxFragment
+// [roundRobinEvery].
+func (p *progress) update(remaining, credit, channelCredit, received int64, arriving int, elapsed time.Duration) time.Duration {
+	channelActive := received > p.last
+	p.last = received
+	round := 2 * roundRobinEvery * int64(arriving) * frame.MaxFragment
 	switch {
-	case left != p.left:
-		p.left, p.mark, p.idle = left, took, 0
+	case remaining != p.remaining:
+		p.remaining, p.mark, p.idle = remaining, received, 0
 	case credit <= 0 || channelCredit <= 0:
-	case moves && took-p.mark < round:
+	case channelActive && received-p.mark < round:
 	default:
-		p.idle += passed
+		p.idle += elapsed
 	}
 	return p.idle
 }
@@ -281,7 +281,7 @@ func (s *Server) Sweep(now time.Time) {
 	})
 	if arriving > 0 {
 		s.streams.each(func(st *stream) {
-			if st.arriving() && st.pace.update(st.left, st.credit, s.credit, s.received, arriving, passed) >= s.cfg.Progress {
+			if st.arriving() && st.pace.update(st.remaining, st.credit, s.credit, s.received, arriving, passed) >= s.cfg.Progress {
 				late = append(late, st.body)
 			}
 		})
@@ -293,20 +293,20 @@ func (s *Server) Sweep(now time.Time) {
 }
 
 // arriving reports whether the stream still expects request bytes that will not be discarded.
-func (s *stream) arriving() bool { return s.in != nil && s.body != nil && s.left > 0 }
+func (s *stream) arriving() bool { return s.in != nil && s.body != nil && s.remaining > 0 }
 
 // stall fails a request whose sender has stopped sending, unless the rest of the request has just
 // arrived.
-func (b *Body) stall(after time.Duration) {
+func (b *Body) stall(timeout time.Duration) {
 	err := &foci.Error{
-		Kind: foci.Busy, Msg: "the request was abandoned: no more of its data arrived for " + after.String(), RetryAfter: time.Second,
+		Kind: foci.Busy, Msg: "the request was abandoned: no more of its data arrived for " + timeout.String(), RetryAfter: time.Second,
 		Fix: "send the request again",
 	}
 	b.mu.Lock()
-	if b.served.Load() && b.arrived == b.size { // the rest has just arrived
+	if b.delivered.Load() && b.arrived == b.size { // the rest has just arrived
 		b.mu.Unlock()
 		return
 	}
 	b.end(err)
-	b.failHeadless(err)
+	b.failUndelivered(err)
 }

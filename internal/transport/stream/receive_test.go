@@ -18,7 +18,7 @@ func TestStallAndTheRest(t *testing.T) {
 	r := &relay{q: &Request{}}
 	for range 10000 {
 		b := newBody(&conn{cfg: cfg}, &frame.Header{Body: 10})
-		b.served.Store(true)
+		b.delivered.Store(true)
 		b.commit(5, buffer.New(5))
 		var both sync.WaitGroup
 		both.Go(func() { b.stall(time.Second) })
@@ -49,8 +49,8 @@ func TestProgress(t *testing.T) {
 		"it stops":               {{100, 9, 9, 1, 1, 0}, {100, 9, 9, 1, 1, 1}, {100, 9, 9, 1, 1, 2}},
 		"it goes on":             {{100, 9, 9, 1, 1, 0}, {100, 9, 9, 1, 1, 1}, {99, 9, 9, 2, 1, 0}, {99, 9, 9, 2, 1, 1}},
 		"no credit":              {{100, 0, 9, 1, 1, 0}, {100, 0, 9, 1, 1, 0}, {100, 9, 0, 1, 1, 0}, {100, 9, 9, 1, 1, 1}},
-		"the turn of others":     {{100, 9, 9, 1, 9, 0}, {100, 9, 9, fragment, 9, 0}, {100, 9, 9, 8 * turnEvery * fragment, 9, 0}, {100, 9, 9, 17 * turnEvery * fragment, 9, 0}},
-		"only others move":       {{100, 9, 9, 1, 2, 0}, {100, 9, 9, 5 * turnEvery * fragment, 2, 1}, {100, 9, 9, 9 * turnEvery * fragment, 2, 2}},
+		"the turn of others":     {{100, 9, 9, 1, 9, 0}, {100, 9, 9, fragment, 9, 0}, {100, 9, 9, 8 * roundRobinEvery * fragment, 9, 0}, {100, 9, 9, 17 * roundRobinEvery * fragment, 9, 0}},
+		"only others move":       {{100, 9, 9, 1, 2, 0}, {100, 9, 9, 5 * roundRobinEvery * fragment, 2, 1}, {100, 9, 9, 9 * roundRobinEvery * fragment, 2, 2}},
 		"others stop, too":       {{100, 9, 9, 1, 9, 0}, {100, 9, 9, fragment, 9, 0}, {100, 9, 9, fragment, 9, 1}},
 		"one byte now and again": {{100, 9, 9, 1, 1, 0}, {100, 9, 9, 1, 1, 1}, {99, 9, 9, 2, 1, 0}, {99, 9, 9, 2, 1, 1}, {98, 9, 9, 3, 1, 0}},
 	} {

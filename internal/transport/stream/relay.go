@@ -59,17 +59,17 @@ func (in *Incoming) Relay(to Sender, class foci.Class, method wire.Method, head 
 	r.q = &Request{Class: class, Method: method, Head: head, Stream: true, Done: r.done}
 	if b := in.stream; b != nil {
 		r.q.Source, r.q.NoReplay = &feed{body: b}, true
-		b.pipe(r.more)
+		b.pipe(r.forwardMore)
 	} else {
 		r.q.Body = in.Body
 	}
-	hangUp := r.q.Cancel
-	in.cancelRelay.Store(&hangUp)
+	cancelRelay := r.q.Cancel
+	in.cancelRelay.Store(&cancelRelay)
 	if err := to.Send(r.q); err != nil {
 		r.refuse(err)
 		return
 	}
-	r.more() // the body may have ended before pipe was called
+	r.forwardMore() // the body may have ended before pipe was called
 }
 
 // window returns how many bytes of a body the relay may buffer.
@@ -77,9 +77,9 @@ func (r *relay) window(size int64) int64 {
 	return min(size, int64(r.in.ch.cfg.Window))
 }
 
-// more forwards the newly arrived bytes of the request, or cancels the request
+// forwardMore forwards the newly arrived bytes of the request, or cancels the request
 // if its body has failed.
-func (r *relay) more() {
+func (r *relay) forwardMore() {
 	if r.in.canceled.Load() || r.bodyError() != nil {
 		r.q.Cancel()
 		return
@@ -103,7 +103,7 @@ func (r *relay) bodyError() error {
 func (r *relay) refuse(err error) {
 	switch foci.KindOf(err) {
 	case foci.Canceled:
-		err = r.explain(err)
+		err = r.requesterError(err)
 	case foci.Unreachable, foci.Closed:
 		err = &foci.Error{Kind: foci.NoRoute, Where: r.peer(), Msg: "the relay cannot reach this node", Err: err}
 	}
@@ -116,17 +116,17 @@ func (r *relay) done(reply *Reply, err error) {
 	case err != nil && !r.q.Sent():
 		r.refuse(err)
 	case err != nil:
-		r.fail(r.explain(err))
+		r.fail(r.requesterError(err))
 	case reply.Stream == nil:
 		r.end(r.size+int64(len(reply.Head)+len(reply.Body)), nil)
 		r.in.Reply(reply.Head, reply.Body)
 	default:
-		r.answer(reply)
+		r.forwardReply(reply)
 	}
 }
 
-// answer forwards a long reply while it arrives.
-func (r *relay) answer(reply *Reply) {
+// forwardReply forwards a long reply while it arrives.
+func (r *relay) forwardReply(reply *Reply) {
 	in, b := r.in, reply.Stream
 	ch, id := in.ch, in.id
 	total := r.size + int64(len(reply.Head)) + b.size
@@ -144,16 +144,16 @@ func (r *relay) answer(reply *Reply) {
 		r.end(total-b.size+arrived, err)
 		_ = b.Close() // cannot fail
 	}}
-	b.pipe(func() { ch.advance(id, f, r.explain) })
+	b.pipe(func() { ch.advance(id, f, r.requesterError) })
 	in.ReplySource(reply.Head, f)
-	ch.advance(id, f, r.explain) // the body may have ended before pipe was called
+	ch.advance(id, f, r.requesterError) // the body may have ended before pipe was called
 }
 
-// explain returns the error to send to the requester.
-func (r *relay) explain(err error) error {
-	var answered *frame.PeerError
+// requesterError returns the error to send to the requester.
+func (r *relay) requesterError(err error) error {
+	var peerErr *frame.PeerError
 	switch {
-	case errors.As(err, &answered) && !answered.Moved:
+	case errors.As(err, &peerErr) && !peerErr.Moved:
 		return err
 	case foci.KindOf(err) == foci.Canceled:
 		if cut := r.bodyError(); cut != nil {
@@ -267,7 +267,7 @@ func (f *feed) Close() error {
 // the channel's reader goroutine, or on the goroutine that fails the body.
 func (b *Body) pipe(f func()) {
 	b.mu.Lock()
-	b.piped = f
+	b.onData = f
 	b.mu.Unlock()
 }
 

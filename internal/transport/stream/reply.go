@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// answer is the reply to an incoming request.
-type answer struct {
+// response is the reply to an incoming request.
+type response struct {
 	flags  uint8
 	head   []byte
 	body   []byte
@@ -17,14 +17,14 @@ type answer struct {
 }
 
 // reply queues the response to a request.
-func (s *Server) reply(in *Incoming, a answer) {
+func (s *Server) reply(in *Incoming, a response) {
 	unused := a.source
-	n, over := s.exchange(in, &a)
+	n, over := s.swapCharge(in, &a)
 	s.mu.Lock()
 	st := s.streams.get(in.id)
 	if st == nil || st.in != in { // the channel was lost
 		s.mu.Unlock()
-		in.unread(n)
+		in.releaseReplyMemory(n)
 		closeSource(unused)
 		in.free()
 		return
@@ -36,15 +36,15 @@ func (s *Server) reply(in *Incoming, a answer) {
 		a = failure(foci.Errorf(foci.TooLarge, "the response is too large: %d bytes of head and %d bytes of body", len(a.head), a.size-int64(len(a.head))))
 	case in.canceled.Load():
 		a = failure(errCanceledByPeer)
-	case s.overfills(&a):
+	case s.exceedsChannelBytes(&a):
 		a = failure(busy("too much reply data is queued on this channel"))
 	}
 	if a.source != nil {
 		unused = nil
 	}
 	s.enqueueReply(st, in, &a, in.recount(n, &a))
-	if over && len(s.out) > clogged {
-		s.clogged.Store(true)
+	if over && len(s.out) > maxQueuedReplies {
+		s.readPaused.Store(true)
 	}
 	flood := int64(len(s.out)) > s.cfg.ChannelBytes
 	s.mu.Unlock()
@@ -57,13 +57,13 @@ func (s *Server) reply(in *Incoming, a answer) {
 	}
 }
 
-// overfills reports whether a reply would exceed ChannelBytes; s.mu is held. Bodies from a Source use
+// exceedsChannelBytes reports whether a reply would exceed ChannelBytes; s.mu is held. Bodies from a Source use
 // no memory while queued, so they count only if the network path is slow. Replies are then sent
 // round-robin, and if there were too many, all of them would finish late.
-func (s *Server) overfills(a *answer) bool {
-	waiting, n := s.heavy.Load(), a.size
+func (s *Server) exceedsChannelBytes(a *response) bool {
+	waiting, n := s.uncopiedBytes.Load(), a.size
 	if !s.sendq.slow {
-		if waiting -= s.unloaded; a.source != nil {
+		if waiting -= s.sourceBytes; a.source != nil {
 			n = int64(len(a.head))
 		}
 	}
@@ -72,27 +72,27 @@ func (s *Server) overfills(a *answer) bool {
 
 // enqueueReply passes a reply, for which n bytes are charged, to the writer. If the reply is short,
 // enqueueReply also ends the stream. The caller holds s.mu.
-func (s *Server) enqueueReply(st *stream, in *Incoming, a *answer, n int64) {
+func (s *Server) enqueueReply(st *stream, in *Incoming, a *response, n int64) {
 	h := frame.Header{
 		Type: frame.Reply, Flags: a.flags, Stream: in.id,
 		Head: uint32(len(a.head)), Body: uint32(a.size - int64(len(a.head))),
 	}
 	s.count.sent.Add(1)
-	packs := a.flags == 0 && s.packs(a.size-int64(len(a.head)))
+	packs := a.flags == 0 && s.mayCompress(a.size-int64(len(a.head)))
 	if a.source == nil && a.size <= copyMax && !packs {
 		s.out = frame.Append(s.out, &h, a.head, a.body)
 		s.outN++
-		s.unwritten.add(in, n)
+		s.queuedCharges.add(in, n)
 		s.end(in.id)
 		in.free()
 	} else {
 		source := a.source
 		st.in = nil
 		s.send(st, &outgoing{
-			header: h, head: a.head, body: a.body, source: source, size: a.size, credit: int64(s.Window), pack: packs,
-			after: func() {
+			header: h, head: a.head, body: a.body, source: source, size: a.size, credit: int64(s.Window), compress: packs,
+			onRelease: func() {
 				closeSource(source)
-				in.unread(n)
+				in.releaseReplyMemory(n)
 				in.free()
 			},
 		})
@@ -102,14 +102,14 @@ func (s *Server) enqueueReply(st *stream, in *Incoming, a *answer, n int64) {
 
 var errCanceledByPeer = foci.Errorf(foci.Canceled, "canceled by the caller")
 
-func failure(err error) answer {
+func failure(err error) response {
 	w := frame.EncodeError(err)
 	return failureOf(&w)
 }
 
-func failureOf(w *wire.Error) answer {
+func failureOf(w *wire.Error) response {
 	head := w.Append(nil)
-	return answer{flags: frame.FlagError, head: head, size: int64(len(head))}
+	return response{flags: frame.FlagError, head: head, size: int64(len(head))}
 }
 
 // abortReply aborts a reply, or replaces it by an error when nothing of it was sent;
@@ -142,17 +142,17 @@ const (
 	// may cache.
 	sourceCost = frame.MaxFrame + frame.MaxFragment + 4<<10
 
-	// clogged is how many bytes of short replies may be queued on a channel once
+	// maxQueuedReplies is how many bytes of short replies may be queued on a channel once
 	// the peer has used up its share of reply memory. Above that, the channel reads
 	// no requests until the replies are written.
-	clogged = 64 << 10
+	maxQueuedReplies = 64 << 10
 )
 
 // holder is implemented by a Source that keeps more than one block in memory.
 type holder interface{ Held() int64 }
 
 // memory returns the number of bytes charged for a reply until the reply is written.
-func (a *answer) memory() int64 {
+func (a *response) memory() int64 {
 	if a.source == nil {
 		return a.size + frame.HeaderSize
 	}
@@ -163,20 +163,20 @@ func (a *answer) memory() int64 {
 	return n
 }
 
-// exchange releases a request's charge, charges for its reply instead, and returns the bytes
+// swapCharge releases a request's charge, charges for its reply instead, and returns the bytes
 // charged. A reply that exceeds the limits is replaced by a Busy error, unless it is short. The
-// over result reports whether the channel's peer has used up its share of reply memory.
-func (s *Server) exchange(in *Incoming, a *answer) (n int64, over bool) {
+// shareUsedUp result reports whether the channel's peer has used up its share of reply memory.
+func (s *Server) swapCharge(in *Incoming, a *response) (n int64, shareUsedUp bool) {
 	shares, part := s.cfg.Shares, in.account.replies
 	n = a.memory()
 	shares.mu.Lock()
 	defer shares.mu.Unlock()
 	shares.release(s, in)
 	if in.rebilled() {
-		defer shares.settle(in.account)
+		defer shares.closeAccount(in.account)
 	}
 	switch {
-	case n <= neverRefused || a.flags&frame.FlagError != 0 || in.account.vital:
+	case n <= neverRefused || a.flags&frame.FlagError != 0 || in.account.control:
 	case shares.replies.Take(part, n):
 		return n, false
 	default:
@@ -199,36 +199,36 @@ func (s *Server) chargeReply(n int64) bool {
 
 // recount corrects the n bytes charged for a reply, in case an error has replaced the reply. It
 // returns the new charge.
-func (in *Incoming) recount(n int64, a *answer) int64 {
+func (in *Incoming) recount(n int64, a *response) int64 {
 	to := a.memory()
 	if to != n {
-		in.unread(n - to)
+		in.releaseReplyMemory(n - to)
 	}
 	return to
 }
 
-// unread releases n bytes of reply memory after a reply was written or dropped.
-func (in *Incoming) unread(n int64) {
+// releaseReplyMemory releases n bytes of reply memory after a reply was written or dropped.
+func (in *Incoming) releaseReplyMemory(n int64) {
 	shares := in.ch.cfg.Shares
 	shares.mu.Lock()
 	defer shares.mu.Unlock()
 	shares.replies.Give(in.account.replies, n)
 }
 
-// unwritten is the memory charged for the short replies in a write queue.
-type unwritten struct {
-	own    int64  // charged to the channel's peer
-	others []owed // charged to requesters for which the peer relays
+// replyCharges is the memory charged for the short replies in a write queue.
+type replyCharges struct {
+	own    int64             // charged to the channel's peer
+	others []requesterCharge // charged to requesters for which the peer relays
 }
 
-// owed is the reply memory charged to one requester.
-type owed struct {
+// requesterCharge is the reply memory charged to one requester.
+type requesterCharge struct {
 	part *share.Part
 	n    int64
 }
 
 // add records a reply for which n bytes are charged.
-func (u *unwritten) add(in *Incoming, n int64) {
+func (u *replyCharges) add(in *Incoming, n int64) {
 	last := len(u.others) - 1
 	switch part := in.account.replies; {
 	case !in.rebilled():
@@ -236,12 +236,12 @@ func (u *unwritten) add(in *Incoming, n int64) {
 	case last >= 0 && u.others[last].part == part:
 		u.others[last].n += n
 	default:
-		u.others = append(u.others, owed{part, n})
+		u.others = append(u.others, requesterCharge{part, n})
 	}
 }
 
-// unread releases the memory charged for replies that were written or dropped.
-func (s *Server) unread(u unwritten) {
+// releaseReplyMemory releases the memory charged for replies that were written or dropped.
+func (s *Server) releaseReplyMemory(u replyCharges) {
 	if u.own == 0 && len(u.others) == 0 {
 		return
 	}
@@ -256,9 +256,9 @@ func (s *Server) unread(u unwritten) {
 	}
 }
 
-// scratch reserves memory for one more reply fragment in the current write, and
+// reserveScratch reserves memory for one more reply fragment in the current write, and
 // reports whether it succeeded.
-func (s *Server) scratch() bool {
+func (s *Server) reserveScratch() bool {
 	shares := s.cfg.Shares
 	shares.mu.Lock()
 	defer shares.mu.Unlock()

@@ -65,10 +65,10 @@ type Request struct {
 	size     int64
 	moves    int                    // moves to another channel; owned by the link that sends it
 	since    time.Duration          // when the request began to wait for a channel; owned by the link that sends it
-	answer   chan answered          // used by Call instead of Done
+	result   chan callResult        // used by Call instead of Done
 	copied   bool                   // short enough to be copied into the write queue
 	finished atomic.Bool            // the goroutine that sets it calls Done
-	unwanted atomic.Bool            // the request was canceled
+	canceled atomic.Bool            // the request was canceled
 	sent     atomic.Bool            // a channel has accepted the request
 	channel  atomic.Pointer[Client] // the current channel, or nil
 	quota    atomic.Pointer[Quota]  // the quota charged
@@ -94,8 +94,8 @@ type Reply struct {
 	Memory *buffer.Buffer
 }
 
-// answeredError decodes the error that a peer returned for a request.
-func (q *Request) answeredError(peer handshake.Identity, head []byte) error {
+// peerError decodes the error that a peer returned for a request.
+func (q *Request) peerError(peer handshake.Identity, head []byte) error {
 	err := frame.DecodeError(peer.Node, head)
 	if e, ok := err.(*frame.PeerError); ok {
 		e.Moved = q.moves > 0
@@ -111,7 +111,7 @@ func (q *Request) answeredError(peer handshake.Identity, head []byte) error {
 // nothing. A local request finishes only when its handler answers, because the
 // handler is reading the body.
 func (q *Request) Cancel() {
-	q.unwanted.Store(true)
+	q.canceled.Store(true)
 	if !q.finished.CompareAndSwap(false, true) {
 		return
 	}
@@ -160,7 +160,7 @@ func (q *Request) Moved() (own, others int64) {
 		return 0, 0
 	}
 	o := q.out
-	leaving := o != nil && !o.dead && o.off < o.size
+	leaving := o != nil && !o.done && o.off < o.size
 	if o != nil {
 		own = o.off
 		if o.busy > 0 { // the writer holds a fragment, so bytes written may be this request's
@@ -171,7 +171,7 @@ func (q *Request) Moved() (own, others int64) {
 	switch {
 	case s == nil || s.req != q:
 	case s.body != nil:
-		own += int64(s.body.headLen) + s.body.size - s.left
+		own += int64(s.body.headLen) + s.body.size - s.remaining
 	case leaving:
 		others = ch.count.longOut.Load()
 	default:
@@ -206,10 +206,10 @@ func (q *Request) refused(err error) error {
 }
 
 func (q *Request) done(r *Reply, err error) {
-	q.uncount()
+	q.releaseQuota()
 	closeSource(q.Source)
-	if q.answer != nil {
-		q.answer <- answered{r, err}
+	if q.result != nil {
+		q.result <- callResult{r, err}
 		return
 	}
 	if q.Receiver != nil {
@@ -219,10 +219,10 @@ func (q *Request) done(r *Reply, err error) {
 	q.Done(r, err)
 }
 
-// uncount releases the quota that Begin charged. Later calls do nothing.
-func (q *Request) uncount() {
+// releaseQuota releases the quota that Begin charged. Later calls do nothing.
+func (q *Request) releaseQuota() {
 	if u := q.quota.Swap(nil); u != nil {
-		u.give(q.Class, q.size)
+		u.release(q.Class, q.size)
 	}
 }
 
@@ -237,7 +237,7 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 		size += q.Source.Size()
 	}
 	switch body := size - int64(len(q.Head)); {
-	case q.Class >= foci.NumClasses || q.Done == nil && q.Receiver == nil && q.answer == nil || q.Source != nil && len(q.Body) > 0:
+	case q.Class >= foci.NumClasses || q.Done == nil && q.Receiver == nil && q.result == nil || q.Source != nil && len(q.Body) > 0:
 		return false, foci.Errorf(foci.Invalid, "invalid request: the class is invalid, Done is missing, or both Body and Source are set")
 	case len(q.Head) > wire.MaxHead || body > wire.MaxBody || body < 0:
 		return false, foci.Errorf(foci.TooLarge, "the request has %d bytes of head and %d of body, the limits are %d and %d", len(q.Head), body, wire.MaxHead, wire.MaxBody)
@@ -245,11 +245,11 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	if q.finished.Load() {
 		return false, nil
 	}
-	if err := u.take(q.Class, size); err != nil {
+	if err := u.reserve(q.Class, size); err != nil {
 		return false, q.refused(err)
 	}
 	q.size, q.copied = size, q.Source == nil && size <= copyMax
-	if compressed && size-int64(len(q.Head)) > packLeast {
+	if compressed && size-int64(len(q.Head)) > minCompress {
 		q.copied = false // the writer compresses it
 	}
 	q.quota.Store(u)
@@ -263,7 +263,7 @@ func (q *Request) Begun(err error) error {
 		err = q.refused(err)
 	}
 	if err != nil || q.finished.Load() {
-		q.uncount()
+		q.releaseQuota()
 	}
 	return err
 }
@@ -284,19 +284,19 @@ func (q *Request) Wait(since time.Duration) { q.since = since }
 // Move records that the request has moved off a lost channel, and resets its waiting time.
 func (q *Request) Move() { q.since, q.moves = 0, q.moves+1 }
 
-// answered is the outcome of a call.
-type answered struct {
+// callResult is the outcome of a call.
+type callResult struct {
 	reply *Reply
 	err   error
 }
 
-var answerChannels = sync.Pool{New: func() any { return make(chan answered, 1) }}
+var answerChannels = sync.Pool{New: func() any { return make(chan callResult, 1) }}
 
 // Call sends a request and waits for the complete reply, including the body. If ctx ends first, Call
 // returns the context's cause as an error of kind Canceled.
 func Call(ctx context.Context, to Sender, class foci.Class, method wire.Method, head, body []byte) (*Reply, error) {
-	got := answerChannels.Get().(chan answered)
-	q := &Request{Class: class, Method: method, Head: head, Body: body, answer: got}
+	got := answerChannels.Get().(chan callResult)
+	q := &Request{Class: class, Method: method, Head: head, Body: body, result: got}
 	if err := to.Send(q); err != nil {
 		answerChannels.Put(got)
 		return nil, err

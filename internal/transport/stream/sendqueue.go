@@ -15,42 +15,42 @@ type outgoing struct {
 	sums   []uint32 // block checksums of body; may be nil
 	source Source
 
-	size    int64  // total length of head and body
-	off     int64  // bytes passed to the writer so far
-	credit  int64  // remaining credit of the stream
-	queued  bool   // in one of the queues
-	busy    int    // fragments that the writer is using
-	dead    bool   // fully sent, or dropped
-	failed  bool   // its source has failed; used by the writer alone
-	partial bool   // relayed: only the bytes that have arrived may be sent
-	pack    bool   // compress the body; cleared when compression saves too little
-	arrived int64  // bytes of head and body available; set only for a relayed message
-	after   func() // called when the writer releases the message; may be nil
+	size      int64  // total length of head and body
+	off       int64  // bytes passed to the writer so far
+	credit    int64  // remaining credit of the stream
+	queued    bool   // in one of the queues
+	busy      int    // fragments that the writer is using
+	done      bool   // fully sent, or dropped
+	failed    bool   // its source has failed; used by the writer alone
+	partial   bool   // relayed: only the bytes that have arrived may be sent
+	compress  bool   // compress the body; cleared when compression saves too little
+	arrived   int64  // bytes of head and body available; set only for a relayed message
+	onRelease func() // called when the writer releases the message; may be nil
 }
 
-// whole reports whether the message fits in one frame, which needs no credit.
-func (o *outgoing) whole() bool { return o.size <= frame.MaxFrame && !o.partial }
+// fitsOneFrame reports whether the message fits in one frame, which needs no credit.
+func (o *outgoing) fitsOneFrame() bool { return o.size <= frame.MaxFrame && !o.partial }
 
-// unloaded returns how many bytes of the message are not in memory.
-func (o *outgoing) unloaded() int64 {
+// sourceBytes returns how many bytes of the message are not in memory.
+func (o *outgoing) sourceBytes() int64 {
 	if o.source == nil {
 		return 0
 	}
 	return o.size - int64(len(o.head))
 }
 
-// may returns how many more bytes are ready to be sent.
-func (o *outgoing) may() int64 {
+// available returns how many more bytes are ready to be sent.
+func (o *outgoing) available() int64 {
 	if o.partial {
 		return o.arrived - o.off
 	}
 	return o.size - o.off
 }
 
-// room returns the maximum size of the next frame. Frames end at block
+// nextFrameSize returns the maximum size of the next frame. Frames end at block
 // boundaries of the body, so that precomputed block checksums can be reused.
 // The first block shares a frame with the head if it fits.
-func (o *outgoing) room() int64 {
+func (o *outgoing) nextFrameSize() int64 {
 	at := o.off - int64(len(o.head)) // in the body
 	if at >= 0 {
 		return frame.MaxFragment - at%frame.MaxFragment
@@ -63,11 +63,11 @@ func (o *outgoing) room() int64 {
 
 // fragment is the part of a message that one frame carries.
 type fragment struct {
-	o    *outgoing
-	off  int64
-	n    int
-	last bool
-	paid bool // the fragment consumed credit
+	o          *outgoing
+	off        int64
+	n          int
+	last       bool
+	usedCredit bool // the fragment consumed credit
 }
 
 // sendQueue chooses the next fragment to send, subject to credit. Single-frame messages go first, in
@@ -81,18 +81,18 @@ type sendQueue struct {
 	slow      bool             // the network path is slow, so long messages are sent round-robin
 }
 
-// turnEvery is the interval, in fragments, at which the longest-waiting message
+// roundRobinEvery is the interval, in fragments, at which the longest-waiting message
 // gets a turn. This keeps every message moving, so that none appears stalled.
-const turnEvery = 8
+const roundRobinEvery = 8
 
 // add queues a message. Its credit must be set.
 func (s *sendQueue) add(o *outgoing) {
 	switch {
-	case o.dead || o.queued || o.off == o.size:
-	case o.whole():
+	case o.done || o.queued || o.off == o.size:
+	case o.fitsOneFrame():
 		o.queued = true
 		s.short.push(o)
-	case o.credit > 0 && o.may() > 0:
+	case o.credit > 0 && o.available() > 0:
 		o.queued = true
 		s.long.push(o)
 	}
@@ -114,19 +114,19 @@ func (s *sendQueue) next() (fragment, bool) {
 	for s.short.len() > 0 {
 		o := s.short.pop()
 		o.queued = false
-		if !o.dead {
+		if !o.done {
 			return s.take(o, int(o.size)), true
 		}
 	}
 	for s.credit > 0 && s.long.len() > 0 {
 		o := s.longNext()
 		o.queued = false
-		if o.dead {
+		if o.done {
 			continue
 		}
-		n := min(o.may(), o.credit, s.credit, o.room())
-		if o.pack && o.off == 0 && o.size > frame.MaxFrame {
-			n = min(n, int64(len(o.head))+packFirst)
+		n := min(o.available(), o.credit, s.credit, o.nextFrameSize())
+		if o.compress && o.off == 0 && o.size > frame.MaxFrame {
+			n = min(n, int64(len(o.head))+uncompressedPrefix)
 		}
 		paid := n < o.size // a single-frame message needs no credit
 		if paid {
@@ -134,7 +134,7 @@ func (s *sendQueue) next() (fragment, bool) {
 			s.credit -= n
 		}
 		p := s.take(o, int(n))
-		p.paid = paid
+		p.usedCredit = paid
 		s.add(o)
 		return p, true
 	}
@@ -143,7 +143,7 @@ func (s *sendQueue) next() (fragment, bool) {
 
 // longNext takes a long message out of its queue.
 func (s *sendQueue) longNext() *outgoing {
-	if s.fragments++; s.slow || s.fragments >= turnEvery {
+	if s.fragments++; s.slow || s.fragments >= roundRobinEvery {
 		s.fragments = 0
 		return s.long.pop()
 	}

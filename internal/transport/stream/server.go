@@ -20,10 +20,10 @@ type Server struct {
 	serial  uint64   // identifies the channel in the admission queue
 	inUse   Budget   // this channel's requests being served
 
-	clogged atomic.Bool // reading is paused until queued replies drain; set under mu
-	flows   sync.Cond   // wakes the paused reader
-	swept   time.Time   // guarded by mu
-	orphans []*Body     // bodies still arriving when the channel closed; set by Close under mu
+	readPaused  atomic.Bool // reading is paused until queued replies drain; set under mu
+	readResumed sync.Cond   // wakes the paused reader
+	swept       time.Time   // guarded by mu
+	orphans     []*Body     // bodies still arriving when the channel closed; set by Close under mu
 }
 
 // NewServer returns the listening side of a channel that a handshake has opened. It fails if the peer
@@ -35,7 +35,7 @@ func NewServer(cfg *Config, o *handshake.Opened) (*Server, error) {
 	}
 	s := &Server{account: a, serial: cfg.Shares.channels.Add(1)}
 	s.init(cfg, o, s)
-	s.flows.L = &s.mu
+	s.readResumed.L = &s.mu
 	s.inUse.Limit(int64(o.Streams), cfg.ChannelBytes)
 	return s, nil
 }
@@ -44,7 +44,7 @@ func NewServer(cfg *Config, o *handshake.Opened) (*Server, error) {
 func (s *Server) Run() {
 	s.run()
 	for _, b := range s.orphans {
-		if b.served.CompareAndSwap(false, true) { // no handler has received it
+		if b.delivered.CompareAndSwap(false, true) { // no handler has received it
 			s.release(b.in)
 		}
 	}
@@ -52,13 +52,13 @@ func (s *Server) Run() {
 
 // pause blocks while too many short replies wait to be written (backpressure).
 func (s *Server) pause() {
-	if !s.clogged.Load() {
+	if !s.readPaused.Load() {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.clogged.Load() && s.err == nil {
-		s.flows.Wait()
+	for s.readPaused.Load() && s.err == nil {
+		s.readResumed.Wait()
 	}
 }
 
@@ -71,7 +71,7 @@ func (s *Server) serve(f *frame.Reader, h *frame.Header) error {
 	case frame.Request:
 		return s.onRequest(f, h)
 	}
-	contents, err := s.contents(f, h)
+	contents, err := s.readControl(f, h)
 	if err != nil {
 		return err
 	}
@@ -87,21 +87,21 @@ func (s *Server) serve(f *frame.Reader, h *frame.Header) error {
 		s.onCancel(h)
 		return nil
 	}
-	return misplaced(h)
+	return unexpectedFrame(h)
 }
 
 // onRequest reads the first frame of a request, and serves the request when it is
 // complete.
 func (s *Server) onRequest(f *frame.Reader, h *frame.Header) error {
-	whole, size := h.Whole(), int64(h.Head)+int64(h.Body)
+	singleFrame, size := h.Whole(), int64(h.Head)+int64(h.Body)
 	in := &Incoming{From: s.Peer, Class: s.Class, Method: h.Method, ch: s, account: s.account, id: h.Stream, size: size, began: latency.Now()}
-	lacks := s.admit(in, firstBytes(h))
+	limitErr := s.admit(in, firstBytes(h))
 	s.mu.Lock()
 	st, err := s.streams.accept(h.Stream)
 	if err == nil {
-		st.left, st.credit = size, int64(s.cfg.Window)
-		if !whole {
-			err = s.spend(st, int64(h.Raw()))
+		st.remaining, st.credit = size, int64(s.cfg.Window)
+		if !singleFrame {
+			err = s.spendCredit(st, int64(h.Raw()))
 		}
 	}
 	if err != nil {
@@ -113,16 +113,16 @@ func (s *Server) onRequest(f *frame.Reader, h *frame.Header) error {
 	s.count.served.Add(1)
 	st.in = in
 	var b *Body
-	if lacks == nil && !whole {
+	if limitErr == nil && !singleFrame {
 		b = newBody(&s.conn, h)
 		b.in, st.body = in, b
 	}
 	s.mu.Unlock()
 	switch {
-	case lacks != nil:
-		in.Fail(lacks)
-		return s.skip(f, h, !whole)
-	case !whole:
+	case limitErr != nil:
+		in.Fail(limitErr)
+		return s.skip(f, h, !singleFrame)
+	case !singleFrame:
 		return s.onFragment(f, h, b)
 	}
 	in.buf = buffer.New(h.Raw())
@@ -149,7 +149,7 @@ func firstBytes(h *frame.Header) int64 {
 // deliver serves a long request whose head has arrived, or fails it.
 func (s *Server) deliver(b *Body, failed error) {
 	s.mu.Lock()
-	st := s.take(b)
+	st := s.markDelivered(b)
 	if st == nil {
 		s.mu.Unlock()
 		return
@@ -173,16 +173,16 @@ func (s *Server) onAbort(h *frame.Header, contents []byte) {
 	cause := frame.DecodeError(s.Peer.Node, contents)
 	s.mu.Lock()
 	st := s.streams.get(h.Stream)
-	if st == nil || st.left == 0 {
+	if st == nil || st.remaining == 0 {
 		s.mu.Unlock()
 		return
 	}
 	b := st.body
-	st.left = 0
+	st.remaining = 0
 	s.mu.Unlock()
 	if b != nil {
 		b.fail(cause)
-		b.failHeadless(cause) // if a handler already has the body, it gets the error from the body
+		b.failUndelivered(cause) // if a handler already has the body, it gets the error from the body
 	}
 }
 
@@ -197,10 +197,10 @@ func (s *Server) onCancel(h *frame.Header) {
 	}
 	in, b := st.in, st.body
 	var after func()
-	var hangUp *func()
+	var cancelRelay *func()
 	if in != nil {
 		in.canceled.Store(true)
-		hangUp = in.cancelRelay.Load()
+		cancelRelay = in.cancelRelay.Load()
 	} else {
 		after = s.drop(st.out)
 		s.abortReply(st.out, errCanceledByPeer)
@@ -210,14 +210,14 @@ func (s *Server) onCancel(h *frame.Header) {
 	if after != nil {
 		after()
 	}
-	if hangUp != nil {
-		(*hangUp)()
+	if cancelRelay != nil {
+		(*cancelRelay)()
 	}
 	if b == nil {
 		return
 	}
 	b.fail(errCanceledByPeer)
-	b.failHeadless(errCanceledByPeer)
+	b.failUndelivered(errCanceledByPeer)
 }
 
 // onPing answers a ping, and counts the pong as a short reply.
@@ -228,9 +228,9 @@ func (s *Server) onPing(contents []byte) error {
 	if err != nil || s.err != nil {
 		return err
 	}
-	s.unwritten.own += n
-	if s.chargeReply(n) && len(s.out) > clogged {
-		s.clogged.Store(true)
+	s.queuedCharges.own += n
+	if s.chargeReply(n) && len(s.out) > maxQueuedReplies {
+		s.readPaused.Store(true)
 	}
 	return nil
 }
@@ -239,7 +239,7 @@ func (s *Server) onPing(contents []byte) error {
 func (s *Server) GoAway() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.drain = true
+	s.draining = true
 	if s.err == nil {
 		s.control(frame.Header{Type: frame.GoAway}, nil)
 	}
@@ -247,25 +247,25 @@ func (s *Server) GoAway() {
 
 // emptied lets a paused reader continue.
 func (s *Server) emptied() {
-	if s.clogged.Load() {
-		s.clogged.Store(false)
-		s.flows.Broadcast()
+	if s.readPaused.Load() {
+		s.readPaused.Store(false)
+		s.readResumed.Broadcast()
 	}
 }
 
 // finished reports whether the last reply after GoAway has been written.
-func (s *Server) finished() bool { return s.drain && s.streams.used == 0 }
+func (s *Server) finished() bool { return s.draining && s.streams.used == 0 }
 
-// last ends a stream. The peer may reuse the stream's slot once it has received the last fragment of
+// lastFragment ends a stream. The peer may reuse the stream's slot once it has received the last fragment of
 // the reply.
-func (s *Server) last(id uint32) { s.end(id) }
+func (s *Server) lastFragment(id uint32) { s.end(id) }
 
-func (s *Server) unwanted(uint32) {}
+func (s *Server) discardRest(uint32) {}
 
-// broken ends a reply whose body cannot be read. It aborts the reply, or sends
+// sourceFailed ends a reply whose body cannot be read. It aborts the reply, or sends
 // an error instead if nothing was sent yet. The error keeps the cause's kind,
 // because a record may turn out to be corrupt partway through.
-func (s *Server) broken(p *fragment, cause error) {
+func (s *Server) sourceFailed(p *fragment, cause error) {
 	w := frame.EncodeError(foci.Errorf(foci.KindOf(cause), "reading the body to send, at byte %d: %w", p.off, cause))
 	id := p.o.header.Stream
 	s.mu.Lock()
@@ -280,7 +280,7 @@ func (s *Server) broken(p *fragment, cause error) {
 }
 
 // Close closes the channel and cancels its requests. Later calls do nothing.
-func (s *Server) Close(why error) {
+func (s *Server) Close(reason error) {
 	s.mu.Lock()
 	if s.err != nil {
 		s.mu.Unlock()
@@ -303,16 +303,16 @@ func (s *Server) Close(why error) {
 		}
 		after = append(after, s.drop(st.out)) // a reply ends with its channel
 	})
-	queued := s.shut(why)
-	s.flows.Broadcast()
+	queued := s.shut(reason)
+	s.readResumed.Broadcast()
 	s.mu.Unlock()
-	s.unread(queued)
+	s.releaseReplyMemory(queued)
 
-	s.hangUp()
-	s.cfg.Host.ServerClosed(s, why)
+	s.closeConn()
+	s.cfg.Host.ServerClosed(s, reason)
 	s.cfg.Shares.close(s.account)
 	for _, b := range bodies {
-		b.fail(s.lost(why))
+		b.fail(s.lostError(reason))
 	}
 	for _, f := range after {
 		if f != nil {

@@ -38,7 +38,7 @@ type account struct {
 	replies  *share.Part
 	relays   *share.Part
 	relayed  *share.Part
-	vital    bool // a member's ping or state traffic, whose requests are counted but not refused
+	control  bool // a member's ping or state traffic, whose requests are counted but not refused
 }
 
 // Limits caps the resources that a process uses for the peers that dial it.
@@ -84,7 +84,7 @@ func (s *Shares) open(who share.Who, class foci.Class) (*account, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.join(who)
-	a.vital = who.Member && vital(class)
+	a.control = who.Member && isControlClass(class)
 	if !s.conns.Take(a.conns, 1) {
 		defer s.leave(&a)
 		return nil, &foci.Error{
@@ -103,18 +103,18 @@ func (s *Shares) close(a *account) {
 	s.leave(a)
 }
 
-// take charges one request with an initial n bytes, or returns the reason why
+// take charges one request with an initial n bytes, or returns the reason reason
 // it does not fit.
-func (s *Shares) take(a *account, n int64) (why string, ok bool) {
+func (s *Shares) take(a *account, n int64) (reason string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.charge(a, n)
 }
 
 // charge is like take, but the caller holds mu.
-func (s *Shares) charge(a *account, n int64) (why string, ok bool) {
+func (s *Shares) charge(a *account, n int64) (reason string, ok bool) {
 	switch {
-	case a.vital:
+	case a.control:
 		s.requests.Force(a.requests, 1)
 		s.bytes.Force(a.bytes, n)
 	case !s.requests.Take(a.requests, 1):
@@ -134,8 +134,8 @@ func (s *Shares) give(a *account, n int64) {
 
 // local charges a request that this process sends to itself.
 func (s *Shares) local(n int64) (give func(), err error) {
-	if why, ok := s.take(&s.self, n); !ok {
-		return nil, busy("this process is serving too many requests: " + why)
+	if reason, ok := s.take(&s.self, n); !ok {
+		return nil, busy("this process is serving too many requests: " + reason)
 	}
 	return func() {
 		s.mu.Lock()
@@ -149,12 +149,12 @@ func outOfMemory(what string) error { return frame.Overloaded(wire.MemoryFull, b
 
 // admit charges an incoming request, and the n bytes of it that have arrived, to the limits.
 func (s *Server) admit(in *Incoming, n int64) error {
-	if !s.inUse.take(n) {
+	if !s.inUse.reserve(n) {
 		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests from this connection")
 	}
-	if why, ok := s.cfg.Shares.take(in.account, n); !ok {
-		s.inUse.give(n)
-		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests, " + why)
+	if reason, ok := s.cfg.Shares.take(in.account, n); !ok {
+		s.inUse.release(n)
+		return outOfMemory("node " + s.cfg.Node.Short() + " is serving too many requests, " + reason)
 	}
 	in.held, in.counted = n, true
 	return nil
@@ -169,9 +169,9 @@ func (in *Incoming) grow(n int64) error {
 	switch {
 	case n <= in.held || !in.counted: // an answered request is not charged
 		return nil
-	case !ch.inUse.raise(in.held, n):
+	case !ch.inUse.grow(in.held, n):
 		return outOfMemory("node " + ch.cfg.Node.Short() + " has reached the memory limit for requests from this connection")
-	case in.account.vital:
+	case in.account.control:
 		shares.bytes.Force(in.account.bytes, n-in.held)
 	case !shares.bytes.Grow(in.account.bytes, in.held, n):
 		ch.inUse.bytes.Add(in.held - n)
@@ -193,7 +193,7 @@ func (s *Server) release(in *Incoming) {
 func (s *Shares) release(ch *Server, in *Incoming) {
 	if in.counted {
 		in.counted = false
-		ch.inUse.give(in.held)
+		ch.inUse.release(in.held)
 		s.give(in.account, in.held)
 	}
 }
@@ -215,14 +215,14 @@ func (in *Incoming) Rebill(requester share.Who) error {
 	}
 	a := &account{
 		requests: s.requests.Join(requester), bytes: s.bytes.Join(requester), replies: s.replies.Join(requester),
-		vital: requester.Member && vital(in.Class),
+		control: requester.Member && isControlClass(in.Class),
 	}
 	s.give(in.account, in.held)
-	if why, ok := s.charge(a, in.held); !ok {
-		s.settle(a)
+	if reason, ok := s.charge(a, in.held); !ok {
+		s.closeAccount(a)
 		in.counted = false
-		ch.inUse.give(in.held)
-		return outOfMemory("node " + ch.cfg.Node.Short() + " is serving too many requests, " + why)
+		ch.inUse.release(in.held)
+		return outOfMemory("node " + ch.cfg.Node.Short() + " is serving too many requests, " + reason)
 	}
 	in.account = a
 	return nil
@@ -231,9 +231,9 @@ func (in *Incoming) Rebill(requester share.Who) error {
 // rebilled reports whether Rebill has moved the request to another account.
 func (in *Incoming) rebilled() bool { return in.account != in.ch.account }
 
-// settle closes the account that Rebill created. The reply's memory stays
+// closeAccount closes the account that Rebill created. The reply's memory stays
 // charged. mu is held.
-func (s *Shares) settle(a *account) {
+func (s *Shares) closeAccount(a *account) {
 	s.requests.Leave(a.requests)
 	s.bytes.Leave(a.bytes)
 	s.replies.Leave(a.replies)

@@ -13,14 +13,14 @@ import (
 
 // counters holds a channel's statistics since it was opened.
 type counters struct {
-	sent     atomic.Int64 // requests, or replies, given to the writer
-	answered atomic.Int64 // replies to a waiting request
-	served   atomic.Int64 // requests received
-	unasked  atomic.Int64 // replies that no request was waiting for
-	moved    atomic.Int64 // requests resent on another channel after this one was lost
-	bytesIn  atomic.Int64
-	bytesOut atomic.Int64
-	longOut  atomic.Int64 // the part of bytesOut that belongs to long messages
+	sent        atomic.Int64 // requests, or replies, given to the writer
+	answered    atomic.Int64 // replies to a waiting request
+	served      atomic.Int64 // requests received
+	unsolicited atomic.Int64 // replies that no request was waiting for
+	moved       atomic.Int64 // requests resent on another channel after this one was lost
+	bytesIn     atomic.Int64
+	bytesOut    atomic.Int64
+	longOut     atomic.Int64 // the part of bytesOut that belongs to long messages
 }
 
 // Stats is the state of one channel slot.
@@ -54,7 +54,7 @@ type Stats struct {
 func (c *conn) Stats() Stats {
 	c.mu.Lock()
 	queued, bytes, state := c.outN, int64(len(c.out)), "open"
-	if c.drain {
+	if c.draining {
 		state = "draining"
 	}
 	queued += c.sendq.short.len() + c.sendq.long.len()
@@ -64,9 +64,9 @@ func (c *conn) Stats() Stats {
 	n := &c.count
 	return Stats{
 		Class: c.Class, Index: c.Index, State: state, Peer: c.Peer, Local: c.local,
-		Age:    time.Since(c.born),
-		Queued: queued, QueuedB: bytes + c.heavy.Load(), InFlight: int(c.load.Load()), Bytes: inFlight,
-		Sent: n.sent.Load(), Answered: n.answered.Load(), Served: n.served.Load(), Unasked: n.unasked.Load(),
+		Age:    time.Since(c.openedAt),
+		Queued: queued, QueuedB: bytes + c.uncopiedBytes.Load(), InFlight: int(c.load.Load()), Bytes: inFlight,
+		Sent: n.sent.Load(), Answered: n.answered.Load(), Served: n.served.Load(), Unasked: n.unsolicited.Load(),
 		Moved:   n.moved.Load(),
 		BytesIn: n.bytesIn.Load(), BytesOut: n.bytesOut.Load(),
 	}

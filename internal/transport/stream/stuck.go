@@ -7,8 +7,8 @@ func (in *Incoming) IsLocal() bool { return in.ch == nil }
 // CloseChannel closes the channel on which the request arrived, so that the peer resends that
 // channel's requests on another one. Use it when the request blocks the channel's reader or
 // writer. It does not answer the request, and the request's memory stays valid.
-func (in *Incoming) CloseChannel(why error) {
+func (in *Incoming) CloseChannel(reason error) {
 	if in.ch != nil {
-		in.ch.Close(why)
+		in.ch.Close(reason)
 	}
 }

@@ -9,12 +9,12 @@ type stream struct {
 	req *Request  // dialling side; nil once the reply is not wanted
 	in  *Incoming // listening side
 
-	out    *outgoing // uncopied message being sent
-	body   *Body     // long message being received; nil when it is thrown away
-	left   int64     // bytes of that message still to arrive
-	credit int64     // credit that the sender of that message has left
-	begun  bool      // dialling side: the reply has begun
-	pace   progress  // listening side: progress of the arriving request
+	out       *outgoing // uncopied message being sent
+	body      *Body     // long message being received; nil when it is thrown away
+	remaining int64     // bytes of that message still to arrive
+	credit    int64     // credit that the sender of that message has left
+	begun     bool      // dialling side: the reply has begun
+	pace      progress  // listening side: progress of the arriving request
 }
 
 // table holds a channel's streams in a slice. A stream ID has the slot in its

@@ -18,14 +18,14 @@ const (
 // writer is the state of the goroutine that writes a channel.
 type writer struct {
 	ch             *conn
-	out            []byte    // the queue that is being written
-	counts         unwritten // memory charged for the replies in w.out
+	out            []byte       // the queue that is being written
+	charges        replyCharges // memory charged for the replies in w.out
 	fragments      []fragment
 	headers        []byte
 	slices         net.Buffers
 	frames         frame.Writer
 	scratch        [flushFragments]*buffer.Buffer // for bodies that are read from a source
-	packed         [flushFragments]*buffer.Buffer // compressed fragments
+	compressed     [flushFragments]*buffer.Buffer // compressed fragments
 	extra          int                            // fragments beyond the first for which memory is reserved
 	incompressible int                            // consecutive bodies that did not compress
 	deadline       time.Time
@@ -37,10 +37,10 @@ type writer struct {
 func (c *conn) write() {
 	w := &writer{ch: c}
 	w.frames.Init(c.Conn, &c.count.bytesOut)
-	defer w.rest()
+	defer w.releaseBuffers()
 	for w.next() {
 		err := w.flush()
-		w.settle()
+		w.finishWrite()
 		if err != nil {
 			c.side.Close(foci.Errorf(foci.Unreachable, "write: %w", err))
 			return
@@ -66,7 +66,7 @@ func (w *writer) next() bool {
 			ch.idle, ch.retire, ch.parked, w.retired = false, false, true, true
 			return false
 		}
-		w.rest()
+		w.releaseBuffers()
 		ch.idle = true
 		ch.wake.Wait()
 	}
@@ -80,25 +80,25 @@ func (w *writer) next() bool {
 		return false
 	}
 	w.out, ch.out, ch.outN, ch.spare = ch.out, ch.spare[:0], 0, nil
-	w.counts, ch.unwritten = ch.unwritten, unwritten{}
+	w.charges, ch.queuedCharges = ch.queuedCharges, replyCharges{}
 	ch.side.emptied()
 	w.fragments, ch.sendq.slow = w.fragments[:0], w.slow
-	for len(w.fragments) < w.most() && w.reserveFragment(len(w.fragments)) {
+	for len(w.fragments) < w.maxFragments() && w.reserveFragment(len(w.fragments)) {
 		p, ok := ch.sendq.next()
 		if !ok {
 			break
 		}
 		if p.last {
-			ch.side.last(p.o.header.Stream)
+			ch.side.lastFragment(p.o.header.Stream)
 		}
 		w.fragments = append(w.fragments, p)
 	}
 	return true
 }
 
-// most returns how many fragments to write at once. After a slow write it returns 1, so that a
+// maxFragments returns how many fragments to write at once. After a slow write it returns 1, so that a
 // slow network path shows progress and pings can be sent between fragments.
-func (w *writer) most() int {
+func (w *writer) maxFragments() int {
 	if w.slow {
 		return 1
 	}
@@ -111,7 +111,7 @@ func (w *writer) reserveFragment(i int) bool {
 	switch {
 	case i < 1+w.extra || w.ch.sendq.long.len() == 0:
 		return true
-	case !w.ch.side.scratch():
+	case !w.ch.side.reserveScratch():
 		return false
 	}
 	w.extra++
@@ -121,16 +121,16 @@ func (w *writer) reserveFragment(i int) bool {
 // slowWrite is the write duration above which a path counts as slow.
 const slowWrite = 50 * time.Millisecond
 
-// rest frees the memory that only long messages need.
-func (w *writer) rest() {
+// releaseBuffers frees the memory that only long messages need.
+func (w *writer) releaseBuffers() {
 	for i := range w.scratch {
 		w.scratch[i].Free()
-		w.packed[i].Free()
-		w.scratch[i], w.packed[i] = nil, nil
+		w.compressed[i].Free()
+		w.scratch[i], w.compressed[i] = nil, nil
 	}
-	w.frames.Rest()
+	w.frames.ReleaseBuffer()
 	if w.extra > 0 {
-		w.ch.side.unread(unwritten{own: int64(w.extra) * frame.MaxFrame})
+		w.ch.side.releaseReplyMemory(replyCharges{own: int64(w.extra) * frame.MaxFrame})
 		w.extra = 0
 	}
 }
@@ -174,18 +174,18 @@ func (w *writer) add(i int) {
 		scratch = w.scratch[i].B
 	}
 	if p.o.failed {
-		w.ch.unsent(p)
+		w.ch.restoreCredit(p)
 		return
 	}
 	head, body, err := p.parts(scratch)
 	if err != nil {
-		w.ch.unsent(p)
+		w.ch.restoreCredit(p)
 		p.o.failed = true
-		w.ch.side.broken(p, err)
+		w.ch.side.sourceFailed(p, err)
 		return
 	}
 	h := p.frame()
-	if out := w.shrink(i, &h, head, body); out != nil {
+	if out := w.compress(i, &h, head, body); out != nil {
 		head, body = nil, out
 	} else {
 		h.Size, h.Sum = uint32(len(head)+len(body)), p.sum(head, body)
@@ -201,15 +201,15 @@ func (w *writer) add(i int) {
 	}
 }
 
-// settle releases the written fragments and runs the callbacks that were
+// finishWrite releases the written fragments and runs the callbacks that were
 // waiting for them.
-func (w *writer) settle() {
+func (w *writer) finishWrite() {
 	ch := w.ch
 	if cap(w.out) > keepOut {
 		w.out = nil
 	}
-	w.ch.side.unread(w.counts)
-	w.counts = unwritten{}
+	w.ch.side.releaseReplyMemory(w.charges)
+	w.charges = replyCharges{}
 	var after []func()
 	if len(w.fragments) == 0 {
 		return
@@ -218,15 +218,15 @@ func (w *writer) settle() {
 	for _, p := range w.fragments {
 		o := p.o
 		o.busy--
-		if p.paid {
+		if p.usedCredit {
 			ch.count.longOut.Add(int64(p.n))
 		}
 		if o.off == o.size && o.busy == 0 {
 			ch.written(o)
 		}
-		if o.busy == 0 && o.dead && o.after != nil {
-			after = append(after, o.after)
-			o.after = nil
+		if o.busy == 0 && o.done && o.onRelease != nil {
+			after = append(after, o.onRelease)
+			o.onRelease = nil
 		}
 	}
 	clear(w.fragments)
@@ -236,40 +236,40 @@ func (w *writer) settle() {
 	}
 }
 
-// unsent restores the credit that was taken for a fragment that will not be written.
-func (c *conn) unsent(p *fragment) {
+// restoreCredit restores the credit that was taken for a fragment that will not be written.
+func (c *conn) restoreCredit(p *fragment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p.paid {
+	if p.usedCredit {
 		c.sendq.credit += int64(p.n)
 	}
 }
 
 const (
-	packLeast = 4 << 10 // shorter bodies are never compressed
-	packFirst = 4 << 10 // body bytes in the uncompressed first frame of a long message
+	minCompress        = 4 << 10 // shorter bodies are never compressed
+	uncompressedPrefix = 4 << 10 // body bytes in the uncompressed first frame of a long message
 
-	// After packGiveUp consecutive bodies fail to compress, only one body in
-	// packAgain is tried, because the traffic is probably compressed already.
-	packGiveUp = 4
-	packAgain  = 16
+	// After maxCompressFailures consecutive bodies fail to compress, only one body in
+	// compressRetryEvery is tried, because the traffic is probably compressed already.
+	maxCompressFailures = 4
+	compressRetryEvery  = 16
 )
 
-// packs reports whether a body of n bytes may be sent compressed.
-func (c *conn) packs(n int64) bool { return c.Packing != 0 && n > packLeast }
+// mayCompress reports whether a body of n bytes may be sent compressed.
+func (c *conn) mayCompress(n int64) bool { return c.Packing != 0 && n > minCompress }
 
-// shrink compresses fragment i, or returns nil if compression saves too little. The result is valid
+// compress compresses fragment i, or returns nil if compression saves too little. The result is valid
 // until fragment i of the next write is compressed.
-func (w *writer) shrink(i int, h *frame.Header, head, body []byte) []byte {
+func (w *writer) compress(i int, h *frame.Header, head, body []byte) []byte {
 	p := &w.fragments[i]
 	o, n := p.o, len(head)+len(body)
 	first := p.off == 0
 	switch {
-	case !o.pack || n < packLeast || n > frame.MaxFrame || first && !p.last || !first && len(head) > 0:
+	case !o.compress || n < minCompress || n > frame.MaxFrame || first && !p.last || !first && len(head) > 0:
 		return nil
-	case first && w.incompressible >= packGiveUp:
+	case first && w.incompressible >= maxCompressFailures:
 		w.incompressible++
-		if w.incompressible%packAgain > 0 {
+		if w.incompressible%compressRetryEvery > 0 {
 			return nil
 		}
 	}
@@ -279,12 +279,12 @@ func (w *writer) shrink(i int, h *frame.Header, head, body []byte) []byte {
 		defer v.Free()
 		src = append(append(v.B[:0], head...), body...)
 	}
-	if w.packed[i] == nil {
-		w.packed[i] = buffer.New(frame.MaxFrame)
+	if w.compressed[i] == nil {
+		w.compressed[i] = buffer.New(frame.MaxFrame)
 	}
-	out := frame.Compress(w.ch.Packing, w.packed[i].B[:n], src)
+	out := frame.Compress(w.ch.Packing, w.compressed[i].B[:n], src)
 	if out == nil {
-		o.pack = false
+		o.compress = false
 		w.incompressible++
 		return nil
 	}
