@@ -34,9 +34,9 @@ func (k *Keeper) startRaft(s *server, current *layout.Snapshot) time.Duration {
 	return time.Millisecond
 }
 
-// bootstrap makes this server the first member of a new Raft cluster, provided
-// that no node belongs to an existing one. If that cannot be determined yet, the waitingFor result
-// describes what is missing.
+// bootstrap makes this server the first member of a new Raft cluster, provided that no node
+// belongs to an existing cluster. If bootstrap cannot decide yet, for example because a node
+// does not respond, it returns the reason in waitingFor.
 func (k *Keeper) bootstrap(s *server, current *layout.Snapshot) (waitingFor string, err error) {
 	keepers := current.KeeperIDs()
 	queried := slices.Clone(keepers)

@@ -19,7 +19,7 @@ const (
 	outcomeUnknown  // leadership was lost or the commit timed out
 )
 
-// proposalResult is a leader's response to a proposal.
+// proposalResult is the leader's response to a proposed layout change.
 type proposalResult struct {
 	outcome       byte
 	kind          foci.Kind // kind, msg and fix describe the error if the outcome is outcomeRefused
@@ -54,7 +54,8 @@ func refused(err error) *proposalResult {
 	return v
 }
 
-// handleProposal handles a proposal on the leader. It is the leader's side of Propose.
+// handleProposal validates a proposed layout and commits it to the Raft log. It is the
+// leader's side of [Keeper.Propose].
 func (k *Keeper) handleProposal(ctx context.Context, c *change) *proposalResult {
 	s := k.server.Load()
 	if s == nil || !s.leads() {

@@ -4,7 +4,7 @@
 // a layout calls [Start] and may call [Keeper.Propose], but only keepers have a
 // directory and run Raft.
 //
-// A Raft server is identified by its node and by the disk generation (birth) of
+// A Raft server is identified by its node and by the disk generation of
 // its directory. A keeper rejects messages addressed to another generation. A
 // keeper that has lost its directory therefore never votes under its old
 // identity; it rejoins as a new server.

@@ -19,11 +19,12 @@ const DefaultHeartbeat = 1500 * time.Millisecond
 type Host interface {
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
-	// Worked returns the highest epoch that a backend has used but that the node's layout does not account
-	// for, which means that the node has lost a layout. It returns 0 if there is no such epoch.
+	// Worked detects that the node has lost a layout. Each backend records the epoch that it has
+	// used. Worked returns the highest such epoch that is missing from the history of the node's
+	// current layout, or 0 if no epoch is missing.
 	Worked() foci.Epoch
-	// Doubt returns the reason why the node distrusts its layout and is out of
-	// quorum, or nil.
+	// Doubt returns an error if the node's layout may have diverged from the cluster's. The node
+	// is out of quorum for as long as that is so.
 	Doubt() error
 	// Call sends one message to the Keeper of another node and returns what Serve
 	// returned there. Messages may be lost, repeated and reordered. They are at most
@@ -48,9 +49,9 @@ type Config struct {
 	// messages per interval.
 	Heartbeat time.Duration
 
-	// Idle is how long a keeper without a directory waits after startup before it creates the directory. A
-	// message or proposal ends the wait early. A cluster that lives for only seconds thus never starts
-	// Raft.
+	// Idle delays the first start of Raft on a node that has no keeper directory yet. A message or
+	// proposal ends the delay early. The delay saves a cluster that lives for only seconds from
+	// starting Raft at all.
 	Idle time.Duration
 }
 
@@ -107,7 +108,7 @@ func (k *Keeper) Adopted() {
 	}
 }
 
-// endIdleDelay ends the Config.Idle delay.
+// endIdleDelay lets Raft start at once, without waiting for Config.Idle to pass.
 func (k *Keeper) endIdleDelay() {
 	if !k.needed.Load() && !k.needed.Swap(true) {
 		k.Adopted()

@@ -23,7 +23,7 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 	current := s.state.current()
 	l, err := current.layout()
 	if err != nil {
-		return 0 // adopt has logged the error
+		return 0 // Keeper.adopt has logged the error
 	}
 	want, have := l.KeeperIDs(), r.GetConfiguration().Configuration()
 	if membersMatch(have, want) && !k.recheckMembers.Swap(false) {
@@ -58,8 +58,8 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 	return k.c.Heartbeat / 10
 }
 
-// awaitFuture waits for a future or for ctx to end. Raft's futures alone would block
-// for as long as the disk is full.
+// awaitFuture waits until a Raft future completes or ctx ends. Waiting on the future alone
+// would block for as long as the disk is full.
 func awaitFuture(ctx context.Context, f raft.Future) error {
 	result := make(chan error, 1)
 	go func() { result <- f.Error() }()
@@ -91,8 +91,9 @@ const (
 	stepResign  = "resign" // transfer leadership, so that the next leader can remove this server
 )
 
-// nextMemberChange returns the next membership change toward one voter for each node in the keepers argument. The
-// views argument holds the responses of those nodes, and committed is the leader's commit index.
+// nextMemberChange returns the next step from the current Raft members toward exactly one
+// voting server per keeper, and the server to which the step applies. views holds the keepers'
+// responses, and committed is the leader's commit index.
 func nextMemberChange(members raft.Configuration, keepers []foci.NodeID, views []view, committed uint64, self foci.NodeID) (string, serverID) {
 	for _, v := range views {
 		if v.err != nil || v.generation.IsZero() {

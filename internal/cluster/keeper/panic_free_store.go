@@ -6,10 +6,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// panicFreeStore wraps the store so that storage errors do not crash the node.
-// Raft panics if it cannot write its term or read a committed entry. The
-// wrapper hides those errors from Raft and calls the function in the lost field, which stops the server
-// from sending any more messages.
+// panicFreeStore wraps the store so that storage errors do not crash the node. Raft panics if
+// it cannot write its term or read a committed entry. The wrapper hides those errors from Raft
+// and calls onFailure instead, which stops the server from sending any more messages.
 type panicFreeStore struct {
 	durable
 	onFailure func(error)

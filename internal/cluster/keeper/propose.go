@@ -79,7 +79,9 @@ func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte) (v prop
 	return v, err
 }
 
-// proposalError turns the leader's verdict into the result of Propose.
+// proposalError converts the leader's response into the result of Propose, and adopts the
+// layout that the response shows to be current. sent reports whether an earlier attempt may
+// have reached a leader.
 func (k *Keeper) proposalError(v *proposalResult, next *layout.Layout, sent bool) error {
 	if v.outcome == outcomeCommitted {
 		k.c.Host.Adopt(next)

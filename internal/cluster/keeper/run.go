@@ -85,7 +85,8 @@ func (k *Keeper) step() time.Duration {
 	}
 }
 
-// reportNotRunning records why the Raft server is not running. It returns the retryAfter argument unchanged.
+// reportNotRunning records why the Raft server is not running, and logs the reason if it has
+// changed. It returns retryAfter, so that the caller can return the result as its next delay.
 func (k *Keeper) reportNotRunning(level slog.Level, retryAfter time.Duration, reason string) time.Duration {
 	if old := k.stoppedReason.Swap(&reason); old == nil || *old != reason {
 		k.c.Log.Log(k.ctx, level, "this node's keeper is not running", "reason", reason)
@@ -111,8 +112,9 @@ func (k *Keeper) open(lineage foci.Birth) (*server, error) {
 	return s, nil
 }
 
-// joinOrLeave runs on a non-leader. It prompts the leader to add this server, or
-// removes the server once it is neither a keeper nor a Raft member.
+// joinOrLeave runs on a server that is not the leader. If the node is a keeper but not yet a
+// Raft voter, joinOrLeave prompts the leader to add it. If the node is neither a keeper nor a
+// Raft member, joinOrLeave deletes the server.
 func (k *Keeper) joinOrLeave(s *server, r *raft.Raft, current *layout.Snapshot, keeper bool) time.Duration {
 	if keeper && slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter()) {
 		return 0

@@ -41,7 +41,9 @@ func (k *Keeper) Status(ctx context.Context) Status {
 	return out
 }
 
-// Outlook summarizes the state of all nodes before a recovery of the keepers.
+// Outlook summarizes the state of all nodes, so that the caller can decide whether the keepers
+// must be recovered. A recovery restarts Raft from the current layout; see
+// [layout.Layout.Recover].
 type Outlook struct {
 	Works  bool          // no recovery is needed: the keepers work or soon will, and all nodes trust the layout
 	Up     []foci.NodeID // the nodes that responded

@@ -90,8 +90,8 @@ func (t *transport) AppendEntries(to raft.ServerID, _ raft.ServerAddress, q *raf
 	return nil
 }
 
-// cachedHeartbeat copies the follower's last response into the argument a and returns true, provided that the
-// response was successful and recent.
+// cachedHeartbeat answers a heartbeat without a message. If the follower's last response was
+// successful and recent, cachedHeartbeat copies that response into *a and returns true.
 func (t *transport) cachedHeartbeat(to raft.ServerID, term uint64, a *raft.AppendEntriesResponse) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -162,10 +162,12 @@ func (l *Layout) CreatingBuckets() (names []string) {
 	return names
 }
 
-// PlannedBy returns the epoch with which to plan an operation on a bucket. This is normally the
-// layout's epoch. While the bucket is being created, PlannedBy returns the epoch before creation
-// began, and false as its second result. Owners that have this layout then reject the operation as
-// stale, so the operation waits for a newer layout.
+// PlannedBy returns the epoch that the requests of an operation on a bucket must carry.
+// Normally this is the layout's epoch, and created is true.
+//
+// While the bucket is being created, PlannedBy returns the epoch from before the creation
+// began, and created is false. Replicas reject requests with that epoch as stale, which makes
+// the operation wait for a newer layout.
 func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 	if c := l.Buckets[bucket].Creating; c != nil {
 		return c.Epoch - 1, false

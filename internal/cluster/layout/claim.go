@@ -8,16 +8,18 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Claim assigns a backend whose directory was lost to a new, empty directory. The generation argument is
-// the disk generation of the new directory. All token ranges of the backend enter a switched move,
-// so the backend refills from the other groups and stays out of quorum until the refill is
-// complete. A running move to the backend restarts. Claim fails if the backend's group is the only
-// group of some bucket, unless the acceptLoss argument is true. That argument also has the effect of
-// [Layout.AcceptLoss].
+// Claim assigns a new, empty directory to a backend whose directory was lost. generation is
+// the disk generation of the new directory. The backend keeps its token ranges, refills them
+// from the other groups, and stays out of quorum until the refill is complete. The layout
+// records the refill as a move that is already switched. A running move to the backend
+// restarts.
 //
-// Unlike a switch, a claim may overlap a switched move of another group. Both
-// backends are then out of quorum, and each must be in sync before it counts as
-// a source for the other.
+// Claim fails if the backend's group is the only group of some bucket, unless acceptLoss is
+// true. acceptLoss also has the effect of [Layout.AcceptLoss].
+//
+// Unlike [Layout.SwitchMove], a claim may overlap a switched move of another group. Both
+// backends are then out of quorum, and each must be in sync before it counts as a source for
+// the other.
 func (l *Layout) Claim(id foci.BackendID, generation foci.Birth, acceptLoss bool) (*Layout, error) {
 	next := l.next()
 	b, err := next.backend(id)
@@ -114,11 +116,13 @@ func (l *Layout) markCopiesLost(id foci.BackendID) (lost bool) {
 	return lost
 }
 
-// refill starts a switched move that covers everything a backend owns. Ranges
-// that the backend was taking over are included and keep their old owners. If
-// those ranges cannot be switched because another group is changing there, the
-// copy is canceled instead of waiting: the other group's backend may also be
-// lost and be waiting for this one.
+// refill makes a backend copy everything that it owns from other replicas, by recording a move
+// that is already switched.
+//
+// If the backend was taking over further token ranges, refill switches those ranges too, and
+// their old owners remain sources. That switch fails if another group is changing owners in
+// the same ranges. refill then cancels the takeover instead of waiting, because the other
+// group's backend may also be lost and be waiting for this backend.
 func (l *Layout) refill(b *Backend, owned []ring.Range) error {
 	m, err := l.moveTo(b.ID)
 	if err == nil && m.Switched == 0 {

@@ -16,14 +16,15 @@ const Span = 1_000_000_000
 // MaxEnded is the number of recoveries that a cluster can have.
 const MaxEnded = 1000
 
-// Ended is a lineage that a recovery has ended.
+// Ended identifies a lineage (a sequence of layouts) that was replaced when the keepers were
+// recovered.
 type Ended struct {
 	Lineage foci.Birth `json:"lineage"`
 	Epoch   foci.Epoch `json:"epoch"` // the last epoch known to the recovery
 }
 
-// Begins reports whether the layout is the first of its lineage, and so was not
-// committed by keepers.
+// Begins reports whether the layout is the first of a new cluster, or the first after a
+// recovery of the keepers. Such a layout was not committed through Raft.
 func (l *Layout) Begins() bool { return l.Epoch%Span == 1 }
 
 // Ends returns the last epoch of a lineage that a recovery has ended, or 0 if
@@ -37,9 +38,10 @@ func (l *Layout) Ends(lineage foci.Birth) foci.Epoch {
 	return 0
 }
 
-// Follows checks that a node may replace its current layout (the current argument) with l, a different
-// layout with an equal or higher epoch. Follows returns an error if l would undo changes that the
-// node has seen. The error has kind Denied if the layouts are unrelated, and NotReady otherwise.
+// Follows checks that a node may replace its current layout with l, which is a different
+// layout with an equal or higher epoch. Follows returns an error if l would undo changes that
+// the node has seen. The error has kind Denied if the layouts are unrelated, and NotReady
+// otherwise.
 func (l *Layout) Follows(current *Layout) error {
 	end := l.Ends(current.Lineage)
 	branched := foci.Epoch(0)
@@ -72,10 +74,10 @@ func (l *Layout) hasNodeOf(other *Layout) bool {
 	return slices.ContainsFunc(other.Nodes, func(n Node) bool { return known[n.ID] })
 }
 
-// Forgets checks that a directory that has used the layout of epoch e may continue with l. It
-// returns an error if a recovery of the keepers that led to l started from a layout older than
-// epoch e, and so discarded the layout of epoch e. That layout may have moved objects to backends
-// on which l does not expect them.
+// Forgets returns an error if a recovery of the keepers has discarded the layout of epoch e,
+// which happens when the recovery starts from an older layout. A directory that has used epoch
+// e must not continue with l in that case, because the discarded layout may have moved objects
+// to backends on which l does not expect them.
 func (l *Layout) Forgets(e foci.Epoch) error {
 	last := l.lastBefore(e).Epoch
 	if e/Span >= l.Epoch/Span || e <= last {
@@ -84,8 +86,8 @@ func (l *Layout) Forgets(e foci.Epoch) error {
 	return divergedError(fmt.Sprintf("the keepers were recovered from the layout of epoch %d, but a backend on this node has used the layout of epoch %d", last, e))
 }
 
-// lastBefore returns the ended lineage with the highest last epoch among those
-// in the same Span as e.
+// lastBefore returns the ended lineage that used the same block of [Span] epochs as e. If
+// several did, it returns the lineage that reached the highest epoch.
 func (l *Layout) lastBefore(e foci.Epoch) (last Ended) {
 	for _, old := range l.Ended {
 		if old.Epoch/Span == e/Span && old.Epoch > last.Epoch {
@@ -95,8 +97,8 @@ func (l *Layout) lastBefore(e foci.Epoch) (last Ended) {
 	return last
 }
 
-// Unknown describes a layout of which only the epoch is known, for use with
-// [Layout.Recover].
+// Unknown returns the [Ended] entry for a lost layout of which only the epoch e is known. It
+// infers the lineage from the epoch. Pass the result to [Layout.Recover].
 func (l *Layout) Unknown(e foci.Epoch) Ended {
 	if e/Span == l.Epoch/Span {
 		return Ended{Lineage: l.Lineage, Epoch: e}

@@ -63,8 +63,8 @@ func overlap(a, b []ring.TokenRange) bool {
 	return false
 }
 
-// Switch records a past ownership change. It makes requests with an older epoch
-// stale in all groups, but only within these token ranges.
+// Switch records that some token ranges changed their owner at an epoch. A request for an
+// object in these ranges is stale if it carries an older epoch, whichever group it is sent to.
 type Switch struct {
 	Epoch       foci.Epoch   `json:"epoch"`
 	TokenRanges []TokenRange `json:"arcs"`

@@ -160,10 +160,12 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	return sets
 }
 
-// Fragments splits the token ranges of a move at every ownership boundary in any group. The owners of
-// a fragment are its sources: the old owner in the move's group, unless its copy is lost, and the
-// current owners in the other groups. If the move has accepted data loss (Move.Accepted), the sources
-// exclude owners whose own refill has also accepted data loss.
+// Fragments splits the token ranges of a move wherever the owner changes in any group, so that
+// each fragment has one fixed set of sources to copy from. The sources are the old owner in
+// the move's group, unless its copy is lost, and the current owners in the other groups.
+//
+// If an administrator has accepted data loss for the move (Move.Accepted), a backend that is
+// itself refilling with accepted loss is not a source.
 func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 	held := make([]ring.Held, len(m.TokenRanges))
 	for i, a := range m.TokenRanges {

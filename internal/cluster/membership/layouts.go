@@ -44,8 +44,8 @@ type layouts struct {
 	lastClaim time.Duration  // when a request last caused a search; 0 = never
 }
 
-// layoutWaiter is a caller that waits for a layout with at least the given epoch. The tell callback
-// is called once with that layout, or never if the deadline passes first.
+// layoutWaiter is a caller that waits for a layout with at least the given epoch. notify is
+// called once with that layout, or never if the deadline passes first.
 type layoutWaiter struct {
 	epoch    foci.Epoch
 	deadline time.Duration // deadline, measured on Host.Clock
@@ -126,9 +126,9 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	return l.Adopt(parsed)
 }
 
-// NeedLayout searches for a layout of at least the given epoch and passes that layout to the notify
-// callback once. The deadline argument is a deadline on Host.Clock. If the deadline passes first, the
-// callback is not called.
+// NeedLayout asks peers for a layout of at least the given epoch, and calls notify once with
+// that layout. deadline is a time on Host.Clock. If the deadline passes first, notify is not
+// called.
 func (l *layouts) NeedLayout(epoch foci.Epoch, deadline time.Duration, notify func(*layout.Snapshot)) {
 	l.add(layoutWaiter{epoch, deadline, notify})
 	select {
@@ -219,7 +219,8 @@ func (l *layouts) notifyWaiters(s *layout.Snapshot) {
 	}
 }
 
-// mayClaimSearch reports whether a request may cause a search now.
+// mayClaimSearch reports whether a request that names a newer epoch may start a layout search.
+// It returns true at most once per claimEvery.
 func (l *layouts) mayClaimSearch(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -241,8 +242,8 @@ func (l *layouts) beginSearch() bool {
 	return true
 }
 
-// endSearchIfIdle drops expired waiters, and reports whether the search ends because no waiter is
-// left.
+// endSearchIfIdle drops the waiters whose deadline has passed. If no waiter is left, it marks
+// the search as finished and returns true.
 func (l *layouts) endSearchIfIdle(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

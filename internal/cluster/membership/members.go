@@ -78,8 +78,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Members maintains a process's view of the other members. Its parts share env,
-// and New connects them with callbacks.
+// Members discovers the other members of the cluster, and keeps their addresses and the layout
+// up to date. Each embedded type handles one task; the package comment lists them.
 type Members struct {
 	*env
 	proofs

@@ -64,8 +64,9 @@ func (w *watchers) serve(in *mesh.Incoming, q *wire.Watch) {
 	}
 }
 
-// park holds a watch until something changes, provided that the watch's principal has a free slot. The
-// caller holds mu.
+// park stores a watch request, to be answered when something changes. It fails the request
+// with Busy if the client's principal has used up its share of pending watches. The caller
+// holds mu.
 func (w *watchers) park(n *watcher) {
 	who := n.in.From.Who()
 	n.slot = w.slots.Join(who)
@@ -183,7 +184,8 @@ func (v *view) differs(sums []uint64) bool {
 	return v.routes.Differs(sums)
 }
 
-// since returns our digest, and the routes in the parts of the digest that differ from sums.
+// since compares a client's route digest (sums) with this node's digest. It returns this
+// node's digest and the routes that are covered by the checksums that differ.
 func (v *view) since(sums []uint64) (ours []uint64, routes []wire.Route) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/base/lockorder"
 )
 
-// alarm is the only timer of a runner. It calls the ring function at the earliest time that was
-// scheduled.
+// alarm is the single timer of a [Runner]. It calls onAlarm at the earliest of the times
+// passed to scheduleBy.
 type alarm struct {
 	now     func() time.Duration
 	onAlarm func()

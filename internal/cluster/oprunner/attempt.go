@@ -33,7 +33,7 @@ type attemptRequest struct {
 	headBuf    [typicalHeadSize]byte // inline buffer for the encoded request head
 }
 
-// queryRequest is a sending for a version query, with space for the response.
+// queryRequest is an attemptRequest for a version query, with space for the response.
 type queryRequest struct {
 	attemptRequest
 	queryReply wire.QueryReply
@@ -46,10 +46,10 @@ const typicalHeadSize = 232
 // maxPerAllocation is the maximum number of requests that share one allocation.
 const maxPerAllocation = 3
 
-// prepare creates a request, without its head, for each Send effect. It also copies the pointer to
-// the request from the attempt into each Send and Cancel effect, because delivery clears the
-// pointer in the attempt. The caller holds the runner's lock. Once the lock is released, any
-// goroutine may cancel the requests.
+// prepare allocates the mesh request for each Send effect; the request's head is encoded
+// later. It also stores a pointer to the request in each Send and Cancel effect, because the
+// attempt's own pointer is cleared when the response is delivered. The caller holds the
+// runner's lock. Once the lock is released, any goroutine may cancel the requests.
 func (r *Runner) prepare(out []core.Effect) {
 	var requests []attemptRequest
 	var queries []queryRequest

@@ -97,9 +97,9 @@ func (p *Payload) Release() {
 	}
 }
 
-// Detach stops all reads from the underlying reader. If an attempt has not finished reading and the
-// reserve callback grants the memory, Detach first copies the payload. The copy lives until the last
-// release.
+// Detach stops all reads from the underlying reader, so that the caller may close or reuse the
+// reader. If an attempt still needs the payload, Detach calls reserve to ask for memory and,
+// if that succeeds, copies the payload. The copy lives until the last release.
 func (p *Payload) Detach(reserve func(bytes int64) (free func(), err error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -38,8 +38,8 @@ type Layouts interface {
 	Route(t txn.Target, class foci.Class) (txn.Path, error)
 	// Nearest returns the groups of an object, nearest owner first.
 	Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group
-	// Need passes a layout of at least the given epoch to the tell callback once. The until argument is
-	// a deadline on the clock of Config.Now. If the deadline passes first, the callback is not called.
+	// Need calls notify once with a layout of at least the given epoch. deadline is a time on the
+	// clock of Config.Now. If the deadline passes first, notify is not called.
 	Need(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot))
 }
 

@@ -8,11 +8,12 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// relayed returns the message that a relay sends to the target: the request,
-// wrapped with the identity of the requester. The request is sent unwrapped,
-// and so runs with the relay's rights, if the requester is a member, if peers
-// are not authenticated, or if the target speaks protocol 1, which has no
-// rights.
+// relayed returns the message that a relay sends to the target node. Normally the request is
+// wrapped with the requester's identity, so that it runs with the requester's rights.
+//
+// The request is sent unwrapped, and so runs with the relay's rights, in three cases: the
+// requester is a member, peers are not authenticated, or the target speaks protocol 1, which
+// has no rights.
 func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, []byte) {
 	requester := &in.From
 	if protocol < 2 || requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) {

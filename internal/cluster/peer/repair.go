@@ -19,16 +19,16 @@ import (
 // restart sends the missing records again, and the caller repeats a failed repair anyway.
 const repairRestarts = 2
 
-// Repair makes two groups agree on the current content of an object, and on the voids (transactions
-// that delete one version) in the object's history, starting at the version in the firstVersion argument.
-// Repair runs a read with read repair against just these groups: both report their state, and each
-// receives the records that it lacks. Two groups need not form a quorum, so the result of the read
-// is discarded.
+// Repair makes two groups agree on an object: on its current content, and on the voids in its
+// history from firstVersion on. A void is a transaction that deletes one version.
+//
+// Repair runs a read with read repair against just these groups: both report their state, and
+// each receives the records that it lacks. Two groups need not form a quorum, so the result of
+// the read is discarded. If both group arguments are the same, Repair instead confirms the
+// content with a compare-and-set.
 //
 // The done callback is called once with the work performed. An Outbid error means that a
-// quorum agrees, but one of the two groups still rejects a record that it
-// lacks. If both group arguments name the same group, Repair confirms the content
-// with a compare-and-set.
+// quorum agrees, but one of the two groups still rejects a record that it lacks.
 func (p *Peer) Repair(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
 	r := &repair{p: p, id: id, from: firstVersion, groups: []foci.Group{one, other}, deadline: p.Now() + timeout, done: done}
 	switch {
@@ -89,8 +89,8 @@ func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
 // group.
 const copyHedge = 5 * time.Second
 
-// Copy fetches one transaction of an object from any group except the caller's group, which the excluded
-// argument names. The done callback is called once.
+// Copy fetches one transaction of an object from any group other than excluded, which is the
+// caller's own group. The done callback is called once.
 func (p *Peer) Copy(id foci.ID, v foci.Version, excluded foci.Group, timeout time.Duration, done func(*record.Record, error)) {
 	l := p.Layout()
 	if l == nil {

@@ -90,9 +90,9 @@ type Handlers struct {
 	byMethod []func(*mesh.Incoming) // byMethod method number
 }
 
-// New builds the table from exactly one handler per method. Slow methods go through the runSlow
-// function, which runs the handler on a separate goroutine or fails the request. If that function
-// is nil, slow methods run on the goroutine that reads the channel.
+// New builds the table from exactly one handler per method. The handlers of slow methods are
+// passed to runSlow, which runs the handler on a separate goroutine or fails the request. If
+// runSlow is nil, slow methods run on the goroutine that reads the channel.
 func New(runSlow func(*mesh.Incoming, func(*mesh.Incoming)), all ...Handler) (*Handlers, error) {
 	s := new(Handlers)
 	for _, h := range all {

@@ -74,7 +74,7 @@ func (k *Keys) All(now time.Time) []Key {
 		k.log.Error("the new cluster keys cannot be used; the old ones stay in use", "err", err)
 	}
 	if err == nil {
-		k.loadedStamp = stamp // only on success, to keep retrying: a fix such as chown leaves the stamp unchanged
+		k.loadedStamp = stamp // only on success, to keep retrying: a fix such as chown leaves the modification time, size and mode unchanged
 	}
 	if err != nil {
 		return k.list

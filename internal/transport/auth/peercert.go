@@ -4,8 +4,9 @@ import (
 	"crypto/x509"
 )
 
-// PeerCertificate is the certificate that a peer presented. It is kept for revalidation
-// while the channel is open. A nil *Shown means no certificate.
+// PeerCertificate is the certificate that a peer presented in its TLS handshake. It is kept
+// while the channel is open, so that it can be validated again. A nil *PeerCertificate means
+// no certificate.
 type PeerCertificate struct {
 	name        Name
 	chain       []*x509.Certificate

@@ -35,9 +35,9 @@ func newBareReader(tcp *net.TCPConn) *bareReader {
 	return r
 }
 
-// wait blocks until the connection is readable and then reads once, up to the given size. It reads
-// into the given buffer, or into a new buffer if the given one is nil. It returns the buffer and
-// the number of bytes read. The buffer is freed while waiting and on error.
+// wait blocks until the connection is readable and then reads up to size bytes. It reads into
+// pool, or into a new buffer if pool is nil, and returns the buffer and the number of bytes
+// read. The buffer is freed while the connection has no data, and on error.
 func (r *bareReader) wait(pool *buffer.Buffer, size int) (*buffer.Buffer, int, error) {
 	r.pool, r.size, r.got, r.err = pool, size, 0, nil
 	err := r.conn.Read(r.try)

@@ -89,7 +89,8 @@ func (f *Reader) fill(n int) error {
 	return f.read(limit)
 }
 
-// awaitData waits until data is available, without holding a buffer while it waits.
+// awaitData waits until the connection is readable and reads once. It holds no buffer while it
+// waits, so that idle connections use little memory.
 func (f *Reader) awaitData(n int) error {
 	limit := max(n, f.size)
 	if f.long {

@@ -23,9 +23,9 @@ type Identity struct {
 	Rights    rights.Rights    `json:"-"`                   // full rights without authentication
 }
 
-// Who returns the key under which the peer's resource shares are counted.
-// Without authentication, the claimed role decides whether the peer is a
-// member.
+// Who returns the key under which the peer's use of connections, requests and memory is
+// counted. Without authentication, the role that the peer claims decides whether it counts as
+// a member.
 func (id Identity) Who() share.Who {
 	member := id.Principal.IsNode() || id.Principal == "" && id.Role != foci.RoleTransport
 	return share.Who{Principal: id.Principal, Member: member}

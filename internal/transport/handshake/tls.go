@@ -47,22 +47,22 @@ func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, erro
 // authenticated: enough for its first message and a chain of certificates.
 const maxUnauthenticated = 16 << 10
 
-// tlsLimitDivisor is the divisor that gives the limit on concurrent TLS handshakes from the limit on
-// unauthenticated connections. Above that limit, the oldest handshake's connection is closed. A
-// handshake uses up to 45 KiB, and a connection that waits for its first byte uses 5 KiB, so the
-// average stays below 16 KiB.
+// tlsLimitDivisor limits the concurrent TLS handshakes to Config.Unauthenticated /
+// tlsLimitDivisor. Above that limit, the oldest handshake's connection is closed. A handshake
+// uses up to 45 KiB, and a connection that waits for its first byte uses 5 KiB, so the average
+// per unauthenticated connection stays below 16 KiB.
 const tlsLimitDivisor = 4
 
-// limitedConn wraps an accepted connection, below TLS, until the peer is
-// authenticated. It limits the bytes read, and thus memory. It also limits how many handshakes use
-// the CPU at once: a handshake holds a slot of the turns semaphore, except while it waits for the
-// peer.
+// limitedConn wraps an accepted connection, below TLS, and applies two limits until the peer
+// is authenticated. It caps the bytes read, and thus memory. It also caps how many handshakes
+// use the CPU at once: a handshake holds a slot of the cpuSlots semaphore, except while it
+// waits for the peer.
 type limitedConn struct {
 	net.Conn
 	cpuSlots      chan struct{}
 	remaining     int    // bytes that may still be read
 	first         []byte // bytes that await has read ahead
-	holdsSlot     bool   // the connection holds a slot of the turns semaphore
+	holdsSlot     bool   // the connection holds a slot of the cpuSlots semaphore
 	authenticated bool
 }
 
@@ -99,9 +99,9 @@ func (s *limitedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// handshake runs the server side of TLS and validates the peer's certificate.
-// Both are CPU-heavy, so both run while a slot of the turns semaphore is held. tlsOK is false if
-// TLS itself failed.
+// handshake runs the server side of TLS and validates the peer's certificate. Both steps are
+// CPU-heavy, so handshake holds a slot of the cpuSlots semaphore. tlsOK is false if TLS itself
+// failed.
 func (s *limitedConn) handshake(c auth.Conn) (cert *auth.PeerCertificate, tlsOK bool, err error) {
 	s.cpuSlots <- struct{}{}
 	s.holdsSlot = true

@@ -9,8 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
-// accept runs the listening side of a handshake and serves the channel. The function leave removes the
-// connection from the set of unauthenticated connections.
+// accept runs the listening side of a handshake and then serves the channel. After the
+// handshake it calls unregister, which removes the connection from the set of unauthenticated
+// connections.
 func (m *Mesh) accept(conn net.Conn, table foci.Table, unregister func()) {
 	_ = conn.SetDeadline(time.Now().Add(m.cfg.Timing.Handshake))
 	ch, err := m.admit(conn, table)

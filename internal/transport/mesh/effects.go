@@ -24,9 +24,9 @@ func (l *Link) step(event func(out []link.Effect, now time.Duration) []link.Effe
 
 func (l *Link) now() time.Duration { return time.Since(l.mesh.began) }
 
-// record publishes the state changes among the state machine's effects, and queues a PeerEvent for
-// each. The peer argument is the identity to report if the link has come up. The caller holds
-// l.mu.
+// record publishes the link's open channels and state after a step of the state machine, and
+// queues a PeerEvent for each change of state in out. peer is the identity to report if the
+// link has come up. The caller holds l.mu.
 func (l *Link) record(out []link.Effect, peer Identity) {
 	l.publish()
 	for i := range out {
@@ -216,7 +216,7 @@ func (o *owner) Orphaned(q *Request, ch *stream.Client, cause error) {
 	}
 	l.mu.Lock()
 	request := l.machineRequest(q)
-	request.Since = 0 // restart its wait for a channel
+	request.Since = 0 // restart the request's wait for a channel
 	q.Move()          // record the move before another goroutine can send the request
 	out, waits, err := l.machine.Move(nil, l.now(), request, ch.Peer.Incarnation, cause)
 	l.record(out, l.peer)
@@ -267,7 +267,9 @@ func (l *Link) remove(cause error) {
 	})
 }
 
-// beat reports each channel's traffic counters to the state machine.
+// beat reports each channel's traffic counters to the link's state machine, which uses them to
+// detect dead channels and to measure the route tables. It is called beatsPerPing times per
+// ping interval, and reuses the memory of pulses.
 func (l *Link) beat(pulses []link.Pulse) []link.Pulse {
 	pulses = pulses[:0]
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect {

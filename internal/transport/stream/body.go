@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// Body is the body of a long message that is still arriving. Reading it returns
+// Body is the body of a multi-frame message that is still arriving. Reading it returns
 // flow-control credit to the sender. A body that is neither read nor closed
 // holds up to a quarter of its channel's credit. A Body is not safe for
 // concurrent use.
@@ -38,7 +38,7 @@ type Body struct {
 	read        int64
 	unreadBytes int64          // unread bytes in the queued buffers
 	dst         []byte         // the destination of the whole body, once fill or gather was called
-	dstBuf      *buffer.Buffer // backs dst when gather grows it
+	dstBuf      *buffer.Buffer // the memory behind dst if gather allocated it
 	onFilled    func(error)
 	err         error // why the body ended early
 	closed      bool

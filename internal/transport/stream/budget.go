@@ -28,8 +28,8 @@ func (b *Budget) reserve(n int64) bool {
 	return true
 }
 
-// grow grows a message's reservation to n bytes, and reports whether the new size fits. The reserved
-// argument is the current reservation.
+// grow increases a message's reservation from reserved to n bytes, and reports whether the new
+// size fits.
 func (b *Budget) grow(reserved, n int64) bool {
 	if sum := b.bytes.Add(n - reserved); sum > b.maxBytes && sum != n {
 		b.bytes.Add(reserved - n)

@@ -33,7 +33,7 @@ type Client struct {
 	ID        link.Conn // the owner's ID for this channel
 	owner     Owner
 	pingStats pingStats
-	lent      Reply // the reply that is being received: see lend
+	lent      Reply // reused for each short reply, to avoid an allocation; see Client.lend
 }
 
 // ErrGone is returned by a channel that accepts no more requests. The caller may try another channel.

@@ -162,8 +162,9 @@ func (c *conn) lostError(reason error) error {
 // from the channel's read buffer.
 const maxLend = 4 << 10
 
-// lend finishes a request with a short reply whose head points into the
-// channel's read buffer, which [Receiver] allows. Only the body is allocated.
+// lend finishes a request with a short reply without copying the reply's head: the head points
+// into the channel's read buffer. This is safe because a [Receiver] must not keep the head.
+// Only the body is allocated.
 func (c *Client) lend(f *frame.Reader, h *frame.Header, q *Request) error {
 	contents, err := f.Small(int(h.Size))
 	switch {

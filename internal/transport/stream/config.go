@@ -37,7 +37,7 @@ type Config struct {
 	Progress     time.Duration // fails a request whose sender has credit but sends nothing for this long
 }
 
-// Path is how a peer is reached.
+// Path identifies a peer and the route table through which it is reached.
 type Path struct {
 	Peer  foci.NodeID
 	Table foci.Table

@@ -27,7 +27,7 @@ type conn struct {
 	openedAt time.Time
 
 	load          atomic.Int32 // streams in use
-	uncopiedBytes atomic.Int64 // bytes of messages being sent that were not copied
+	uncopiedBytes atomic.Int64 // bytes of the messages that are sent from their own memory or a Source
 	count         counters
 
 	closed chan struct{}
@@ -203,10 +203,13 @@ func (c *conn) abandon(b *Body) {
 // MB/s on a link with a 50 ms round trip.
 const maxAdvanceCredit = 32 << 20
 
-// grantRemainder grants credit for the entire remainder of a body that is received
-// directly into its destination, so the sender does not wait a round trip per
-// window. The channel credit granted in advance is deducted from the credit returned for the next
-// consumed bytes, so the total stays correct even if the remainder never arrives.
+// grantRemainder grants the sender flow-control credit for the entire rest of a body, so that
+// the sender does not wait one round trip per window. It is used for bodies that are received
+// directly into their destination.
+//
+// The channel's part of this credit is recorded in advanceCredit, and consumed deducts it from
+// later grants. The channel's total credit therefore stays correct even if the rest of the
+// body never arrives.
 func (c *conn) grantRemainder(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -255,9 +258,9 @@ func (c *conn) consumed(b *Body, n int) {
 	b.pendingCredit = 0
 }
 
-// shut marks the channel as closed and drops its streams. It returns the memory charged for queued
-// replies, which a Server must release with unread. The caller holds c.mu, and must call closeConn
-// afterwards.
+// shut marks the channel as closed and drops its streams. It returns the memory charged for
+// queued replies, which a Server must pass to releaseReplyMemory. The caller holds c.mu, and
+// must call closeConn afterwards.
 func (c *conn) shut(reason error) (queued replyCharges) {
 	c.err = reason
 	c.streams = table{}

@@ -106,8 +106,9 @@ func (c *conn) refusal(verdict share.Verdict) error {
 	return frame.Overloaded(wire.QueueFull, err)
 }
 
-// withhold sets whether the sender of the body is denied further credit for its stream. The
-// channel gets its credit back in either case, so a queued body blocks no other stream.
+// withhold stops or resumes granting flow-control credit for the body's stream. Credit for the
+// channel is returned in either case, so a body that waits for admission blocks no other
+// stream.
 func (b *Body) withhold(on bool) {
 	b.ch.mu.Lock()
 	defer b.ch.mu.Unlock()

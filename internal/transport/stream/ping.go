@@ -122,10 +122,10 @@ func splitPong(contents []byte) (ping []byte, clock int64, known bool) {
 	return contents[:8], int64(binary.LittleEndian.Uint64(contents[8:])), true
 }
 
-// measure estimates the peer's clock offset from the clock value in a pong.
-// The began and pongTime arguments are the local clock at the ping and at the pong. The peer read
-// its clock at some point in the round trip, so the error bound is rtt/2. If
-// the local clock was stepped in between, the bound grows by the step.
+// measure estimates the peer's clock offset from the clock value in a pong. pingTime and
+// pongTime are the local clock when the ping was sent and when the pong arrived. The peer read
+// its clock at some point in the round trip, so the error bound is rtt/2. If the local clock
+// was stepped in between, the bound grows by the step.
 func measure(clock, pingTime, pongTime int64, rtt time.Duration) *ClockReading {
 	bound := rtt / 2
 	by := saturated(clock, pongTime-int64(bound))

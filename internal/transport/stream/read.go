@@ -35,7 +35,9 @@ func readError(err error) error {
 	return foci.Errorf(foci.Unreachable, "read: %w", err)
 }
 
-// spendCredit takes the credit for a frame of a long message; c.mu is held.
+// spendCredit deducts n received bytes from the flow-control credit of the channel and of
+// stream s, which may be nil. It fails if the peer has sent more than it was allowed to. The
+// caller holds c.mu.
 func (c *conn) spendCredit(s *stream, n int64) error {
 	c.credit -= n
 	c.received += n
@@ -52,8 +54,8 @@ func (c *conn) spendCredit(s *stream, n int64) error {
 	return nil
 }
 
-// skip discards a frame's payload and returns its credit to the peer if the usedCredit argument says
-// that the frame consumed credit.
+// skip discards a frame's payload. If the frame consumed flow-control credit (usedCredit),
+// skip returns that credit to the peer.
 func (c *conn) skip(f *frame.Reader, h *frame.Header, usedCredit bool) error {
 	if err := f.Skip(int(h.Size)); err != nil {
 		return err

@@ -240,14 +240,14 @@ type progress struct {
 	idle      time.Duration // time during which the sender could have sent more but did not
 }
 
-// update returns how long the sender of an arriving request has been idle. The arguments are, in
-// order: the request's remaining bytes, the sender's stream credit and channel credit, the total
-// bytes of long messages received on the channel, the number of requests arriving on the channel,
-// and the time since the last call.
+// update returns how long the sender of an arriving request has been idle. remaining is the
+// number of bytes that the request still lacks. credit and channelCredit are the sender's
+// flow-control credit for the stream and the channel. received is the total bytes of long
+// messages received on the channel, arriving is the number of requests arriving on it, and
+// elapsed is the time since the last call.
 //
-// A sender without credit is not idle. Neither is a sender that is busy with
-// other messages, until this request has missed its round-robin turn; see
-// [roundRobinEvery].
+// A sender without credit is not idle. Neither is a sender that is busy with other messages,
+// until this request has missed its round-robin turn; see [roundRobinEvery].
 func (p *progress) update(remaining, credit, channelCredit, received int64, arriving int, elapsed time.Duration) time.Duration {
 	channelActive := received > p.last
 	p.last = received

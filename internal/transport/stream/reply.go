@@ -57,9 +57,12 @@ func (s *Server) reply(in *Incoming, a response) {
 	}
 }
 
-// exceedsChannelBytes reports whether a reply would exceed ChannelBytes; s.mu is held. Bodies from a Source use
-// no memory while queued, so they count only if the network path is slow. Replies are then sent
-// round-robin, and if there were too many, all of them would finish late.
+// exceedsChannelBytes reports whether queuing a reply would exceed Config.ChannelBytes. The
+// caller holds s.mu.
+//
+// A body from a Source uses no memory while it is queued, so normally it does not count. It
+// does count on a slow network path. Replies share such a path round-robin, so admitting too
+// many would make all of them finish late.
 func (s *Server) exceedsChannelBytes(a *response) bool {
 	waiting, n := s.uncopiedBytes.Load(), a.size
 	if !s.sendq.slow {
@@ -163,9 +166,10 @@ func (a *response) memory() int64 {
 	return n
 }
 
-// swapCharge releases a request's charge, charges for its reply instead, and returns the bytes
-// charged. A reply that exceeds the limits is replaced by a Busy error, unless it is short. The
-// shareUsedUp result reports whether the channel's peer has used up its share of reply memory.
+// swapCharge releases the memory charged for a request, charges for its reply instead, and
+// returns the bytes charged. A reply that exceeds the limits is replaced by a Busy error,
+// unless it is short. shareUsedUp reports whether the channel's peer has used up its share of
+// reply memory.
 func (s *Server) swapCharge(in *Incoming, a *response) (n int64, shareUsedUp bool) {
 	shares, part := s.cfg.Shares, in.account.replies
 	n = a.memory()
@@ -197,8 +201,8 @@ func (s *Server) chargeReply(n int64) bool {
 	return shares.replies.Over(s.account.replies)
 }
 
-// recount corrects the n bytes charged for a reply, in case an error has replaced the reply. It
-// returns the new charge.
+// recount adjusts the memory charge of n bytes to the actual size of the response, which
+// differs if an error has replaced the reply. It returns the new charge.
 func (in *Incoming) recount(n int64, a *response) int64 {
 	to := a.memory()
 	if to != n {

@@ -142,13 +142,16 @@ func (q *Request) Channel() (link.Conn, foci.Table) {
 	return 0, 0
 }
 
-// Moved returns two progress counters for stall detection. The first counter grows as a long
-// request is written to its channel and as a long reply arrives. While that counter changes, the
-// request is alive, however slow the link. Single-frame messages do not count.
+// Moved returns two progress counters, which the caller polls to detect a stalled request.
 //
-// A body may have to wait for its turn on the channel. The second counter shows that the channel
-// itself is moving: it is the total bytes of long messages sent on the channel while the request
-// is being sent, and the total received after that. It is 0 once a long reply has begun to arrive.
+// The first counter (own) grows as a long request is written to its channel and as a long
+// reply arrives. While it changes, the request is alive, however slow the link. Single-frame
+// messages do not count.
+//
+// The second counter (others) shows that the channel is making progress while this request
+// waits for its turn. Until the request is fully sent, it is the total bytes of long messages
+// sent on the channel. After that, it is the total received. It is 0 once a long reply has
+// begun to arrive.
 func (q *Request) Moved() (own, others int64) {
 	ch := q.channel.Load()
 	if ch == nil {
@@ -228,9 +231,9 @@ func (q *Request) releaseQuota() {
 
 // The methods from Begin to Move are for the link that sends the request.
 
-// Begin validates a request and charges it to a quota. It returns false if the request must not be
-// sent, with an error unless the request was canceled. The compressed argument says whether the
-// request's class compresses bodies.
+// Begin validates a request and charges it to a quota. It returns false if the request must
+// not be sent; err is nil in that case only if the request was canceled. compressed reports
+// whether the request's class compresses bodies.
 func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	size := int64(len(q.Head)) + int64(len(q.Body))
 	if q.Source != nil {
@@ -256,8 +259,9 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	return true, nil
 }
 
-// Begun finishes the work of Begin, given the outcome of sending, and returns the error that Send
-// should return. If that error is not nil, Done is not called.
+// Begun must be called after a successful Begin, with the result of the attempt to queue the
+// request. It releases the quota if the request failed or was canceled, and returns the error
+// that Send should return. If that error is not nil, Done is not called.
 func (q *Request) Begun(err error) error {
 	if err != nil {
 		err = q.refused(err)

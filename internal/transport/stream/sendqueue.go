@@ -18,8 +18,8 @@ type outgoing struct {
 	size      int64  // total length of head and body
 	off       int64  // bytes passed to the writer so far
 	credit    int64  // remaining credit of the stream
-	queued    bool   // in one of the queues
-	busy      int    // fragments that the writer is using
+	queued    bool   // the message is in sendQueue.short or sendQueue.long
+	busy      int    // number of fragments that the writer is still using
 	done      bool   // fully sent, or dropped
 	failed    bool   // its source has failed; used by the writer alone
 	partial   bool   // relayed: only the bytes that have arrived may be sent

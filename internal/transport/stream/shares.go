@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// Shares are the limits of this process that are divided among the peers that
-// dial it.
+// Shares divides this process's limits on connections, requests and memory among the peers
+// that dial it, so that one peer cannot use up a limit.
 type Shares struct {
 	mu       sync.Mutex // guards the fields below and Incoming.held; no other lock is taken under it
 	conns    *share.Pool

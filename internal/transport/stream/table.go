@@ -11,8 +11,8 @@ type stream struct {
 
 	out       *outgoing // uncopied message being sent
 	body      *Body     // long message being received; nil when it is thrown away
-	remaining int64     // bytes of that message still to arrive
-	credit    int64     // credit that the sender of that message has left
+	remaining int64     // bytes of the incoming message that have not arrived yet
+	credit    int64     // flow-control credit left to the sender of the incoming message
 	begun     bool      // dialling side: the reply has begun
 	pace      progress  // listening side: progress of the arriving request
 }

@@ -105,8 +105,9 @@ func (w *writer) maxFragments() int {
 	return flushFragments
 }
 
-// reserveFragment reports whether there is memory for fragment i. The first fragment is
-// charged with its message. Further fragments must fit in the peer's share.
+// reserveFragment reports whether there is memory for fragment i of the current write. The
+// memory for the first fragment was charged when its message was queued. Each further fragment
+// must fit in the peer's share of reply memory.
 func (w *writer) reserveFragment(i int) bool {
 	switch {
 	case i < 1+w.extra || w.ch.sendq.long.len() == 0:
