@@ -40,7 +40,7 @@ func (s *state) set(c *change) {
 	}
 }
 
-// Apply implements [raft.FSM]. It returns nil if the entry's layout is current
+// Apply implements [raft.FSM]. It returns nil if the entry's layout has become
 // current, and an error otherwise.
 func (s *state) Apply(entry *raft.Log) any {
 	next := new(change)

@@ -69,7 +69,7 @@ func (e *Endpoint) Cluster() string {
 	return e.cluster
 }
 
-// checkCluster checks that a peer's cluster name matches ours. If this process has no cluster name yet, join
+// checkCluster checks that a peer's cluster name matches ours. If this process has no cluster name yet, checkCluster
 // adopts the peer's name.
 func (e *Endpoint) checkCluster(cluster string) error {
 	e.mu.Lock()

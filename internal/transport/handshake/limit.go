@@ -12,7 +12,7 @@ type connSet struct {
 	limit int
 
 	mu     sync.Mutex
-	conns  list.List // conns and shut are guarded by mu
+	conns  list.List // conns and closed are guarded by mu
 	closed bool
 }
 

@@ -116,7 +116,7 @@ func (s *limitedConn) handshake(c auth.Conn) (cert *auth.PeerCertificate, tlsOK 
 	return cert, true, err
 }
 
-// removeLimits removes the limits of a bounded connection after its peer has authenticated.
+// removeLimits removes the limits of a limitedConn after its peer has authenticated.
 func removeLimits(conn net.Conn) {
 	if c, is := conn.(*tls.Conn); is {
 		if s, is := c.NetConn().(*limitedConn); is {

@@ -38,7 +38,7 @@ func (b *Budget) grow(reserved, n int64) bool {
 	return true
 }
 
-// release releases a reservation that take made.
+// release releases a reservation that reserve made.
 func (b *Budget) release(n int64) {
 	b.bytes.Add(-n)
 	b.count.Add(-1)
@@ -121,7 +121,7 @@ func (u *Quota) reserve(c foci.Class, n int64) error {
 	return nil
 }
 
-// release releases the charges that take made.
+// release releases the charges that reserve made.
 func (u *Quota) release(c foci.Class, n int64) {
 	u.classes[c].release(n)
 	if isControlClass(c) {

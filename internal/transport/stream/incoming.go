@@ -190,7 +190,7 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 	return nil
 }
 
-// toReply converts an answer into the Reply to a local request. The reuse argument is the request's
+// toReply converts a response into the Reply to a local request. The reuse argument is the request's
 // [Request.Reuse].
 func (a *response) toReply(from handshake.Identity, reuse bool) (*Reply, error) {
 	defer closeSource(a.source)

@@ -103,7 +103,7 @@ func (s *Shares) close(a *account) {
 	s.leave(a)
 }
 
-// take charges one request with an initial n bytes, or returns the reason reason
+// take charges one request with an initial n bytes, or returns the reason why
 // it does not fit.
 func (s *Shares) take(a *account, n int64) (reason string, ok bool) {
 	s.mu.Lock()
