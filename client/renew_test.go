@@ -137,7 +137,7 @@ func TestRotationReachesOpenChannels(t *testing.T) {
 	put(t, cl.Session(client.SessionOptions{}), "key", []byte("content"))
 
 	write(keys, auth.KeysText(old, fresh))
-	want, err := auth.WithKeys(auth.TheseKeys(old, fresh)).For("test", foci.NodeID{1}, foci.RoleData)
+	want, err := auth.WithKeys(auth.FixedKeys(old, fresh)).For("test", foci.NodeID{1}, foci.RoleData)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -328,7 +328,7 @@ func (n *Node) whatIsIn(dir string) (what string, others bool) {
 // If the backend has used an epoch that is missing from the history of s, the backend does not adopt s
 // and the node goes out of quorum.
 func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
-	if err := s.Forgets(b.Epoch()); err != nil {
+	if err := s.CheckNotDiscarded(b.Epoch()); err != nil {
 		n.markDiverged(err, s.Epoch)
 		return
 	}

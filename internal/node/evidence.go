@@ -143,7 +143,7 @@ func (n *Node) askOwners(d doubt) {
 	}
 	for _, g := range groups {
 		q := &wire.Query{Target: wire.Target{Epoch: s.Epoch, Group: g, Trace: m.Trace}, ID: m.Record.ID, For: wire.ForRead}
-		n.peer.Load().Inquire(q, foci.Reg, inquiryTimeout, func(ans quorum.Answer) { a.answer(n.cfg.Now(), seenOf(&ans, s.Epoch)) })
+		n.peer.Load().QueryAsync(q, foci.Reg, inquiryTimeout, func(ans quorum.Answer) { a.answer(n.cfg.Now(), seenOf(&ans, s.Epoch)) })
 	}
 }
 

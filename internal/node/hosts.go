@@ -118,9 +118,9 @@ type keeperHost struct{ n *Node }
 
 func (h keeperHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
 
-func (h keeperHost) Worked() foci.Epoch { return h.n.worked() }
+func (h keeperHost) LostEpoch() foci.Epoch { return h.n.worked() }
 
-func (h keeperHost) Doubt() error { return h.n.divergence() }
+func (h keeperHost) Divergence() error { return h.n.divergence() }
 
 func (h keeperHost) Adopt(l *layout.Layout) { h.n.adoptCommitted(l) }
 
@@ -144,12 +144,12 @@ type peerHost struct{ n *Node }
 
 func (h peerHost) Changed() { h.n.layoutChanged() }
 
-func (h peerHost) Met(peer foci.NodeID) {
+func (h peerHost) PeerUp(peer foci.NodeID) {
 	h.n.lives.Met(peer)
 	h.n.deliverSoon()
 }
 
-func (h peerHost) Apart(in *mesh.Incoming, handler func(*mesh.Incoming)) { h.n.apart(in, handler) }
+func (h peerHost) RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming)) { h.n.apart(in, handler) }
 
 func (h peerHost) Describe(s *status.Node) { h.n.describe(s) }
 

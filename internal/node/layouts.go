@@ -40,11 +40,11 @@ func (n *Node) startKeeper() {
 	}))
 }
 
-// worked implements [keeper.Host.Worked].
+// worked implements [keeper.Host.LostEpoch].
 func (n *Node) worked() (last foci.Epoch) {
 	for _, b := range n.served.list() {
 		e, now := b.Epoch(), n.layout.Load()
-		if e > last && now != nil && uint64(e) != n.adopting.Load() && (e > now.Epoch || now.Forgets(e) != nil) {
+		if e > last && now != nil && uint64(e) != n.adopting.Load() && (e > now.Epoch || now.CheckNotDiscarded(e) != nil) {
 			last = e
 		}
 	}
@@ -164,7 +164,7 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	}
 	known := fmt.Sprintf("node %s uses the layout of epoch %d", n.NameOf(n.id.Node), l.Epoch)
 	var others []layout.Ended
-	for i, a := range o.Apart {
+	for i, a := range o.Diverged {
 		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && n.divergence() == nil {
 			n.fetchLayout()
 			return nil, refuse(foci.Busy, "node "+n.NameOf(a.Node)+" has a newer layout, which this node fetches now", "try again")
@@ -187,13 +187,13 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	}
 	next.Record(time.Now(), q.Why)
 	if do {
-		event.Of(n.log, event.Layout).Warn("the keepers are recovered: a new lineage of layouts begins", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Silent))
+		event.Of(n.log, event.Layout).Warn("the keepers are recovered: a new lineage of layouts begins", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Unreachable))
 		if err := n.peer.Load().Adopt(next); err != nil {
 			return nil, err
 		}
 	}
 	done := changed(next)
-	done.Recovery = &status.Recovery{From: n.id.Node, Base: l.Epoch, Keepers: next.Keepers, Silent: o.Silent}
+	done.Recovery = &status.Recovery{From: n.id.Node, Base: l.Epoch, Keepers: next.Keepers, Silent: o.Unreachable}
 	return done, nil
 }
 

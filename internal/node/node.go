@@ -165,7 +165,7 @@ func (n *Node) adopt(s *layout.Snapshot) error {
 	was := n.layout.Load()
 	for _, b := range n.served.list() {
 		b.disk.Apply(func() { n.moveOn(b.Backend, was, s) })
-		forgotten = cmp.Or(forgotten, s.Forgets(b.Epoch()))
+		forgotten = cmp.Or(forgotten, s.CheckNotDiscarded(b.Epoch()))
 	}
 	if forgotten == nil && n.diverged.Swap(nil) != nil {
 		_ = n.home.FS().Remove(filepath.Join(n.cfg.Dir, identity.RefusedFile)) // the file may not exist
@@ -211,7 +211,7 @@ func (n *Node) refuseLayout(l *layout.Layout) error {
 	}
 	err := l.Follows(now.Layout)
 	for _, b := range n.served.list() {
-		err = cmp.Or(err, l.Forgets(b.Epoch()))
+		err = cmp.Or(err, l.CheckNotDiscarded(b.Epoch()))
 	}
 	switch {
 	case err == nil:

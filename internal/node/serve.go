@@ -67,7 +67,7 @@ func (n *Node) replica(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Ba
 		in.Fail(err)
 		return nil
 	}
-	if id == nil && !n.layout.Load().IsWhole(b.ID(), everything) { // a listing
+	if id == nil && !n.layout.Load().InSync(b.ID(), everything) { // a listing
 		in.Fail(merging)
 		return nil
 	}
@@ -88,7 +88,7 @@ func (n *Node) holder(in *mesh.Incoming, t *wire.Target, ranges []ring.TokenRang
 	if b == nil {
 		return nil
 	}
-	if !n.layout.Load().IsWhole(t.Backend, ranges) {
+	if !n.layout.Load().InSync(t.Backend, ranges) {
 		in.Fail(merging)
 		return nil
 	}

@@ -113,13 +113,13 @@ func TestSecretsAreSealed(t *testing.T) {
 func TestUsersOutliveTheClusterKey(t *testing.T) {
 	u, old, next := users(t), account.Open, auth.Key{7}
 	find := func(name string, keys ...auth.Key) error {
-		b := account.NewBook(auth.TheseKeys(keys...), u)
+		b := account.NewBook(auth.FixedKeys(keys...), u)
 		_, err := b.Find(t.Context(), name, time.Now())
 		return err
 	}
 	keep := func(keys ...auth.Key) {
 		t.Helper()
-		if _, err := account.NewBook(auth.TheseKeys(keys...), u).Keep(t.Context(), time.Now()); err != nil {
+		if _, err := account.NewBook(auth.FixedKeys(keys...), u).Keep(t.Context(), time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -145,7 +145,7 @@ func TestPairsAreFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	book := account.NewBook(auth.TheseKeys(key, other), users(t))
+	book := account.NewBook(auth.FixedKeys(key, other), users(t))
 	for _, r := range []rights.Rights{rights.Data(), photos} {
 		p, err := account.NewPair(key, "reader", r)
 		if err != nil {

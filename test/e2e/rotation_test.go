@@ -42,7 +42,7 @@ func TestKeyRotation(t *testing.T) {
 			must(t, os.WriteFile(filepath.Join(c.dir, node, "cluster.key"), auth.KeysText(keys...), 0o600))
 			command()
 		}
-		node, err := auth.WithKeys(auth.TheseKeys(keys...)).For("home", foci.NodeID{1}, foci.RoleData)
+		node, err := auth.WithKeys(auth.FixedKeys(keys...)).For("home", foci.NodeID{1}, foci.RoleData)
 		must(t, err)
 		testwait.Until(t, patience, fmt.Sprintf("step %d: the nodes and the client to follow", step), func() error {
 			command()

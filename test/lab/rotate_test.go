@@ -58,7 +58,7 @@ func TestRotationUnderLoad(t *testing.T) {
 // follows reports whether a client's credential file believes what members with
 // these keys believe.
 func follows(file string, keys []auth.Key) error {
-	node, err := auth.WithKeys(auth.TheseKeys(keys...)).For("lab", foci.NodeID{1}, foci.RoleData)
+	node, err := auth.WithKeys(auth.FixedKeys(keys...)).For("lab", foci.NodeID{1}, foci.RoleData)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func (k *Keeper) startRaft(s *server, current *layout.Snapshot) time.Duration {
 func (k *Keeper) bootstrap(s *server, current *layout.Snapshot) (waitingFor string, err error) {
 	keepers := current.KeeperIDs()
 	queried := slices.Clone(keepers)
-	if !current.Begins() {
+	if !current.StartsLineage() {
 		// A Raft cluster has existed. Its servers may be on former keepers, but never on nodes outside the
 		// layout (see Keeper.check).
 		for i := range current.Nodes {

@@ -293,8 +293,8 @@ type fakeHost struct {
 
 func (h fakeHost) Layout() *layout.Snapshot { return h.layout() }
 func (h fakeHost) Adopt(l *layout.Layout)   { h.adopt(l) }
-func (fakeHost) Worked() foci.Epoch         { return 0 }
-func (fakeHost) Doubt() error               { return nil }
+func (fakeHost) LostEpoch() foci.Epoch      { return 0 }
+func (fakeHost) Divergence() error          { return nil }
 
 func (h fakeHost) Call(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
 	return h.call(ctx, to, q)

@@ -19,13 +19,13 @@ const DefaultHeartbeat = 1500 * time.Millisecond
 type Host interface {
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
-	// Worked detects that the node has lost a layout. Each backend records the epoch that it has
-	// used. Worked returns the highest such epoch that is missing from the history of the node's
+	// LostEpoch detects that the node has lost a layout. Each backend records the epoch that it has
+	// used. LostEpoch returns the highest such epoch that is missing from the history of the node's
 	// current layout, or 0 if no epoch is missing.
-	Worked() foci.Epoch
-	// Doubt returns an error if the node's layout may have diverged from the cluster's. The node
+	LostEpoch() foci.Epoch
+	// Divergence returns an error if the node's layout may have diverged from the cluster's. The node
 	// is out of quorum for as long as that is so.
-	Doubt() error
+	Divergence() error
 	// Call sends one message to the Keeper of another node and returns what Serve
 	// returned there. Messages may be lost, repeated and reordered. They are at most
 	// [MaxMessage] bytes long.

@@ -45,15 +45,15 @@ func (k *Keeper) Status(ctx context.Context) Status {
 // must be recovered. A recovery restarts Raft from the current layout; see
 // [layout.Layout.Recover].
 type Outlook struct {
-	Works  bool          // no recovery is needed: the keepers work or soon will, and all nodes trust the layout
-	Up     []foci.NodeID // the nodes that responded
-	Silent []foci.NodeID
-	Apart  []Apart
+	Works       bool          // no recovery is needed: the keepers work or soon will, and all nodes trust the layout
+	Up          []foci.NodeID // the nodes that responded
+	Unreachable []foci.NodeID
+	Diverged    []Diverged
 }
 
-// Apart describes a node that would reject the local layout, because that node has seen a newer or
+// Diverged describes a node that would reject the local layout, because that node has seen a newer or
 // diverged layout.
-type Apart struct {
+type Diverged struct {
 	Node foci.NodeID
 	layout.Ended
 	Lost bool // a backend of the node has used the other layout, but the node has lost that layout
@@ -72,15 +72,15 @@ func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 	o, keepers, voters, raftExists, leaderBehind, distrusted := new(Outlook), current.KeeperIDs(), 0, false, false, false
 	for _, v := range k.queryNodes(ctx, nodes) {
 		if v.err != nil {
-			o.Silent = append(o.Silent, v.node)
+			o.Unreachable = append(o.Unreachable, v.node)
 			continue
 		}
 		o.Up = append(o.Up, v.node)
 		if v.epoch > current.Epoch || v.epoch == current.Epoch && v.sum != current.Sum() || v.lineage != current.Lineage && v.epoch > current.Ends(v.lineage) {
-			o.Apart = append(o.Apart, Apart{Node: v.node, Ended: layout.Ended{Lineage: v.lineage, Epoch: v.epoch}})
+			o.Diverged = append(o.Diverged, Diverged{Node: v.node, Ended: layout.Ended{Lineage: v.lineage, Epoch: v.epoch}})
 		}
-		if v.lostEpoch > current.Epoch || current.Forgets(v.lostEpoch) != nil {
-			o.Apart = append(o.Apart, Apart{Node: v.node, Ended: current.Unknown(v.lostEpoch), Lost: true})
+		if v.lostEpoch > current.Epoch || current.CheckNotDiscarded(v.lostEpoch) != nil {
+			o.Diverged = append(o.Diverged, Diverged{Node: v.node, Ended: current.Unknown(v.lostEpoch), Lost: true})
 		}
 		if v.isVoter && slices.Contains(keepers, v.node) {
 			voters++
@@ -90,7 +90,7 @@ func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 	}
 	// If no Raft cluster exists yet, the keepers bootstrap one on demand, provided that every node
 	// that Keeper.bootstrap queries responds.
-	canBootstrap := !raftExists && !slices.ContainsFunc(o.Silent, func(n foci.NodeID) bool { return !current.Begins() || slices.Contains(keepers, n) })
-	o.Works = (canBootstrap || 2*voters > len(keepers)) && len(o.Apart) == 0 && !leaderBehind && !distrusted
+	canBootstrap := !raftExists && !slices.ContainsFunc(o.Unreachable, func(n foci.NodeID) bool { return !current.StartsLineage() || slices.Contains(keepers, n) })
+	o.Works = (canBootstrap || 2*voters > len(keepers)) && len(o.Diverged) == 0 && !leaderBehind && !distrusted
 	return o, nil
 }

@@ -26,8 +26,8 @@ type view struct {
 	sum             uint64     // checksum of the current layout; 0 if unknown
 	appliedEpoch    foci.Epoch // epoch of the last layout that the node's Raft server applied
 	isVoter         bool       // the node is a voter according to its own log
-	lostEpoch       foci.Epoch // epoch of a layout that the node has lost, or 0; see Host.Worked
-	distrustsLayout bool       // the node distrusts its layout; see Host.Doubt
+	lostEpoch       foci.Epoch // epoch of a layout that the node has lost, or 0; see Host.LostEpoch
+	distrustsLayout bool       // the node distrusts its layout; see Host.Divergence
 
 	node foci.NodeID // the node that was queried; not encoded
 	err  error       // why the query failed; not encoded
@@ -71,8 +71,8 @@ func (k *Keeper) localView(requester serverID) *view {
 	if l := k.c.Host.Layout(); l != nil {
 		v.epoch, v.lineage, v.sum = l.Epoch, l.Lineage, l.Sum()
 	}
-	v.lostEpoch = k.c.Host.Worked()
-	v.distrustsLayout = k.c.Host.Doubt() != nil
+	v.lostEpoch = k.c.Host.LostEpoch()
+	v.distrustsLayout = k.c.Host.Divergence() != nil
 	s := k.server.Load()
 	if s == nil || s.lineage != v.lineage {
 		return v

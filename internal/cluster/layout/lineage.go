@@ -23,9 +23,9 @@ type Ended struct {
 	Epoch   foci.Epoch `json:"epoch"` // the last epoch known to the recovery
 }
 
-// Begins reports whether the layout is the first of a new cluster, or the first after a
+// StartsLineage reports whether the layout is the first of a new cluster, or the first after a
 // recovery of the keepers. Such a layout was not committed through Raft.
-func (l *Layout) Begins() bool { return l.Epoch%Span == 1 }
+func (l *Layout) StartsLineage() bool { return l.Epoch%Span == 1 }
 
 // Ends returns the last epoch of a lineage that a recovery has ended, or 0 if
 // the lineage has not ended.
@@ -74,11 +74,11 @@ func (l *Layout) hasNodeOf(other *Layout) bool {
 	return slices.ContainsFunc(other.Nodes, func(n Node) bool { return known[n.ID] })
 }
 
-// Forgets returns an error if a recovery of the keepers has discarded the layout of epoch e,
+// CheckNotDiscarded returns an error if a recovery of the keepers has discarded the layout of epoch e,
 // which happens when the recovery starts from an older layout. A directory that has used epoch
 // e must not continue with l in that case, because the discarded layout may have moved objects
 // to backends on which l does not expect them.
-func (l *Layout) Forgets(e foci.Epoch) error {
+func (l *Layout) CheckNotDiscarded(e foci.Epoch) error {
 	last := l.lastBefore(e).Epoch
 	if e/Span >= l.Epoch/Span || e <= last {
 		return nil

@@ -81,7 +81,7 @@ func TestRecover(t *testing.T) {
 	l := at(made(t, plan(5, 3)), 7)
 	l.Recent = []Switch{{Epoch: 5, TokenRanges: []TokenRange{{End: 4}}}}
 	next := recovered(t, l, "recovery")
-	if next.Epoch != Span+1 || !next.Begins() || next.Ends(l.Lineage) != 7 {
+	if next.Epoch != Span+1 || !next.StartsLineage() || next.Ends(l.Lineage) != 7 {
 		t.Errorf("epoch %d, ended %v", next.Epoch, next.Ended)
 	}
 	if s := snapshot(t, next); s.OwnedSince(1) != next.Epoch {

@@ -96,10 +96,10 @@ func (s *Snapshot) Merging(g foci.Group, prefix uint64) bool {
 // MoveTo returns the move in which a backend is the new owner, or nil.
 func (s *Snapshot) MoveTo(b foci.BackendID) *Move { return s.moves[b] }
 
-// IsWhole reports whether a backend is in sync for the given token ranges,
+// InSync reports whether a backend is in sync for the given token ranges,
 // which must be sorted. A backend is in sync unless it is the target of a switched move that
 // overlaps those ranges. Only an in-sync owner may be the source of a refill.
-func (s *Snapshot) IsWhole(b foci.BackendID, tokenRanges []ring.TokenRange) bool {
+func (s *Snapshot) InSync(b foci.BackendID, tokenRanges []ring.TokenRange) bool {
 	m := s.moves[b]
 	return m == nil || m.Switched == 0 || !overlap(ringRanges(m.TokenRanges), tokenRanges)
 }
@@ -178,7 +178,7 @@ func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 	for i := range fragments {
 		fragments[i].Owners = slices.DeleteFunc(fragments[i].Owners, func(o ring.Member) bool {
 			other := s.MoveTo(o.Backend)
-			return m.Accepted && other != nil && other.Accepted && !other.Birth.IsZero() && !s.IsWhole(o.Backend, fragments[i].TokenRanges)
+			return m.Accepted && other != nil && other.Accepted && !other.Birth.IsZero() && !s.InSync(o.Backend, fragments[i].TokenRanges)
 		})
 	}
 	return fragments

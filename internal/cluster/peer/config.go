@@ -18,11 +18,11 @@ import (
 type Host interface {
 	// Changed is called after the process has switched to a new layout.
 	Changed()
-	// Met is called when a link comes up. It must be quick.
-	Met(foci.NodeID)
-	// Apart runs the handler of a slow method on a separate goroutine, or fails the
+	// PeerUp is called when a link comes up. It must be quick.
+	PeerUp(foci.NodeID)
+	// RunSlow runs the handler of a slow method on a separate goroutine, or fails the
 	// request.
-	Apart(in *mesh.Incoming, handler func(*mesh.Incoming))
+	RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming))
 	// Describe adds storage details to the status of the process.
 	Describe(*status.Node)
 	// Task implements the Task method of [status.Source].

@@ -24,7 +24,7 @@ func (p *Peer) handlers() (*serve.Handlers, error) {
 		serve.On(p.Paths().Forward),
 		serve.On(func(in *mesh.Incoming, q *wire.Ask) { status.Serve(in, q, p) }),
 	)
-	return serve.New(p.cfg.Host.Apart, slices.Concat(own, serve.When(p.ready, ofMembers...), []serve.Handler{
+	return serve.New(p.cfg.Host.RunSlow, slices.Concat(own, serve.When(p.ready, ofMembers...), []serve.Handler{
 		serve.On(func(in *mesh.Incoming, _ *wire.Ping) { in.Reply(nil, nil) }),
 		serve.Unwrap(wire.MethodRelayed, func(in *mesh.Incoming) bool { return pathfinder.Unwrap(in, p.cfg.Mesh.Auth.Certificates()) }),
 	})...)

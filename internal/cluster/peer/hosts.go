@@ -54,9 +54,9 @@ type clientHost struct{}
 
 func (clientHost) Changed() {}
 
-func (clientHost) Met(foci.NodeID) {}
+func (clientHost) PeerUp(foci.NodeID) {}
 
-func (clientHost) Apart(in *mesh.Incoming, handler func(*mesh.Incoming)) { handler(in) }
+func (clientHost) RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming)) { handler(in) }
 
 func (clientHost) Describe(*status.Node) {}
 

@@ -53,11 +53,11 @@ func (p *Peer) AdmitPayload(payload *Payload, bytes int64) error {
 // Admit reserves capacity for an operation. See [oprunner.Runner.Admit].
 func (p *Peer) Admit(bytes int64) (release func(), err error) { return p.ops.Admit(bytes) }
 
-// Inquire sends a version query to the owner of an ID and returns without
+// QueryAsync sends a version query to the owner of an ID and returns without
 // waiting. The query is resent after stalls and lost channels. The done callback is called once:
 // with the response, with an error after the timeout, or immediately if no channel or relay leads
 // to the owner.
-func (p *Peer) Inquire(q *wire.Query, class foci.Class, timeout time.Duration, done func(quorum.Answer)) {
+func (p *Peer) QueryAsync(q *wire.Query, class foci.Class, timeout time.Duration, done func(quorum.Answer)) {
 	if s := p.Layout(); s != nil {
 		_, node, _ := s.Owner(q.Group, q.ID)
 		if !p.paths.IsUp(node) && p.paths.Relay(node).IsZero() {

@@ -173,7 +173,7 @@ func (p *Peer) onPeer(e mesh.PeerEvent) {
 		p.renewal.Check()
 		p.Members.LinkUp(e.Peer)
 		p.ops.PeerUp(e.Peer.Node)
-		p.cfg.Host.Met(e.Peer.Node)
+		p.cfg.Host.PeerUp(e.Peer.Node)
 		return
 	}
 	p.paths.Down(e.Peer.Node)

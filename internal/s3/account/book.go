@@ -37,7 +37,7 @@ type Book struct {
 // NewBook returns the Book of a cluster. The keys argument is nil if the cluster has no key.
 func NewBook(keys *auth.Keys, users Users) *Book {
 	if keys == nil {
-		keys = auth.TheseKeys(Open)
+		keys = auth.FixedKeys(Open)
 	}
 	return &Book{keys: keys, users: users, known: ttlcache.New[*Client](maxKnown, KnownFor)}
 }

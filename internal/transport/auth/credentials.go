@@ -20,7 +20,7 @@ type Credentials struct {
 
 // WithKey returns credentials for a holder of the cluster key. Call
 // [Credentials.For] to derive a certificate before using them.
-func WithKey(k Key) *Credentials { return WithKeys(TheseKeys(k)) }
+func WithKey(k Key) *Credentials { return WithKeys(FixedKeys(k)) }
 
 // WithKeys is like WithKey for a set of keys, such as those in a key file.
 func WithKeys(k *Keys) *Credentials { return &Credentials{keys: k} }

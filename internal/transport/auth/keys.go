@@ -23,8 +23,8 @@ type Keys struct {
 	lastError
 }
 
-// TheseKeys returns a fixed set of keys that has no file.
-func TheseKeys(keys ...Key) *Keys { return &Keys{list: keys} }
+// FixedKeys returns a fixed set of keys that has no file.
+func FixedKeys(keys ...Key) *Keys { return &Keys{list: keys} }
 
 // LoadKeys reads a file with cluster keys and watches it.
 func LoadKeys(fs files.FS, path string, log *slog.Logger) (*Keys, error) {

@@ -19,7 +19,7 @@ func SealingKEM() hpke.KEM { return hpke.DHKEM(ecdh.X25519()) }
 // stands for a cluster without a key. Anyone can derive the key pair of such a cluster.
 func (k *Keys) SealingKeys(now time.Time) ([]hpke.PrivateKey, error) {
 	if k == nil {
-		k = TheseKeys(Key{})
+		k = FixedKeys(Key{})
 	}
 	var out []hpke.PrivateKey
 	for _, derived := range k.Derive(labelSealing, now) {

@@ -15,7 +15,7 @@ import (
 // member are the certificates of a node that holds these keys.
 func member(t *testing.T, node foci.NodeID, keys ...Key) *Certificates {
 	t.Helper()
-	c, err := WithKeys(TheseKeys(keys...)).For("home", node, foci.RoleData)
+	c, err := WithKeys(FixedKeys(keys...)).For("home", node, foci.RoleData)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestSignedByAMember(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, id, err)
 		}
 		foreign := member(t, nodeA, testKey(3))
-		client := must(newCertificates(nil, time.Now, &keySource{TheseKeys(testKey(1)), Name{Cluster: "home", Client: "web"}, draw()}))
+		client := must(newCertificates(nil, time.Now, &keySource{FixedKeys(testKey(1)), Name{Cluster: "home", Client: "web"}, draw()}))
 		clientCert, clientSig, err := client.Sign([]byte("msg"))
 		if err != nil {
 			t.Fatal(err)

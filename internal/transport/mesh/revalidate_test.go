@@ -87,5 +87,5 @@ func TestRemovedKeyClosesChannels(t *testing.T) {
 // certificate of one.
 func twoKeys(t *testing.T, n byte) *auth.Credentials {
 	t.Helper()
-	return auth.WithKeys(auth.TheseKeys(auth.Key{n}, auth.Key{3 - n}))
+	return auth.WithKeys(auth.FixedKeys(auth.Key{n}, auth.Key{3 - n}))
 }
