@@ -64,17 +64,17 @@ func loads() (all []load) {
 
 // result holds the throughput and latencies of a load.
 type result struct {
-	rate float64 // operations per second
-	p50  time.Duration
-	p99  time.Duration
-	most time.Duration
+	rate    float64 // operations per second
+	p50     time.Duration
+	p99     time.Duration
+	slowest time.Duration
 }
 
 // median returns the median of each field, computed independently.
 func median(all []result) result {
 	return result{
 		middle(all, func(r result) float64 { return r.rate }), middle(all, func(r result) time.Duration { return r.p50 }),
-		middle(all, func(r result) time.Duration { return r.p99 }), middle(all, func(r result) time.Duration { return r.most }),
+		middle(all, func(r result) time.Duration { return r.p99 }), middle(all, func(r result) time.Duration { return r.slowest }),
 	}
 }
 
@@ -124,17 +124,17 @@ func run(ctx context.Context, s store, l load, d time.Duration, during func() er
 		err = during()
 	}
 	wg.Wait()
-	whole := time.Since(began)
+	elapsed := time.Since(began)
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return r, err
 	}
 	slices.Sort(all)
-	return result{float64(len(all)) / whole.Seconds(), all[len(all)/2], all[len(all)*99/100], all[len(all)-1]}, nil
+	return result{float64(len(all)) / elapsed.Seconds(), all[len(all)/2], all[len(all)*99/100], all[len(all)-1]}, nil
 }
 
 // killed kills each member in turn while eight keys are being updated. It returns the longest
 // time that an update took, including retries.
-func killed(ctx context.Context, s store, d time.Duration) (most result, err error) {
+func killed(ctx context.Context, s store, d time.Duration) (slowest result, err error) {
 	l := load{callers: 8, begin: func(s store, ctx context.Context, i int) (func() error, error) {
 		return s.compete(ctx, fmt.Sprint("kill-", i), true)
 	}}
@@ -147,9 +147,9 @@ func killed(ctx context.Context, s store, d time.Duration) (most result, err err
 			err = m.start()
 		}
 		if err != nil {
-			return most, fmt.Errorf("with %s killed: %w", m.Name, err)
+			return slowest, fmt.Errorf("with %s killed: %w", m.Name, err)
 		}
-		most.most = max(most.most, r.most)
+		slowest.slowest = max(slowest.slowest, r.slowest)
 	}
-	return most, nil
+	return slowest, nil
 }

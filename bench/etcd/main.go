@@ -38,7 +38,7 @@ func (b *bench) measure(ctx context.Context) error {
 	return b.with(ctx, "killed", true, func(ctx context.Context, f, e store) error {
 		focis, etcds, err := b.both(f, e, func(s store) (result, error) { return killed(ctx, s, b.time) })
 		if err == nil {
-			fmt.Fprintf(b.out, "| longest change when a node is killed × 8 | %v | %v | | 1 s |\n", round(focis.most), round(etcds.most))
+			fmt.Fprintf(b.out, "| longest change when a node is killed × 8 | %v | %v | | 1 s |\n", round(focis.slowest), round(etcds.slowest))
 		}
 		return err
 	})

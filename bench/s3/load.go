@@ -22,13 +22,13 @@ const (
 
 // sizes lists the object sizes, each with the maximum number of objects to put.
 var sizes = []struct {
-	bytes int
-	most  int64
+	bytes    int
+	maxCalls int64
 }{{1 << 10, 100_000}, {64 << 10, 10_000}, {4 << 20, 500}}
 
 // load calls do from concurrent callers until the duration d has passed or the number of calls
 // reaches most. It returns the number of successful operations and their rate per second.
-func load(d time.Duration, most int64, do func(i int64) error) (int64, float64, error) {
+func load(d time.Duration, maxCalls int64, do func(i int64) error) (int64, float64, error) {
 	var next, done atomic.Int64
 	errs := make([]error, callers)
 	began := time.Now()
@@ -37,7 +37,7 @@ func load(d time.Duration, most int64, do func(i int64) error) (int64, float64, 
 		all.Go(func() {
 			for errs[caller] == nil && time.Since(began) < d {
 				i := next.Add(1) - 1
-				if i >= most {
+				if i >= maxCalls {
 					return
 				}
 				if errs[caller] = do(i); errs[caller] == nil {
@@ -70,10 +70,10 @@ func (d distinct) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // measure puts objects of one size and gets them. It returns both rates.
-func (s *server) measure(ctx context.Context, content []byte, most int64, d time.Duration) (put, get float64, err error) {
+func (s *server) measure(ctx context.Context, content []byte, maxCalls int64, d time.Duration) (put, get float64, err error) {
 	key := func(i int64) string { return fmt.Sprintf("%d/%d", len(content), i) }
 	syscall.Sync() // flush the dirty pages of earlier loads so that they do not slow this load
-	stored, put, err := load(d, most, func(i int64) error {
+	stored, put, err := load(d, maxCalls, func(i int64) error {
 		body := io.NewSectionReader(distinct{content, i}, 0, int64(len(content)))
 		_, err := s.PutObject(ctx, bucket, key(i), body, body.Size(), minio.PutObjectOptions{DisableMultipart: true})
 		return err
@@ -109,7 +109,7 @@ func (y system) run(ctx context.Context, dir string, d time.Duration) (rates []f
 	for _, size := range sizes {
 		content := make([]byte, size.bytes)
 		_, _ = rand.Read(content)
-		put, get, err := s.measure(ctx, content, size.most, d)
+		put, get, err := s.measure(ctx, content, size.maxCalls, d)
 		if err != nil {
 			return nil, s.explain(err)
 		}

@@ -33,34 +33,34 @@ func (p part) bytes() []byte {
 type state struct {
 	parts   []part
 	present bool
-	ever    bool // the object was written or removed; if absent, it has a tombstone
+	written bool // the object was written or removed; if absent, it has a tombstone
 }
 
 // key is one object.
 type key struct {
-	name foci.Name
-	may  []state // possible states; more than one after a change with an unknown outcome
+	name     foci.Name
+	possible []state // possible states; more than one after a change with an unknown outcome
 }
 
-func newKey(n foci.Name) *key { return &key{name: n, may: []state{{}}} }
+func newKey(n foci.Name) *key { return &key{name: n, possible: []state{{}}} }
 
-func (k *key) certain() bool { return len(k.may) == 1 }
+func (k *key) certain() bool { return len(k.possible) == 1 }
 
 func (s state) after(op record.Op, p part) state {
 	switch op {
 	case record.OpAppend:
-		return state{parts: append(slices.Clone(s.parts), p), present: true, ever: true}
+		return state{parts: append(slices.Clone(s.parts), p), present: true, written: true}
 	case record.OpRemove:
-		return state{ever: true}
+		return state{written: true}
 	default:
-		return state{parts: []part{p}, present: true, ever: true}
+		return state{parts: []part{p}, present: true, written: true}
 	}
 }
 
 // alive returns the object's live log bytes, ignoring changes with an unknown outcome.
 func (k *key) alive() (n int64) {
-	s := k.may[0]
-	if s.ever && !s.present {
+	s := k.possible[0]
+	if s.written && !s.present {
 		return k.space(0)
 	}
 	for _, p := range s.parts {
@@ -89,14 +89,14 @@ func (w *worker) change(ctx context.Context, k *key, op record.Op, p part) (err 
 	default:
 		_, err = s.Put(ctx, k.name, content, int64(p.size), client.PutOptions{})
 	}
-	before, after := k.alive(), k.may[0].after(op, p)
+	before, after := k.alive(), k.possible[0].after(op, p)
 	switch {
 	case err == nil:
-		k.may = []state{after}
+		k.possible = []state{after}
 		w.load.written.Add(k.space(p.size))
 		w.load.alive.Add(k.alive() - before)
 	case foci.KindOf(err) == foci.OutcomeUnknown:
-		k.may = append(k.may, after)
+		k.possible = append(k.possible, after)
 		w.load.unknown.Add(1)
 	}
 	return err
@@ -106,12 +106,12 @@ func (w *worker) change(ctx context.Context, k *key, op record.Op, p part) (err 
 func (w *worker) read(ctx context.Context, k *key) error {
 	o, err := w.load.opts.Session.Get(ctx, k.name, client.GetOptions{})
 	if foci.KindOf(err) == foci.NotFound {
-		for _, s := range k.may {
+		for _, s := range k.possible {
 			if !s.present {
 				return nil
 			}
 		}
-		w.load.isWrong(fmt.Errorf("%v was written and is not found: %w", k.name, err))
+		w.load.recordWrong(fmt.Errorf("%v was written and is not found: %w", k.name, err))
 		return err
 	}
 	if err != nil {
@@ -122,13 +122,13 @@ func (w *worker) read(ctx context.Context, k *key) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range k.may {
+	for _, s := range k.possible {
 		if s.present && s.is(got) {
 			return nil
 		}
 	}
-	err = fmt.Errorf("%v: %d bytes were read that are none of its %d possible contents", k.name, len(got), len(k.may))
-	w.load.isWrong(err)
+	err = fmt.Errorf("%v: %d bytes were read that are none of its %d possible contents", k.name, len(got), len(k.possible))
+	w.load.recordWrong(err)
 	return err
 }
 

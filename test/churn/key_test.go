@@ -11,8 +11,8 @@ import (
 func TestModel(t *testing.T) {
 	k := newKey(foci.Name{Bucket: "bucket", Key: "key"})
 	a, b, c := part{1, 100}, part{2, 0}, part{3, 70_000}
-	if k.alive() != 0 || k.may[0].present {
-		t.Fatalf("before anything is written: %+v, %d bytes", k.may, k.alive())
+	if k.alive() != 0 || k.possible[0].present {
+		t.Fatalf("before anything is written: %+v, %d bytes", k.possible, k.alive())
 	}
 	for _, step := range []struct {
 		op    record.Op
@@ -27,16 +27,16 @@ func TestModel(t *testing.T) {
 		{record.OpAppend, a, append(c.bytes(), a.bytes()...), k.space(70_000) + k.space(0) + k.space(100)},
 		{record.OpPut, b, nil, k.space(0)},
 	} {
-		k.may[0] = k.may[0].after(step.op, step.part)
-		if k.may[0].present == (step.op == record.OpRemove) || k.alive() != step.alive {
-			t.Fatalf("%+v: %+v, %d bytes alive", step, k.may, k.alive())
+		k.possible[0] = k.possible[0].after(step.op, step.part)
+		if k.possible[0].present == (step.op == record.OpRemove) || k.alive() != step.alive {
+			t.Fatalf("%+v: %+v, %d bytes alive", step, k.possible, k.alive())
 		}
-		if !k.may[0].is(step.want) || k.may[0].is(append(step.want, 0)) {
+		if !k.possible[0].is(step.want) || k.possible[0].is(append(step.want, 0)) {
 			t.Fatalf("%+v: content is not told from others", step)
 		}
 		for _, at := range []int{0, len(step.want) - 1} {
 			if wrong := slices.Clone(step.want); len(wrong) > 0 {
-				if wrong[at] ^= 1; k.may[0].is(wrong) {
+				if wrong[at] ^= 1; k.possible[0].is(wrong) {
 					t.Fatalf("%+v: a wrong byte at %d is not noticed", step, at)
 				}
 			}

@@ -94,7 +94,7 @@ func (l *Load) fail(err error) {
 	}
 }
 
-func (l *Load) isWrong(err error) {
+func (l *Load) recordWrong(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.wrong == nil {
@@ -160,7 +160,7 @@ func (w *worker) step(ctx context.Context, k *key) error {
 	switch draw := w.rng.IntN(10); {
 	case draw < 3:
 		return w.read(ctx, k)
-	case draw < 5 && k.certain() && len(k.may[0].parts) < maxParts:
+	case draw < 5 && k.certain() && len(k.possible[0].parts) < maxParts:
 		return w.change(ctx, k, record.OpAppend, w.part())
 	case draw == 5:
 		return w.change(ctx, k, record.OpRemove, part{})
@@ -174,8 +174,8 @@ const maxParts = 8
 
 func (w *worker) part() part {
 	sizes := w.load.opts.Sizes
-	most := sizes[w.rng.IntN(len(sizes))]
-	return part{seed: w.rng.Uint64(), size: most/2 + w.rng.IntN(most/2+1)}
+	maxSize := sizes[w.rng.IntN(len(sizes))]
+	return part{seed: w.rng.Uint64(), size: maxSize/2 + w.rng.IntN(maxSize/2+1)}
 }
 
 // maxTries limits the attempts to overwrite a key whose state is uncertain at the end of the load.

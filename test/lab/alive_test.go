@@ -13,7 +13,7 @@ func TestKilledPeer(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl := c.Dial(c.Host("b"), c.Host("c"))
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load := l.Load(cl, "killed", 20*time.Second)
 	load.Progress(l, 100, 10*time.Second)
 
@@ -22,7 +22,7 @@ func TestKilledPeer(t *testing.T) {
 	load.Progress(l, 100, 3*time.Second)
 
 	c.Restart(c.Host("a"))
-	back := c.AwaitWhole(2 * time.Second)
+	back := c.AwaitFullyConnected(2 * time.Second)
 	t.Logf("whole again %v after the node was ready", back.Round(time.Millisecond))
 	load.ReadBack()
 	if n, err := load.Failed(); n > 0 {
@@ -37,7 +37,7 @@ func TestFrozenPeer(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl := c.Dial(c.Host("b"), c.Host("c"))
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load := l.Load(cl, "frozen", 20*time.Second)
 	load.Progress(l, 100, 10*time.Second)
 
@@ -45,14 +45,14 @@ func TestFrozenPeer(t *testing.T) {
 	suspected(l, c, "a", 3500*time.Millisecond)
 	load.Progress(l, 100, 3*time.Second)
 	c.Node("a").Thaw()
-	c.AwaitWhole(11 * time.Second)
+	c.AwaitFullyConnected(11 * time.Second)
 
 	b, d := l.Cut(c.Host("a"), c.Host("b")), l.Cut(c.Host("a"), c.Host("c"))
 	suspected(l, c, "a", 3500*time.Millisecond)
 	load.Progress(l, 100, 3*time.Second)
 	b.Heal()
 	d.Heal()
-	c.AwaitWhole(11 * time.Second)
+	c.AwaitFullyConnected(11 * time.Second)
 	load.ReadBack()
 	if n, err := load.Failed(); n > 0 {
 		t.Errorf("%d puts failed, the first: %v", n, err)

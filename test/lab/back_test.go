@@ -17,7 +17,7 @@ import (
 func TestPeerBack(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	cl := c.Dial()
 	s := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
 	put := func(key string) error {
@@ -91,7 +91,7 @@ func TestFrozenReceiver(t *testing.T) {
 	t.Parallel()
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	cl := c.Dial()
 	s := cl.Session(client.SessionOptions{})
 	const size = 96 << 20

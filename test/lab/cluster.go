@@ -26,16 +26,16 @@ const (
 
 // Cluster is a set of nodes, one per host. By default each node is in its own group.
 type Cluster struct {
-	lab   *Lab
-	hosts []*Host
-	nodes map[*Host]*Process
-	key   auth.Key // cluster key
-	proof string   // path of the client credential; "" until it is created
+	lab            *Lab
+	hosts          []*Host
+	nodes          map[*Host]*Process
+	key            auth.Key // cluster key
+	credentialFile string   // path of the client credential; "" until it is created
 
-	middle *Middle // proxy through which all connections pass; nil if there is none
-	plan   *plan   // nodes file of the cluster; nil if the lab generated the layout
-	gate   *Host   // gateway in front of a node that listens on another address; may be nil
-	tables []int   // route table of each host network; nil if nodes use only the first network
+	middle  *Middle // proxy through which all connections pass; nil if there is none
+	plan    *plan   // nodes file of the cluster; nil if the lab generated the layout
+	gateway *Host   // gateway in front of a node that listens on another address; may be nil
+	tables  []int   // route table of each host network; nil if nodes use only the first network
 }
 
 // Cluster creates and starts a cluster with one host for each name.
@@ -120,7 +120,7 @@ func (c *Cluster) init(addr func(*Host) string) {
 	var plan strings.Builder
 	fmt.Fprintf(&plan, "cluster = %q\n", c.name())
 	for i, h := range c.hosts {
-		fmt.Fprintf(&plan, "[[node]]\nname = %q\naddr = [%s]\n[[node.backend]]\ngroup = %d\n", h.name, strings.Join(c.more(h, addr(h)), ", "), i+1)
+		fmt.Fprintf(&plan, "[[node]]\nname = %q\naddr = [%s]\n[[node.backend]]\ngroup = %d\n", h.name, strings.Join(c.quotedAddrs(h, addr(h)), ", "), i+1)
 	}
 	c.layout(plan.String())
 }
@@ -147,9 +147,9 @@ func (c *Cluster) layout(plan string) {
 	}
 }
 
-// more returns a node's quoted addresses: first, and one for each additional network.
-func (c *Cluster) more(h *Host, first string) []string {
-	all := []string{strconv.Quote(first)}
+// quotedAddrs returns a node's quoted addresses: first, and one for each additional network.
+func (c *Cluster) quotedAddrs(h *Host, firstAddr string) []string {
+	all := []string{strconv.Quote(firstAddr)}
 	for i := 1; i < len(c.tables); i++ {
 		all = append(all, fmt.Sprintf("\"%v:%d:2-%d\"", h.AddrOn(i), nodePort, c.tables[i]))
 	}
@@ -192,7 +192,7 @@ func (c *Cluster) write(h *Host, settings string) {
 		listen = fmt.Sprintf("listen = \"%v:%d\"\n", h.Addr(), nodePort)
 	}
 	further := ""
-	for _, addr := range c.more(h, c.address(h))[1:] {
+	for _, addr := range c.quotedAddrs(h, c.address(h))[1:] {
 		further += "[[address]]\naddr = " + addr + "\n"
 	}
 	h.File("node/foci.toml", fmt.Sprintf("%s[[address]]\naddr = %q\n%s%s", common, c.address(h), listen, further))
@@ -201,10 +201,10 @@ func (c *Cluster) write(h *Host, settings string) {
 // credential returns the path of the credential that the lab's own clients use.
 func (c *Cluster) credential() string {
 	c.lab.t.Helper()
-	if c.proof == "" {
-		c.proof = c.CredentialOf("lab", rights.Full())
+	if c.credentialFile == "" {
+		c.credentialFile = c.CredentialOf("lab", rights.Full())
 	}
-	return c.proof
+	return c.credentialFile
 }
 
 // CredentialOf creates a credential for an additional client.
@@ -283,7 +283,7 @@ func (c *Cluster) dial(credential string, hosts ...*Host) (*client.Client, error
 	for _, h := range hosts {
 		cfg.Remotes = append(cfg.Remotes, c.remote(h))
 	}
-	ctx, cancel := context.WithTimeout(c.lab.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.lab.t.Context(), waitTimeout)
 	defer cancel()
 	return client.Dial(ctx, cfg)
 }

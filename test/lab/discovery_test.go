@@ -54,7 +54,7 @@ func TestOneSeed(t *testing.T) {
 	c.Configure(c.Host("d"), seeds(c.Host("e").Remote()))
 	c.Configure(c.Host("e"), seeds(c.Host("d").Remote(), first))
 	c.Start()
-	t.Logf("five nodes: whole after %v", c.AwaitWhole(movedPatience).Round(time.Millisecond))
+	t.Logf("five nodes: whole after %v", c.AwaitFullyConnected(movedPatience).Round(time.Millisecond))
 
 	joins := func(name string, list ...string) time.Duration {
 		h := l.Host(name)
@@ -102,7 +102,7 @@ func TestNames(t *testing.T) {
 		c.Configure(c.Host(name), seeds("srv:_foci._tcp.lab"))
 	}
 	c.Start()
-	t.Logf("whole after %v, with %d questions", c.AwaitWhole(movedPatience).Round(time.Millisecond), r.Asked())
+	t.Logf("whole after %v, with %d questions", c.AwaitFullyConnected(movedPatience).Round(time.Millisecond), r.Asked())
 }
 
 // TestMulticast: nodes of one key find each other by their packets alone, in
@@ -119,13 +119,13 @@ func TestMulticast(t *testing.T) {
 				c.Configure(h, setting)
 			}
 			c.Start()
-			t.Logf("whole after %v", c.AwaitWhole(movedPatience).Round(time.Millisecond))
+			t.Logf("whole after %v", c.AwaitFullyConnected(movedPatience).Round(time.Millisecond))
 			stranger := l.moved("x", "y")
 			for _, h := range stranger.hosts {
 				stranger.Configure(h, setting)
 			}
 			stranger.Start()
-			t.Logf("strangers: whole after %v", stranger.AwaitWhole(movedPatience).Round(time.Millisecond))
+			t.Logf("strangers: whole after %v", stranger.AwaitFullyConnected(movedPatience).Round(time.Millisecond))
 			for _, h := range append(stranger.hosts, c.hosts...) {
 				m, err := h.Metrics()
 				if err != nil {

@@ -38,17 +38,17 @@ func TestDoctor(t *testing.T) {
 	l := New(t)
 	k := l.ClusterOf(misset, "[class.recovery]\ntables = [1]\n", nil)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	guest := l.Host("guest", k.Net(0))
 	srv1, srv2 := k.Host("srv1"), k.Host("srv2")
 	set := []string{"lone table: table 3", "class table: class recovery"}
 	k.Diagnosis(guest, set...)
 
-	closed := l.breaks(map[*Host][]string{srv2: {"ip daddr 10.0.1.2 tcp dport 1025 drop"}})
+	closed := l.addFault(map[*Host][]string{srv2: {"ip daddr 10.0.1.2 tcp dport 1025 drop"}})
 	k.Diagnosis(guest, append([]string{"unanswered address: 10.0.1.2:1025:2-1"}, set...)...)
 	closed.Heal()
 
-	narrow := l.breaks(map[*Host][]string{srv1: {"ip daddr 10.0.1.1 meta length > 1300 drop"}})
+	narrow := l.addFault(map[*Host][]string{srv1: {"ip daddr 10.0.1.1 meta length > 1300 drop"}})
 	k.Diagnosis(guest, append([]string{"large packets: table 1"}, set...)...)
 	narrow.Heal()
 

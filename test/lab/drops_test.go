@@ -22,7 +22,7 @@ func TestTableDrops(t *testing.T) {
 	a, b, c := l.Host("a", l.lan, second), l.Host("b", l.lan, second), l.Host("c", l.lan, second)
 	k := l.ClusterIn([]int{0, 1}, "[class.recovery]\ntables = [1, 0]\n[repair]\nrate = \"1MiB\"\n", a, b, c)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	s := k.Dial().Session(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
 	const objects, size = 300, 1 << 20
 	for i := range objects {

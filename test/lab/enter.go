@@ -16,11 +16,11 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// inside is the environment variable that marks a process as running inside the lab.
-const inside = "FOCI_LAB_INSIDE"
+// insideEnv is the environment variable that marks a process as running inside the lab.
+const insideEnv = "FOCI_LAB_INSIDE"
 
-// unable is the reason why this machine cannot run a lab, or "" if it can.
-var unable string
+// unavailableReason is the reason why this machine cannot run a lab, or "" if it can.
+var unavailableReason string
 
 // binary is the path of the foci binary, which is built once.
 var binary string
@@ -28,28 +28,28 @@ var binary string
 // Full reports whether scenarios run at full length.
 func Full() bool { return os.Getenv("FOCI_LAB") == "full" }
 
-func must() bool { return Full() || os.Getenv("FOCI_LAB") == "ci" }
+func labRequired() bool { return Full() || os.Getenv("FOCI_LAB") == "ci" }
 
 // Main implements TestMain for packages that use the lab. It returns the exit status.
 func Main(m *testing.M) int {
-	if os.Getenv(inside) == "" {
-		if unable = lacking(); unable == "" {
-			status, err := again()
+	if os.Getenv(insideEnv) == "" {
+		if unavailableReason = missingPrerequisite(); unavailableReason == "" {
+			status, err := reexec()
 			if err == nil {
 				return status
 			}
-			unable = "namespaces cannot be made: " + err.Error()
+			unavailableReason = "namespaces cannot be made: " + err.Error()
 		}
 		return refuseOrRun(m)
 	}
 	dir, err := os.MkdirTemp("", "foci-lab-*")
 	if err != nil {
-		unable = err.Error()
+		unavailableReason = err.Error()
 		return refuseOrRun(m)
 	}
 	defer os.RemoveAll(dir)
-	if err := errors.Join(furnish(), build(dir)); err != nil {
-		unable = err.Error()
+	if err := errors.Join(setUpMounts(), build(dir)); err != nil {
+		unavailableReason = err.Error()
 	}
 	return refuseOrRun(m)
 }
@@ -57,19 +57,19 @@ func Main(m *testing.M) int {
 // refuseOrRun runs the tests, which skip if the lab is unavailable. It fails instead if
 // FOCI_LAB requires the lab.
 func refuseOrRun(m *testing.M) int {
-	if unable != "" && must() {
-		fmt.Fprintln(os.Stderr, "lab:", unable)
+	if unavailableReason != "" && labRequired() {
+		fmt.Fprintln(os.Stderr, "lab:", unavailableReason)
 		return 1
 	}
 	return m.Run()
 }
 
-// lacking describes a missing prerequisite for creating namespaces, or returns "".
-func lacking() string {
+// missingPrerequisite describes a missing prerequisite for creating namespaces, or returns "".
+func missingPrerequisite() string {
 	if os.Getenv("FOCI_LAB") == "off" {
 		return "FOCI_LAB is off"
 	}
-	if flag.Parse(); !must() && !process.System() {
+	if flag.Parse(); !labRequired() && !process.System() {
 		return process.SystemOff
 	}
 	if runtime.GOOS != "linux" {
@@ -83,13 +83,13 @@ func lacking() string {
 	return ""
 }
 
-// again re-executes the test binary as the first process of new namespaces. When that child
+// reexec re-executes the test binary as the first process of new namespaces. When that child
 // exits, the kernel kills every process in the namespaces and removes them. The child is
 // killed if this process dies.
-func again() (int, error) {
+func reexec() (int, error) {
 	runtime.LockOSThread() // Pdeathsig fires when this thread exits, not the process
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-	cmd.Env = append(os.Environ(), inside+"=1")
+	cmd.Env = append(os.Environ(), insideEnv+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.SysProcAttr = newNamespaces()
 	if err := cmd.Start(); err != nil {
@@ -117,9 +117,9 @@ func btoi(b bool) int {
 	return 0
 }
 
-// furnish sets up the private mounts that ip needs, for the names of network namespaces and
+// setUpMounts sets up the private mounts that ip needs, for the names of network namespaces and
 // for per-host files in /etc.
-func furnish() error {
+func setUpMounts() error {
 	if err := makeMountsPrivate(); err != nil {
 		return fmt.Errorf("mounts cannot be made private: %w", err)
 	}

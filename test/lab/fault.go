@@ -21,8 +21,8 @@ func (f *Fault) Heal() {
 	f.on = nil
 }
 
-// breaks installs packet filter rules for the inbound traffic of each host.
-func (l *Lab) breaks(rules map[*Host][]string) *Fault {
+// addFault installs packet filter rules for the inbound traffic of each host.
+func (l *Lab) addFault(rules map[*Host][]string) *Fault {
 	l.t.Helper()
 	f := &Fault{rules: rules}
 	for h := range rules {
@@ -36,46 +36,46 @@ func (l *Lab) breaks(rules map[*Host][]string) *Fault {
 // Cut drops everything between two hosts.
 func (l *Lab) Cut(a, b *Host) *Fault {
 	l.t.Helper()
-	return l.breaks(map[*Host][]string{a: from(b, "drop"), b: from(a, "drop")})
+	return l.addFault(map[*Host][]string{a: from(b, "drop"), b: from(a, "drop")})
 }
 
 // CutOn drops all inbound packets on the host's i-th network. Its other networks keep working.
 func (l *Lab) CutOn(h *Host, i int) *Fault {
 	l.t.Helper()
 	p := h.ports[i]
-	return l.breaks(map[*Host][]string{h: {"iifname " + p.inner + " drop"}})
+	return l.addFault(map[*Host][]string{h: {"iifname " + p.inner + " drop"}})
 }
 
 // CutOneWay drops every packet from sender to receiver, but not in the reverse direction. This
 // stalls every TCP connection between them, whichever end opened it.
 func (l *Lab) CutOneWay(sender, receiver *Host) *Fault {
 	l.t.Helper()
-	return l.breaks(map[*Host][]string{receiver: from(sender, "drop")})
+	return l.addFault(map[*Host][]string{receiver: from(sender, "drop")})
 }
 
 // CutDials drops all connections that dialler opens or has opened to listener, like a firewall
 // that allows only outbound connections. Connections that listener opens still work.
 func (l *Lab) CutDials(dialler, listener *Host) *Fault {
 	l.t.Helper()
-	return l.breaks(map[*Host][]string{listener: from(dialler, "ct direction original meta l4proto tcp drop")})
+	return l.addFault(map[*Host][]string{listener: from(dialler, "ct direction original meta l4proto tcp drop")})
 }
 
 // Loss drops the given fraction, from 0 to 1, of a host's inbound packets.
 func (l *Lab) Loss(h *Host, share float64) *Fault {
 	l.t.Helper()
-	return l.breaks(map[*Host][]string{h: {fmt.Sprintf("numgen random mod 10000 < %d drop", int(share*10000))}})
+	return l.addFault(map[*Host][]string{h: {fmt.Sprintf("numgen random mod 10000 < %d drop", int(share*10000))}})
 }
 
 // LossOn is like Loss for one of the host's networks.
 func (l *Lab) LossOn(h *Host, n *Network, share float64) *Fault {
 	l.t.Helper()
-	return l.breaks(map[*Host][]string{h: {fmt.Sprintf("iifname %s numgen random mod 10000 < %d drop", h.ports[h.on(n)].inner, int(share*10000))}})
+	return l.addFault(map[*Host][]string{h: {fmt.Sprintf("iifname %s numgen random mod 10000 < %d drop", h.ports[h.networkIndex(n)].inner, int(share*10000))}})
 }
 
 // Rate limits the host's outbound traffic on a network, in megabits per second.
 func (h *Host) Rate(n *Network, megabits int) {
 	h.lab.t.Helper()
-	if _, err := h.Run("tc", "qdisc", "replace", "dev", h.ports[h.on(n)].inner, "root", "tbf", "rate", fmt.Sprintf("%dmbit", megabits), "burst", "512kb", "latency", "50ms"); err != nil {
+	if _, err := h.Run("tc", "qdisc", "replace", "dev", h.ports[h.networkIndex(n)].inner, "root", "tbf", "rate", fmt.Sprintf("%dmbit", megabits), "burst", "512kb", "latency", "50ms"); err != nil {
 		h.lab.t.Fatal(err)
 	}
 }

@@ -14,12 +14,12 @@ type Firewall struct{ host *Host }
 // Firewall routes all traffic between far and the lab's first network, including the test's
 // own, through a firewall. The firewall forgets connections that are idle for the duration
 // forget, and silently drops their later packets.
-func (l *Lab) Firewall(far *Network, forget time.Duration) *Firewall {
+func (l *Lab) Firewall(farNetwork *Network, idleTimeout time.Duration) *Firewall {
 	l.t.Helper()
-	r := l.Host("firewall", l.lan, far)
+	r := l.Host("firewall", l.lan, farNetwork)
 	r.Set("net/ipv4/ip_forward", "1")
 	r.Set("net/netfilter/nf_conntrack_tcp_loose", "0") // do not start tracking in mid-connection
-	r.Set("net/netfilter/nf_conntrack_tcp_timeout_established", strconv.Itoa(int(forget.Seconds())))
+	r.Set("net/netfilter/nf_conntrack_tcp_timeout_established", strconv.Itoa(int(idleTimeout.Seconds())))
 	r.nat = []string{
 		"ct state established accept",
 		"ct state new tcp flags & (syn | ack) == syn accept",
@@ -28,7 +28,7 @@ func (l *Lab) Firewall(far *Network, forget time.Duration) *Firewall {
 	}
 	r.filter()
 	// The test process is attached only to the near network.
-	err := ip("addr flush dev "+far.bridge(), fmt.Sprintf("route add %v/24 via %v", far.addr(0), r.AddrOn(0)))
+	err := ip("addr flush dev "+farNetwork.bridge(), fmt.Sprintf("route add %v/24 via %v", farNetwork.addr(0), r.AddrOn(0)))
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func (l *Lab) Firewall(far *Network, forget time.Duration) *Firewall {
 			continue
 		}
 		lines := fmt.Sprintf("route replace default via %v\n", r.AddrOn(0))
-		if h.ports[0].net == far {
+		if h.ports[0].net == farNetwork {
 			lines = fmt.Sprintf("route replace default via %v\n", r.AddrOn(1))
 		}
 		if err := feed(exec.Command("ip", "-n", h.ns, "-batch", "-"), lines); err != nil {

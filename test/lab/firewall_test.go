@@ -26,7 +26,7 @@ func TestFirewallForgets(t *testing.T) {
 	l.Firewall(far, forget)
 	c := l.ClusterOn("", hosts...)
 	c.Start()
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	cl := c.Dial()
 	s := cl.Session(client.SessionOptions{})
 	small, large := bytes.Repeat([]byte("s"), 1000), bytes.Repeat([]byte("l"), 6<<20)

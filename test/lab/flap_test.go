@@ -12,7 +12,7 @@ func TestFlappingLink(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl := c.Dial()
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	l.Eventually(20*time.Second, "the keepers of the layout have begun", func() error { return keeping(t, cl) })
 	load := l.Load(cl, "flap", 20*time.Second)
 	rounds := 5
@@ -30,7 +30,7 @@ func TestFlappingLink(t *testing.T) {
 	flap(2) // buffers and caches have their sizes then
 	before := c.Sizes()
 	flap(rounds)
-	c.AwaitWhole(11 * time.Second)
+	c.AwaitFullyConnected(11 * time.Second)
 	load.ReadBack() // the garbage of the bursts is collected meanwhile
 	c.NothingKept(before)
 	if n, err := load.Failed(); n > 0 {

@@ -49,7 +49,7 @@ func (l *Lab) busy() (*Cluster, *client.Client, *Load, *Lines, *Registers) {
 	c := l.Planned(hurry, "a", "b", "c")
 	c.Start()
 	cl := c.Dial()
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load, lines, registers := l.Load(cl, "puts", 30*time.Second), l.Lines(cl, "lines", 30*time.Second), l.Registers(cl, "registers", 30*time.Second)
 	load.Progress(l, 500, 20*time.Second)
 	return c, cl, load, lines, registers

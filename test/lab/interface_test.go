@@ -19,7 +19,7 @@ func TestInterfaceGoes(t *testing.T) {
 	hosts := []*Host{l.Host("a", l.lan, fast), l.Host("b", l.lan, fast), l.Host("c", l.lan, fast)}
 	k := l.ClusterIn([]int{0, 2}, "", hosts...)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	cl := k.DialBy(foci.TablesInOrder(2, 0))
 	load := l.Load(cl, "puts", 20*time.Second)
 	load.Progress(l, 100, 10*time.Second)
@@ -38,7 +38,7 @@ func TestInterfaceGoes(t *testing.T) {
 	k.Node("a").Stop()
 	a.unplug(1)
 	k.Restart(a)
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	l.Eventually(10*time.Second, "the node has started with one address", listed(1))
 	a.plug(1)
 	l.Eventually(10*time.Second, "both addresses are told again", listed(2))

@@ -25,8 +25,8 @@ type Lab struct {
 // failed, the output of its processes is logged.
 func New(t testing.TB) *Lab {
 	t.Helper()
-	if unable != "" {
-		t.Skip(unable)
+	if unavailableReason != "" {
+		t.Skip(unavailableReason)
 	}
 	l := &Lab{t: t, dir: t.TempDir()}
 	l.lan = l.Network()
@@ -54,7 +54,7 @@ func (l *Lab) keepLogs() {
 	keep := os.Getenv("FOCI_LAB_LOGS")
 	for _, h := range l.hosts {
 		for _, p := range h.all {
-			text := p.said()
+			text := p.stderr()
 			const tail = 4 << 10
 			l.t.Logf("%s said at last:\n%s", p.name, text[max(0, len(text)-tail):])
 			if keep == "" {
@@ -120,9 +120,9 @@ func (n *Network) addr6(host int) netip.Addr {
 
 // Eventually waits until check returns nil, and returns how long that took. The argument within is
 // the timeout.
-func (l *Lab) Eventually(within time.Duration, what string, check func() error) time.Duration {
+func (l *Lab) Eventually(timeout time.Duration, what string, check func() error) time.Duration {
 	l.t.Helper()
-	return testwait.Until(l.t, within, what, check)
+	return testwait.Until(l.t, timeout, what, check)
 }
 
 // Pass sleeps for d. Use it for the duration of a fault, and use Eventually to wait for a

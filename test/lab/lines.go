@@ -21,11 +21,11 @@ type Lines struct {
 	stop    context.CancelFunc
 	callers sync.WaitGroup
 
-	mu      sync.Mutex
-	acked   map[string]string // maps each acknowledged line to its object
-	unknown map[string]string
-	failed  int
-	silent  error // an Internal error, which leaves the outcome unexplained
+	mu          sync.Mutex
+	acked       map[string]string // maps each acknowledged line to its object
+	unknown     map[string]string
+	failed      int
+	internalErr error // an Internal error, which leaves the outcome unexplained
 }
 
 const (
@@ -61,7 +61,7 @@ func (d *Lines) add(ctx context.Context, object, line string) {
 	case kind == foci.OutcomeUnknown || ctx.Err() != nil:
 		d.unknown[line] = object
 	case kind == foci.Internal:
-		d.silent = err
+		d.internalErr = err
 	default:
 		d.failed++
 	}
@@ -108,8 +108,8 @@ func (d *Lines) ReadBack() {
 	if lost+doubled > 0 {
 		d.t.Errorf("of %d acknowledged lines %d are lost; %d lines are doubled", len(d.acked), lost, doubled)
 	}
-	if d.silent != nil {
-		d.t.Errorf("an append failed without saying why: %v", d.silent)
+	if d.internalErr != nil {
+		d.t.Errorf("an append failed without saying why: %v", d.internalErr)
 	}
 	d.t.Logf("%d lines were acknowledged, %d are of unknown outcome, %d failed", len(d.acked), len(d.unknown), d.failed)
 }

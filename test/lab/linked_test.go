@@ -91,7 +91,7 @@ func (l *Lab) storm(c *Cluster, mode mesh.LinkMode) storm {
 	l.Pass(300 * time.Millisecond)
 	before := ports(link)
 	victim := before[len(before)-1]
-	reset := l.breaks(map[*Host][]string{a: {"tcp sport " + victim + " reject with tcp reset"}})
+	reset := l.addFault(map[*Host][]string{a: {"tcp sport " + victim + " reject with tcp reset"}})
 	l.Eventually(5*time.Second, "the channel is gone", func() error {
 		if slices.Contains(ports(link), victim) {
 			return errors.New("it is open")

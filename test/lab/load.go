@@ -115,10 +115,10 @@ func (d *Load) Slowest() time.Duration {
 
 // Progress waits until the given number of additional puts is acknowledged, and returns how long
 // that took.
-func (d *Load) Progress(l *Lab, more int, within time.Duration) time.Duration {
+func (d *Load) Progress(l *Lab, puts int, within time.Duration) time.Duration {
 	l.t.Helper()
-	want := d.Acked() + more
-	return l.Eventually(within, fmt.Sprintf("%d more puts", more), func() error {
+	want := d.Acked() + puts
+	return l.Eventually(within, fmt.Sprintf("%d more puts", puts), func() error {
 		if n := d.Acked(); n < want {
 			_, err := d.Failed()
 			return fmt.Errorf("%d are missing; first error: %w", want-n, err)

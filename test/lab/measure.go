@@ -83,8 +83,8 @@ func (c *Cluster) Alone(name string) error {
 	return nil
 }
 
-// Whole returns an error unless every node has a link to every other node.
-func (c *Cluster) Whole() error {
+// FullyConnected returns an error unless every node has a link to every other node.
+func (c *Cluster) FullyConnected() error {
 	for _, from := range c.hosts {
 		m, err := from.Metrics()
 		if err != nil {
@@ -99,10 +99,10 @@ func (c *Cluster) Whole() error {
 	return nil
 }
 
-// AwaitWhole waits until the mesh is fully connected and returns how long that took.
-func (c *Cluster) AwaitWhole(within time.Duration) time.Duration {
+// AwaitFullyConnected waits until the mesh is fully connected and returns how long that took.
+func (c *Cluster) AwaitFullyConnected(within time.Duration) time.Duration {
 	c.lab.t.Helper()
-	return c.lab.Eventually(within, "a whole mesh", c.Whole)
+	return c.lab.Eventually(within, "a whole mesh", c.FullyConnected)
 }
 
 // Size is the resource usage of a process.

@@ -19,7 +19,7 @@ func TestManInTheMiddle(t *testing.T) {
 	m := l.Between([]string{"FOC1\x04\x00", "FOC1\x05\x00", "middling", "object-0000", "0000000000000000003\n"}, hosts...)
 	c := l.ClusterThrough(m, hosts...)
 	c.Start()
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load := l.Load(c.Dial(), "middling", 20*time.Second)
 	load.Progress(l, 200, 20*time.Second)
 	const changes = 30

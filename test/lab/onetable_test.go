@@ -19,7 +19,7 @@ func TestClientOfOneTable(t *testing.T) {
 	l := New(t)
 	k := l.ClusterOf(l.Recipe("Three servers", 1)[0], "", nil)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	for _, c := range []struct {
 		name, timeout string
 		fails         bool
@@ -39,7 +39,7 @@ func TestClientOfOneTable(t *testing.T) {
 			}
 			return nil
 		})
-		cut := l.CutOn(guest, guest.on(k.Net(2)))
+		cut := l.CutOn(guest, guest.networkIndex(k.Net(2)))
 		l.Pass(4 * time.Second)
 		cut.Heal()
 		if err := <-done; err != nil {
@@ -50,7 +50,7 @@ func TestClientOfOneTable(t *testing.T) {
 		if c.fails != (r.Failed() > 0) || c.fails && !strings.Contains(why, "answer") {
 			t.Errorf("%s: %d puts failed: %q", c.name, r.Failed(), why)
 		}
-		l.only(c.name, 2, k.Traffic(guest).Since(began))
+		l.checkTrafficUses(c.name, 2, k.Traffic(guest).Since(began))
 	}
 }
 

@@ -14,7 +14,7 @@ func TestOneWayPartition(t *testing.T) {
 	t.Parallel()
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	cl := c.Dial()
 	load := l.Load(cl, "oneway", 20*time.Second)
 	load.Progress(l, 50, 10*time.Second)
@@ -39,7 +39,7 @@ func TestOneWayPartition(t *testing.T) {
 	}
 	t.Logf("read from b: %s", strings.TrimSpace(out))
 	cut.Heal()
-	t.Logf("whole again after %v", c.AwaitWhole(11*time.Second).Round(time.Millisecond))
+	t.Logf("whole again after %v", c.AwaitFullyConnected(11*time.Second).Round(time.Millisecond))
 	load.ReadBack()
 	if n, err := load.Failed(); n > 0 {
 		t.Errorf("%d puts failed, the first: %v", n, err)

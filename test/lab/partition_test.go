@@ -16,7 +16,7 @@ func TestPartition(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl := c.Dial()
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load := l.Load(cl, "partition", 20*time.Second)
 	load.Progress(l, 50, 10*time.Second)
 
@@ -26,7 +26,7 @@ func TestPartition(t *testing.T) {
 	load.Progress(l, 50, 5*time.Second)
 	one.Heal()
 	two.Heal()
-	healed := c.AwaitWhole(11 * time.Second)
+	healed := c.AwaitFullyConnected(11 * time.Second)
 	t.Logf("whole again %v after the partition healed", healed.Round(time.Millisecond))
 	load.ReadBack()
 	if n, err := load.Failed(); n > 0 {

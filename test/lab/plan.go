@@ -24,7 +24,7 @@ type plan struct {
 // gets a host with its addresses, and each route table gets one /24 network. Hosts also join
 // the lab's first network, which carries only metrics. ClusterOf adds settings to every node's
 // foci.toml, and own[name] to that of the named node.
-func (l *Lab) ClusterOf(nodes, settings string, own map[string]string) *Cluster {
+func (l *Lab) ClusterOf(nodes, settings string, nodeSettings map[string]string) *Cluster {
 	l.t.Helper()
 	parsed, err := layout.ParsePlan([]byte(nodes))
 	if err != nil {
@@ -35,9 +35,9 @@ func (l *Lab) ClusterOf(nodes, settings string, own map[string]string) *Cluster 
 		n := &parsed.Nodes[i]
 		l.lan.taken++
 		ports := []port{{net: l.lan, number: l.lan.taken}}
-		listen := listens(own[n.Name])
+		listen := listens(nodeSettings[n.Name])
 		if listen != "" {
-			c.hosts = append(c.hosts, c.behind(n, listen))
+			c.hosts = append(c.hosts, c.hostBehindGateway(n, listen))
 			continue
 		}
 		for _, a := range n.Addrs {
@@ -48,7 +48,7 @@ func (l *Lab) ClusterOf(nodes, settings string, own map[string]string) *Cluster 
 	c.newKey()
 	c.layout(nodes)
 	for _, h := range c.hosts {
-		c.write(h, fmt.Sprintf("name = %q\n%s%s", h.name, settings, own[h.name]))
+		c.write(h, fmt.Sprintf("name = %q\n%s%s", h.name, settings, nodeSettings[h.name]))
 	}
 	return c
 }
@@ -87,9 +87,9 @@ func listens(settings string) string {
 	return ip
 }
 
-// behind creates a node's host on a private network, and a gateway that holds the node's
+// hostBehindGateway creates a node's host on a private network, and a gateway that holds the node's
 // public address and connects the two networks.
-func (c *Cluster) behind(n *layout.PlanNode, listen string) *Host {
+func (c *Cluster) hostBehindGateway(n *layout.PlanNode, listen string) *Host {
 	l := c.lab
 	l.t.Helper()
 	ip, err := netip.ParseAddr(listen)
@@ -101,8 +101,8 @@ func (c *Cluster) behind(n *layout.PlanNode, listen string) *Host {
 	far.base = [3]byte(b[:3])
 	l.lan.taken++
 	h := l.host(n.Name, []port{{net: l.lan, number: l.lan.taken}, {net: far, number: int(b[3])}})
-	c.gate = l.host("gate", []port{c.port(n.Addrs[0]), {net: far, number: 1}})
-	c.gate.Set("net/ipv4/ip_forward", "1")
+	c.gateway = l.host("gate", []port{c.port(n.Addrs[0]), {net: far, number: 1}})
+	c.gateway.Set("net/ipv4/ip_forward", "1")
 	if _, err := h.Run("ip", "route", "replace", "default", "via", far.addr(1).String()); err != nil {
 		l.t.Fatal(err)
 	}
@@ -114,19 +114,19 @@ func (c *Cluster) Net(table foci.Table) *Network { return c.plan.nets[table] }
 
 // At returns the address that a client uses for a host's node in a route table.
 func (c *Cluster) At(h *Host, table foci.Table) string {
-	return fmt.Sprintf("%v:%d:2", h.in(c.Net(table)), nodePort)
+	return fmt.Sprintf("%v:%d:2", h.addrIn(c.Net(table)), nodePort)
 }
 
-// in returns the host's address on the network n.
-func (h *Host) in(n *Network) netip.Addr { return n.addr(h.ports[h.on(n)].number) }
+// addrIn returns the host's address on the network n.
+func (h *Host) addrIn(n *Network) netip.Addr { return n.addr(h.ports[h.networkIndex(n)].number) }
 
 // has reports whether the host is on a network.
 func (h *Host) has(n *Network) bool {
 	return slices.ContainsFunc(h.ports, func(p port) bool { return p.net == n })
 }
 
-// on returns the index of a network among the host's networks.
-func (h *Host) on(n *Network) int {
+// networkIndex returns the index of a network among the host's networks.
+func (h *Host) networkIndex(n *Network) int {
 	h.lab.t.Helper()
 	i := slices.IndexFunc(h.ports, func(p port) bool { return p.net == n })
 	if i < 0 {
@@ -164,8 +164,8 @@ func (t Traffic) Since(earlier Traffic) map[foci.Table]int64 {
 	return sum
 }
 
-// only fails the test unless at least 99% of the traffic used the given route table.
-func (l *Lab) only(what string, table foci.Table, traffic map[foci.Table]int64) {
+// checkTrafficUses fails the test unless at least 99% of the traffic used the given route table.
+func (l *Lab) checkTrafficUses(what string, table foci.Table, traffic map[foci.Table]int64) {
 	l.t.Helper()
 	all := int64(0)
 	var text []string
@@ -181,10 +181,10 @@ func (l *Lab) only(what string, table foci.Table, traffic map[foci.Table]int64) 
 
 // Bench runs foci bench on the first host, against the second host's address in the given route
 // table. It returns the throughput in bytes per second.
-func (c *Cluster) Bench(on, node *Host, table foci.Table, args ...string) float64 {
+func (c *Cluster) Bench(clientHost, nodeHost *Host, table foci.Table, args ...string) float64 {
 	c.lab.t.Helper()
-	args = append([]string{"bench", "--json", "--limit-time", "0s", "--remote", c.At(node, table)}, args...)
-	out, err := c.CLI(on, args...)
+	args = append([]string{"bench", "--json", "--limit-time", "0s", "--remote", c.At(nodeHost, table)}, args...)
+	out, err := c.CLI(clientHost, args...)
 	var r bench.Report
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &r)

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// patience bounds every wait for a process.
-const patience = 60 * time.Second
+// waitTimeout bounds every wait for a process.
+const waitTimeout = 60 * time.Second
 
 // Process is a foci process on a host.
 type Process struct {
@@ -72,14 +72,14 @@ func (p *Process) AwaitReady() {
 	select {
 	case <-p.ready:
 	case <-p.ended:
-		p.host.lab.t.Fatalf("%s ended before it was ready: %v\n%s", p.name, p.cmd.ProcessState, p.said())
-	case <-time.After(patience):
-		p.host.lab.t.Fatalf("%s was not ready within %v", p.name, patience)
+		p.host.lab.t.Fatalf("%s ended before it was ready: %v\n%s", p.name, p.cmd.ProcessState, p.stderr())
+	case <-time.After(waitTimeout):
+		p.host.lab.t.Fatalf("%s was not ready within %v", p.name, waitTimeout)
 	}
 }
 
-// said returns the process's standard error.
-func (p *Process) said() string {
+// stderr returns the process's standard error.
+func (p *Process) stderr() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {
 		return err.Error()
@@ -107,8 +107,8 @@ func (p *Process) Stop() {
 	p.signal(syscall.SIGTERM)
 	select {
 	case <-p.ended:
-	case <-time.After(patience):
-		p.host.lab.t.Errorf("%s did not stop within %v", p.name, patience)
+	case <-time.After(waitTimeout):
+		p.host.lab.t.Errorf("%s did not stop within %v", p.name, waitTimeout)
 		p.Kill()
 	}
 }
@@ -118,10 +118,10 @@ func (p *Process) Wait(within time.Duration) error {
 	select {
 	case <-p.ended:
 	case <-time.After(within):
-		return fmt.Errorf("%s has not ended within %v\n%s", p.name, within, p.said())
+		return fmt.Errorf("%s has not ended within %v\n%s", p.name, within, p.stderr())
 	}
 	if !p.cmd.ProcessState.Success() {
-		return fmt.Errorf("%s: %v\n%s", p.name, p.cmd.ProcessState, p.said())
+		return fmt.Errorf("%s: %v\n%s", p.name, p.cmd.ProcessState, p.stderr())
 	}
 	return nil
 }

@@ -69,20 +69,20 @@ func (c *Cluster) sameLogs() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var least, most uint64
+	var smallest, largest uint64
 	for line := range strings.Lines(out) {
 		var n client.NodeStatus
 		if err := json.Unmarshal([]byte(line), &n); err != nil {
 			t.Fatal(err)
 		}
 		for _, b := range n.Node.Backends {
-			if least == 0 || b.LogBytes < least {
-				least = b.LogBytes
+			if smallest == 0 || b.LogBytes < smallest {
+				smallest = b.LogBytes
 			}
-			most = max(most, b.LogBytes)
+			largest = max(largest, b.LogBytes)
 		}
 	}
-	if most-least > least/100 {
-		t.Errorf("the logs of the nodes have %d to %d bytes for the same objects", least, most)
+	if largest-smallest > smallest/100 {
+		t.Errorf("the logs of the nodes have %d to %d bytes for the same objects", smallest, largest)
 	}
 }

@@ -21,7 +21,7 @@ func TestRecoveryByEqualTables(t *testing.T) {
 	a, b, c := l.Host("a", l.lan, second), l.Host("b", l.lan, second), l.Host("c", l.lan, second)
 	k := l.ClusterIn([]int{0, 1}, "[repair]\nrate = \"200MiB\"\n[class.recovery]\ntables = [[0, 1]]\n", a, b, c)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	cl := k.Dial()
 	s := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
 	for i := range objects {

@@ -29,7 +29,7 @@ func TestRelayPassesBytesOnce(t *testing.T) {
 	l := New(t)
 	k := l.ClusterOf(relayed, "", nil)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	inside, relay := l.Host("inside", k.Net(0)), k.Host("relay")
 	run := func(args ...string) {
 		if _, err := k.CLI(inside, append(args, "--remote", k.At(relay, 0))...); err != nil {
@@ -59,7 +59,7 @@ func TestRelayRate(t *testing.T) {
 	l := New(t)
 	k := l.ClusterOf(relayed, "", nil)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	near, inside, relay := l.Host("near", k.Net(2)), l.Host("inside", k.Net(0)), k.Host("relay")
 	rate := func(on *Host, table foci.Table) float64 {
 		return k.Bench(on, relay, table, "get", "--size", "1MiB", "--count", strconv.Itoa(gets), "--concurrency", "8") / 1e6

@@ -15,7 +15,7 @@ func TestAddressesChange(t *testing.T) {
 	t.Parallel()
 	l := New(t)
 	k := l.Cluster("a", "b", "c")
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	cl := k.Dial()
 	load := l.Load(cl, "puts", 20*time.Second)
 	load.Progress(l, 100, 10*time.Second)
@@ -27,7 +27,7 @@ func TestAddressesChange(t *testing.T) {
 		free = h.renumber(0, free)
 		k.Configure(h, "")
 		k.Restart(h)
-		k.AwaitWhole(10 * time.Second)
+		k.AwaitFullyConnected(10 * time.Second)
 		l.Eventually(10*time.Second, "the client knows the new address", func() error { return knows(cl, h) })
 		load.Progress(l, 100, 10*time.Second)
 	}

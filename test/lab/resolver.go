@@ -65,9 +65,9 @@ func (r *Resolver) serve(conn *net.UDPConn) {
 }
 
 // answer builds the response to a DNS query.
-func (r *Resolver) answer(question []byte) ([]byte, error) {
+func (r *Resolver) answer(query []byte) ([]byte, error) {
 	var p dnsmessage.Parser
-	head, err := p.Start(question)
+	head, err := p.Start(query)
 	if err != nil {
 		return nil, err
 	}

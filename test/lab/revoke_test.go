@@ -15,7 +15,7 @@ func TestRevocationUnderLoad(t *testing.T) {
 	t.Parallel()
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	honest := l.Load(c.Dial(), "honest", 20*time.Second)
 	mallory := l.Load(c.DialAs(c.CredentialOf("mallory", rights.Data())), "mallory", 3*time.Second)
 	honest.Progress(l, 50, 20*time.Second)

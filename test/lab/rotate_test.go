@@ -22,7 +22,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	t.Parallel()
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load := l.Load(c.Dial(), "rotated", 20*time.Second)
 	load.Progress(l, 50, 20*time.Second)
 	left := c.CredentialOf("left", rights.Data())
@@ -41,7 +41,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		load.Progress(l, 50, 20*time.Second)
 	}
 	c.key = fresh
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load.ReadBack()
 	if n, err := load.Failed(); n > 0 {
 		t.Errorf("%d puts failed, the first: %v", n, err)

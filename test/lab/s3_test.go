@@ -27,7 +27,7 @@ func TestS3SyncThroughCuts(t *testing.T) {
 	hosts := []*Host{l.Host("a", l.lan, other), l.Host("b", l.lan, other), l.Host("c", l.lan, other)}
 	k := l.ClusterIn([]int{0, 1}, "[mesh]\nreturn = \"1s\"\n[s3]\nlisten = \":9000\"\n", hosts...)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	dir := t.TempDir()
 	for i := range files {
 		if err := os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), loadBytes(int64(i)), 0o600); err != nil {
@@ -48,7 +48,7 @@ func TestS3SyncThroughCuts(t *testing.T) {
 		for _, f := range all {
 			f.Heal()
 		}
-		k.AwaitWhole(20 * time.Second)
+		k.AwaitFullyConnected(20 * time.Second)
 		select {
 		case err := <-done:
 			running = false

@@ -44,13 +44,13 @@ func TestTrafficByTable(t *testing.T) {
 	}{{inside, 0, "20"}, {outside, 2, "200"}} {
 		before := k.Traffic(servers...)
 		k.Bench(c.host, servers[0], c.table, "put", "--size", "1MiB", "--count", c.count, "--concurrency", "4", "--ack", "all")
-		l.only("puts of "+c.host.name, c.table, k.Traffic(servers...).Since(before))
+		l.checkTrafficUses("puts of "+c.host.name, c.table, k.Traffic(servers...).Since(before))
 	}
 	before := k.Traffic(servers[1])
 	k.refill(servers[1])
 	took := l.Eventually(time.Minute, "the disk is full again", func() error { return k.settled(servers[1]) })
 	traffic := k.Traffic(servers[1]).Since(before)
-	l.only("the refill", 1, traffic)
+	l.checkTrafficUses("the refill", 1, traffic)
 	if traffic[1] < 200e6 {
 		t.Errorf("the refill had %d bytes, want 200 MB", traffic[1])
 	}

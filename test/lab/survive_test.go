@@ -19,7 +19,7 @@ import (
 // the nodes have their sizes again.
 func endured(c *Cluster, cl *client.Client, load *Load, lines *Lines, before map[string]Size) {
 	c.lab.t.Helper()
-	c.AwaitWhole(20 * time.Second)
+	c.AwaitFullyConnected(20 * time.Second)
 	load.ReadBack()
 	lines.ReadBack()
 	for kind := range load.errs {
@@ -67,7 +67,7 @@ func keeping(t testing.TB, cl *client.Client) error {
 func underLoad(t *testing.T, l *Lab, c *Cluster, timeout time.Duration) (*client.Client, *Load, *Lines, map[string]Size) {
 	t.Helper()
 	cl := c.Dial()
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	load, lines := l.Load(cl, "puts", timeout), l.Lines(cl, "lines", timeout)
 	load.Progress(l, 200, 20*time.Second)
 	l.Eventually(20*time.Second, "the keepers of the layout have begun", func() error { return keeping(t, cl) })
@@ -135,7 +135,7 @@ func TestResetStorm(t *testing.T) {
 		if !ok {
 			continue
 		}
-		storm := l.breaks(map[*Host][]string{h: {fmt.Sprintf("tcp sport %d tcp dport %d reject with tcp reset", port, nodePort)}})
+		storm := l.addFault(map[*Host][]string{h: {fmt.Sprintf("tcp sport %d tcp dport %d reject with tcp reset", port, nodePort)}})
 		l.Pass(20 * time.Millisecond)
 		storm.Heal()
 		resets++
@@ -208,7 +208,7 @@ func TestClientStopped(t *testing.T) {
 	t.Parallel()
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
-	c.AwaitWhole(10 * time.Second)
+	c.AwaitFullyConnected(10 * time.Second)
 	tree := t.TempDir()
 	for i := range 400 {
 		if err := os.WriteFile(filepath.Join(tree, fmt.Sprintf("file-%d", i)), loadBytes(int64(i)), 0o644); err != nil {

@@ -30,7 +30,7 @@ func TestTableCost(t *testing.T) {
 		}
 		k := l.ClusterOf(nodes, "", nil)
 		k.Start()
-		k.AwaitWhole(10 * time.Second)
+		k.AwaitFullyConnected(10 * time.Second)
 		l.Pass(15 * time.Second) // until the keepers have begun, and nothing is new
 		h := k.Host("n1")
 		before := k.Traffic(h)

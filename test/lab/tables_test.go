@@ -26,7 +26,7 @@ func TestRecoveryByItsTable(t *testing.T) {
 	a, b, c := l.Host("a", l.lan, fast), l.Host("b", l.lan, fast), l.Host("c", l.lan, fast)
 	k := l.ClusterIn([]int{0, 1}, settings, a, b, c)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	cl := k.Dial()
 	s := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
 	for i := range objects {
@@ -77,7 +77,7 @@ func TestClientLeavesItsTable(t *testing.T) {
 	hosts := []*Host{l.Host("a", l.lan, fast), l.Host("b", l.lan, fast), l.Host("c", l.lan, fast)}
 	k := l.ClusterIn([]int{0, 2}, "", hosts...)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	cl := k.DialBy(foci.TablesInOrder(2, 0))
 	in := func(table foci.Table) func() error { return func() error { return takes(cl, table) } }
 	load := l.Load(cl, "puts", 20*time.Second)
@@ -108,7 +108,7 @@ func (c *Cluster) DialBy(tables foci.Tables) *client.Client {
 	for _, h := range c.hosts {
 		cfg.Remotes = append(cfg.Remotes, h.Remote())
 	}
-	ctx, cancel := context.WithTimeout(c.lab.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.lab.t.Context(), waitTimeout)
 	defer cancel()
 	cl, err := client.Dial(ctx, cfg)
 	if err != nil {

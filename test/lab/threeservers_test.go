@@ -15,11 +15,11 @@ func TestThreeServers(t *testing.T) {
 	l := New(t)
 	k := l.ClusterOf(l.Recipe("Three servers", 1)[0], "", nil)
 	k.Start()
-	k.AwaitWhole(10 * time.Second)
+	k.AwaitFullyConnected(10 * time.Second)
 	guest := l.Host("guest", k.Net(0), k.Net(2))
 	for _, table := range []foci.Table{0, 2} {
 		before := k.Traffic(guest)
 		k.Bench(guest, k.Host("srv2"), table, "get", "--size", "256KiB", "--count", "100", "--concurrency", "4")
-		l.only("a client", table, k.Traffic(guest).Since(before))
+		l.checkTrafficUses("a client", table, k.Traffic(guest).Since(before))
 	}
 }

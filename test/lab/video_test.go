@@ -38,7 +38,7 @@ func TestVideoService(t *testing.T) {
 	}
 	ingest("first.ts")
 	edge.start(video, "serve", "-credential", k.credential(), "-remote", k.At(srv1, 2), "-listen", ":8080")
-	w := &watcher{from: fmt.Sprintf("http://%v:8080/first.ts/", edge.in(k.Net(2)))}
+	w := &watcher{from: fmt.Sprintf("http://%v:8080/first.ts/", edge.addrIn(k.Net(2)))}
 	w.http.Transport = &http.Transport{DialContext: l.Host("viewer", k.Net(2)).Dial}
 	l.Eventually(10*time.Second, "the list of clips", func() error { return w.watch(t.Context(), "list.m3u", "") })
 
@@ -55,7 +55,7 @@ func TestVideoService(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Errorf("a viewer: %v", err)
 	}
-	l.only("the upload", 0, k.Traffic(cutter).Since(cut))
+	l.checkTrafficUses("the upload", 0, k.Traffic(cutter).Since(cut))
 	now := k.Traffic(srv1, srv2, k.Host("srv3")).Since(servers)
 	if seen := w.seen.Load(); now[2] < seen || now[2] > seen+seen/2 {
 		t.Errorf("%d bytes passed the servers by table 2, of which viewers saw %d", now[2], seen)

@@ -60,7 +60,7 @@ func NewCluster(binary, dir string, port, nodes int, settings string) (*Cluster,
 
 // StartCluster creates a cluster on free ports in a temporary directory and starts its nodes.
 // When the test ends, the nodes are killed, and their output is logged if the test failed.
-func StartCluster(t testing.TB, binary string, nodes int, settings string, patience time.Duration) *Cluster {
+func StartCluster(t testing.TB, binary string, nodes int, settings string, timeout time.Duration) *Cluster {
 	t.Helper()
 	c, err := NewCluster(binary, t.TempDir(), testports.Reserve(t, nodes), nodes, settings)
 	if err != nil {
@@ -72,7 +72,7 @@ func StartCluster(t testing.TB, binary string, nodes int, settings string, patie
 		}
 	})
 	for _, n := range c.Nodes {
-		if err := n.Start(binary, patience); err != nil {
+		if err := n.Start(binary, timeout); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -81,7 +81,7 @@ func StartCluster(t testing.TB, binary string, nodes int, settings string, patie
 
 // Join starts an additional node that is not in the layout yet. The node finds the cluster through
 // a seed.
-func (c *Cluster) Join(binary, settings string, patience time.Duration) (addr string, err error) {
+func (c *Cluster) Join(binary, settings string, timeout time.Duration) (addr string, err error) {
 	first, i := c.Nodes[0], len(c.Nodes)
 	name := fmt.Sprintf("n%d", i+1)
 	m := &Member{Dir: filepath.Join(filepath.Dir(first.Dir), name), log: filepath.Join(filepath.Dir(first.Dir), name+".log")}
@@ -95,17 +95,17 @@ func (c *Cluster) Join(binary, settings string, patience time.Duration) (addr st
 		return "", err
 	}
 	c.Nodes = append(c.Nodes, m)
-	return addr, m.Start(binary, patience)
+	return addr, m.Start(binary, timeout)
 }
 
 // Start runs the node with the given binary and returns when the node is ready.
-func (m *Member) Start(binary string, patience time.Duration) error {
+func (m *Member) Start(binary string, timeout time.Duration) error {
 	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close() // the child process has its own file descriptor
-	m.Server, err = Serve(binary, m.config, log, patience)
+	m.Server, err = Serve(binary, m.config, log, timeout)
 	return err
 }
 

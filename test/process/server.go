@@ -16,18 +16,18 @@ type Server struct {
 }
 
 // Serve runs foci serve with a configuration file and returns when it is ready.
-func Serve(binary, config string, stderr io.Writer, patience time.Duration) (*Server, error) {
-	return start(exec.Command(binary, "serve", "--json", "--config", config), stderr, patience)
+func Serve(binary, config string, stderr io.Writer, timeout time.Duration) (*Server, error) {
+	return start(exec.Command(binary, "serve", "--json", "--config", config), stderr, timeout)
 }
 
 // Up runs foci up with a directory, its first port and further flags, and returns when
 // all nodes are ready.
-func Up(binary, dir string, port int, stderr io.Writer, patience time.Duration, flags ...string) (*Server, error) {
+func Up(binary, dir string, port int, stderr io.Writer, timeout time.Duration, flags ...string) (*Server, error) {
 	args := append([]string{"up", "--json", "--dir", dir, "--port", strconv.Itoa(port)}, flags...)
-	return start(exec.Command(binary, args...), stderr, patience)
+	return start(exec.Command(binary, args...), stderr, timeout)
 }
 
-func start(cmd *exec.Cmd, stderr io.Writer, patience time.Duration) (*Server, error) {
+func start(cmd *exec.Cmd, stderr io.Writer, timeout time.Duration) (*Server, error) {
 	s := &Server{cmd: cmd, ended: make(chan struct{})}
 	s.cmd.Stderr = stderr
 	stdout, err := s.cmd.StdoutPipe()
@@ -52,9 +52,9 @@ func start(cmd *exec.Cmd, stderr io.Writer, patience time.Duration) (*Server, er
 		return s, nil
 	case <-s.ended:
 		return nil, fmt.Errorf("%v ended before it was ready: %v", cmd, s.cmd.ProcessState)
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		s.Kill()
-		return nil, fmt.Errorf("%v was not ready within %v", cmd, patience)
+		return nil, fmt.Errorf("%v was not ready within %v", cmd, timeout)
 	}
 }
 
@@ -69,13 +69,13 @@ func (s *Server) Kill() {
 
 // Stop sends SIGTERM and waits for the process to exit. It returns an error unless the process
 // exits successfully within the given time.
-func (s *Server) Stop(within time.Duration) error {
+func (s *Server) Stop(timeout time.Duration) error {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM) // the process may have exited already
 	select {
 	case <-s.ended:
-	case <-time.After(within):
+	case <-time.After(timeout):
 		s.Kill()
-		return fmt.Errorf("%v did not end within %v of SIGTERM", s.cmd, within)
+		return fmt.Errorf("%v did not end within %v of SIGTERM", s.cmd, timeout)
 	}
 	if !s.cmd.ProcessState.Success() {
 		return fmt.Errorf("%v: %v", s.cmd, s.cmd.ProcessState)

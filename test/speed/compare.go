@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/bench"
 )
 
-// Most is the highest allowed ratio of an operation's CPU time to that of the base commit.
-const Most = 1.25
+// MaxRatio is the highest allowed ratio of an operation's CPU time to that of the base commit.
+const MaxRatio = 1.25
 
 // Verdict compares one row of foci bench all between two builds. Costs are the CPU time per
 // operation of the client and nodes together, in microseconds.
@@ -19,20 +19,20 @@ type Verdict struct {
 }
 
 // Cost summarizes the CPU time of several runs.
-type Cost struct{ Median, Least float64 }
+type Cost struct{ Median, Min float64 }
 
 func costOf(runs []float64) Cost { return Cost{bench.Median(runs), slices.Min(runs)} }
 
 // Slower reports whether both the median and the minimum exceed the limit. The minimum is
 // checked because background load can only make a run slower.
 func (v *Verdict) Slower() bool {
-	return v.Now.Median > Most*v.Base.Median && v.Now.Least > Most*v.Base.Least
+	return v.Now.Median > MaxRatio*v.Base.Median && v.Now.Min > MaxRatio*v.Base.Min
 }
 
 // String formats the verdict as one line.
 func (v *Verdict) String() string {
 	return fmt.Sprintf("%-18s median %8.1f µs, base %8.1f µs: %.2f ×; least %8.1f µs, base %8.1f µs: %.2f ×", v.Row,
-		v.Now.Median, v.Base.Median, v.Now.Median/v.Base.Median, v.Now.Least, v.Base.Least, v.Now.Least/v.Base.Least)
+		v.Now.Median, v.Base.Median, v.Now.Median/v.Base.Median, v.Now.Min, v.Base.Min, v.Now.Min/v.Base.Min)
 }
 
 // Compare compares runs of two builds, row by row. Rows that only one build has are left

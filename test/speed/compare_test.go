@@ -49,7 +49,7 @@ func TestRowsOfOneBuildAreLeftOut(t *testing.T) {
 }
 
 func TestUnknownTimesAreLeftOut(t *testing.T) {
-	if got, err := Compare(runs(80, 0), runs(0, 80)); err != nil || got[0].Base.Least != 100 || got[0].Now.Median != 100 {
+	if got, err := Compare(runs(80, 0), runs(0, 80)); err != nil || got[0].Base.Min != 100 || got[0].Now.Median != 100 {
 		t.Errorf("%v, %v", got, err)
 	}
 	if got, err := Compare(runs(0, 0), runs(80, 80)); err == nil {

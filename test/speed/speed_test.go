@@ -49,7 +49,7 @@ func TestSpeed(t *testing.T) {
 	for i := range rows {
 		t.Log(&rows[i])
 		if rows[i].Slower() {
-			t.Errorf("%s takes more than %v times the processor time of the base; if that is accepted, enter the new commit in bench/BASE", rows[i].Row, Most)
+			t.Errorf("%s takes more than %v times the processor time of the base; if that is accepted, enter the new commit in bench/BASE", rows[i].Row, MaxRatio)
 		}
 	}
 }

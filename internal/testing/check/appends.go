@@ -16,7 +16,7 @@ import (
 //
 // All gets agree on one order of values.
 func Appends(h []Op) error {
-	for key, ops := range promised(h) {
+	for key, ops := range guaranteedKeys(h) {
 		c := appendCheck{writes: map[string]*Op{}, known: map[string]int64{}}
 		c.gather(ops)
 		if err := c.run(); err != nil {
@@ -126,10 +126,10 @@ func (c *appendCheck) impossible(g *Op, i int, v string) string {
 // mustSee reports whether the get g must include the append a. That is the case if a was
 // acknowledged or seen by another get before g began, and the base that g saw cannot have been
 // written after a.
-func (c *appendCheck) mustSee(g, a *Op) bool {
-	known, ok := c.known[a.Value]
-	return ok && known < g.Call && !slices.ContainsFunc(c.bases, func(b *Op) bool {
-		return b.end() >= a.Call && b.Call < g.Return && b.isBaseOf(g)
+func (c *appendCheck) mustSee(get, appendOp *Op) bool {
+	known, ok := c.known[appendOp.Value]
+	return ok && known < get.Call && !slices.ContainsFunc(c.bases, func(b *Op) bool {
+		return b.end() >= appendOp.Call && b.Call < get.Return && b.isBaseOf(get)
 	})
 }
 

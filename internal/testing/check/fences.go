@@ -8,7 +8,7 @@ import (
 // Fences checks on every key that once a change with a fencing token has taken effect, no
 // change with a smaller token does. Changes take effect in version order.
 func Fences(h []Op) error {
-	for key, ops := range promised(h) {
+	for key, ops := range guaranteedKeys(h) {
 		var done []Op
 		for _, o := range ops {
 			if o.Token > 0 && o.Outcome == Acknowledged && !o.Refused {
@@ -16,12 +16,12 @@ func Fences(h []Op) error {
 			}
 		}
 		slices.SortFunc(done, func(a, b Op) int { return a.Version.Compare(b.Version) })
-		most := Op{}
+		previous := Op{}
 		for _, o := range done {
-			if o.Token < most.Token {
-				return &Broken{Promise: "K2", Key: key, What: fmt.Sprintf("a change with token %d took effect after one with %d: %v, %v", o.Token, most.Token, &o, &most), History: ops}
+			if o.Token < previous.Token {
+				return &Broken{Promise: "K2", Key: key, What: fmt.Sprintf("a change with token %d took effect after one with %d: %v, %v", o.Token, previous.Token, &o, &previous), History: ops}
 			}
-			most = o
+			previous = o
 		}
 	}
 	return nil

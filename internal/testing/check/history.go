@@ -109,9 +109,9 @@ func (o *Op) String() string {
 	}
 }
 
-// promised splits a history by key, preserving order. It omits keys that any client used at
+// guaranteedKeys splits a history by key, preserving order. It omits keys that any client used at
 // level One, because no guarantee covers them.
-func promised(h []Op) iter.Seq2[string, []Op] {
+func guaranteedKeys(h []Op) iter.Seq2[string, []Op] {
 	m := map[string][]Op{}
 	outside := map[string]bool{}
 	for _, o := range h {

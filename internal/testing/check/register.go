@@ -48,7 +48,7 @@ var registerModel = porcupine.Model{
 // with an unknown outcome may take effect at any time after its call, or never. Register fails
 // if the check of a key takes longer than limit.
 func Register(h []Op, limit time.Duration) error {
-	for key, ops := range promised(h) {
+	for key, ops := range guaranteedKeys(h) {
 		events := registerEvents(ops)
 		switch porcupine.CheckOperationsTimeout(registerModel, events, limit) {
 		case porcupine.Ok:

@@ -12,7 +12,7 @@ import (
 // voided with it can be read. An acknowledged version that no client voided stays readable
 // unless it was destroyed, and its content ends with that version's value.
 func Voids(h []Op, destroyed func(key string, v foci.Version) bool) error {
-	for key, ops := range promised(h) {
+	for key, ops := range guaranteedKeys(h) {
 		c := voidCheck{key: key, destroyed: destroyed, byVersion: map[foci.Version]*Op{}}
 		for i := range ops {
 			o := &ops[i]
@@ -44,18 +44,18 @@ func (c *voidCheck) broken(g *Op) string {
 	case g.Outcome != Acknowledged:
 		return ""
 	case g.Action == Get:
-		return c.seesTaken(g)
+		return c.checkGet(g)
 	case g.Action == GetVersion && g.Missing:
-		return c.misses(g)
+		return c.checkMissing(g)
 	case g.Action == GetVersion:
-		return c.finds(g)
+		return c.checkFound(g)
 	}
 	return ""
 }
 
-// seesTaken describes a value that g returned although it was voided before g began, or
+// checkGet describes a value that g returned although it was voided before g began, or
 // returns "". A value that a concurrent void may have stored again is allowed.
-func (c *voidCheck) seesTaken(g *Op) string {
+func (c *voidCheck) checkGet(g *Op) string {
 	for _, v := range c.voids {
 		if v.Outcome != Acknowledged || v.Return >= g.Call {
 			continue
@@ -72,8 +72,8 @@ func (c *voidCheck) seesTaken(g *Op) string {
 	return ""
 }
 
-// finds describes what is wrong with a GetVersion that found content, or returns "".
-func (c *voidCheck) finds(g *Op) string {
+// checkFound describes what is wrong with a GetVersion that found content, or returns "".
+func (c *voidCheck) checkFound(g *Op) string {
 	w := c.byVersion[g.Of]
 	for _, v := range c.voids {
 		if v.Outcome == Acknowledged && v.Return < g.Call && (v.Of == g.Of || w != nil && slices.Contains(v.Taken, w.Value)) {
@@ -86,8 +86,8 @@ func (c *voidCheck) finds(g *Op) string {
 	return ""
 }
 
-// misses describes why a GetVersion that found nothing should have succeeded, or returns "".
-func (c *voidCheck) misses(g *Op) string {
+// checkMissing describes why a GetVersion that found nothing should have succeeded, or returns "".
+func (c *voidCheck) checkMissing(g *Op) string {
 	w := c.byVersion[g.Of]
 	if w == nil || w.Action != Put || w.Return >= g.Call || c.destroyed(c.key, g.Of) {
 		return ""

@@ -19,8 +19,8 @@ const (
 // The minimum numbers of symbols that ARCHITECTURE.md and CONTRIBUTING.md must name.
 // A lower count suggests that symbolRef has stopped matching the page's notation.
 const (
-	minSymbols = 5
-	minAnswers = 10
+	minSymbols             = 5
+	minContributingSymbols = 10
 )
 
 var symbolRef = regexp.MustCompile("`([a-z][a-z0-9]*)\\.([A-Z]\\w*)(?:\\.(\\w+))?(?:\\(\\))?`")
@@ -42,9 +42,9 @@ func ArchitectureSymbols(m *Module) []Finding {
 }
 
 // ContributingSymbols checks that every `package.Symbol` in CONTRIBUTING.md exists.
-func ContributingSymbols(m *Module) []Finding { return m.symbols(Contributing, minAnswers) }
+func ContributingSymbols(m *Module) []Finding { return m.symbols(Contributing, minContributingSymbols) }
 
-func (m *Module) symbols(page string, least int) []Finding {
+func (m *Module) symbols(page string, minCount int) []Finding {
 	var out []Finding
 	found := 0
 	for i, line := range strings.Split(string(m.read(page)), "\n") {
@@ -55,8 +55,8 @@ func (m *Module) symbols(page string, least int) []Finding {
 			}
 		}
 	}
-	if found < least {
-		out = append(out, Finding{File: page, Msg: fmt.Sprintf("names %d symbols as `package.Symbol`, want at least %d", found, least)})
+	if found < minCount {
+		out = append(out, Finding{File: page, Msg: fmt.Sprintf("names %d symbols as `package.Symbol`, want at least %d", found, minCount)})
 	}
 	return out
 }

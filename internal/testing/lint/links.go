@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// light lists the folders that must not link a storage engine, and engines lists the storage
+// clientFolders lists the folders that must not link a storage engine, and engines lists the storage
 // engines. A program that only talks to a cluster should not contain one.
 var (
-	light   = []string{"client"}
-	engines = []string{"internal/storage/store", "github.com/cockroachdb/pebble"}
+	clientFolders = []string{"client"}
+	engines       = []string{"internal/storage/store", "github.com/cockroachdb/pebble"}
 )
 
 // LightClients checks that the public client packages import no storage engine, directly or
@@ -21,7 +21,7 @@ func LightClients(m *Module) []Finding {
 	}
 	var out []Finding
 	for _, p := range m.Packages {
-		if !slices.ContainsFunc(light, func(f string) bool { return within(p.Rel, f) }) {
+		if !slices.ContainsFunc(clientFolders, func(f string) bool { return within(p.Rel, f) }) {
 			continue
 		}
 		if chain := m.engineBelow(imports, p.Rel, map[string]bool{}); chain != nil {

@@ -21,8 +21,8 @@ func (m *Module) sources() iter.Seq[*Source] {
 	}
 }
 
-// emptyWords lists words that are too generic for a name.
-var emptyWords = []string{"util", "utils", "common", "helper", "helpers", "manager", "misc"}
+// genericWords lists words that are too generic for a name.
+var genericWords = []string{"util", "utils", "common", "helper", "helpers", "manager", "misc"}
 
 // Names reports packages, folders and files with generic names.
 func Names(m *Module) []Finding {
@@ -33,13 +33,13 @@ func Names(m *Module) []Finding {
 		}
 		for part := range strings.SplitSeq(strings.TrimSuffix(f, ".go"), "/") {
 			words := strings.FieldsFunc(part, func(r rune) bool { return r == '_' || r == '-' || r == '.' })
-			if i := slices.IndexFunc(words, func(w string) bool { return slices.Contains(emptyWords, w) }); i >= 0 {
+			if i := slices.IndexFunc(words, func(w string) bool { return slices.Contains(genericWords, w) }); i >= 0 {
 				out = append(out, Finding{File: f, Msg: fmt.Sprintf("%q says nothing about what is inside: name it by its purpose", words[i])})
 			}
 		}
 	}
 	for _, p := range m.Packages {
-		if slices.Contains(emptyWords, strings.TrimSuffix(p.Name, "_test")) && path.Base(p.Rel) != p.Name {
+		if slices.Contains(genericWords, strings.TrimSuffix(p.Name, "_test")) && path.Base(p.Rel) != p.Name {
 			out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("package %s says nothing about what is inside", p.Name)})
 		}
 	}

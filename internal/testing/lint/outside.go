@@ -10,17 +10,17 @@ import (
 // opener describes a standard package that accesses files or sockets, and where it may be
 // used.
 type opener struct {
-	path     string
-	what     string
-	reaches  func(name string) bool
-	home     string   // the folder that owns this access
-	elsewise []string // exceptions: folders, files or patterns, each with a reason
+	path       string
+	what       string
+	opens      func(name string) bool
+	home       string   // the folder that owns this access
+	exceptions []string // exceptions: folders, files or patterns, each with a reason
 }
 
 var openers = []opener{
 	{
-		path: "os", what: "files", home: "internal/storage/vfs", reaches: fileFunction,
-		elsewise: []string{
+		path: "os", what: "files", home: "internal/storage/vfs", opens: fileFunction,
+		exceptions: []string{
 			"internal/base/files",       // keys and certificates, for programs without a store
 			"internal/cli/*.go",         // the user's own files: put, get, cp, configuration
 			"internal/cli/credential",   // the user's own files: init, credential, up
@@ -34,8 +34,8 @@ var openers = []opener{
 		},
 	},
 	{
-		path: "net", what: "sockets", home: "internal/transport/mesh", reaches: socketFunction,
-		elsewise: []string{
+		path: "net", what: "sockets", home: "internal/transport/mesh", opens: socketFunction,
+		exceptions: []string{
 			"internal/transport/interfaces",      // binds a port to learn whether an address is local
 			"internal/transport/probe",           // dials the addresses of other nodes to test them
 			"internal/testing/conntest",          // connection pairs for tests
@@ -52,8 +52,8 @@ var openers = []opener{
 		},
 	},
 	{
-		path: "net/http", what: "sockets", home: "internal/node/metrics", reaches: httpFunction,
-		elsewise: []string{
+		path: "net/http", what: "sockets", home: "internal/node/metrics", opens: httpFunction,
+		exceptions: []string{
 			"examples",                 // the examples run their own servers
 			"test",                     // scrapes metrics
 			"internal/s3",              // accepts S3 clients' connections and never dials
@@ -109,7 +109,7 @@ func (o *opener) mayUse(file string) bool {
 	if within(file, o.home) {
 		return true
 	}
-	for _, e := range o.elsewise {
+	for _, e := range o.exceptions {
 		if matched, _ := path.Match(e, file); matched || within(file, e) {
 			return true
 		}
@@ -128,7 +128,7 @@ func (o *opener) uses(m *Module, s *Source) []Finding {
 		if !ok {
 			return true
 		}
-		if x, ok := sel.X.(*ast.Ident); ok && x.Name == name && o.reaches(sel.Sel.Name) {
+		if x, ok := sel.X.(*ast.Ident); ok && x.Name == name && o.opens(sel.Sel.Name) {
 			out = append(out, Finding{s.Rel, m.line(n), fmt.Sprintf("%s.%s: only %s opens %s", name, sel.Sel.Name, o.home, o.what)})
 		}
 		return true

@@ -13,8 +13,8 @@ var impure = []string{
 	"net", "os", "sync", "math/rand", "crypto/rand", "syscall", "io/ioutil", "log", "plugin", "unsafe", "testing",
 }
 
-// leaves lists the packages that every state machine may import.
-var leaves = []string{"internal/protocol/codec", "internal/core/invariant", "internal/core/mutant", "internal/protocol/record", "internal/protocol/rights", "internal/protocol/version", "internal/protocol/wire"}
+// sharedPackages lists the packages that every state machine may import.
+var sharedPackages = []string{"internal/protocol/codec", "internal/core/invariant", "internal/core/mutant", "internal/protocol/record", "internal/protocol/rights", "internal/protocol/version", "internal/protocol/wire"}
 
 var pureBelow = map[string]bool{"net/netip": true}
 
@@ -61,7 +61,7 @@ func PureMachines(m *Module) []Finding {
 func impureImport(m *Module, from, imp string) string {
 	if m.own(imp) {
 		to := m.rel(imp)
-		leaf := slices.Contains(leaves, to)
+		leaf := slices.Contains(sharedPackages, to)
 		if to == "." || leaf || within(to, from) || slices.Contains(composed[from], to) {
 			return ""
 		}

@@ -18,17 +18,17 @@ import (
 // Half of the ambushes are quiet. In a quiet ambush, the put's process is killed so that it
 // cannot retry, and the other clients pause so that their ballots cannot preempt the swap.
 type ambush struct {
-	rand  *rand.Rand
-	key   string // key of the current ambush; other clients avoid it
-	torn  bool   // the next put reaches only one group
-	quiet bool
-	alone map[foci.Version]foci.Group
-	swap  []func() // held messages of the paused swap
-	late  []func() // held messages of the put to the other groups
+	rand         *rand.Rand
+	key          string // key of the current ambush; other clients avoid it
+	splitNextPut bool   // the next put reaches only one group
+	quiet        bool
+	onlyGroup    map[foci.Version]foci.Group
+	heldSwap     []func() // held messages of the paused swap
+	heldPut      []func() // held messages of the put to the other groups
 
 	// The remaining fields are used by ambushes on fencing tokens.
-	guarded bool // the next put carries a fencing token
-	frozen  bool // all Store requests for the key are held, so only range transfers copy its records
+	fenceNextPut bool // the next put carries a fencing token
+	frozen       bool // all Store requests for the key are held, so only range transfers copy its records
 }
 
 const ambushes = 4 // number of ambushes per run
@@ -39,7 +39,7 @@ func newAmbush(seed uint64) *ambush {
 	if seed < Swaps || r.IntN(4) > 0 {
 		return nil
 	}
-	return &ambush{rand: r, quiet: rand.New(rand.NewPCG(seed, 0x64696573)).IntN(2) == 0, alone: map[foci.Version]foci.Group{}}
+	return &ambush{rand: r, quiet: rand.New(rand.NewPCG(seed, 0x64696573)).IntN(2) == 0, onlyGroup: map[foci.Version]foci.Group{}}
 }
 
 // hold returns a function that delays the sending of m, or nil if m is not delayed.
@@ -49,74 +49,74 @@ func (a *ambush) hold(m *wire.Store) func(send func()) {
 	}
 	r := &m.Record
 	if a.frozen {
-		return func(send func()) { a.late = append(a.late, send) }
+		return func(send func()) { a.heldPut = append(a.heldPut, send) }
 	}
-	if r.Op.IsBallot() && a.swap != nil {
-		return func(send func()) { a.swap = append(a.swap, send) }
+	if r.Op.IsBallot() && a.heldSwap != nil {
+		return func(send func()) { a.heldSwap = append(a.heldSwap, send) }
 	}
-	if a.torn && r.Op == record.OpPut {
-		a.torn, a.alone[r.Version] = false, m.Group
+	if a.splitNextPut && r.Op == record.OpPut {
+		a.splitNextPut, a.onlyGroup[r.Version] = false, m.Group
 	}
-	if g, torn := a.alone[r.Version]; torn && g != m.Group {
-		return func(send func()) { a.late = append(a.late, send) }
+	if g, torn := a.onlyGroup[r.Version]; torn && g != m.Group {
+		return func(send func()) { a.heldPut = append(a.heldPut, send) }
 	}
 	return nil
 }
 
-// leaves reports whether clients must currently avoid a key.
-func (a *ambush) leaves(key string) bool {
+// reserves reports whether clients must currently avoid a key.
+func (a *ambush) reserves(key string) bool {
 	return a != nil && (a.key == key || a.quiet && a.key != "")
 }
 
-// lieInWait schedules the ambushes of a run.
-func (c *cluster) lieInWait() {
+// scheduleAmbushes schedules the ambushes of a run.
+func (c *cluster) scheduleAmbushes() {
 	if c.fenced {
 		c.ambush.quiet = true
-		c.strikeFences(c.keys)
+		c.runFenceAmbushes(c.keys)
 		return
 	}
-	c.strike(ambushes)
+	c.runAmbushes(ambushes)
 }
 
-// strike runs the remaining ambushes in sequence and then starts the random faults.
-func (c *cluster) strike(left int) {
-	if c.over || left == 0 || c.Now > runTime {
-		c.disturb()
+// runAmbushes runs the remaining ambushes in sequence and then starts the random faults.
+func (c *cluster) runAmbushes(remaining int) {
+	if c.faultsEnded || remaining == 0 || c.Now > runTime {
+		c.injectFaults()
 		return
 	}
 	a := c.ambush
 	key := c.keys[a.rand.IntN(len(c.keys))]
-	tokenRange, who := arcOf(objectID(key)), a.rand.Perm(len(c.clients))
+	tokenRange, who := rangeOf(objectID(key)), a.rand.Perm(len(c.clients))
 	act := func(i int, what check.Action, then func()) {
-		if !c.over {
+		if !c.faultsEnded {
 			c.clients[who[i]].act(what, key, foci.Quorum, then)
 		}
 	}
 	nothing, read := func() {}, false
 	a.key = key
-	c.steps(
+	c.runSteps(
 		step{100 * time.Millisecond, nothing, nil}, // let other clients' operations finish
-		step{time.Second, func() { a.torn = true; act(0, check.Put, nothing) }, func() bool { return len(a.late) > 0 }},
-		step{time.Second, func() { a.swap = []func(){}; act(1, check.Swap, nothing) }, func() bool { return len(a.swap) > 0 }},
-		step{2 * time.Second, func() { c.begin(tokenRange, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(tokenRange) }},
+		step{time.Second, func() { a.splitNextPut = true; act(0, check.Put, nothing) }, func() bool { return len(a.heldPut) > 0 }},
+		step{time.Second, func() { a.heldSwap = []func(){}; act(1, check.Swap, nothing) }, func() bool { return len(a.heldSwap) > 0 }},
+		step{2 * time.Second, func() { c.beginMove(tokenRange, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }},
 		step{200 * time.Millisecond, func() { act(2, check.Get, func() { read = true }) }, func() bool { return read }},
-		step{50 * time.Millisecond, func() { c.bereave(who[0]); release(&a.swap) }, nil},
-		step{50 * time.Millisecond, func() { release(&a.late); a.torn, a.key = false, "" }, nil},
-		step{0, func() { c.strike(left - 1) }, nil},
+		step{50 * time.Millisecond, func() { c.killWriter(who[0]); release(&a.heldSwap) }, nil},
+		step{50 * time.Millisecond, func() { release(&a.heldPut); a.splitNextPut, a.key = false, "" }, nil},
+		step{0, func() { c.runAmbushes(remaining - 1) }, nil},
 	)
 }
 
-// bereave kills the client whose put reached only one group, if the ambush is quiet.
-func (c *cluster) bereave(of int) {
-	if c.ambush.quiet && !c.over {
-		c.clients[of].leave()
-		c.ambush.late = nil
+// killWriter kills the client whose put reached only one group, if the ambush is quiet.
+func (c *cluster) killWriter(clientIndex int) {
+	if c.ambush.quiet && !c.faultsEnded {
+		c.clients[clientIndex].restartProcess()
+		c.ambush.heldPut = nil
 	}
 }
 
-// hurried makes all running nodes adopt the newest layout, and reports whether the token range
+// pushLayout makes all running nodes adopt the newest layout, and reports whether the token range
 // has finished moving.
-func (c *cluster) hurried(tokenRange int) bool {
+func (c *cluster) pushLayout(tokenRange int) bool {
 	for _, n := range c.nodes {
 		if n.up {
 			n.adopt(c.epoch)
@@ -128,27 +128,27 @@ func (c *cluster) hurried(tokenRange int) bool {
 // step is one stage of an ambush. It calls the begin function, then waits until the done function
 // returns true or the time limit passes.
 type step struct {
-	most  time.Duration
-	begin func()
-	done  func() bool // if nil, the step waits for the full time
+	timeout time.Duration
+	begin   func()
+	done    func() bool // if nil, the step waits for the full time
 }
 
-func (c *cluster) steps(all ...step) {
+func (c *cluster) runSteps(all ...step) {
 	if len(all) == 0 {
 		return
 	}
 	s := all[0]
 	s.begin()
-	until := c.Now + s.most
-	var look func()
-	look = func() {
+	until := c.Now + s.timeout
+	var poll func()
+	poll = func() {
 		if c.Now < until && (s.done == nil || !s.done()) {
-			c.After(5*time.Millisecond, look)
+			c.After(5*time.Millisecond, poll)
 			return
 		}
-		c.steps(all[1:]...)
+		c.runSteps(all[1:]...)
 	}
-	look()
+	poll()
 }
 
 func release(held *[]func()) {

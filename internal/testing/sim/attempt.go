@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
-// parcel is a message in a request.
-type parcel struct {
+// envelope is a message in a request.
+type envelope struct {
 	from *client
 	msg  codec.Message
 	to   *node // the owner; any other node that receives the request relays it
@@ -28,7 +28,7 @@ func (s *shell) send(a *operation.Attempt) {
 		first = nodeOf(a.Relay)
 	}
 	q := &simmesh.Request{
-		Class: a.Op.Class, Avoid: link.Conn(a.Avoid), Payload: &parcel{s.client, a.Msg, to}, Hold: s.hold(a, to),
+		Class: a.Op.Class, Avoid: link.Conn(a.Avoid), Payload: &envelope{s.client, a.Msg, to}, Hold: s.hold(a, to),
 		Accepted: func(c link.Conn, t foci.Table) { s.machine.Sent(a, txn.Channel(c), t, 0) },
 	}
 	q.Done = func(answer any, err error) {
@@ -39,7 +39,7 @@ func (s *shell) send(a *operation.Attempt) {
 		s.delivered(a, &d)
 	}
 	a.Ref = q
-	if s.mayNotWriteBack(a.Msg) {
+	if s.isDeniedRepair(a.Msg) {
 		s.deny(a)
 		return
 	}
@@ -92,12 +92,12 @@ func (s *shell) delivered(a *operation.Attempt, d *txn.Delivery) {
 // destroys a tombstone. Some Store requests are delayed for so long that their object may be
 // removed before they arrive.
 func (s *shell) hold(a *operation.Attempt, to *node) func(send func()) {
-	if s.over {
+	if s.faultsEnded {
 		return nil
 	}
 	switch m := a.Msg.(type) {
 	case *wire.Query:
-		if r := a.Op.Ref.(*call); r.prompt != 0 && r.prompt != m.Group {
+		if r := a.Op.Ref.(*call); r.fastGroup != 0 && r.fastGroup != m.Group {
 			return to.hold
 		}
 	case *wire.Store:

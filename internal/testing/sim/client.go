@@ -80,18 +80,18 @@ func objectID(key string) foci.ID { return foci.ObjectID(foci.Name{Bucket: bucke
 // operation and restarts.
 type client struct {
 	*cluster
-	at      engine.Endpoint
-	host    *node // node that embeds the client; nil for a standalone process
-	number  int
-	clock   time.Duration
-	ahead   time.Duration       // extra clock offset, until the clock is corrected
-	epoch   foci.Epoch          // epoch of the newest layout that the client knows
-	running int                 // number of operations in progress
-	own     map[string]own      // result of the last swap of each key; lost on restart, like the turns field
-	turns   map[string][]func() // by key: swaps queued behind the running swap
-	token   uint64              // fencing token with which the client believes it holds the lock
-	proc    *simmesh.Process
-	shell   *shell
+	at         engine.Endpoint
+	host       *node // node that embeds the client; nil for a standalone process
+	number     int
+	clock      time.Duration
+	ahead      time.Duration         // extra clock offset, until the clock is corrected
+	epoch      foci.Epoch            // epoch of the newest layout that the client knows
+	running    int                   // number of operations in progress
+	lastSwaps  map[string]swapResult // result of the last swap of each key; lost on restart, like the turns field
+	swapQueues map[string][]func()   // by key: swaps queued behind the running swap
+	token      uint64                // fencing token with which the client believes it holds the lock
+	proc       *simmesh.Process
+	shell      *shell
 }
 
 func newClient(c *cluster, number int, host *node) *client {
@@ -105,9 +105,9 @@ func newClient(c *cluster, number int, host *node) *client {
 	return cl
 }
 
-// mayNotWriteBack reports whether m is a repair that replicas deny because the client
+// isDeniedRepair reports whether m is a repair that replicas deny because the client
 // simulates a read-only principal.
-func (c *client) mayNotWriteBack(m codec.Message) bool {
+func (c *client) isDeniedRepair(m codec.Message) bool {
 	s, ok := m.(*wire.Store)
 	return ok && s.Repair && c.host == nil && c.number%3 == 2
 }
@@ -116,12 +116,12 @@ func (c *client) wall() int64 { return wallStart + int64(c.Now+c.clock+c.ahead) 
 
 // config returns the configuration for an operation that starts at the current time.
 func (c *client) config(level foci.Level) quorum.Config {
-	patience := 3 * time.Second
-	if c.Chance(0.1) && !c.over {
-		patience = c.Between(10*time.Millisecond, time.Second)
+	timeout := 3 * time.Second
+	if c.Chance(0.1) && !c.faultsEnded {
+		timeout = c.Between(10*time.Millisecond, time.Second)
 	}
 	return quorum.Config{
-		Plan: c.plan(), Level: level, Hedge: c.Between(0, 30*time.Millisecond), Deadline: c.Now + patience,
+		Plan: c.plan(), Level: level, Hedge: c.Between(0, 30*time.Millisecond), Deadline: c.Now + timeout,
 		Clock: c.wall, Nonce: c.nonce,
 		LeastAwaited: 1, // simulated content is only a few bytes long
 	}
@@ -143,8 +143,8 @@ func (c *client) plan() quorum.Plan {
 	return p
 }
 
-// learn adopts the newest layout.
-func (c *client) learn() { c.adopt(c.cluster.epoch) }
+// adoptNewest adopts the newest layout.
+func (c *client) adoptNewest() { c.adopt(c.cluster.epoch) }
 
 // adopt switches to the layout of epoch e, unless the client already has a newer layout.
 func (c *client) adopt(e foci.Epoch) {
@@ -156,17 +156,17 @@ func (c *client) adopt(e foci.Epoch) {
 
 // next runs one random operation or a burst of appends, and schedules itself again after a pause.
 func (c *client) next() {
-	if c.over {
+	if c.faultsEnded {
 		return
 	}
 	key := c.keys[c.Rand.IntN(len(c.keys))]
-	if c.ambush.leaves(key) {
+	if c.ambush.reserves(key) {
 		c.After(10*time.Millisecond, c.proc.During(c.next))
 		return
 	}
 	action := c.actions[key][c.Rand.IntN(len(c.actions[key]))]
-	if own := c.mine(); own != "" {
-		key, action = own, check.Swap
+	if swapped := c.recentlySwappedKey(); swapped != "" {
+		key, action = swapped, check.Swap
 	}
 	n := 1
 	if action == check.Append && key == "journal" && c.Chance(0.05) {
@@ -197,11 +197,11 @@ func (c *client) level(key string) foci.Level {
 	return foci.Quorum
 }
 
-// leave kills the client's process, even in the middle of an operation, and starts a new process.
-func (c *client) leave() {
+// restartProcess kills the client's process, even in the middle of an operation, and starts a new process.
+func (c *client) restartProcess() {
 	c.Leaves++
-	c.running, c.own, c.turns = 0, nil, nil
-	c.shell.leave()
+	c.running, c.lastSwaps, c.swapQueues = 0, nil, nil
+	c.shell.kill()
 	c.shell = newShell(c)
 	c.proc.Start()
 	c.After(c.Between(0, 100*time.Millisecond), c.proc.During(c.next))
@@ -224,10 +224,10 @@ func (c *client) act(a check.Action, key string, level foci.Level, then func()) 
 		c.ofVersion(i, level, then)
 		return
 	case check.Swap:
-		c.inTurn(key, func() { c.swap(i, level, then) })
+		c.queueSwap(key, func() { c.swap(i, level, then) })
 		return
 	}
-	if c.guards(a, key) {
+	if c.usesFence(a, key) {
 		c.fence(i, level, then)
 		return
 	}
@@ -247,7 +247,7 @@ func (c *client) act(a check.Action, key string, level foci.Level, then func()) 
 	w := quorum.NewWrite(cfg, rec)
 	c.run(w, cfg.Deadline, func() {
 		if w.Outbid() && c.swaps {
-			c.settleWrite(i, rec, w.Version(), &cfg, then)
+			c.retryWithPaxos(i, rec, w.Version(), &cfg, then)
 			return
 		}
 		v, err := w.Result()

@@ -21,41 +21,41 @@ const wallStart = int64(24 * time.Hour)
 type cluster struct {
 	*engine.Network
 	*workload
-	mesh    *simmesh.Mesh
-	mutant  Mutant
-	groups  int        // number of replica groups
-	liar    *rand.Rand // random source for clock faults and forged records
-	ambush  *ambush    // scripted compare-and-set scenario; nil in most runs
-	nodes   []*node
-	clients []*client
-	layouts map[foci.Epoch]*layout
-	epoch   foci.Epoch // epoch of the newest layout
-	page    int        // entries per Fetch response; small, to exercise paging
-	history []check.Op
-	dropped map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
-	removed map[foci.ID]foci.Version // newest tombstone that was destroyed
-	over    bool                     // faults have ended
-	silent  time.Duration            // the layout keepers accept no change before this time
-	busy    float64                  // share of requests that a node refuses
-	growth  int                      // how often a stall timeout doubles; usually never, to cause many resends
-	watches bool                     // nodes detect their own clock skew
-	stuck   float64                  // share of fsyncs that take up to half a second
-	treason float64                  // share of requests that lose their relay midway
+	mesh               *simmesh.Mesh
+	mutant             Mutant
+	groups             int        // number of replica groups
+	clockRand          *rand.Rand // random source for clock faults and forged records
+	ambush             *ambush    // scripted compare-and-set scenario; nil in most runs
+	nodes              []*node
+	clients            []*client
+	layouts            map[foci.Epoch]*layout
+	epoch              foci.Epoch // epoch of the newest layout
+	pageSize           int        // entries per Fetch response; small, to exercise paging
+	history            []check.Op
+	destroyedUpTo      map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
+	destroyedTombstone map[foci.ID]foci.Version // newest tombstone that was destroyed
+	faultsEnded        bool                     // faults have ended
+	keepersDownUntil   time.Duration            // the layout keepers accept no change before this time
+	busyRate           float64                  // share of requests that a node refuses
+	stallDoublings     int                      // how often a stall timeout doubles; usually never, to cause many resends
+	detectsSkew        bool                     // nodes detect their own clock skew
+	slowSyncRate       float64                  // share of fsyncs that take up to half a second
+	relayFailureRate   float64                  // share of requests that lose their relay midway
 	// The kept field holds the requests that stored a record on a replica. The denied field holds the
 	// requests whose sender was told that they had no effect and never will.
-	kept     map[*wire.Store]bool
-	denied   []*wire.Store
-	voiding  []voiding
-	states   map[string]content // content of each key, as last seen by a client
-	tokens   uint64             // number of fencing tokens granted
-	unseen   error              // the first acknowledged write that a quorum of replicas lacked
-	misended error              // error for the first operation that did not end exactly once by its deadline
+	appliedStores  map[*wire.Store]bool
+	rejectedStores []*wire.Store
+	startedVoids   []startedVoid
+	states         map[string]content // content of each key, as last seen by a client
+	tokens         uint64             // number of fencing tokens granted
+	quorumErr      error              // the first acknowledged write that a quorum of replicas lacked
+	completionErr  error              // error for the first operation that did not end exactly once by its deadline
 	Counts
 }
 
-func (c *cluster) misend(format string, args ...any) {
-	if c.misended == nil {
-		c.misended = fmt.Errorf("promise E: "+format, args...)
+func (c *cluster) failCompletion(format string, args ...any) {
+	if c.completionErr == nil {
+		c.completionErr = fmt.Errorf("promise E: "+format, args...)
 	}
 }
 
@@ -76,25 +76,25 @@ func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)
 func newCluster(seed uint64, v Mutant) *cluster {
 	c := &cluster{
 		Network: engine.NewNetwork(engine.New(seed, 0x666f6369)), workload: workloadOf(seed),
-		mutant: v, groups: drawGroups(seed), epoch: 1, liar: newLiar(seed), ambush: newAmbush(seed),
-		dropped: map[foci.ID]foci.Version{},
-		removed: map[foci.ID]foci.Version{},
-		states:  map[string]content{},
-		kept:    map[*wire.Store]bool{},
+		mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed),
+		destroyedUpTo:      map[foci.ID]foci.Version{},
+		destroyedTombstone: map[foci.ID]foci.Version{},
+		states:             map[string]content{},
+		appliedStores:      map[*wire.Store]bool{},
 	}
-	first := &layout{groups: c.groups, since: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
+	first := &layout{groups: c.groups, changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
 	c.layouts = map[foci.Epoch]*layout{1: first}
 	c.Loss = c.Rand.Float64() * 0.06
 	c.Doubled = c.Rand.Float64() * 0.1
 	c.Slow = c.Rand.Float64() * 0.08
-	c.busy = c.Rand.Float64() * 0.04
-	c.stuck = c.Rand.Float64() * c.Rand.Float64() * 0.4
-	c.treason = c.Rand.Float64() * 0.03
-	c.growth = []int{-1, -1, -1, -1, 2}[c.Rand.IntN(5)]
-	c.watches = c.Chance(0.2)
-	c.page = 1 + c.Rand.IntN(5)
+	c.busyRate = c.Rand.Float64() * 0.04
+	c.slowSyncRate = c.Rand.Float64() * c.Rand.Float64() * 0.4
+	c.relayFailureRate = c.Rand.Float64() * 0.03
+	c.stallDoublings = []int{-1, -1, -1, -1, 2}[c.Rand.IntN(5)]
+	c.detectsSkew = c.Chance(0.2)
+	c.pageSize = 1 + c.Rand.IntN(5)
 	if v == DestroyMoving {
-		c.page = 1
+		c.pageSize = 1
 	}
 	c.drawTables()
 	c.mesh = simmesh.New(c.Network, c.drawLinks(seed))
@@ -103,7 +103,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		c.nodes = append(c.nodes, &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(v)})
 		c.nodes[i].disk.epoch, c.nodes[i].disk.logged = 1, 1
 		for tokenRange := range ranges {
-			if c.nodes[i].whole[tokenRange] = i < c.groups; i < c.groups {
+			if c.nodes[i].inSync[tokenRange] = i < c.groups; i < c.groups {
 				first.owners[tokenRange][i+1] = at
 			}
 		}
@@ -112,12 +112,12 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		n.clock = c.skew()
 	}
 	for _, n := range c.nodes {
-		n.hints = newKeeper(n)
+		n.hints = newHintService(n)
 	}
 	for i := range callers {
 		c.clients = append(c.clients, newClient(c, i, nil))
 	}
-	for _, cl := range c.everybody() {
+	for _, cl := range c.allClients() {
 		cl.proc.Start()
 	}
 	return c
@@ -163,8 +163,8 @@ func (c *cluster) drawTables() {
 	}
 }
 
-// everybody returns all processes that have channels to nodes: clients and nodes.
-func (c *cluster) everybody() []*client {
+// allClients returns all processes that have channels to nodes: clients and nodes.
+func (c *cluster) allClients() []*client {
 	all := slices.Clone(c.clients)
 	for _, n := range c.nodes {
 		all = append(all, n.hints.client)

@@ -22,22 +22,22 @@ func (n *node) needsEvidence(e version.Evidence, err error) bool {
 // the at argument, which is the time of a record or ballot. It uses the node's own layout and
 // channels. If an owner holds such a timestamp, the node handles the request again with that
 // evidence.
-func (n *node) inquire(m wire.Aimed, at int64, reply func(quorum.Answer), then func(version.Evidence)) {
+func (n *node) inquire(m wire.Aimed, timestamp int64, reply func(quorum.Answer), then func(version.Evidence)) {
 	n.Inquiries++
-	born, epoch, ended := n.born, n.epoch, false
-	q := object.NewInquiry(at, n.groups-1)
+	incarnation, epoch, ended := n.incarnation, n.epoch, false
+	q := object.NewInquiry(timestamp, n.groups-1)
 	requester := n.hints.client
 	requester.adopt(epoch)
 	for g := foci.Group(1); g <= foci.Group(n.groups); g++ {
 		if g == m.Aim().Group {
 			continue
 		}
-		replicaState := &wire.Query{Target: wire.Target{Epoch: epoch, Group: g}, ID: m.About()}
-		ask := quorum.NewSingle(g, replicaState)
-		requester.runAmong(ask, n.Now+inquiryPatience, nil, func() {
-			a := ask.Result()
+		query := &wire.Query{Target: wire.Target{Epoch: epoch, Group: g}, ID: m.About()}
+		request := quorum.NewSingle(g, query)
+		requester.runAmong(request, n.Now+inquiryTimeout, nil, func() {
+			a := request.Result()
 			q.Answer(seenOf(&a, epoch))
-			if ended || !q.Done() || !n.up || n.born != born {
+			if ended || !q.Done() || !n.up || n.incarnation != incarnation {
 				return
 			}
 			ended = true
@@ -46,7 +46,7 @@ func (n *node) inquire(m wire.Aimed, at int64, reply func(quorum.Answer), then f
 	}
 }
 
-const inquiryPatience = time.Second
+const inquiryTimeout = time.Second
 
 // seenOf returns the newest version in an owner's response, or nil if the response is
 // unusable.
@@ -85,11 +85,11 @@ func (n *node) clockSkew(m codec.Message) error {
 	default:
 		return nil
 	}
-	if !n.watches || !m.(wire.Aimed).Aim().Backend.IsZero() { // range transfers do not count toward a quorum
+	if !n.detectsSkew || !m.(wire.Aimed).Aim().Backend.IsZero() { // range transfers do not count toward a quorum
 		return nil
 	}
 	var others []version.Offset
-	owners := n.layouts[n.epoch].storing()
+	owners := n.layouts[n.epoch].storingNodes()
 	for _, o := range n.nodes {
 		if o != n && slices.Contains(owners, o.at) && n.proc.Link(o.at).IsUp() {
 			others = append(others, version.Offset{By: time.Duration(o.wall() - n.wall()), Bound: pingBound})
@@ -99,6 +99,6 @@ func (n *node) clockSkew(m codec.Message) error {
 	if !clockSkew {
 		return nil
 	}
-	n.Astray++
+	n.ClockSkewed++
 	return a.Err()
 }

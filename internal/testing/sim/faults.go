@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// disturb injects one random fault and schedules the next.
-func (c *cluster) disturb() {
-	if c.over {
+// injectFaults injects one random fault and schedules the next.
+func (c *cluster) injectFaults() {
+	if c.faultsEnded {
 		return
 	}
 	if c.Now > 2*runTime { // the run was extended for lack of progress; too many clocks may be wrong
@@ -25,10 +25,10 @@ func (c *cluster) disturb() {
 	case 0, 1:
 		c.crashFor(n, n.unsyncedKept(), c.Between(10*time.Millisecond, 1500*time.Millisecond))
 	case 2:
-		c.cutOff(c.some(n), true, true, 2*time.Second)
+		c.cutOff(c.randomPairs(n), true, true, 2*time.Second)
 	case 3:
 		inward := c.Chance(0.5)
-		c.cutOff(c.some(n), inward, !inward, 2*time.Second)
+		c.cutOff(c.randomPairs(n), inward, !inward, 2*time.Second)
 	case 4:
 		n.clock = c.skew()
 	case 5:
@@ -43,12 +43,12 @@ func (c *cluster) disturb() {
 		cl.proc.Link(n.at).Reset(allTables, 300*time.Millisecond, true)
 	case 9:
 		if c.Chance(0.3) {
-			cl.leave()
+			cl.restartProcess()
 		} else {
 			cl.proc.Link(n.at).Reset(allTables, 500*time.Millisecond, false)
 		}
 	case 10:
-		c.cutOff(c.allBut(cl, n), true, true, 500*time.Millisecond)
+		c.cutOff(c.pairsExcept(cl, n), true, true, 500*time.Millisecond)
 	case 11: // cut one client from one node; other nodes can relay
 		both, inward := c.Chance(0.5), c.Chance(0.5)
 		c.cutOff([]pair{{cl, n}}, both || inward, both || !inward, 2*time.Second)
@@ -59,9 +59,9 @@ func (c *cluster) disturb() {
 	case 13:
 		n.drain()
 	case 16, 17:
-		c.strikeDonors()
+		c.failTransferSources()
 	}
-	c.After(c.Between(20*time.Millisecond, 600*time.Millisecond), c.disturb)
+	c.After(c.Between(20*time.Millisecond, 600*time.Millisecond), c.injectFaults)
 }
 
 // blackout cuts the power of all nodes at once, and of most clients. Disks then
@@ -69,7 +69,7 @@ func (c *cluster) disturb() {
 func (c *cluster) blackout() {
 	for _, cl := range c.clients {
 		if c.Chance(0.6) {
-			cl.leave()
+			cl.restartProcess()
 		}
 	}
 	nothing := c.Chance(0.5)
@@ -86,39 +86,39 @@ func (c *cluster) blackout() {
 // while, as if it were comparing its data with other replicas.
 func (c *cluster) crashFor(n *node, kept int, d time.Duration) {
 	n.crash(kept)
-	life := n.proc.Inc
+	startIncarnation := n.proc.Inc
 	c.After(d, func() {
-		if n.up || n.proc.Inc != life {
+		if n.up || n.proc.Inc != startIncarnation {
 			return
 		}
-		if c.mayBeEmptied() && c.Chance(n.decay()) {
-			n.lose()
+		if c.mayBeEmptied() && c.Chance(n.diskLossChance()) {
+			n.loseDirectory()
 		}
 		n.start()
-		if c.Chance(0.3) && !c.over {
-			n.ready = c.Now + c.Between(0, 400*time.Millisecond)
+		if c.Chance(0.3) && !c.faultsEnded {
+			n.readyAt = c.Now + c.Between(0, 400*time.Millisecond)
 		}
 	})
 }
 
-// strikeDonors injects faults into the sources of a range transfer. One source crashes, the
+// failTransferSources injects faults into the sources of a range transfer. One source crashes, the
 // others refuse requests for a while, and the layout keepers lose their majority. The layout
 // therefore learns late of a lost directory.
-func (c *cluster) strikeDonors() {
+func (c *cluster) failTransferSources() {
 	l := c.layouts[c.epoch]
 	if len(l.moves) == 0 {
 		return
 	}
 	m := l.moves[c.Rand.IntN(len(l.moves))]
-	donors := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.at == m.to || !l.gives(n.at, m.tokenRange) })
-	for i, k := range c.Rand.Perm(len(donors)) {
-		if n := donors[k]; i == 0 {
+	sources := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.at == m.to || !l.isSource(n.at, m.tokenRange) })
+	for i, k := range c.Rand.Perm(len(sources)) {
+		if n := sources[k]; i == 0 {
 			c.crashFor(n, n.unsyncedKept(), c.UpTo(20*time.Millisecond))
 		} else if c.Chance(0.7) {
-			n.ready = c.Now + c.UpTo(400*time.Millisecond)
+			n.readyAt = c.Now + c.UpTo(400*time.Millisecond)
 		}
 	}
-	c.silent = c.Now + c.UpTo(300*time.Millisecond)
+	c.keepersDownUntil = c.Now + c.UpTo(300*time.Millisecond)
 }
 
 // pair is a client and a node.
@@ -127,12 +127,12 @@ type pair struct {
 	n  *node
 }
 
-// some pairs a node with most clients, and half of the time also with most other nodes.
+// randomPairs pairs a node with most clients, and half of the time also with most other nodes.
 // Clients that are cut off in this way need relays.
-func (c *cluster) some(n *node) []pair {
+func (c *cluster) randomPairs(n *node) []pair {
 	who := c.clients
 	if c.Chance(0.5) {
-		who = c.everybody()
+		who = c.allClients()
 	}
 	var pairs []pair
 	for _, cl := range who {
@@ -143,18 +143,18 @@ func (c *cluster) some(n *node) []pair {
 	return pairs
 }
 
-// allBut pairs a client with all nodes except one. Cutting these pairs makes the remaining
+// pairsExcept pairs a client with all nodes except one. Cutting these pairs makes the remaining
 // node's response much older than the other responses in a quorum.
-func (c *cluster) allBut(cl *client, but *node) []pair {
+func (c *cluster) pairsExcept(cl *client, excluded *node) []pair {
 	var pairs []pair
 	for _, n := range c.nodes {
-		if n != but {
+		if n != excluded {
 			pairs = append(pairs, pair{cl, n})
 		}
 	}
 	if c.Chance(0.7) { // also prevent the remaining node from relaying
 		for _, other := range c.nodes {
-			pairs = append(pairs, pair{other.hints.client, but})
+			pairs = append(pairs, pair{other.hints.client, excluded})
 		}
 	}
 	return pairs
@@ -162,7 +162,7 @@ func (c *cluster) allBut(cl *client, but *node) []pair {
 
 // cutOff temporarily cuts the paths between the given pairs, in one or both directions and in one
 // or all route tables. Links notice the cut only because no messages arrive.
-func (c *cluster) cutOff(pairs []pair, inward, outward bool, most time.Duration) {
+func (c *cluster) cutOff(pairs []pair, inward, outward bool, maxDuration time.Duration) {
 	tables := allTables
 	if k := c.Rand.IntN(6); k < len(tables) {
 		tables = tables[k : k+1]
@@ -184,31 +184,31 @@ func (c *cluster) cutOff(pairs []pair, inward, outward bool, most time.Duration)
 		}
 	}
 	set(true)
-	c.After(c.Between(50*time.Millisecond, most), func() { set(false) })
+	c.After(c.Between(50*time.Millisecond, maxDuration), func() { set(false) })
 }
 
-// collect destroys a tombstone, at a different time on each replica. Every group must first
+// destroyTombstones destroys a tombstone, at a different time on each replica. Every group must first
 // hold the tombstone, nothing newer, and the same voids. Otherwise a replica that lacks a void
 // could expose the voided version after the other replicas have destroyed the void.
-func (c *cluster) collect() {
-	if c.over {
+func (c *cluster) destroyTombstones() {
+	if c.faultsEnded {
 		return
 	}
 	pause := c.Between(20*time.Millisecond, 150*time.Millisecond)
 	if c.mutant == DestroyMoving {
 		pause /= 20 // the bug shows only if a tombstone is destroyed between two pages of its object
 	}
-	defer c.After(pause, c.collect)
+	defer c.After(pause, c.destroyTombstones)
 	if c.fenced {
-		c.reclaim(c.nodes[c.Rand.IntN(len(c.nodes))])
+		c.compact(c.nodes[c.Rand.IntN(len(c.nodes))])
 	}
 	key := c.keys[min(3, len(c.keys)-1)]
 	if c.Chance(0.5) {
 		key = c.keys[c.Rand.IntN(len(c.keys))]
 	}
 	id := objectID(key)
-	tokenRange := arcOf(id)
-	owners, since := c.owners(tokenRange), c.layouts[c.epoch].since[tokenRange][0]
+	tokenRange := rangeOf(id)
+	owners, since := c.owners(tokenRange), c.layouts[c.epoch].changedAt[tokenRange][0]
 	var first record.ReplicaState
 	var voids []foci.Version
 	agree := 0
@@ -217,7 +217,7 @@ func (c *cluster) collect() {
 		if i == 0 {
 			first, voids = v, n.disk.voids(id)
 		}
-		if n.destroys(tokenRange, since) && v.BaseOp.IsTombstone() && (!v.BaseOp.IsFenced() || c.mutant == FenceDestroyed) && v.Count == 1 && !n.disk.guards(id) && v.Same(&first) && slices.Equal(voids, n.disk.voids(id)) {
+		if n.mayDestroy(tokenRange, since) && v.BaseOp.IsTombstone() && (!v.BaseOp.IsFenced() || c.mutant == FenceDestroyed) && v.Count == 1 && !n.disk.hasSeparateFence(id) && v.Same(&first) && slices.Equal(voids, n.disk.voids(id)) {
 			agree++
 		}
 	}
@@ -230,23 +230,23 @@ func (c *cluster) collect() {
 			within = time.Second
 		}
 		c.After(c.Between(0, within), func() {
-			if n.destroys(tokenRange, since) {
+			if n.mayDestroy(tokenRange, since) {
 				n.disk.drop(id, &first)
 				c.Drops++
 				n.release()
 			}
 		})
 	}
-	if c.dropped[id].Less(first.Newest) {
-		c.dropped[id], c.removed[id] = first.Newest, first.Base
+	if c.destroyedUpTo[id].Less(first.Newest) {
+		c.destroyedUpTo[id], c.destroyedTombstone[id] = first.Newest, first.Base
 	}
 }
 
-// destroys reports whether a node may agree to destroy a tombstone, and then destroy it. The since
+// mayDestroy reports whether a node may agree to destroy a tombstone, and then destroy it. The since
 // argument is the epoch of the range's last ownership change. The node must refuse while it knows
 // of a transfer of the range. The new owner pulls from one source after another, so it would keep
 // older records if the tombstone were destroyed between two pulls.
-func (n *node) destroys(tokenRange int, since foci.Epoch) bool {
+func (n *node) mayDestroy(tokenRange int, ownersEpoch foci.Epoch) bool {
 	l := n.layouts[n.epoch]
-	return n.up && !n.lost() && l.since[tokenRange][0] == since && (!l.moving(tokenRange) || n.mutant == DestroyMoving)
+	return n.up && !n.directoryLost() && l.changedAt[tokenRange][0] == ownersEpoch && (!l.moving(tokenRange) || n.mutant == DestroyMoving)
 }

@@ -46,11 +46,11 @@ func (c *client) fence(i int, level foci.Level, then func()) {
 	}
 	cfg := c.config(level)
 	change := paxos.Change{Record: c.record(op, o), If: paxos.Condition{Fence: record.Fence{Lock: c.lockOf(o.Key), Token: c.token}}}
-	c.follow(i, &change)
+	c.reusePromises(i, &change)
 	p := c.propose(&cfg, change)
 	c.run(p, cfg.Deadline, func() {
 		v, err := p.Result()
-		c.stored(&c.history[i], &change, p)
+		c.saveSwapResult(&c.history[i], &change, p)
 		switch foci.KindOf(err) {
 		case foci.PreconditionFailed:
 			c.Outdated++
@@ -63,32 +63,32 @@ func (c *client) fence(i int, level foci.Level, then func()) {
 	})
 }
 
-// guards reports whether a change should carry a fencing token.
-func (c *client) guards(a check.Action, key string) bool {
-	if !c.fenced || c.over || a == check.Append {
+// usesFence reports whether a change should carry a fencing token.
+func (c *client) usesFence(a check.Action, key string) bool {
+	if !c.fenced || c.faultsEnded || a == check.Append {
 		return false
 	}
 	if c.ambush != nil && c.ambush.key == key {
-		return c.ambush.guarded
+		return c.ambush.fenceNextPut
 	}
 	return c.Chance(0.6)
 }
 
-// strikeFences runs an ambush on each key, which must not have been changed yet. The key's
+// runFenceAmbushes runs an ambush on each key, which must not have been changed yet. The key's
 // first fenced change and a newer plain put reach different replicas, and the put reaches only
 // one. The replicas then move, and compaction drops their history. Finally, an earlier lock
 // holder writes.
-func (c *cluster) strikeFences(keys []string) {
-	if c.over || len(keys) == 0 || c.Now > runTime {
-		c.disturb()
+func (c *cluster) runFenceAmbushes(keys []string) {
+	if c.faultsEnded || len(keys) == 0 || c.Now > runTime {
+		c.injectFaults()
 		return
 	}
 	a, key := c.ambush, keys[0]
-	tokenRange, who, groups := arcOf(objectID(key)), a.rand.Perm(len(c.clients)), a.rand.Perm(c.groups)
+	tokenRange, who, groups := rangeOf(objectID(key)), a.rand.Perm(len(c.clients)), a.rand.Perm(c.groups)
 	done := false
 	act := func(i int, guarded bool) {
-		if done = c.over; !done {
-			a.guarded = guarded
+		if done = c.faultsEnded; !done {
+			a.fenceNextPut = guarded
 			c.clients[who[i]].act(check.Put, key, foci.Quorum, func() { done = true })
 		}
 	}
@@ -99,23 +99,23 @@ func (c *cluster) strikeFences(keys []string) {
 		c.clients[i].token = c.tokens
 	}
 	all := []step{
-		{time.Second, func() { a.swap = []func(){}; act(1, true) }, func() bool { return len(a.swap) > 0 }},
-		{time.Second, func() { a.torn = true; act(2, false) }, func() bool { return len(a.late) > 0 }},
-		{100 * time.Millisecond, func() { c.bereave(who[2]); a.frozen = true; release(&a.swap) }, nil},
+		{time.Second, func() { a.heldSwap = []func(){}; act(1, true) }, func() bool { return len(a.heldSwap) > 0 }},
+		{time.Second, func() { a.splitNextPut = true; act(2, false) }, func() bool { return len(a.heldPut) > 0 }},
+		{100 * time.Millisecond, func() { c.killWriter(who[2]); a.frozen = true; release(&a.heldSwap) }, nil},
 	}
 	for _, g := range groups {
-		all = append(all, step{time.Second, func() { c.begin(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.hurried(tokenRange) }})
+		all = append(all, step{time.Second, func() { c.beginMove(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }})
 	}
-	c.steps(append(all,
-		step{0, func() { c.reclaim(c.nodes...); a.frozen = false }, nil},
+	c.runSteps(append(all,
+		step{0, func() { c.compact(c.nodes...); a.frozen = false }, nil},
 		step{time.Second, func() { act(0, true) }, ended},
-		step{50 * time.Millisecond, func() { release(&a.late); a.torn, a.key = false, "" }, nil},
-		step{0, func() { c.strikeFences(keys[1:]) }, nil},
+		step{50 * time.Millisecond, func() { release(&a.heldPut); a.splitNextPut, a.key = false, "" }, nil},
+		step{0, func() { c.runFenceAmbushes(keys[1:]) }, nil},
 	)...)
 }
 
-// reclaim compacts the nodes' logs as if all history had expired.
-func (c *cluster) reclaim(nodes ...*node) {
+// compact compacts the nodes' logs as if all history had expired.
+func (c *cluster) compact(nodes ...*node) {
 	for _, n := range nodes {
 		for id, l := range n.disk.objects {
 			cut := compaction.CutAt(math.MaxInt64, 0)
@@ -131,9 +131,9 @@ func (c *cluster) reclaim(nodes ...*node) {
 	}
 }
 
-// guards reports whether an object's newest fencing tokens are stored in a record other than its
+// hasSeparateFence reports whether an object's newest fencing tokens are stored in a record other than its
 // current base.
-func (s *store) guards(id foci.ID) bool {
+func (s *store) hasSeparateFence(id foci.ID) bool {
 	var f compaction.Fenced
 	for _, r := range s.log(id).From(foci.Version{}) {
 		f.Add(&r.Entry)

@@ -9,61 +9,61 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// own is the result of a client's last swap of a key.
-type own struct {
+// swapResult is the result of a client's last swap of a key.
+type swapResult struct {
 	last paxos.Last
 	read []string // resulting content; nil if unknown
 }
 
-// mine picks a key that the client has just swapped, to simulate an uncontended writer. It
+// recentlySwappedKey picks a key that the client has just swapped, to simulate an uncontended writer. It
 // usually returns "".
-func (c *client) mine() string {
+func (c *client) recentlySwappedKey() string {
 	for _, key := range c.keys {
-		if _, ok := c.own[key]; ok && !c.fenced && c.Chance(0.5) {
+		if _, ok := c.lastSwaps[key]; ok && !c.fenced && c.Chance(0.5) {
 			return key
 		}
 	}
 	return ""
 }
 
-// inTurn runs a swap after the client's earlier swaps of the key have ended, as a real client
+// queueSwap runs a swap after the client's earlier swaps of the key have ended, as a real client
 // does.
-func (c *client) inTurn(key string, run func()) {
-	if waiting, busy := c.turns[key]; busy {
-		c.turns[key] = append(waiting, run)
+func (c *client) queueSwap(key string, run func()) {
+	if waiting, busy := c.swapQueues[key]; busy {
+		c.swapQueues[key] = append(waiting, run)
 		return
 	}
-	if c.turns == nil {
-		c.turns = map[string][]func(){}
+	if c.swapQueues == nil {
+		c.swapQueues = map[string][]func(){}
 	}
-	c.turns[key] = nil
+	c.swapQueues[key] = nil
 	run()
 }
 
-// turnEnds starts the next queued swap of a key.
-func (c *client) turnEnds(key string) {
-	waiting := c.turns[key]
+// startNextSwap starts the next queued swap of a key.
+func (c *client) startNextSwap(key string) {
+	waiting := c.swapQueues[key]
 	if len(waiting) == 0 {
-		delete(c.turns, key)
+		delete(c.swapQueues, key)
 		return
 	}
-	c.turns[key] = waiting[1:]
+	c.swapQueues[key] = waiting[1:]
 	waiting[0]()
 }
 
-// follow lets a swap reuse the Paxos promises of the client's last swap of the key, usually on
+// reusePromises lets a swap reuse the Paxos promises of the client's last swap of the key, usually on
 // condition that nothing has changed since. It returns the new expected content, or nil if the
 // expectation is unchanged.
-func (c *client) follow(i int, change *paxos.Change) (expected []string) {
+func (c *client) reusePromises(i int, change *paxos.Change) (expected []string) {
 	key := c.history[i].Key
-	o, ok := c.own[key]
+	o, ok := c.lastSwaps[key]
 	if !ok {
 		return nil
 	}
-	delete(c.own, key)
+	delete(c.lastSwaps, key)
 	change.Asked = time.Duration(c.history[i].Call)
 	if change.Last = o.last; c.mutant == FollowsTwice && c.Chance(0.5) {
-		c.own[key] = o
+		c.lastSwaps[key] = o
 	}
 	if o.read == nil || c.fenced || c.Chance(0.2) {
 		return nil
@@ -76,8 +76,8 @@ func (c *client) follow(i int, change *paxos.Change) (expected []string) {
 	return o.read
 }
 
-// stored saves the result of a successful swap for the client's next swap.
-func (c *client) stored(o *check.Op, change *paxos.Change, p *paxos.Proposer) {
+// saveSwapResult saves the result of a successful swap for the client's next swap.
+func (c *client) saveSwapResult(o *check.Op, change *paxos.Change, p *paxos.Proposer) {
 	last := p.Last()
 	if _, err := p.Result(); err != nil || last.Promises == nil {
 		return
@@ -89,24 +89,24 @@ func (c *client) stored(o *check.Op, change *paxos.Change, p *paxos.Proposer) {
 			c.Reserved++
 		}
 	}
-	left := own{last: last}
+	result := swapResult{last: last}
 	if o.Action == check.Append {
-		left.read = slices.Clone(o.Expected)
+		result.read = slices.Clone(o.Expected)
 	}
 	if o.Value != "" {
-		left.read = append(left.read, o.Value)
+		result.read = append(result.read, o.Value)
 	}
-	c.keep(o.Key, left)
+	c.setLastSwap(o.Key, result)
 }
 
-func (c *client) keep(key string, o own) {
-	if c.own == nil {
-		c.own = map[string]own{}
+func (c *client) setLastSwap(key string, o swapResult) {
+	if c.lastSwaps == nil {
+		c.lastSwaps = map[string]swapResult{}
 	}
-	c.own[key] = o
+	c.lastSwaps[key] = o
 }
 
-// unfenced reports whether a mutant accepts an operation that a strict object must refuse.
-func (s *store) unfenced(op record.Op) bool {
+// skipsStrictCheck reports whether a mutant accepts an operation that a strict object must refuse.
+func (s *store) skipsStrictCheck(op record.Op) bool {
 	return s.mutant == StrictAppends && op == record.OpAppend || s.mutant == StrictBelow && op.IsStrict()
 }

@@ -12,49 +12,49 @@ import (
 func (c *cluster) mayBeEmptied() bool {
 	lost := 0
 	for _, n := range c.nodes {
-		if n.lost() || slices.ContainsFunc(c.layouts[c.epoch].moves, func(m move) bool { return m.from == m.to && m.to == n.at }) {
+		if n.directoryLost() || slices.ContainsFunc(c.layouts[c.epoch].moves, func(m move) bool { return m.from == m.to && m.to == n.at }) {
 			lost++
 		}
 	}
-	return !c.over && lost < c.groups/2
+	return !c.faultsEnded && lost < c.groups/2
 }
 
-// decay returns the probability that a crashed node loses its directory. The probability is
+// diskLossChance returns the probability that a crashed node loses its directory. The probability is
 // high for the sources of a range transfer, including the old owner, which is asked first.
-func (n *node) decay() float64 {
+func (n *node) diskLossChance() float64 {
 	l := n.layouts[n.cluster.epoch]
 	if slices.ContainsFunc(l.moves, func(m move) bool {
-		return m.from == n.at || m.switched != 0 && m.to != n.at && l.gives(n.at, m.tokenRange)
+		return m.from == n.at || m.switched != 0 && m.to != n.at && l.isSource(n.at, m.tokenRange)
 	}) {
 		return 0.6
 	}
 	return 0.1
 }
 
-// lose replaces the directory of a stopped node with an empty directory or an older copy.
-func (n *node) lose() {
-	n.disk = n.copied
+// loseDirectory replaces the directory of a stopped node with an empty directory or an older copy.
+func (n *node) loseDirectory() {
+	n.disk = n.backup
 	if n.disk == nil || n.Chance(0.5) {
 		n.disk = newStore(n.mutant)
 	}
-	older := n.disk == n.copied
-	n.copied, n.epoch = nil, n.disk.epoch
-	clear(n.hints.kept)
+	older := n.disk == n.backup
+	n.backup, n.epoch = nil, n.disk.epoch
+	clear(n.hints.stored)
 	if older {
 		n.PutBack++
 	} else {
 		n.Emptied++
 	}
 	if older && n.mutant != SnapshotVotes || !older && n.mutant != EmptyDirVotes {
-		n.birth++
+		n.generation++
 	}
-	n.whole = [ranges]bool{}
-	n.inspect()
+	n.inSync = [ranges]bool{}
+	n.checkInvariants()
 }
 
-// lost reports whether the node's directory differs from the one registered in the layout.
-func (n *node) lost() bool {
-	return n.epoch == 0 || n.layouts[n.epoch].births[n.at] != n.birth
+// directoryLost reports whether the node's directory differs from the one registered in the layout.
+func (n *node) directoryLost() bool {
+	return n.epoch == 0 || n.layouts[n.epoch].generations[n.at] != n.generation
 }
 
 // claim proposes a layout that registers the node's new directory and refills it. It retries
@@ -64,29 +64,29 @@ func (n *node) claim() {
 		return
 	}
 	n.claiming = true
-	life := n.born
-	n.propose(n.reclaim)
+	startIncarnation := n.incarnation
+	n.propose(n.registerDirectory)
 	n.After(n.Between(50*time.Millisecond, 200*time.Millisecond), func() {
-		if n.born != life {
+		if n.incarnation != startIncarnation {
 			return
 		}
-		if n.claiming = false; n.lost() {
+		if n.claiming = false; n.directoryLost() {
 			n.claim()
 		}
 	})
 }
 
-// reclaim is the layout change that refills a lost directory, like Layout.Claim in production. The
+// registerDirectory is the layout change that refills a lost directory, like Layout.Claim in production. The
 // refill may overlap a switched move in another group. Both backends are then out of quorum, and
 // each must be complete before it serves as a source for the other.
-func (n *node) reclaim(next *layout, e foci.Epoch) bool {
-	next.births[n.at] = n.birth
+func (n *node) registerDirectory(next *layout, e foci.Epoch) bool {
+	next.generations[n.at] = n.generation
 	for i := range next.moves {
 		if m := &next.moves[i]; m.switched != 0 && m.from == n.at {
 			m.from = m.to // the source's data is lost
 		}
 	}
-	owns := slices.Contains(next.storing(), n.at)
+	owns := slices.Contains(next.storingNodes(), n.at)
 	for tokenRange := range ranges {
 		m, g := next.moveTo(n.at, tokenRange), next.groupOf(n.at, tokenRange)
 		switch {

@@ -20,7 +20,7 @@ func (c *client) get(i int, level foci.Level, then func()) {
 	r := quorum.NewRead(cfg, id, uint32(c.Rand.IntN(2)*wire.MaxInline))
 	c.run(r, cfg.Deadline, func() {
 		found, err := r.Result()
-		g := &getting{client: c, op: i, level: level, found: found, then: then}
+		g := &pendingGet{client: c, op: i, level: level, found: found, then: then}
 		if err != nil || found.ReplicaState.Count == 0 {
 			g.end(nil, "", err)
 			return
@@ -29,8 +29,8 @@ func (c *client) get(i int, level foci.Level, then func()) {
 	})
 }
 
-// getting is a get whose content is being read.
-type getting struct {
+// pendingGet is a get whose content is being read.
+type pendingGet struct {
 	*client
 	op    int
 	level foci.Level
@@ -41,7 +41,7 @@ type getting struct {
 }
 
 // end records the result of the download. The base argument is nil if the object has no base record.
-func (g *getting) end(base *wire.FetchedEntry, content string, err error) {
+func (g *pendingGet) end(base *wire.FetchedEntry, content string, err error) {
 	switch {
 	case changed(err):
 		g.get(g.op, g.level, g.then)
@@ -52,17 +52,17 @@ func (g *getting) end(base *wire.FetchedEntry, content string, err error) {
 	default:
 		g.base, g.read = base, g.split(base, content)
 		g.history[g.op].Read = g.read
-		g.note()
+		g.cacheContent()
 		g.finish(g.op, g.found.ReplicaState.Newest, nil)
 		g.then()
-		if g.early() && g.Chance(0.15) && !g.over {
+		if g.readUnfinishedWrite() && g.Chance(0.15) && !g.faultsEnded {
 			g.After(0, g.blackout) // a value that a get returned must survive
 		}
 	}
 }
 
-// note remembers the content for the next swap.
-func (g *getting) note() {
+// cacheContent remembers the content for the next swap.
+func (g *pendingGet) cacheContent() {
 	var base *record.Entry
 	var meta []byte
 	if g.base != nil {
@@ -77,9 +77,9 @@ func (g *getting) note() {
 	}
 }
 
-// early reports whether the newest value that was read belongs to a write that has not
+// readUnfinishedWrite reports whether the newest value that was read belongs to a write that has not
 // returned yet.
-func (g *getting) early() bool {
+func (g *pendingGet) readUnfinishedWrite() bool {
 	i, err := strconv.Atoi(strings.TrimSuffix(g.read[len(g.read)-1], "."))
 	return err == nil && g.history[i].Return == 0
 }

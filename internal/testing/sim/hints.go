@@ -18,28 +18,28 @@ type hint struct {
 	missed foci.Group
 }
 
-// keeper stores and delivers a node's hints, and is unrelated to the keepers of the layout. It runs
+// hintService stores and delivers a node's hints, and is unrelated to the keepers of the layout. It runs
 // in the node's process, and the node also relays requests over the keeper's channels.
-type keeper struct {
+type hintService struct {
 	*node
-	client *client
-	kept   map[hint]object.Missed // the keys survive a crash; the missed versions do not
-	at     hint                   // hint being delivered; zero if none
-	again  bool                   // the same hint arrived again during delivery
-	waits  bool                   // a delivery is scheduled
+	client      *client
+	stored      map[hint]object.Missed // the keys survive a crash; the missed versions do not
+	delivering  hint                   // hint being delivered; zero if none
+	storedAgain bool                   // the same hint arrived again during delivery
+	scheduled   bool                   // a delivery is scheduled
 }
 
-func newKeeper(n *node) *keeper {
+func newHintService(n *node) *hintService {
 	n.proc.Serve = func(payload any, reply func(any)) {
-		n.receive(payload.(*parcel), func(a quorum.Answer) { reply(a) })
+		n.receive(payload.(*envelope), func(a quorum.Answer) { reply(a) })
 	}
-	return &keeper{node: n, client: newClient(n.cluster, 100+int(n.at), n), kept: map[hint]object.Missed{}}
+	return &hintService{node: n, client: newClient(n.cluster, 100+int(n.at), n), stored: map[hint]object.Missed{}}
 }
 
 // repair makes two groups agree on one object by read repair: an ordinary read that asks only the
 // given groups.
-func (k *keeper) repair(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
-	k.client.learn()
+func (k *hintService) repair(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
+	k.client.adoptNewest()
 	cfg := k.client.config(foci.All)
 	cfg.Plan.Groups = groups
 	cfg.Owners = k.groups
@@ -50,16 +50,16 @@ func (k *keeper) repair(id foci.ID, from foci.Version, groups []foci.Group, done
 	})
 }
 
-// bring serves a Hint request that has Now set. It replies once the other group is up to date.
-func (k *keeper) bring(m *wire.Hint, reply func(quorum.Answer)) {
+// repairNow serves a Hint request that has Now set. It replies once the other group is up to date.
+func (k *hintService) repairNow(m *wire.Hint, reply func(quorum.Answer)) {
 	if m.Missed == m.Group { // the records that this replica received by transfer are unconfirmed
 		k.confirm(m, reply)
 		return
 	}
-	born := k.born
+	incarnation := k.incarnation
 	k.repair(m.ID, k.disk.log(m.ID).ReplicaState().Base, []foci.Group{m.Group, m.Missed}, func(err error) {
 		switch {
-		case !k.up || k.born != born:
+		case !k.up || k.incarnation != incarnation:
 		case foci.KindOf(err) == foci.Outbid:
 			k.confirm(m, reply)
 		case err != nil:
@@ -71,84 +71,84 @@ func (k *keeper) bring(m *wire.Hint, reply func(quorum.Answer)) {
 	})
 }
 
-// keep serves Hint. It replies when the hint is on disk.
-func (k *keeper) keep(m *wire.Hint, reply func(quorum.Answer)) {
+// storeHint serves Hint. It replies when the hint is on disk.
+func (k *hintService) storeHint(m *wire.Hint, reply func(quorum.Answer)) {
 	if m.Now {
-		k.bring(m, reply)
+		k.repairNow(m, reply)
 		return
 	}
-	born := k.born
+	incarnation := k.incarnation
 	k.After(k.Between(100*time.Microsecond, 4*time.Millisecond), func() {
-		if !k.up || k.born != born {
+		if !k.up || k.incarnation != incarnation {
 			return
 		}
 		h := hint{m.ID, m.Missed}
-		missed := k.kept[h]
+		missed := k.stored[h]
 		missed.Add(m.Version)
-		k.kept[h] = missed
-		k.again = k.again || k.at == h
+		k.stored[h] = missed
+		k.storedAgain = k.storedAgain || k.delivering == h
 		k.Hinted++
-		k.plan()
+		k.scheduleDelivery()
 		reply(quorum.Answer{Msg: &wire.HintReply{Epoch: m.Epoch}})
 	})
 }
 
-// plan schedules the delivery of a hint.
-func (k *keeper) plan() {
-	if k.waits || len(k.kept) == 0 {
+// scheduleDelivery schedules the delivery of a hint.
+func (k *hintService) scheduleDelivery() {
+	if k.scheduled || len(k.stored) == 0 {
 		return
 	}
-	k.waits = true
+	k.scheduled = true
 	k.After(k.Between(10*time.Millisecond, 400*time.Millisecond), func() {
-		k.waits = false
+		k.scheduled = false
 		k.deliver()
 	})
 }
 
 // deliver picks one hint and copies the object's missing records to the hint's group.
-func (k *keeper) deliver() {
-	if !k.up || k.at != (hint{}) {
-		k.plan()
+func (k *hintService) deliver() {
+	if !k.up || k.delivering != (hint{}) {
+		k.scheduleDelivery()
 		return
 	}
-	all := slices.SortedFunc(maps.Keys(k.kept), func(a, b hint) int {
+	all := slices.SortedFunc(maps.Keys(k.stored), func(a, b hint) int {
 		return cmp.Or(slices.Compare(a.id[:], b.id[:]), cmp.Compare(a.missed, b.missed))
 	})
 	if len(all) == 0 { // the directory was lost
 		return
 	}
 	h := all[k.Rand.IntN(len(all))]
-	own := k.layouts[k.cluster.epoch].groupOf(k.node.at, arcOf(h.id))
+	own := k.layouts[k.cluster.epoch].groupOf(k.node.at, rangeOf(h.id))
 	if own == 0 || h.missed == own { // the object has moved away, or the node has become the owner that missed it
 		if k.mutant != HintsLeft {
-			delete(k.kept, h)
+			delete(k.stored, h)
 		}
-		k.plan()
+		k.scheduleDelivery()
 		return
 	}
-	from := k.kept[h].From
-	k.at, k.again, k.kept[h] = h, false, object.Missed{}
-	k.settle(h.id, from, []foci.Group{own, h.missed}, func(err error) {
-		switch missed, kept := k.kept[h]; {
+	from := k.stored[h].From
+	k.delivering, k.storedAgain, k.stored[h] = h, false, object.Missed{}
+	k.reconcile(h.id, from, []foci.Group{own, h.missed}, func(err error) {
+		switch missed, kept := k.stored[h]; {
 		case err != nil && kept:
 			missed.Add(from)
-			k.kept[h] = missed
-		case err == nil && !k.again:
-			delete(k.kept, h)
+			k.stored[h] = missed
+		case err == nil && !k.storedAgain:
+			delete(k.stored, h)
 			k.Delivered++
 		}
-		k.at = hint{}
-		k.plan()
+		k.delivering = hint{}
+		k.scheduleDelivery()
 	})
 }
 
 // crash discards the in-memory state. Hints on disk survive.
-func (k *keeper) crash() {
-	for h := range k.kept {
-		k.kept[h] = object.Missed{Any: true}
+func (k *hintService) crash() {
+	for h := range k.stored {
+		k.stored[h] = object.Missed{Any: true}
 	}
-	k.client.shell.leave()
+	k.client.shell.kill()
 	k.client.shell = newShell(k.client)
-	k.at = hint{}
-	k.plan()
+	k.delivering = hint{}
+	k.scheduleDelivery()
 }

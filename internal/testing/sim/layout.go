@@ -13,18 +13,18 @@ import (
 // moves independently.
 const ranges = 2
 
-// arcOf returns the token range of an ID, which is the ID's first bit.
-func arcOf(id foci.ID) int { return int(id[0] >> 7) }
+// rangeOf returns the token range of an ID, which is the ID's first bit.
+func rangeOf(id foci.ID) int { return int(id[0] >> 7) }
 
-// idsOf returns the bounds of a token range.
-func idsOf(tokenRange int) ring.TokenRange {
+// boundsOf returns the bounds of a token range.
+func boundsOf(tokenRange int) ring.TokenRange {
 	return ring.TokenRange{First: uint64(tokenRange) << 63, Last: uint64(tokenRange)<<63 + (1<<63 - 1)}
 }
 
 // keysOf returns the keys whose objects are in a token range.
 func (w *workload) keysOf(tokenRange int) (some []string) {
 	for _, key := range w.keys {
-		if arcOf(objectID(key)) == tokenRange {
+		if rangeOf(objectID(key)) == tokenRange {
 			some = append(some, key)
 		}
 	}
@@ -34,11 +34,11 @@ func (w *workload) keysOf(tokenRange int) (some []string) {
 // layout records which node owns each token range in each group. It is immutable, and every
 // epoch has its own layout.
 type layout struct {
-	groups int
-	owners [ranges][maxGroups + 1]engine.Endpoint // by group; group 0 has none
-	since  [ranges][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
-	moves  []move
-	births [maxGroups + spares]int // disk generation of each node
+	groups      int
+	owners      [ranges][maxGroups + 1]engine.Endpoint // by group; group 0 has none
+	changedAt   [ranges][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
+	moves       []move
+	generations [maxGroups + spares]int // disk generation of each node
 }
 
 // move is the transfer of one group's token range to a node.
@@ -68,11 +68,11 @@ func (l *layout) groupOf(at engine.Endpoint, tokenRange int) foci.Group {
 
 // change records that, at epoch e, the range's owner in group g was replaced or lost its data.
 func (l *layout) change(tokenRange int, g foci.Group, e foci.Epoch) {
-	l.since[tokenRange][0], l.since[tokenRange][g] = e, e
+	l.changedAt[tokenRange][0], l.changedAt[tokenRange][g] = e, e
 }
 
-// storing returns the nodes that own at least one token range.
-func (l *layout) storing() (all []engine.Endpoint) {
+// storingNodes returns the nodes that own at least one token range.
+func (l *layout) storingNodes() (all []engine.Endpoint) {
 	for at := range engine.Endpoint(l.groups + spares) {
 		if l.groupOf(at, 0) != 0 || l.groupOf(at, 1) != 0 {
 			all = append(all, at)
@@ -90,8 +90,8 @@ func (l *layout) moveTo(at engine.Endpoint, tokenRange int) *move {
 	return &l.moves[i]
 }
 
-// merges reports whether a node already owns a token range but is still out of quorum for it.
-func (l *layout) merges(at engine.Endpoint, tokenRange int) bool {
+// isMerging reports whether a node already owns a token range but is still out of quorum for it.
+func (l *layout) isMerging(at engine.Endpoint, tokenRange int) bool {
 	m := l.moveTo(at, tokenRange)
 	return m != nil && m.switched != 0
 }
@@ -110,14 +110,14 @@ func (l *layout) moving(tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange })
 }
 
-// gives reports whether a node owns a token range or is the source of its transfer.
-func (l *layout) gives(at engine.Endpoint, tokenRange int) bool {
+// isSource reports whether a node owns a token range or is the source of its transfer.
+func (l *layout) isSource(at engine.Endpoint, tokenRange int) bool {
 	return l.groupOf(at, tokenRange) != 0 || slices.ContainsFunc(l.moves, func(m move) bool { return m.from == at && m.tokenRange == tokenRange })
 }
 
-// leaves reports whether a node is the previous owner of a token range whose new owner is
+// isPreviousOwner reports whether a node is the previous owner of a token range whose new owner is
 // still merging.
-func (l *layout) leaves(at engine.Endpoint, tokenRange int) bool {
+func (l *layout) isPreviousOwner(at engine.Endpoint, tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.from == at && m.to != at && m.switched != 0 })
 }
 
@@ -142,20 +142,20 @@ func (c *cluster) applyTo(from foci.Epoch, f change) bool {
 	}
 	c.epoch++
 	c.layouts[c.epoch] = next
-	next.inspect()
+	next.checkMoves()
 	for _, n := range c.nodes {
-		if c.over || c.Chance(0.6) {
-			n.learn(400 * time.Millisecond)
+		if c.faultsEnded || c.Chance(0.6) {
+			n.fetchLayout(400 * time.Millisecond)
 		}
 	}
-	c.checkVoters()
+	c.checkQuorums()
 	return true
 }
 
-// learn makes the node fetch the newest layout after a random delay, if the node is up by
+// fetchLayout makes the node fetch the newest layout after a random delay, if the node is up by
 // then.
-func (n *node) learn(within time.Duration) {
-	n.After(n.UpTo(within), func() {
+func (n *node) fetchLayout(maxDelay time.Duration) {
+	n.After(n.UpTo(maxDelay), func() {
 		if n.up {
 			n.adopt(n.cluster.epoch)
 		}
@@ -172,33 +172,33 @@ func (n *node) adopt(e foci.Epoch) {
 
 // adopted switches the node to the newest layout whose epoch record is durable.
 func (n *node) adopted() {
-	n.settle()
-	n.tend()
+	n.dropUnowned()
+	n.startTransfers()
 }
 
-// settle cleans up after a layout change. It drops the ranges that the node does not own, and
+// dropUnowned cleans up after a layout change. It drops the ranges that the node does not own, and
 // stale data in ranges that the node is about to receive. It does so only half of the time,
 // because in production the cleanup is slow and may not finish. A node that is the source of
 // another transfer of the range keeps the data.
-func (n *node) settle() {
+func (n *node) dropUnowned() {
 	if n.disk.epoch == n.epoch {
 		return
 	}
 	before, l := n.epoch, n.layouts[n.disk.epoch]
 	n.epoch = n.disk.epoch
 	for tokenRange := range ranges {
-		if m := l.moveTo(n.at, tokenRange); m != nil && m.began > before || m == nil && !l.gives(n.at, tokenRange) {
-			if n.whole[tokenRange] = false; !l.leaves(n.at, tokenRange) && n.Chance(0.5) {
+		if m := l.moveTo(n.at, tokenRange); m != nil && m.began > before || m == nil && !l.isSource(n.at, tokenRange) {
+			if n.inSync[tokenRange] = false; !l.isPreviousOwner(n.at, tokenRange) && n.Chance(0.5) {
 				n.disk.clear(tokenRange)
 			}
 		}
 	}
-	n.inspect()
+	n.checkInvariants()
 }
 
-// behind starts fetching the layout of epoch e and returns the error for a request that needs
+// fetchNewerLayout starts fetching the layout of epoch e and returns the error for a request that needs
 // it.
-func (n *node) behind(e foci.Epoch) error {
+func (n *node) fetchNewerLayout(e foci.Epoch) error {
 	n.adopt(e)
 	return &foci.Error{Kind: foci.Busy, Msg: "fetching the newer layout", RetryAfter: 5 * time.Millisecond}
 }
@@ -207,37 +207,37 @@ func (n *node) behind(e foci.Epoch) error {
 // the keepers as a single compare-and-set register.
 func (n *node) propose(f change) {
 	from := n.epoch
-	n.After(max(0, n.silent-n.Now)+n.UpTo(20*time.Millisecond), func() {
+	n.After(max(0, n.keepersDownUntil-n.Now)+n.UpTo(20*time.Millisecond), func() {
 		if from == n.cluster.epoch || n.mutant == EpochUnchecked {
 			n.applyTo(from, f)
 		}
-		n.learn(20 * time.Millisecond)
+		n.fetchLayout(20 * time.Millisecond)
 	})
 }
 
 // rebalance starts moving a random token range of a random group to a node that does not own
 // the range. If the range is already being copied, rebalance may cancel that transfer instead.
 func (c *cluster) rebalance() {
-	if c.Now < c.silent {
+	if c.Now < c.keepersDownUntil {
 		return
 	}
 	tokenRange, group := c.Rand.IntN(ranges), foci.Group(1+c.Rand.IntN(c.groups))
 	cancels, first := c.Chance(0.3), c.Rand.IntN(len(c.nodes))
-	c.begin(tokenRange, group, first, cancels)
+	c.beginMove(tokenRange, group, first, cancels)
 }
 
-// begin starts a transfer to the first eligible node at or after the given node index. If the range
+// beginMove starts a transfer to the first eligible node at or after the given node index. If the range
 // is already being copied, begin starts nothing, and cancels that transfer if the cancels argument
 // is true.
-func (c *cluster) begin(tokenRange int, group foci.Group, first int, cancels bool) {
+func (c *cluster) beginMove(tokenRange int, group foci.Group, first int, cancelIfCopying bool) {
 	c.apply(func(next *layout, e foci.Epoch) bool {
 		if m := next.copying(tokenRange, group); m != nil {
 			have := *m
-			if cancels {
+			if cancelIfCopying {
 				next.moves = slices.DeleteFunc(next.moves, func(m move) bool { return m == have })
 				c.Aborted++
 			}
-			return cancels
+			return cancelIfCopying
 		}
 		for i := range c.nodes {
 			to := engine.Endpoint((first + i) % len(c.nodes))

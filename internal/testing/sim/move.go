@@ -17,24 +17,24 @@ import (
 // or the node's process ends.
 type mover struct {
 	*node
-	move    move
-	life    int // incarnation of the node
-	machine *rangetransfer.Machine
-	had     map[foci.Version]int // by version: how many of the pulled sources hold the record
-	heir    promise.TransferTracker
-	below   foci.Version // newest watermark among the pulled sources
+	move             move
+	startIncarnation int // incarnation of the node
+	machine          *rangetransfer.Machine
+	holderCounts     map[foci.Version]int // by version: how many of the pulled sources hold the record
+	takeover         promise.TransferTracker
+	sourceWatermark  foci.Version // newest watermark among the pulled sources
 }
 
-// haste is the factor by which the transfer machine's clock runs faster than virtual time.
-const haste = 10
+// transferSpeedup is the factor by which the transfer machine's clock runs faster than virtual time.
+const transferSpeedup = 10
 
-// tend starts the transfers that the node's layout assigns to it. A node with a lost directory
+// startTransfers starts the transfers that the node's layout assigns to it. A node with a lost directory
 // claims its place in the layout first.
-func (n *node) tend() {
+func (n *node) startTransfers() {
 	switch {
 	case !n.up || n.epoch == 0:
 		return
-	case n.lost():
+	case n.directoryLost():
 		n.claim()
 		return
 	}
@@ -43,15 +43,15 @@ func (n *node) tend() {
 		if m == nil || n.movers[tokenRange] != nil && n.movers[tokenRange].current() {
 			continue
 		}
-		n.movers[tokenRange] = &mover{node: n, move: *m, life: n.born}
+		n.movers[tokenRange] = &mover{node: n, move: *m, startIncarnation: n.incarnation}
 		n.movers[tokenRange].begin()
 		n.movers[tokenRange].next()
 	}
 }
 
-// handover returns the rangetransfer configuration for a move.
-func (n *node) handover(m *move) rangetransfer.Config {
-	piece := ring.Fragment{TokenRanges: []ring.TokenRange{idsOf(m.tokenRange)}}
+// transferConfig returns the rangetransfer configuration for a move.
+func (n *node) transferConfig(m *move) rangetransfer.Config {
+	fragment := ring.Fragment{TokenRanges: []ring.TokenRange{boundsOf(m.tokenRange)}}
 	set := make([]foci.Group, n.groups)
 	for i := range set {
 		g := foci.Group(i + 1)
@@ -61,17 +61,17 @@ func (n *node) handover(m *move) rangetransfer.Config {
 			owner = m.from
 		}
 		if owner != m.to {
-			piece.Owners = append(piece.Owners, ring.Member{Group: g, Backend: foci.BackendID(idOf(owner))})
+			fragment.Owners = append(fragment.Owners, ring.Member{Group: g, Backend: foci.BackendID(idOf(owner))})
 		}
 	}
 	return rangetransfer.Config{
-		Group: m.group, Fragments: []ring.Fragment{piece}, Sets: [][]foci.Group{set}, Switched: m.switched != 0,
+		Group: m.group, Fragments: []ring.Fragment{fragment}, Sets: [][]foci.Group{set}, Switched: m.switched != 0,
 	}
 }
 
 // current reports whether the mover's transfer is still needed.
 func (m *mover) current() bool {
-	if !m.up || m.born != m.life {
+	if !m.up || m.incarnation != m.startIncarnation {
 		return false
 	}
 	have := m.layouts[m.epoch].moveTo(m.at, m.move.tokenRange)
@@ -83,10 +83,10 @@ func (m *mover) next() {
 	if !m.current() {
 		return
 	}
-	switch s := m.machine.Next(m.Now * haste); s.Do {
+	switch s := m.machine.Next(m.Now * transferSpeedup); s.Do {
 	case rangetransfer.Pull:
-		if len(m.heir.Promised) > 0 {
-			m.noteProgress(true)
+		if len(m.takeover.Promised) > 0 {
+			m.saveCheckpoint(true)
 		}
 		p := &pull{mover: m, from: s.From, keys: m.keysOf(m.move.tokenRange)}
 		p.begin()
@@ -95,15 +95,15 @@ func (m *mover) next() {
 		m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
 	case rangetransfer.Finish:
 		m.destroy()
-		doubts := m.disk.promises.TakeOver(&m.heir)
-		if m.mutant != ProgressAhead && doubts.IsZero() {
+		promiseNote := m.disk.promises.TakeOver(&m.takeover)
+		if m.mutant != ProgressAhead && promiseNote.IsZero() {
 			m.complete() // all pulled records are durable
 			return
 		}
-		m.note(doubts)
+		m.writePromiseNote(promiseNote)
 		m.disk.whenSynced(m.complete)
 	case rangetransfer.Wait:
-		m.After(s.After/haste+time.Millisecond, m.next)
+		m.After(s.After/transferSpeedup+time.Millisecond, m.next)
 	}
 }
 
@@ -112,7 +112,7 @@ func (m *mover) complete() {
 	if !m.current() {
 		return
 	}
-	m.whole[m.move.tokenRange] = true
+	m.inSync[m.move.tokenRange] = true
 	m.propose(m.finish)
 	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
 }
@@ -127,7 +127,9 @@ func (m *mover) destroy() {
 	for _, key := range m.keysOf(m.move.tokenRange) {
 		id := objectID(key)
 		if l := m.disk.objects[id]; l != nil {
-			m.disk.objects[id] = without(l, func(r *record.Record) bool { return m.had[r.Version] == 0 && !m.below.Less(r.Version) })
+			m.disk.objects[id] = without(l, func(r *record.Record) bool {
+				return m.holderCounts[r.Version] == 0 && !m.sourceWatermark.Less(r.Version)
+			})
 		}
 	}
 }
@@ -156,26 +158,26 @@ func (m *mover) finish(next *layout, _ foci.Epoch) bool {
 // pull copies all records of a token range from one old owner, a page at a time.
 type pull struct {
 	*mover
-	from     ring.Member
-	keys     []string // keys that remain to be copied
-	after    foci.Version
-	moved    int
-	had      []foci.Version
-	below    foci.Version // the source's watermark
-	promised wire.HandoffState
+	from            ring.Member
+	keys            []string // keys that remain to be copied
+	nextVersion     foci.Version
+	moved           int
+	versions        []foci.Version
+	sourceWatermark foci.Version // the source's watermark
+	promised        wire.HandoffState
 }
 
 // begin requests the source's watermark. A response also proves that the source is sealed,
 // which means that it has adopted the request's layout.
 func (p *pull) begin() {
 	id := objectID(p.keys[0])
-	p.ask(&wire.Query{Target: p.target(), ID: id}, func(a *quorum.Answer) {
+	p.request(&wire.Query{Target: p.target(), ID: id}, func(a *quorum.Answer) {
 		w := &p.disk.watermark[p.move.tokenRange]
 		have := a.Msg.(*wire.QueryReply).ReplicaState.Watermark
-		if p.below = have.Version; w.Version.Less(have.Version) && p.mutant != WatermarksLeft {
+		if p.sourceWatermark = have.Version; w.Version.Less(have.Version) && p.mutant != WatermarksLeft {
 			*w = w.Raise(have.Version)
 		}
-		p.askPromises()
+		p.fetchPromises()
 	})
 }
 
@@ -190,33 +192,33 @@ func (p *pull) page() {
 		return
 	}
 	id := objectID(p.keys[0])
-	p.ask(&wire.Fetch{Target: p.target(), ID: id, From: p.after, Limit: 16, MaxBytes: foci.MaxPayload}, func(a *quorum.Answer) {
+	p.request(&wire.Fetch{Target: p.target(), ID: id, From: p.nextVersion, Limit: 16, MaxBytes: foci.MaxPayload}, func(a *quorum.Answer) {
 		m, body := a.Msg.(*wire.FetchReply), a.Body
 		for i := range m.Entries {
 			e := &m.Entries[i]
 			rec := record.Record{Entry: e.Entry, ID: id, Name: m.Name, Meta: e.Meta, Payload: body[:e.Bytes:e.Bytes]}
 			body = body[e.Bytes:]
-			p.after = e.Version.Next()
-			p.had = append(p.had, e.Version)
+			p.nextVersion = e.Version.Next()
+			p.versions = append(p.versions, e.Version)
 			if p.mutant == MergeNewestOnly && e.Version.Less(p.disk.newest(id)) || p.mutant == TombstonesLeft && e.Op.IsTombstone() {
 				continue
 			}
 			if p.write(&pending{rec: rec}) {
-				p.heir.RecordArrived(id, &e.Entry)
+				p.takeover.RecordArrived(id, &e.Entry)
 				p.moved++
 				p.Pulled++
 			}
 		}
 		if !m.More {
-			p.keys, p.after = p.keys[1:], foci.Version{}
+			p.keys, p.nextVersion = p.keys[1:], foci.Version{}
 		}
 		p.page()
 	})
 }
 
-// ask sends a request to the old owner. On success it calls the function then. On error it ends the
+// request sends a request to the old owner. On success it calls the function then. On error it ends the
 // pull.
-func (p *pull) ask(m wire.Aimed, then func(*quorum.Answer)) {
+func (p *pull) request(m wire.Aimed, onSuccess func(*quorum.Answer)) {
 	q := quorum.NewSingle(p.from.Group, m)
 	p.hints.client.runAmong(q, p.Now+time.Second, nil, func() {
 		a := q.Result()
@@ -225,7 +227,7 @@ func (p *pull) ask(m wire.Aimed, then func(*quorum.Answer)) {
 		case a.Err != nil:
 			p.end(a.Err)
 		default:
-			then(&a)
+			onSuccess(&a)
 		}
 	})
 }
@@ -235,16 +237,16 @@ func (p *pull) end(err error) {
 		return
 	}
 	if err == nil {
-		for _, v := range p.had {
-			p.mover.had[v]++
+		for _, v := range p.versions {
+			p.mover.holderCounts[v]++
 		}
-		p.compared(p.keysOf(p.move.tokenRange))
-		if p.mover.below.Less(p.below) {
-			p.mover.below = p.below
+		p.reportMissing(p.keysOf(p.move.tokenRange))
+		if p.mover.sourceWatermark.Less(p.sourceWatermark) {
+			p.mover.sourceWatermark = p.sourceWatermark
 		}
 	}
-	if p.machine.Pulled(p.Now*haste, p.moved, err); err == nil {
-		p.noteProgress(false)
+	if p.machine.Pulled(p.Now*transferSpeedup, p.moved, err); err == nil {
+		p.saveCheckpoint(false)
 	}
 	p.next()
 }
@@ -256,14 +258,14 @@ func (n *node) refusesPull(t *wire.Target, tokenRange int) error {
 	l := n.layouts[n.epoch]
 	switch {
 	case t.Epoch > n.epoch:
-		return n.behind(t.Epoch)
-	case !l.gives(n.at, tokenRange):
+		return n.fetchNewerLayout(t.Epoch)
+	case !l.isSource(n.at, tokenRange):
 		return foci.Errorf(foci.NotReady, "not an old owner")
-	case n.lost() && n.mutant != AmnesicDonor:
+	case n.directoryLost() && n.mutant != AmnesicDonor:
 		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
-	case l.merges(n.at, tokenRange) && n.mutant != UnreadyDonor:
+	case l.isMerging(n.at, tokenRange) && n.mutant != UnreadyDonor:
 		return foci.Errorf(foci.NotReady, "being filled")
-	case n.Now < n.ready:
+	case n.Now < n.readyAt:
 		return foci.Errorf(foci.NotReady, "not compared yet")
 	}
 	return nil

@@ -16,7 +16,7 @@ func TestLeftoversOfALostOwner(t *testing.T) {
 		c.heal()
 		rec := record.Record{Entry: record.Entry{Op: record.OpPut, Version: foci.Version{Time: 1, Nonce: 1}}, ID: objectID(plain.keys[0]), Name: foci.Name{Bucket: bucket, Key: plain.keys[0]}}
 		rec.Seal()
-		tokenRange, to := arcOf(rec.ID), c.nodes[c.groups]
+		tokenRange, to := rangeOf(rec.ID), c.nodes[c.groups]
 		for _, n := range c.owners(tokenRange) {
 			n.disk.watermark[tokenRange] = n.disk.watermark[tokenRange].Raise(rec.Version.Next())
 		}

@@ -16,20 +16,20 @@ import (
 // node is one server process with one backend.
 type node struct {
 	*cluster
-	at     engine.Endpoint
-	proc   *simmesh.Process
-	up     bool // the node is serving
-	born   int  // incarnation; work from an earlier incarnation never finishes
-	disk   *store
-	copied *store        // an older copy of disk, or nil
-	epoch  foci.Epoch    // epoch of the layout in use, which is recorded in the log
-	birth  int           // disk generation
-	whole  [ranges]bool  // by token range: the directory holds everything that an owner must have
-	clock  time.Duration // offset of the node's clock
-	ahead  time.Duration // extra clock offset, until the clock is corrected
-	ready  time.Duration // the node is out of quorum until this time
-	hints  *keeper
-	held   []func() // queries that wait until the node destroys a tombstone
+	at          engine.Endpoint
+	proc        *simmesh.Process
+	up          bool // the node is serving
+	incarnation int  // incarnation; work from an earlier incarnation never finishes
+	disk        *store
+	backup      *store        // an older copy of disk, or nil
+	epoch       foci.Epoch    // epoch of the layout in use, which is recorded in the log
+	generation  int           // disk generation
+	inSync      [ranges]bool  // by token range: the directory holds everything that an owner must have
+	clock       time.Duration // offset of the node's clock
+	ahead       time.Duration // extra clock offset, until the clock is corrected
+	readyAt     time.Duration // the node is out of quorum until this time
+	hints       *hintService
+	held        []func() // queries that wait until the node destroys a tombstone
 
 	claiming bool           // the node has proposed registering its new directory
 	movers   [ranges]*mover // incoming transfers, by token range
@@ -55,13 +55,13 @@ func (n *node) crash(keep int) {
 		return
 	}
 	n.up = false
-	n.born++
-	n.inspectLog(n.disk.unsynced[:keep])
+	n.incarnation++
+	n.checkEpochOrder(n.disk.unsynced[:keep])
 	n.disk.crash(keep)
-	if n.copied == nil && n.Chance(0.2) {
-		n.copied = n.disk.clone()
+	if n.backup == nil && n.Chance(0.2) {
+		n.backup = n.disk.clone()
 	}
-	if n.settle(); n.mutant == SealForgotten {
+	if n.dropUnowned(); n.mutant == SealForgotten {
 		n.epoch, n.disk.epoch, n.disk.logged = 1, 1, 1
 	}
 	n.claiming = false
@@ -73,8 +73,8 @@ func (n *node) crash(keep int) {
 func (n *node) start() {
 	n.up = true
 	n.proc.Start()
-	n.learn(300 * time.Millisecond)
-	n.tend()
+	n.fetchLayout(300 * time.Millisecond)
+	n.startTransfers()
 }
 
 // drain shuts the process down gracefully.
@@ -83,9 +83,9 @@ func (n *node) drain() {
 		return
 	}
 	n.proc.Drain()
-	life := n.proc.Inc
+	startIncarnation := n.proc.Inc
 	n.After(n.UpTo(60*time.Millisecond), func() {
-		if n.up && n.proc.Inc == life {
+		if n.up && n.proc.Inc == startIncarnation {
 			n.crashFor(n, len(n.disk.unsynced), n.UpTo(100*time.Millisecond))
 		}
 	})
@@ -109,12 +109,12 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 		reply(quorum.Answer{Err: err})
 		return
 	}
-	if n.Chance(n.busy) {
+	if n.Chance(n.busyRate) {
 		reply(quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "queue full", RetryAfter: n.Between(0, 50*time.Millisecond)}})
 		return
 	}
 	if aimed.Aim().Backend.IsZero() {
-		n.inspectVote(arcOf(aimed.About()))
+		n.checkReadyToServe(rangeOf(aimed.About()))
 	}
 	switch m := m.(type) {
 	case *wire.Query:
@@ -125,26 +125,26 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 	case *wire.Have:
 		reply(quorum.Answer{Msg: &wire.HaveReply{Epoch: m.Epoch, State: n.disk.have(m)}})
 	case *wire.Hint:
-		n.hints.keep(m, reply)
+		n.hints.storeHint(m, reply)
 	case *wire.Store:
 		n.queue(m, reply)
 	case *wire.Prepare:
 		n.prepare(m, reply)
 	case *wire.Sums:
-		reply(n.bequeath(m))
+		reply(n.handoffState(m))
 	}
 }
 
 // queue stores a record. While the record's token range is moving, queue often delays the
 // write so that the layout can change in the meantime.
 func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
-	if !n.layouts[n.cluster.epoch].moving(arcOf(m.Record.ID)) || n.Chance(0.5) {
+	if !n.layouts[n.cluster.epoch].moving(rangeOf(m.Record.ID)) || n.Chance(0.5) {
 		n.put(m, version.Evidence{}, reply)
 		return
 	}
-	life := n.born
+	startIncarnation := n.incarnation
 	n.After(n.UpTo(200*time.Millisecond), func() {
-		if n.up && n.born == life {
+		if n.up && n.incarnation == startIncarnation {
 			n.put(m, version.Evidence{}, reply)
 		}
 	})
@@ -153,23 +153,23 @@ func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
 // refusal returns the reason why the node cannot serve a target, or nil. A request is stale
 // only if an owner of its token range has changed since the request's epoch.
 func (n *node) refusal(t *wire.Target, id foci.ID) error {
-	tokenRange := arcOf(id)
+	tokenRange := rangeOf(id)
 	if !t.Backend.IsZero() {
 		return n.refusesPull(t, tokenRange)
 	}
 	l := n.layouts[n.epoch]
 	switch {
 	case t.Epoch > n.epoch:
-		return n.behind(t.Epoch)
-	case n.lost():
+		return n.fetchNewerLayout(t.Epoch)
+	case n.directoryLost():
 		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
 	case t.Epoch < n.ownersSince(l, tokenRange, t.Group):
 		return n.stale(n.epoch)
 	case l.owners[tokenRange][t.Group] != n.at:
 		return foci.Errorf(foci.NotReady, "not of group %d", t.Group)
-	case l.merges(n.at, tokenRange) && n.mutant != VoteBeforeDone:
+	case l.isMerging(n.at, tokenRange) && n.mutant != VoteBeforeDone:
 		return &foci.Error{Kind: foci.Busy, Msg: "being filled", RetryAfter: n.UpTo(20 * time.Millisecond)}
-	case n.Now < n.ready:
+	case n.Now < n.readyAt:
 		return foci.Errorf(foci.NotReady, "not compared yet")
 	}
 	return nil
@@ -178,7 +178,7 @@ func (n *node) refusal(t *wire.Target, id foci.ID) error {
 // sealed returns an error if the log already holds an epoch record that changed the range's
 // owners after the sender's epoch.
 func (n *node) sealed(m *wire.Store) error {
-	if m.Epoch >= n.ownersSince(n.layouts[n.disk.logged], arcOf(m.Record.ID), m.Group) || n.mutant == SealAtDoor {
+	if m.Epoch >= n.ownersSince(n.layouts[n.disk.logged], rangeOf(m.Record.ID), m.Group) || n.mutant == SealAtDoor {
 		return nil
 	}
 	n.Sealed++
@@ -189,9 +189,9 @@ func (n *node) sealed(m *wire.Store) error {
 // from earlier epochs are stale.
 func (n *node) ownersSince(l *layout, tokenRange int, own foci.Group) foci.Epoch {
 	if n.mutant == OwnGroupOnly {
-		return l.since[tokenRange][own]
+		return l.changedAt[tokenRange][own]
 	}
-	return l.since[tokenRange][0]
+	return l.changedAt[tokenRange][0]
 }
 
 func (n *node) stale(e foci.Epoch) error {
@@ -216,8 +216,8 @@ func (n *node) query(q *wire.Query) (*wire.QueryReply, []byte) {
 func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 	rep := &wire.FetchReply{Epoch: f.Epoch}
 	var body []byte
-	limit := min(int(f.Limit), n.page)
-	offset, room := f.Offset, f.MaxBytes
+	limit := min(int(f.Limit), n.pageSize)
+	offset, bytesLeft := f.Offset, f.MaxBytes
 	for _, r := range n.disk.from(f.ID, f.From) {
 		if !f.To.IsZero() && f.To.Less(r.Version) {
 			break
@@ -227,7 +227,7 @@ func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 			break
 		}
 		if !f.Backend.IsZero() && n.Chance(0.01) {
-			n.Rotten++
+			n.Unreadable++
 			if n.mutant != CorruptDonor {
 				return quorum.Answer{Err: foci.Errorf(foci.Corrupt, "a rotten record")}
 			}
@@ -237,13 +237,13 @@ func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 		// As in a real store, only the first payload may be truncated, and then no other follows
 		// it.
 		rest := r.Payload[min(offset, r.Length):]
-		first, fits := len(rep.Entries) == 0, room > 0 && len(rest) <= int(room)
+		first, fits := len(rep.Entries) == 0, bytesLeft > 0 && len(rest) <= int(bytesLeft)
 		if first || fits {
-			e.Bytes, e.Meta = min(uint32(len(rest)), room), r.Meta
+			e.Bytes, e.Meta = min(uint32(len(rest)), bytesLeft), r.Meta
 			body = append(body, rest[:e.Bytes]...)
 		}
-		if offset, room = 0, room-e.Bytes; !fits {
-			room = 0
+		if offset, bytesLeft = 0, bytesLeft-e.Bytes; !fits {
+			bytesLeft = 0
 		}
 		rep.Name = r.Name
 		rep.Entries = append(rep.Entries, e)
@@ -257,9 +257,9 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 		reply(quorum.Answer{Err: err})
 		return
 	}
-	born, acked := n.born, false
+	incarnation, acked := n.incarnation, false
 	ack := func(dup bool, err error) {
-		if !n.up || n.born != born || acked {
+		if !n.up || n.incarnation != incarnation || acked {
 			return
 		}
 		acked = true
@@ -276,7 +276,7 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 	before := len(n.disk.unsynced)
 	n.disk.put(m, evidence, n.wall(), ack)
 	if len(n.disk.unsynced) > before {
-		n.kept[m] = true
+		n.appliedStores[m] = true
 	}
 	if (n.mutant == AckBeforeSync || n.mutant == SwapBeforeSync) && n.at == 0 && !acked {
 		ack(false, nil)
@@ -302,19 +302,19 @@ func (n *node) write(p *pending) bool {
 // scheduleSync schedules an fsync, which makes a random prefix of the unsynced records
 // durable.
 func (n *node) scheduleSync() {
-	born := n.born
+	incarnation := n.incarnation
 	d := n.Between(100*time.Microsecond, 4*time.Millisecond)
-	if n.Chance(n.stuck) {
+	if n.Chance(n.slowSyncRate) {
 		d = n.Between(0, 500*time.Millisecond)
 	}
 	n.After(d, func() {
-		if !n.up || n.born != born || len(n.disk.unsynced) == 0 {
+		if !n.up || n.incarnation != incarnation || len(n.disk.unsynced) == 0 {
 			return
 		}
 		batch := n.disk.unsynced[:1+n.Rand.IntN(len(n.disk.unsynced))]
-		n.inspectLog(batch)
+		n.checkEpochOrder(batch)
 		n.disk.sync(len(batch))
-		n.inspectContent(batch)
+		n.checkNoResurrection(batch)
 		if len(n.disk.unsynced) > 0 {
 			n.scheduleSync()
 		}

@@ -12,29 +12,29 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
 
-// authoredError is an error response together with the node that produced it. The origin is needed
+// originError is an error response together with the node that produced it. The origin is needed
 // because a relay forwards an owner's errors unchanged.
-type authoredError struct {
+type originError struct {
 	at  engine.Endpoint
 	err error
 }
 
-func (s *authoredError) Error() string { return s.err.Error() }
-func (s *authoredError) Unwrap() error { return s.err }
+func (s *originError) Error() string { return s.err.Error() }
+func (s *originError) Unwrap() error { return s.err }
 
 // receive handles a request that is addressed to this node or is to be relayed through it.
-func (n *node) receive(p *parcel, reply func(quorum.Answer)) {
+func (n *node) receive(p *envelope, reply func(quorum.Answer)) {
 	if p.to != n {
 		n.forward(p, reply)
 		return
 	}
-	n.handle(p.msg, func(a quorum.Answer) { reply(n.signed(a)) })
+	n.handle(p.msg, func(a quorum.Answer) { reply(n.withOrigin(a)) })
 }
 
-// signed marks the node as the origin of the response's error.
-func (n *node) signed(a quorum.Answer) quorum.Answer {
+// withOrigin marks the node as the origin of the response's error.
+func (n *node) withOrigin(a quorum.Answer) quorum.Answer {
 	if a.Err != nil {
-		a.Err = &authoredError{n.at, a.Err}
+		a.Err = &originError{n.at, a.Err}
 	}
 	return a
 }
@@ -42,7 +42,7 @@ func (n *node) signed(a quorum.Answer) quorum.Answer {
 // forward relays a request over the node's own channel and relays the response back. Like the
 // production relay, it returns NoRoute or Busy if nothing was sent, and Unreachable if the owner or
 // its response was lost.
-func (n *node) forward(p *parcel, reply func(quorum.Answer)) {
+func (n *node) forward(p *envelope, reply func(quorum.Answer)) {
 	if !n.up {
 		return
 	}
@@ -50,7 +50,7 @@ func (n *node) forward(p *parcel, reply func(quorum.Answer)) {
 	case !n.proc.Link(p.to.at).IsUp():
 		n.decline(reply, foci.NoRoute, 0)
 		return
-	case n.Chance(n.busy):
+	case n.Chance(n.busyRate):
 		n.decline(reply, foci.Busy, n.Between(0, 50*time.Millisecond))
 		return
 	}
@@ -58,27 +58,27 @@ func (n *node) forward(p *parcel, reply func(quorum.Answer)) {
 	r := &relay{node: n, reply: reply}
 	r.onward = simmesh.Request{Class: foci.Reg, Payload: p, Done: r.finish}
 	n.proc.Send(p.to.at, &r.onward)
-	n.After(relayPatience, r.onward.Cancel)
+	n.After(relayTimeout, r.onward.Cancel)
 	if s, ok := p.msg.(*wire.Store); ok && n.mutant == RelayAcks {
 		reply(quorum.Answer{Msg: &wire.StoreReply{Epoch: s.Epoch, Clock: n.wall()}})
 	}
-	if n.Chance(n.treason) && !n.cluster.over {
-		n.After(n.Between(0, 5*time.Millisecond), func() { n.betray(p.from) })
+	if n.Chance(n.relayFailureRate) && !n.cluster.faultsEnded {
+		n.After(n.Between(0, 5*time.Millisecond), func() { n.failRelay(p.from) })
 	}
 }
 
-// relayPatience is how long a relay waits for a response.
-const relayPatience = time.Second
+// relayTimeout is how long a relay waits for a response.
+const relayTimeout = time.Second
 
 // decline responds that a request was not relayed.
 func (n *node) decline(reply func(quorum.Answer), k foci.Kind, retry time.Duration) {
 	n.Declined++
-	reply(n.signed(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "not passed on", RetryAfter: retry}}))
+	reply(n.withOrigin(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "not passed on", RetryAfter: retry}}))
 }
 
-// betray breaks a relay in the middle of a request. The relay either crashes or is cut off
+// failRelay breaks a relay in the middle of a request. The relay either crashes or is cut off
 // from the client.
-func (n *node) betray(from *client) {
+func (n *node) failRelay(from *client) {
 	if n.Chance(0.5) {
 		n.crashFor(n, n.unsyncedKept(), n.Between(10*time.Millisecond, time.Second))
 		return
@@ -109,7 +109,7 @@ func (r *relay) finish(answer any, err error) {
 		if r.mutant == LossIsRefusal {
 			k = foci.NoRoute
 		}
-		r.reply(r.signed(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "lost while it was passed on"}}))
+		r.reply(r.withOrigin(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "lost while it was passed on"}}))
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *shell) peerUp(n *node) {
 	// Replica requests that wait for other nodes may use this node as a relay.
 	s.do(s.machine.RouteChanged(s.machine.PeerUp(nil, s.Now, n.id()), s.Now))
 	if s.host != nil {
-		s.host.tell(n)
+		s.host.announcePeer(n)
 	}
 }
 
@@ -151,15 +151,15 @@ func (s *shell) rerouted() {
 	s.do(s.machine.RouteChanged(nil, s.Now))
 }
 
-// tell notifies most of the clients connected to n that the node in the argument is reachable.
-func (n *node) tell(up *node) {
+// announcePeer notifies most of the clients connected to n that the node in the argument is reachable.
+func (n *node) announcePeer(peer *node) {
 	for _, cl := range n.clients {
 		s := cl.shell
 		if !s.proc.Link(n.at).IsUp() || n.Chance(0.3) {
 			continue
 		}
 		n.After(n.Between(time.Millisecond, 50*time.Millisecond), func() {
-			if !s.closed && s.paths.Reachable(up.id()) {
+			if !s.closed && s.paths.Reachable(peer.id()) {
 				s.rerouted()
 			}
 		})
@@ -169,12 +169,12 @@ func (n *node) tell(up *node) {
 // applyRelay records the result of a request sent through a relay, and translates the
 // relay's own errors into the outcome of the request.
 func (s *shell) applyRelay(via, to foci.NodeID, d *txn.Delivery) {
-	var author foci.NodeID
-	var reply *authoredError
+	var origin foci.NodeID
+	var reply *originError
 	if errors.As(d.Err, &reply) {
-		author = idOf(reply.at)
+		origin = idOf(reply.at)
 	}
-	v := s.paths.Relayed(via, to, author, d.Err, s.Now)
+	v := s.paths.Relayed(via, to, origin, d.Err, s.Now)
 	if v.ByRelay {
 		d.Relayed = true
 		switch {

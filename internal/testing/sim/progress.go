@@ -10,48 +10,48 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// progress is the checkpoint of a range transfer. After a crash, the node resumes from it.
-type progress struct {
-	move     move
-	cfg      rangetransfer.Config
-	done     rangetransfer.Checkpoint
-	promised []wire.UnconfirmedRange
-	had      map[foci.Version]int
-	below    foci.Version
+// checkpoint is the checkpoint of a range transfer. After a crash, the node resumes from it.
+type checkpoint struct {
+	move            move
+	cfg             rangetransfer.Config
+	done            rangetransfer.Checkpoint
+	promised        []wire.UnconfirmedRange
+	holderCounts    map[foci.Version]int
+	sourceWatermark foci.Version
 }
 
 // begin creates the transfer's state machine and resumes from a matching checkpoint, if any.
 func (m *mover) begin() {
-	cfg := m.handover(&m.move)
-	m.machine, m.had = rangetransfer.New(cfg), map[foci.Version]int{}
-	p := m.disk.noted[m.move.tokenRange]
-	if lost := m.born%4 == 3; p == nil || lost || p.move != m.move || !reflect.DeepEqual(p.cfg, cfg) {
+	cfg := m.transferConfig(&m.move)
+	m.machine, m.holderCounts = rangetransfer.New(cfg), map[foci.Version]int{}
+	p := m.disk.checkpoints[m.move.tokenRange]
+	if lost := m.incarnation%4 == 3; p == nil || lost || p.move != m.move || !reflect.DeepEqual(p.cfg, cfg) {
 		return
 	}
 	m.machine.Resume(&p.done, 0)
-	m.heir.Promised, m.had, m.below = slices.Clone(p.promised), maps.Clone(p.had), p.below
+	m.takeover.Promised, m.holderCounts, m.sourceWatermark = slices.Clone(p.promised), maps.Clone(p.holderCounts), p.sourceWatermark
 	m.Resumed++
 }
 
-// noteProgress writes a checkpoint. The pulled records must already be durable. If the cautious
+// saveCheckpoint writes a checkpoint. The pulled records must already be durable. If the cautious
 // argument is true, a transfer that resumes from the checkpoint pulls from all owners again,
 // because the simulator transfers a token range as a single fragment.
-func (m *mover) noteProgress(cautious bool) {
-	p := &progress{
-		move: m.move, cfg: m.handover(&m.move), done: m.machine.Checkpoint(cautious), promised: slices.Clone(m.heir.Promised),
-		had: map[foci.Version]int{},
+func (m *mover) saveCheckpoint(pullAgain bool) {
+	p := &checkpoint{
+		move: m.move, cfg: m.transferConfig(&m.move), done: m.machine.Checkpoint(pullAgain), promised: slices.Clone(m.takeover.Promised),
+		holderCounts: map[foci.Version]int{},
 	}
-	if !cautious {
-		p.had, p.below = maps.Clone(m.had), m.below
+	if !pullAgain {
+		p.holderCounts, p.sourceWatermark = maps.Clone(m.holderCounts), m.sourceWatermark
 	}
 	if len(p.promised) == 0 {
-		m.disk.noted[m.move.tokenRange] = p
+		m.disk.checkpoints[m.move.tokenRange] = p
 		return
 	}
-	m.note(m.disk.promises.TakeOver(&m.heir))
+	m.writePromiseNote(m.disk.promises.TakeOver(&m.takeover))
 	m.disk.whenSynced(func() {
 		if m.current() {
-			m.disk.noted[m.move.tokenRange] = p
+			m.disk.checkpoints[m.move.tokenRange] = p
 		}
 	})
 }

@@ -54,52 +54,52 @@ func (s *store) disowns(id foci.ID, op record.Op, v foci.Version) bool {
 	return s.mutant != InheritedAcked && s.promises.MustNotAcknowledge(id, op, v)
 }
 
-// askPromises fetches an old owner's Paxos promises and then continues with its records.
-func (p *pull) askPromises() {
+// fetchPromises fetches an old owner's Paxos promises and then continues with its records.
+func (p *pull) fetchPromises() {
 	if !p.swaps || p.mutant == PromisesLeft {
 		p.page()
 		return
 	}
-	p.ask(&wire.Sums{Target: p.target(), Compared: wire.Compared{TokenRanges: []wire.TokenRange{idsOf(p.move.tokenRange)}, Removed: true}}, func(a *quorum.Answer) {
+	p.request(&wire.Sums{Target: p.target(), Compared: wire.Compared{TokenRanges: []wire.TokenRange{boundsOf(p.move.tokenRange)}, Removed: true}}, func(a *quorum.Answer) {
 		p.promised = a.Msg.(*wire.SumsReply).HandoffState
 		note, err := p.disk.promises.Inherit(&p.promised, p.wall())
 		if err != nil {
 			p.end(err)
 			return
 		}
-		p.note(note)
+		p.writePromiseNote(note)
 		p.page()
 	})
 }
 
-// note persists a promise note.
-func (n *node) note(note promise.Update) {
-	if !note.IsZero() {
-		n.write(&pending{note: note})
+// writePromiseNote persists a promise note.
+func (n *node) writePromiseNote(writePromiseNote promise.Update) {
+	if !writePromiseNote.IsZero() {
+		n.write(&pending{note: writePromiseNote})
 	}
 }
 
-// bequeath returns the handoff state to a backend that takes over a range from this node.
-func (n *node) bequeath(m *wire.Sums) quorum.Answer {
+// handoffState returns the handoff state to a backend that takes over a range from this node.
+func (n *node) handoffState(m *wire.Sums) quorum.Answer {
 	return quorum.Answer{Msg: &wire.SumsReply{Epoch: m.Epoch, HandoffState: n.disk.promises.HandoffState(m.TokenRanges, true)}}
 }
 
-// compared reports to p.heir the objects for which the old owner lacks records that this node
+// reportMissing reports to p.heir the objects for which the old owner lacks records that this node
 // holds. Production finds these objects by comparing digests.
-func (p *pull) compared(keys []string) {
+func (p *pull) reportMissing(keys []string) {
 	for _, key := range keys {
 		id := objectID(key)
 		v := p.disk.replicaState(id)
-		if slices.ContainsFunc(p.disk.from(id, v.Base), func(r record.Record) bool { return !slices.Contains(p.had, r.Version) }) {
-			p.heir.SourceLacks(id, &v, p.promised.Promised)
+		if slices.ContainsFunc(p.disk.from(id, v.Base), func(r record.Record) bool { return !slices.Contains(p.versions, r.Version) }) {
+			p.takeover.SourceLacks(id, &v, p.promised.Promised)
 		}
 	}
-	p.heir.SourceFinished([]wire.TokenRange{idsOf(p.move.tokenRange)}, p.promised.Promised)
+	p.takeover.SourceFinished([]wire.TokenRange{boundsOf(p.move.tokenRange)}, p.promised.Promised)
 }
 
-// stands reports whether a newer base has superseded an acknowledged change. The change's own
+// superseded reports whether a newer base has superseded an acknowledged change. The change's own
 // record may then be missing: a change that was blocked by a Paxos promise can be overwritten
 // before any replica stores it, and confirmed content is stored in a different record.
-func (n *node) stands(id foci.ID, v foci.Version) bool {
+func (n *node) superseded(id foci.ID, v foci.Version) bool {
 	return n.swaps && v.Less(n.disk.log(id).ReplicaState().Base)
 }

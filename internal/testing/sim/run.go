@@ -29,7 +29,7 @@ type Counts struct {
 	Aborted, Resumed     int // transfers canceled; transfers resumed from a checkpoint after a crash
 	Emptied, PutBack     int // directories wiped; directories replaced by an older copy
 	Claims               int // layout changes that register such a directory
-	Rotten               int // records that an old owner could not read
+	Unreadable           int // records that an old owner could not read
 	Pulled, Sealed       int // records copied by transfers; records refused because owners had changed
 	Drops                int // tombstones destroyed, counted once per replica
 	Lost                 int // messages dropped by the network
@@ -47,7 +47,7 @@ type Counts struct {
 	Followed, Reserved   int // conditional changes that skipped the prepare phase; changes that reused a refused change's ballot
 	Outbid, Confirmed    int // plain changes blocked by a Paxos promise; reads blocked by one
 	Paged, Reread        int // Paged counts page requests after the listing. Reread counts downloads whose records changed.
-	Astray               int // requests refused by clock-skewed nodes
+	ClockSkewed          int // requests refused by clock-skewed nodes
 	Steps                int
 	Links                simmesh.Counts
 }
@@ -87,16 +87,16 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 		c.After(c.Between(0, 5*time.Millisecond), cl.proc.During(cl.next))
 	}
 	if c.ambush == nil {
-		c.After(c.Between(0, 300*time.Millisecond), c.disturb)
+		c.After(c.Between(0, 300*time.Millisecond), c.injectFaults)
 	} else {
-		c.After(0, c.lieInWait)
+		c.After(0, c.scheduleAmbushes)
 	}
-	c.After(c.Between(0, 300*time.Millisecond), c.collect)
+	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
 	c.beginAhead()
-	c.beginLies()
+	c.beginTimestampFaults()
 	c.mesh.Plan(runTime)
 	c.Run(func() bool {
-		short := c.Now < runTime || (len(c.history) < leastOps || c.Acked < leastAcked) && c.Now < maxRunTime
+		short := c.Now < runTime || (len(c.history) < minOps || c.Acked < minAcked) && c.Now < maxRunTime
 		return short && c.Ran < maxSteps
 	})
 	c.heal()
@@ -135,28 +135,28 @@ func violated(err *error) {
 const (
 	runTime    = 4 * time.Second
 	maxRunTime = 20 * time.Second // limit for runs that are extended because few operations succeeded
-	leastOps   = 60
-	leastAcked = 20
+	minOps     = 60
+	minAcked   = 20
 	maxSteps   = 200_000 // ten times a normal run; more means that a state machine loops
 	maxDrain   = time.Minute
 )
 
 // heal ends all faults permanently.
 func (c *cluster) heal() {
-	c.over = true
+	c.faultsEnded = true
 	c.Network.Heal()
 	c.mesh.Heal()
 	for _, n := range c.nodes {
-		n.clock, n.ahead, n.ready = 0, 0, 0
+		n.clock, n.ahead, n.readyAt = 0, 0, 0
 		if c.fenced || c.strict { // plain puts need Paxos promises here, which time out sooner than writes
-			n.stuck = 0
+			n.slowSyncRate = 0
 		}
 		if !n.up {
 			n.start()
 		}
-		n.learn(100 * time.Millisecond)
+		n.fetchLayout(100 * time.Millisecond)
 	}
-	for _, cl := range c.everybody() {
+	for _, cl := range c.allClients() {
 		cl.ahead = 0
 	}
 }
@@ -166,31 +166,31 @@ func (c *cluster) drain() error {
 	limit, until := c.Ran+maxSteps, c.Now+maxDrain
 	c.Run(func() bool { return !c.Settled() && c.Ran < limit && c.Now < until })
 	if !c.Settled() {
-		return endless("still busy at %v, after %d steps", c.Now, c.Ran)
+		return livenessError("still busy at %v, after %d steps", c.Now, c.Ran)
 	}
 	for _, n := range c.nodes {
-		if len(n.hints.kept) > 0 {
-			return endless("node %d still keeps %d hints", n.at, len(n.hints.kept))
+		if len(n.hints.stored) > 0 {
+			return livenessError("node %d still keeps %d hints", n.at, len(n.hints.stored))
 		}
 	}
 	if m := c.layouts[c.epoch].moves; len(m) > 0 {
-		return endless("moves %+v are not done", m)
+		return livenessError("moves %+v are not done", m)
 	}
 	for _, cl := range c.clients {
 		if cl.running != 0 {
-			return endless("%d operations of client %d have not ended", cl.running, cl.number)
+			return livenessError("%d operations of client %d have not ended", cl.running, cl.number)
 		}
 	}
-	for _, cl := range c.everybody() {
+	for _, cl := range c.allClients() {
 		if due, busy := cl.shell.machine.NextWake(); busy || cl.shell.machine.Lingering() > 0 {
-			return endless("client %d has %d operations that are not idle, and waits until %v", cl.number, cl.shell.machine.Lingering(), due)
+			return livenessError("client %d has %d operations that are not idle, and waits until %v", cl.number, cl.shell.machine.Lingering(), due)
 		}
 	}
 	return nil
 }
 
-// endless returns the error for work that never finishes.
-func endless(format string, args ...any) error {
+// livenessError returns the error for work that never finishes.
+func livenessError(format string, args ...any) error {
 	return &check.Broken{Promise: "E", What: fmt.Sprintf(format, args...)}
 }
 
@@ -228,23 +228,23 @@ func (c *cluster) must(actions ...check.Action) error {
 }
 
 func (c *cluster) verify() error {
-	c.tellVoids()
+	c.recordVoids()
 	r := c.report()
-	if c.misended != nil {
-		return c.misended
+	if c.completionErr != nil {
+		return c.completionErr
 	}
-	if c.unseen != nil {
-		return c.unseen
+	if c.quorumErr != nil {
+		return c.quorumErr
 	}
 	if err := c.mesh.Err; err != nil {
 		return err
 	}
-	for _, s := range c.denied {
-		if c.kept[s] {
+	for _, s := range c.rejectedStores {
+		if c.appliedStores[s] {
 			return &check.Broken{Promise: "E", Key: s.Record.Name.Key, What: fmt.Sprintf("nothing was done, it was said, and group %d stored %s", s.Group, s.Record.Payload)}
 		}
 	}
-	least := leastAcked
+	least := minAcked
 	if c.fenced { // fenced changes take more round trips
 		least /= 2
 	}
@@ -273,11 +273,11 @@ func (c *cluster) verify() error {
 // have been destroyed because all replicas had a newer tombstone.
 func (c *cluster) logged(key string, o *check.Op) bool {
 	id := objectID(key)
-	if !c.dropped[id].Less(o.Version) {
+	if !c.destroyedUpTo[id].Less(o.Version) {
 		return true
 	}
-	for _, n := range c.owners(arcOf(id)) {
-		if n.stands(id, o.Version) {
+	for _, n := range c.owners(rangeOf(id)) {
+		if n.superseded(id, o.Version) {
 			return true
 		}
 		if r, ok := n.disk.log(id).Get(o.Version); ok && (r.Op.Voids() || r.Op.IsBallot() || string(r.Payload) == o.Value) {
@@ -291,7 +291,7 @@ func (c *cluster) logged(key string, o *check.Op) bool {
 func (c *cluster) contents() map[string][][]string {
 	m := map[string][][]string{}
 	for _, key := range c.keys {
-		for _, n := range c.owners(arcOf(objectID(key))) {
+		for _, n := range c.owners(rangeOf(objectID(key))) {
 			l := n.disk.log(objectID(key))
 			var content []string
 			for _, r := range l.From(l.ReplicaState().Base) {

@@ -26,12 +26,12 @@ type shell struct {
 
 // call is an operation, as its caller sees it.
 type call struct {
-	limit  time.Duration // deadline
-	among  []foci.Group  // groups to ask; nil means all groups in the layout
-	prompt foci.Group    // if not 0, the only group whose responses are not delayed
-	done   func()
-	ends   int
-	idle   bool
+	deadline   time.Duration // deadline
+	onlyGroups []foci.Group  // groups to ask; nil means all groups in the layout
+	fastGroup  foci.Group    // if not 0, the only group whose responses are not delayed
+	done       func()
+	ends       int
+	idle       bool
 }
 
 const (
@@ -49,7 +49,7 @@ func newShell(c *client) *shell {
 	}
 	s.machine = operation.New(operation.Config{
 		// Use Have requests even though simulated payloads are small.
-		Txn:    txn.Config{Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.growth, Resends: 5, AskAbove: 1},
+		Txn:    txn.Config{Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.stallDoublings, Resends: 5, AskAbove: 1},
 		Linger: c.Between(stall, time.Second), Ended: s.ended,
 	})
 	c.proc.Changed = func(to engine.Endpoint, up bool) {
@@ -68,20 +68,20 @@ func newShell(c *client) *shell {
 // run runs an operation and calls the done callback once, unless the client's process is killed first.
 func (c *client) run(m quorum.Machine, deadline time.Duration, done func()) {
 	r := &call{done: done}
-	if c.Chance(0.1) && !c.over {
-		r.prompt = foci.Group(1 + c.Rand.IntN(c.groups))
+	if c.Chance(0.1) && !c.faultsEnded {
+		r.fastGroup = foci.Group(1 + c.Rand.IntN(c.groups))
 	}
 	c.shell.start(m, deadline, r)
 }
 
 // runAmong is like run, but sends requests only to the given groups.
 func (c *client) runAmong(m quorum.Machine, deadline time.Duration, among []foci.Group, done func()) {
-	c.shell.start(m, deadline, &call{among: among, done: done})
+	c.shell.start(m, deadline, &call{onlyGroups: among, done: done})
 }
 
 func (s *shell) start(m quorum.Machine, deadline time.Duration, r *call) {
 	op := operation.Op{Quorum: m, Class: foci.Reg, Deadline: deadline, Ref: r}
-	if r.limit = deadline; r.prompt != 0 || s.ambush != nil {
+	if r.deadline = deadline; r.fastGroup != 0 || s.ambush != nil {
 		op.Stall = lateStall
 	}
 	out, _ := s.machine.Start(nil, s.Now, op)
@@ -90,7 +90,7 @@ func (s *shell) start(m quorum.Machine, deadline time.Duration, r *call) {
 
 // route finds the owner of a group in the layout that the client knows now.
 func (s *shell) route(t txn.Target, class foci.Class) (txn.Path, error) {
-	to := s.layouts[s.epoch].owners[arcOf(t.ID)][t.Group]
+	to := s.layouts[s.epoch].owners[rangeOf(t.ID)][t.Group]
 	if !t.Backend.IsZero() {
 		to = nodeOf(foci.NodeID(t.Backend))
 	}
@@ -134,8 +134,8 @@ func (s *shell) schedule() {
 // answer runs the caller's callback, unless the caller's process has ended.
 func (s *shell) answer(o *operation.Operation) {
 	r := o.Ref.(*call)
-	if r.ends++; r.ends > 1 || s.Now > r.limit || r.idle {
-		s.misend("%T of client %d ended %d times, at %v, its deadline was %v", o.Quorum, s.number, r.ends, s.Now, r.limit)
+	if r.ends++; r.ends > 1 || s.Now > r.deadline || r.idle {
+		s.failCompletion("%T of client %d ended %d times, at %v, its deadline was %v", o.Quorum, s.number, r.ends, s.Now, r.deadline)
 		return
 	}
 	if !s.closed {
@@ -147,7 +147,7 @@ func (s *shell) answer(o *operation.Operation) {
 func (s *shell) idle(o *operation.Operation) {
 	r := o.Ref.(*call)
 	if r.ends != 1 || r.idle {
-		s.misend("%T of client %d was idle after %d ends, before: %t", o.Quorum, s.number, r.ends, r.idle)
+		s.failCompletion("%T of client %d was idle after %d ends, before: %t", o.Quorum, s.number, r.ends, r.idle)
 	}
 	r.idle = true
 }
@@ -157,10 +157,10 @@ func (s *shell) replan(o *operation.Operation) {
 	if s.closed {
 		return
 	}
-	s.learn()
+	s.adoptNewest()
 	p := s.plan()
-	if r := o.Ref.(*call); r.among != nil {
-		p.Groups = r.among
+	if r := o.Ref.(*call); r.onlyGroups != nil {
+		p.Groups = r.onlyGroups
 	}
 	s.do(s.machine.Replan(nil, s.Now, o, p))
 }
@@ -168,12 +168,12 @@ func (s *shell) replan(o *operation.Operation) {
 // ended records a write whose replica request was reported to have had no effect.
 func (s *shell) ended(asked codec.Message, o txn.Outcome) {
 	if m, ok := asked.(*wire.Store); ok && o.Err != nil && !o.MayApply {
-		s.denied = append(s.denied, m)
+		s.rejectedStores = append(s.rejectedStores, m)
 	}
 }
 
-// leave ends the process, so nothing is resent. Messages in flight may still arrive.
-func (s *shell) leave() {
+// kill ends the process, so nothing is resent. Messages in flight may still arrive.
+func (s *shell) kill() {
 	s.proc.Crash()
 	s.closed = true
 	s.do(s.machine.Close(nil, s.Now))

@@ -100,11 +100,11 @@ func TestTooLittleTraffic(t *testing.T) {
 func TestEndsOnceInTime(t *testing.T) {
 	for name, times := range map[string][]time.Duration{"late": {3}, "twice": {1, 2}} {
 		c := newCluster(1, Correct)
-		o := &operation.Operation{Op: operation.Op{Ref: &call{limit: 2, done: func() {}}}}
+		o := &operation.Operation{Op: operation.Op{Ref: &call{deadline: 2, done: func() {}}}}
 		for _, c.Now = range times {
 			c.clients[0].shell.answer(o)
 		}
-		if err := c.verify(); err == nil || err != c.misended {
+		if err := c.verify(); err == nil || err != c.completionErr {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -15,23 +15,23 @@ import (
 // and certain to survive a crash.
 type store struct {
 	promises
-	mutant    Mutant
-	objects   map[foci.ID]*object.Log
-	watermark [ranges]record.Watermark
-	told      [ranges]record.Watermark // watermark last reported to a client
-	unsynced  []*pending               // in log order
-	epoch     foci.Epoch               // newest durable epoch record
-	logged    foci.Epoch               // newest epoch record, synced or not
-	noted     [ranges]*progress        // checkpoints of incoming transfers; each is immutable
+	mutant      Mutant
+	objects     map[foci.ID]*object.Log
+	watermark   [ranges]record.Watermark
+	reported    [ranges]record.Watermark // watermark last reported to a client
+	unsynced    []*pending               // in log order
+	epoch       foci.Epoch               // newest durable epoch record
+	logged      foci.Epoch               // newest epoch record, synced or not
+	checkpoints [ranges]*checkpoint      // checkpoints of incoming transfers; each is immutable
 }
 
 // pending is a record that was written and not yet fsynced.
 type pending struct {
-	rec    record.Record
-	epoch  foci.Epoch     // set only for an epoch record
-	note   promise.Update // set only for a Paxos promise
-	asked  foci.Epoch     // epoch of the client's request; 0 if there was no request
-	synced []func(dup bool, err error)
+	rec          record.Record
+	epoch        foci.Epoch     // set only for an epoch record
+	note         promise.Update // set only for a Paxos promise
+	requestEpoch foci.Epoch     // epoch of the client's request; 0 if there was no request
+	synced       []func(dup bool, err error)
 }
 
 func newStore(v Mutant) *store {
@@ -48,13 +48,13 @@ func (s *store) log(id foci.ID) *object.Log {
 	return &object.Log{}
 }
 
-// replicaState returns the replica's state for an object.
+// query returns the replica's state for an object.
 func (s *store) replicaState(id foci.ID) record.ReplicaState {
 	if s.mutant == ReadBeforeSync {
 		return s.withUnsynced(id)
 	}
 	v := s.log(id).ReplicaState()
-	v.Watermark = s.watermark[arcOf(id)]
+	v.Watermark = s.watermark[rangeOf(id)]
 	return v
 }
 
@@ -79,14 +79,14 @@ func (s *store) withUnsynced(id foci.ID) record.ReplicaState {
 		_, _ = l.Add(r)
 	}
 	v := l.ReplicaState()
-	v.Watermark = s.watermark[arcOf(id)]
+	v.Watermark = s.watermark[rangeOf(id)]
 	return v
 }
 
 // put writes a record. It calls the done callback once the record is durable, or immediately on
 // error. The evidence argument is used to validate the record's timestamp.
 func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done func(dup bool, err error)) {
-	admit, watermark := *m, s.watermark[arcOf(m.Record.ID)]
+	admit, watermark := *m, s.watermark[rangeOf(m.Record.ID)]
 	admit.Evidence = evidence
 	admit.Evidence.Held = max(evidence.Held, s.promises.Of(m.Record.ID).Time) // a promised ballot's time was already validated
 	switch {
@@ -125,7 +125,7 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done fu
 		}
 	}
 	note, err := s.promised(m, now)
-	if err == nil && !s.unfenced(rec.Op) {
+	if err == nil && !s.skipsStrictCheck(rec.Op) {
 		err = promise.Fenced(m, s.base(rec.ID))
 	}
 	if err != nil {
@@ -135,7 +135,7 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done fu
 	if !note.IsZero() {
 		s.unsynced = append(s.unsynced, &pending{note: note})
 	}
-	s.unsynced = append(s.unsynced, &pending{rec: rec, asked: m.Epoch, synced: []func(bool, error){done}})
+	s.unsynced = append(s.unsynced, &pending{rec: rec, requestEpoch: m.Epoch, synced: []func(bool, error){done}})
 }
 
 // newest returns the newest version of an object in the log, synced or not. A crash
@@ -224,10 +224,10 @@ func (s *store) removeVoided(l *object.Log, r *record.Record) (bool, error) {
 }
 
 // without returns a copy of l without the records for which the gone function returns true.
-func without(l *object.Log, gone func(r *record.Record) bool) *object.Log {
+func without(l *object.Log, exclude func(r *record.Record) bool) *object.Log {
 	left := &object.Log{}
 	for _, r := range l.From(foci.Version{}) {
-		if !gone(&r) {
+		if !exclude(&r) {
 			_, _ = left.Add(r)
 		}
 	}
@@ -262,13 +262,13 @@ func (s *store) voids(id foci.ID) (all []foci.Version) {
 // drop destroys a lone tombstone, all older records and the voids above it, and raises the
 // watermark. It does nothing if the object has changed since all groups reported the
 // replica state in the voted argument.
-func (s *store) drop(id foci.ID, voted *record.ReplicaState) {
+func (s *store) drop(id foci.ID, agreedState *record.ReplicaState) {
 	v := s.log(id).ReplicaState()
-	if !v.Same(voted) || s.inFlight(id) || s.guards(id) {
+	if !v.Same(agreedState) || s.inFlight(id) || s.hasSeparateFence(id) {
 		return
 	}
 	delete(s.objects, id)
-	s.watermark[arcOf(id)] = s.watermark[arcOf(id)].Raise(v.Newest)
+	s.watermark[rangeOf(id)] = s.watermark[rangeOf(id)].Raise(v.Newest)
 }
 
 func (s *store) inFlight(id foci.ID) bool {
@@ -321,9 +321,9 @@ func (s *store) clone() *store {
 // clear drops all records of a token range.
 func (s *store) clear(tokenRange int) {
 	for id := range s.objects {
-		if arcOf(id) == tokenRange {
+		if rangeOf(id) == tokenRange {
 			delete(s.objects, id)
 		}
 	}
-	s.watermark[tokenRange], s.told[tokenRange], s.noted[tokenRange] = record.Watermark{}, record.Watermark{}, nil
+	s.watermark[tokenRange], s.reported[tokenRange], s.checkpoints[tokenRange] = record.Watermark{}, record.Watermark{}, nil
 }

@@ -36,7 +36,7 @@ func (c *client) swap(i int, level foci.Level, then func()) {
 	if c.strict && !c.fenced { // fenced runs have already moved past token 1
 		change.If.Fence = record.Fence{Lock: c.lockOf(o.Key), Token: 1}
 	}
-	if expected := c.follow(i, &change); expected != nil {
+	if expected := c.reusePromises(i, &change); expected != nil {
 		o.Expected = expected
 	}
 	op := record.OpPut
@@ -51,7 +51,7 @@ func (c *client) swap(i int, level foci.Level, then func()) {
 	p := c.propose(&cfg, change)
 	c.run(p, cfg.Deadline, func() {
 		v, err := p.Result()
-		c.stored(&c.history[i], &change, p)
+		c.saveSwapResult(&c.history[i], &change, p)
 		switch {
 		case err == nil:
 			c.Swapped++
@@ -64,7 +64,7 @@ func (c *client) swap(i int, level foci.Level, then func()) {
 			err = nil
 		}
 		c.finish(i, v, err)
-		c.turnEnds(c.history[i].Key)
+		c.startNextSwap(c.history[i].Key)
 		then()
 	})
 }
@@ -85,7 +85,7 @@ func (c *client) refused(i int, p *paxos.Proposer) {
 	if at >= 0 && !state.Several {
 		o.Read = []string{c.history[at].Value}
 		if last := p.Last(); last.Lost && !last.Ballot.IsZero() { // the next swap can reuse this swap's ballot
-			c.keep(o.Key, own{last, o.Read})
+			c.setLastSwap(o.Key, swapResult{last, o.Read})
 		}
 	}
 }
@@ -104,9 +104,9 @@ func (c *client) propose(cfg *quorum.Config, change paxos.Change) *paxos.Propose
 	return paxos.New(*cfg, change)
 }
 
-// settleWrite completes, through Paxos, a put, append or remove that a replica refused because
+// retryWithPaxos completes, through Paxos, a put, append or remove that a replica refused because
 // of a promise.
-func (c *client) settleWrite(i int, rec record.Record, tried foci.Version, cfg *quorum.Config, then func()) {
+func (c *client) retryWithPaxos(i int, rec record.Record, tried foci.Version, cfg *quorum.Config, then func()) {
 	c.Outbid++
 	change := paxos.Change{Record: rec, Tried: tried}
 	if c.mutant == OutbidAnew {
@@ -122,11 +122,11 @@ func (c *client) settleWrite(i int, rec record.Record, tried foci.Version, cfg *
 
 // confirm serves a Hint request with Now set that needs a Paxos round. It replies once a
 // quorum holds the content. That quorum may not include the hinted group.
-func (k *keeper) confirm(m *wire.Hint, reply func(quorum.Answer)) {
-	born := k.born
+func (k *hintService) confirm(m *wire.Hint, reply func(quorum.Answer)) {
+	incarnation := k.incarnation
 	k.read(m.ID, foci.Quorum, []foci.Group{m.Missed}, func(err error) {
 		switch {
-		case !k.up || k.born != born:
+		case !k.up || k.incarnation != incarnation:
 		case err != nil:
 			reply(quorum.Answer{Err: err})
 		default:
@@ -137,11 +137,11 @@ func (k *keeper) confirm(m *wire.Hint, reply func(quorum.Answer)) {
 
 // read reads an object through Paxos, which confirms its content. The groups in the slice argument
 // are asked first.
-func (k *keeper) read(id foci.ID, level foci.Level, first []foci.Group, done func(error)) {
+func (k *hintService) read(id foci.ID, level foci.Level, preferred []foci.Group, done func(error)) {
 	k.Confirmed++
 	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })
 	cfg := k.client.config(level)
-	cfg.Plan.Ask(first)
+	cfg.Plan.Ask(preferred)
 	rec := record.Record{ID: id, Name: foci.Name{Bucket: bucket, Key: k.keys[at]}}
 	p := k.client.propose(&cfg, paxos.Change{Record: rec})
 	k.client.run(p, cfg.Deadline, func() {
@@ -150,16 +150,16 @@ func (k *keeper) read(id foci.ID, level foci.Level, first []foci.Group, done fun
 	})
 }
 
-// settle makes two groups agree on one object. If a Paxos promise makes a group refuse the
+// reconcile makes two groups agree on one object. If a Paxos promise makes a group refuse the
 // missing records, settle repeats the repair with all groups, which can prove that enough
 // replicas hold the records. If that fails too, settle confirms the content through Paxos.
-func (k *keeper) settle(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
+func (k *hintService) reconcile(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
 	k.repair(id, from, groups, func(err error) {
 		switch {
 		case foci.KindOf(err) != foci.Outbid:
 			done(err)
 		case len(groups) < k.groups:
-			k.settle(id, from, k.client.plan().Groups, done)
+			k.reconcile(id, from, k.client.plan().Groups, done)
 		default:
 			k.read(id, foci.All, nil, done)
 		}
@@ -169,7 +169,7 @@ func (k *keeper) settle(id foci.ID, from foci.Version, groups []foci.Group, done
 // prepare serves a Prepare request. It responds once the promise and all earlier writes are
 // durable.
 func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
-	if m.Epoch < n.ownersSince(n.layouts[n.disk.logged], arcOf(m.ID), m.Group) {
+	if m.Epoch < n.ownersSince(n.layouts[n.disk.logged], rangeOf(m.ID), m.Group) {
 		reply(quorum.Answer{Err: n.stale(n.disk.logged)})
 		return
 	}
@@ -180,7 +180,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 		return
 	}
 	newest := n.disk.newest(m.ID)
-	if w := n.disk.watermark[arcOf(m.ID)].Version; newest.Less(w) {
+	if w := n.disk.watermark[rangeOf(m.ID)].Version; newest.Less(w) {
 		newest = w
 	}
 	note, outbid, err := n.disk.promises.Prepare(m, share.Who{Member: true}, newest, n.wall())
@@ -206,9 +206,9 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	if !note.IsZero() {
 		n.write(&pending{note: note})
 	}
-	born := n.born
+	incarnation := n.incarnation
 	answer := func() {
-		if n.up && n.born == born {
+		if n.up && n.incarnation == incarnation {
 			n.replicaState(m, rep)
 			reply(quorum.Answer{Msg: rep})
 		}
@@ -220,7 +220,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	n.disk.whenSynced(answer)
 }
 
-// replicaState adds the replica's state to a Prepare response.
+// query adds the replica's state to a Prepare response.
 func (n *node) replicaState(m *wire.Prepare, rep *wire.PrepareReply) {
 	rep.ReplicaState, rep.Promised, rep.Inherited = n.disk.replicaState(m.ID), n.disk.promises.Of(m.ID), n.disk.promises.Inherited(m.ID)
 	for _, r := range n.disk.from(m.ID, rep.ReplicaState.Base) {

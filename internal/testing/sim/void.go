@@ -24,8 +24,8 @@ func withVoids(actions map[string][]check.Action) map[string][]check.Action {
 	return all
 }
 
-// voiding is a void that has started. Its caller may die before it ends.
-type voiding struct {
+// startedVoid is a void that has started. Its caller may die before it ends.
+type startedVoid struct {
 	op int // index in the history
 	m  *quorum.Void
 }
@@ -60,7 +60,7 @@ func (c *client) void(i int, level foci.Level, then func()) {
 	o := &c.history[i]
 	cfg := c.config(level)
 	m := quorum.NewVoid(cfg, foci.Name{Bucket: bucket, Key: o.Key}, o.Of)
-	c.voiding = append(c.voiding, voiding{i, m})
+	c.startedVoids = append(c.startedVoids, startedVoid{i, m})
 	c.run(m, cfg.Deadline, func() {
 		v, err := m.Result()
 		c.finish(i, v, err)
@@ -68,9 +68,9 @@ func (c *client) void(i int, level foci.Level, then func()) {
 	})
 }
 
-// tellVoids records in the history which values each void stored and removed.
-func (c *cluster) tellVoids() {
-	for _, v := range c.voiding {
+// recordVoids records in the history which values each void stored and removed.
+func (c *cluster) recordVoids() {
+	for _, v := range c.startedVoids {
 		o := &c.history[v.op]
 		rec := v.m.Stored()
 		if rec == nil {
@@ -130,7 +130,7 @@ func (c *cluster) values(content string) []string {
 // always true in runs with compare-and-set, because fewer replicas than a quorum may hold a
 // version that a swap superseded.
 func (c *cluster) destroyed(key string, v foci.Version) bool {
-	return c.swaps || !c.dropped[objectID(key)].Less(v)
+	return c.swaps || !c.destroyedUpTo[objectID(key)].Less(v)
 }
 
 // versionGet reads the content as of a version.
@@ -197,7 +197,7 @@ func (g *versionGet) survey() {
 	})
 }
 
-// fetch downloads the content that replicaState describes. Read repair does not restore old
+// fetch downloads the content that query describes. Read repair does not restore old
 // versions, so fetch tries each group in turn as the first holder.
 func (g *versionGet) fetch(replicaState record.ReplicaState, try int) {
 	found := quorum.Found{ReplicaState: replicaState, Past: true}

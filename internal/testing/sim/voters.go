@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// checkVoters checks, immediately and again shortly after, that every quorum sees each write
+// checkQuorums checks, immediately and again shortly after, that every quorum sees each write
 // that a quorum acknowledged. Reads alone would rarely notice a loss that is soon repaired.
-func (c *cluster) checkVoters() {
+func (c *cluster) checkQuorums() {
 	c.eachAcknowledged(c.checkWrite)
 	c.After(150*time.Millisecond, func() { c.eachAcknowledged(c.checkWrite) })
 }
@@ -27,37 +27,37 @@ func (c *cluster) eachAcknowledged(f func(o *check.Op)) {
 }
 
 func (c *cluster) checkWrite(o *check.Op) {
-	if c.unseen != nil {
+	if c.quorumErr != nil {
 		return
 	}
 	id := objectID(o.Key)
 	var lack []foci.Group
-	for i, n := range c.owners(arcOf(id)) {
-		if !n.lost() && !c.layouts[c.epoch].merges(n.at, arcOf(id)) && !n.knows(id, o.Version) {
+	for i, n := range c.owners(rangeOf(id)) {
+		if !n.directoryLost() && !c.layouts[c.epoch].isMerging(n.at, rangeOf(id)) && !n.holdsVersion(id, o.Version) {
 			lack = append(lack, foci.Group(i+1))
 		}
 	}
 	if len(lack) > c.groups/2 {
-		c.unseen = &check.Broken{Promise: "D", Key: o.Key, What: fmt.Sprintf("at %v groups %d are a quorum that does not see %v", c.Now, lack, o)}
+		c.quorumErr = &check.Broken{Promise: "D", Key: o.Key, What: fmt.Sprintf("at %v groups %d are a quorum that does not see %v", c.Now, lack, o)}
 	}
 }
 
-// knows reports whether a node holds a version of an object. If the version was destroyed with
+// holdsVersion reports whether a node holds a version of an object. If the version was destroyed with
 // a newer tombstone, the node's watermark must cover it instead. Otherwise the next put could
 // get a version below those that other replicas still hold.
-func (n *node) knows(id foci.ID, v foci.Version) bool {
-	if gone := n.dropped[id]; !gone.Less(v) {
+func (n *node) holdsVersion(id foci.ID, v foci.Version) bool {
+	if gone := n.destroyedUpTo[id]; !gone.Less(v) {
 		replicaState := n.disk.replicaState(id)
 		return !replicaState.Seen().Less(gone)
 	}
 	_, ok := n.disk.log(id).Get(v)
-	return ok || n.stands(id, v)
+	return ok || n.superseded(id, v)
 }
 
-// inspect checks two invariants after a node's layout or content changes: every quorum sees
+// checkInvariants checks two invariants after a node's layout or content changes: every quorum sees
 // each acknowledged write, and the owners of at most one layout can form a quorum. It does
 // nothing unless invariants are enabled.
-func (c *cluster) inspect() {
+func (c *cluster) checkInvariants() {
 	if !invariant.On {
 		return
 	}
@@ -65,11 +65,11 @@ func (c *cluster) inspect() {
 	for tokenRange := range ranges {
 		quorums, replicas := 0, map[foci.Epoch]int{} // replicas counts owners by the epoch of the last ownership change
 		for _, n := range c.nodes {
-			if n.lost() || !n.whole[tokenRange] {
+			if n.directoryLost() || !n.inSync[tokenRange] {
 				continue
 			}
-			if l := n.layouts[n.epoch]; l.groupOf(n.at, tokenRange) != 0 && !l.merges(n.at, tokenRange) {
-				since := l.since[tokenRange][0]
+			if l := n.layouts[n.epoch]; l.groupOf(n.at, tokenRange) != 0 && !l.isMerging(n.at, tokenRange) {
+				since := l.changedAt[tokenRange][0]
 				if replicas[since]++; replicas[since] == c.groups/2+1 {
 					quorums++
 				}
@@ -79,10 +79,10 @@ func (c *cluster) inspect() {
 	}
 }
 
-// inspect checks that the moves of one token range do not conflict. A group has at most one
+// checkMoves checks that the moves of one token range do not conflict. A group has at most one
 // copying move and one switched move, and only one group at a time changes its owner. Refills
 // of lost directories may overlap with moves in other groups.
-func (l *layout) inspect() {
+func (l *layout) checkMoves() {
 	for i, m := range l.moves {
 		for _, o := range l.moves[:i] {
 			both := m.tokenRange == o.tokenRange && (m.switched == 0) == (o.switched == 0)
@@ -92,28 +92,28 @@ func (l *layout) inspect() {
 	}
 }
 
-// inspectVote checks that a node that responds to a client has every record an owner must have,
+// checkReadyToServe checks that a node that responds to a client has every record an owner must have,
 // and that its watermark has not fallen since it became the owner.
-func (n *node) inspectVote(tokenRange int) {
+func (n *node) checkReadyToServe(tokenRange int) {
 	if !invariant.On {
 		return
 	}
-	w, told := n.disk.watermark[tokenRange], &n.disk.told[tokenRange]
+	w, told := n.disk.watermark[tokenRange], &n.disk.reported[tokenRange]
 	invariant.Check(!w.Version.Less(told.Version) && w.Drops >= told.Drops, "node %d had watermark %v and has %v", n.at, *told, w)
 	*told = w
-	invariant.Check(n.whole[tokenRange], "node %d votes at epoch %d, and does not have all of part %d of the ring", n.at, n.epoch, tokenRange)
+	invariant.Check(n.inSync[tokenRange], "node %d votes at epoch %d, and does not have all of part %d of the ring", n.at, n.epoch, tokenRange)
 }
 
-// inspectContent checks that data removed by a destroyed tombstone has not reappeared.
-func (n *node) inspectContent(batch []*pending) {
+// checkNoResurrection checks that data removed by a destroyed tombstone has not reappeared.
+func (n *node) checkNoResurrection(batch []*pending) {
 	if !invariant.On {
 		return
 	}
 	l := n.layouts[n.epoch]
 	for _, p := range batch {
 		id := p.rec.ID
-		tokenRange, log, gone := arcOf(id), n.disk.log(id), n.removed[id]
-		if p.epoch != 0 || gone.IsZero() || n.lost() || !n.whole[tokenRange] || l.groupOf(n.at, tokenRange) == 0 || l.merges(n.at, tokenRange) {
+		tokenRange, log, gone := rangeOf(id), n.disk.log(id), n.destroyedTombstone[id]
+		if p.epoch != 0 || gone.IsZero() || n.directoryLost() || !n.inSync[tokenRange] || l.groupOf(n.at, tokenRange) == 0 || l.isMerging(n.at, tokenRange) {
 			continue
 		}
 		for _, r := range log.From(log.ReplicaState().Base) {
@@ -122,9 +122,9 @@ func (n *node) inspectContent(batch []*pending) {
 	}
 }
 
-// inspectLog checks a batch that is about to become durable. No record after an epoch record
+// checkEpochOrder checks a batch that is about to become durable. No record after an epoch record
 // may come from a client that addressed the earlier owners.
-func (n *node) inspectLog(batch []*pending) {
+func (n *node) checkEpochOrder(batch []*pending) {
 	if !invariant.On {
 		return
 	}
@@ -134,7 +134,7 @@ func (n *node) inspectLog(batch []*pending) {
 			e = p.epoch
 			continue
 		}
-		since := n.layouts[e].since[arcOf(p.rec.ID)][0]
-		invariant.Check(p.asked == 0 || p.asked >= since, "node %d has a record of epoch %d behind epoch %d, and owners have changed at %d", n.at, p.asked, e, since)
+		since := n.layouts[e].changedAt[rangeOf(p.rec.ID)][0]
+		invariant.Check(p.requestEpoch == 0 || p.requestEpoch >= since, "node %d has a record of epoch %d behind epoch %d, and owners have changed at %d", n.at, p.requestEpoch, e, since)
 	}
 }

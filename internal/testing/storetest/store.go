@@ -36,22 +36,22 @@ const Now = int64(1_000_000_000_000_000_000)
 const Patience = 20 * time.Second
 
 // Record returns a record for the object bucket/key, whose version has the timestamp at.
-func Record(op record.Op, key string, at int64, payload, meta []byte) record.Record {
+func Record(op record.Op, key string, timestamp int64, payload, meta []byte) record.Record {
 	n := foci.Name{Bucket: "bucket", Key: key}
 	r := record.Record{ID: foci.ObjectID(n), Name: n, Meta: meta, Payload: payload}
-	r.Version, r.Op, r.Size = foci.Version{Time: at, Nonce: uint64(at)*7 + 1}, op, uint64(len(payload))
+	r.Version, r.Op, r.Size = foci.Version{Time: timestamp, Nonce: uint64(timestamp)*7 + 1}, op, uint64(len(payload))
 	r.Seal()
 	return r
 }
 
 // VoidMeta returns the metadata of a record that voids the version with timestamp at.
-func VoidMeta(at int64, above bool) []byte {
-	return (&record.Void{Version: foci.Version{Time: at, Nonce: uint64(at)*7 + 1}, Above: above}).Append(nil)
+func VoidMeta(timestamp int64, above bool) []byte {
+	return (&record.Void{Version: foci.Version{Time: timestamp, Nonce: uint64(timestamp)*7 + 1}, Above: above}).Append(nil)
 }
 
 // Chunk returns the record for one chunk of an upload.
-func Chunk(upload byte, index uint32, at int64, payload []byte) record.Record {
-	r := Record(record.OpChunk, fmt.Sprintf("upload-%d", upload), at, payload, nil)
+func Chunk(upload byte, index uint32, timestamp int64, payload []byte) record.Record {
+	r := Record(record.OpChunk, fmt.Sprintf("upload-%d", upload), timestamp, payload, nil)
 	r.ID = foci.ChunkID("bucket", foci.UploadID{upload}, index)
 	return r
 }

@@ -23,8 +23,8 @@ const (
 	slots    = (high - low) / slotSize
 )
 
-// Most is the maximum number of ports in one reservation.
-const Most = slotSize - 1
+// MaxPorts is the maximum number of ports in one reservation.
+const MaxPorts = slotSize - 1
 
 // Reserve reserves n consecutive free ports on 127.0.0.1 until the test ends, and returns the
 // first.
@@ -49,13 +49,13 @@ func Find(n int) (first int, release func(), err error) { return find(n, low, sl
 
 // find searches the given number of slots, starting at port low.
 func find(n, low, slots int) (first int, release func(), err error) {
-	if n > Most {
-		return 0, nil, fmt.Errorf("%d ports in a row: at most %d", n, Most)
+	if n > MaxPorts {
+		return 0, nil, fmt.Errorf("%d ports in a row: at most %d", n, MaxPorts)
 	}
 	start := rand.IntN(slots)
 	for i := range slots {
 		first = low + (start+i)%slots*slotSize
-		held, err := listen(first + Most)
+		held, err := listen(first + MaxPorts)
 		if err != nil {
 			continue // another test has reserved this slot
 		}

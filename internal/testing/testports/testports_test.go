@@ -41,7 +41,7 @@ func TestReserveEnds(t *testing.T) {
 			t.Fatalf("%d slots were given, there are %d", given, few)
 		}
 	}
-	if _, _, err := Find(Most + 1); err == nil {
+	if _, _, err := Find(MaxPorts + 1); err == nil {
 		t.Error("more ports than a slot has were given")
 	}
 }

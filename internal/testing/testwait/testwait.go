@@ -25,16 +25,16 @@ func Until(t testing.TB, timeout time.Duration, what string, check func() error)
 	t.Helper()
 	began := time.Now()
 	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
-		asked := time.Since(began)
+		pollStart := time.Since(began)
 		err := check()
-		answered := time.Since(began)
+		pollEnd := time.Since(began)
 		if err == nil {
-			return answered
+			return pollEnd
 		}
-		if asked >= timeout { // measured before check, so that a slow machine gets a final poll
+		if pollStart >= timeout { // measured before check, so that a slow machine gets a final poll
 			t.Fatalf("after %v: %s: %v", timeout, what, err)
 		}
-		time.Sleep(max(pause, answered-asked))
+		time.Sleep(max(pause, pollEnd-pollStart))
 	}
 }
 

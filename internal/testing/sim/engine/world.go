@@ -39,8 +39,8 @@ func (w *World) schedule(d time.Duration, f func(), background bool) {
 }
 
 // Run runs events until the queue is empty or the more callback returns false.
-func (w *World) Run(more func() bool) {
-	for len(w.queue) > 0 && more() {
+func (w *World) Run(keepRunning func() bool) {
+	for len(w.queue) > 0 && keepRunning() {
 		e := w.queue.pop()
 		if !e.background {
 			w.pending--

@@ -23,22 +23,22 @@ type conn struct {
 	to       *Process
 	path     engine.Path
 	broken   bool          // the connection delivers no more messages
-	there    bool          // the server has accepted the hello
+	accepted bool          // the server has accepted the hello
 	toServer time.Duration // arrival time of the last message sent
 	toClient time.Duration
 
 	// The dialer's view of the connection, valid once it is open.
-	id       link.Conn
-	where    link.Slot
-	inc      foci.Incarnation
-	open     bool
-	closed   bool
-	draining bool
-	told     bool // the state machine has been told of the loss
-	calls    []*Request
-	heard    int64
-	last     time.Duration // arrival time of the last message received
-	asked    bool          // a ping is unanswered
+	id           link.Conn
+	slot         link.Slot
+	inc          foci.Incarnation
+	open         bool
+	closed       bool
+	draining     bool
+	lossReported bool // the state machine has been told of the loss
+	calls        []*Request
+	received     int64
+	lastReceived time.Duration // arrival time of the last message received
+	pingPending  bool          // a ping is unanswered
 }
 
 // passes reports whether a message sent on a path now arrives. A message sent into a
@@ -51,8 +51,8 @@ func (c *conn) passes(p engine.Path) bool {
 	return !c.broken
 }
 
-// serve sends a message to the server, in order, and runs the callback when the message arrives.
-func (c *conn) serve(do func()) {
+// sendToServer sends a message to the server, in order, and runs the callback when the message arrives.
+func (c *conn) sendToServer(do func()) {
 	inc := c.to.Inc
 	c.toServer = max(c.toServer, c.Now+c.delay())
 	c.Background(c.toServer-c.Now, func() {
@@ -62,23 +62,23 @@ func (c *conn) serve(do func()) {
 	})
 }
 
-// tell sends a message to the client, in order, and runs the callback when the message arrives.
-func (c *conn) tell(do func()) {
+// sendToClient sends a message to the client, in order, and runs the callback when the message arrives.
+func (c *conn) sendToClient(do func()) {
 	c.toClient = max(c.toClient, c.Now+c.delay())
 	c.Background(c.toClient-c.Now, func() {
 		if (c.passes(c.path.Back()) || c.Mutants.LateReply && c.closed) && !c.l.dead {
 			if c.open {
-				c.hear()
+				c.recordArrival()
 			}
 			do()
 		}
 	})
 }
 
-// hear records that something has arrived at the client.
-func (c *conn) hear() {
-	c.heard++
-	c.last, c.l.last = c.Now, c.Now
+// recordArrival records that something has arrived at the client.
+func (c *conn) recordArrival() {
+	c.received++
+	c.lastReceived, c.l.lastReceived = c.Now, c.Now
 }
 
 // reset breaks a connection. The server notices shortly after. The client usually does too,
@@ -89,18 +89,18 @@ func (c *conn) reset() {
 	}
 	c.broken = true
 	c.Resets++
-	c.leave()
+	c.dropAtServer()
 	if c.Chance(0.85) || c.Healed {
 		c.Background(c.delay(), func() { c.close(errReset) })
 	}
 }
 
-// leave makes the server forget the connection a little later.
-func (c *conn) leave() {
-	if !c.there {
+// dropAtServer makes the server forget the connection a little later.
+func (c *conn) dropAtServer() {
+	if !c.accepted {
 		return
 	}
-	c.there = false
+	c.accepted = false
 	c.Background(c.delay(), c.to.During(func() { c.to.inbound(c.l.p, -1) }))
 }
 
@@ -127,12 +127,12 @@ func (c *conn) maybeBreak(count *int) bool {
 
 // close closes the channel as package transport/mesh does: the machine learns of the loss first,
 // then decides about each request that was on the channel.
-func (c *conn) close(why error) {
+func (c *conn) close(cause error) {
 	if c.closed || !c.open || c.l.dead {
 		return
 	}
 	c.closed, c.broken = true, true
-	c.leave()
+	c.dropAtServer()
 	lost := c.calls
 	if !c.Mutants.LateReply {
 		c.calls = nil
@@ -141,16 +141,16 @@ func (c *conn) close(why error) {
 		if c.l.dead {
 			return
 		}
-		news := !c.told && !c.l.m.Retired(c.id)
-		c.told = true
-		c.l.last = c.Now // a reset counts as activity from the peer
+		news := !c.lossReported && !c.l.m.Retired(c.id)
+		c.lossReported = true
+		c.l.lastReceived = c.Now // a reset counts as activity from the peer
 		c.l.remove(c)
-		c.l.step(func(out []link.Effect, now time.Duration) []link.Effect { return c.l.m.Lost(out, now, c.id, why) })
+		c.l.step(func(out []link.Effect, now time.Duration) []link.Effect { return c.l.m.Lost(out, now, c.id, cause) })
 		if c.Linked && news && !c.draining && c.l.hasOpen(c.inc, foci.NumClasses) {
-			c.Mesh.broken("process %d: channel %d to peer %d was lost, they are linked, and others are open", c.l.p.At, c.id, c.l.to.At)
+			c.Mesh.violate("process %d: channel %d to peer %d was lost, they are linked, and others are open", c.l.p.At, c.id, c.l.to.At)
 		}
 		for _, q := range lost {
-			c.l.orphaned(q, c, why)
+			c.l.handleLostRequest(q, c, cause)
 		}
 	}
 	if c.Rand.IntN(4) == 0 { // a request may try to use the closed channel in the meantime
@@ -161,7 +161,7 @@ func (c *conn) close(why error) {
 }
 
 // usable reports whether the state machine considers the channel able to carry requests.
-func (c *conn) usable() bool { return c.open && !c.told && !c.draining && !c.l.m.Retired(c.id) }
+func (c *conn) usable() bool { return c.open && !c.lossReported && !c.draining && !c.l.m.Retired(c.id) }
 
 // String returns the channel's state, for error messages.
 func (c *conn) String() string {
@@ -169,5 +169,5 @@ func (c *conn) String() string {
 		return "none"
 	}
 	return fmt.Sprintf("%v %d, id %d, incarnation %d (now %d), broken %t, closed %t, told %t, draining %t, there %t, %d calls, heard at %v",
-		c.where.Class, c.where.Index, c.id, c.inc, c.to.Inc, c.broken, c.closed, c.told, c.draining, c.there, len(c.calls), c.last)
+		c.slot.Class, c.slot.Index, c.id, c.inc, c.to.Inc, c.broken, c.closed, c.lossReported, c.draining, c.accepted, len(c.calls), c.lastReceived)
 }

@@ -11,10 +11,10 @@ import (
 
 // dial opens a connection, with a handshake that may break at every step. It reports
 // the outcome once.
-func (l *Link) dial(where link.Slot, attempt uint64, addr route.Address) {
+func (l *Link) dial(slot link.Slot, attempt uint64, addr route.Address) {
 	l.Dials++
 	path := engine.Path{From: l.p.At, To: l.to.At, Table: addr.Table}
-	c := &conn{Mesh: l.Mesh, l: l, to: l.to, path: path, where: where}
+	c := &conn{Mesh: l.Mesh, l: l, to: l.to, path: path, slot: slot}
 	l.Mesh.conns = append(l.Mesh.conns, c)
 	ended := false
 	end := func(err error) {
@@ -27,14 +27,14 @@ func (l *Link) dial(where link.Slot, attempt uint64, addr route.Address) {
 			return
 		}
 		c.broken = true
-		c.leave()
+		c.dropAtServer()
 		if attempt != 0 {
 			l.step(func(out []link.Effect, now time.Duration) []link.Effect {
-				return l.m.DialFailed(out, now, where, attempt, err)
+				return l.m.DialFailed(out, now, slot, attempt, err)
 			})
 		}
 	}
-	l.Background(handshake, func() { end(errTimeout) })
+	l.Background(handshakeTimeout, func() { end(errTimeout) })
 	l.Background(l.delay(), func() {
 		switch {
 		case l.IsCut(path):
@@ -57,11 +57,11 @@ func (c *conn) greet(end func(error)) {
 		}
 		return true
 	}
-	c.serve(func() {
+	c.sendToServer(func() {
 		if fails() {
 			return
 		}
-		c.there = true
+		c.accepted = true
 		inc := c.to.Inc
 		c.to.inbound(c.l.p, 1)
 		if fails() {
@@ -69,13 +69,13 @@ func (c *conn) greet(end func(error)) {
 		}
 		if c.Rand.IntN(40) == 0 && !c.Healed {
 			// The client reads the welcome late, perhaps after the server has exited.
-			c.Background(c.UpTo(handshake), func() {
+			c.Background(c.UpTo(handshakeTimeout), func() {
 				c.inc = inc
 				end(nil)
 			})
 			return
 		}
-		c.tell(func() {
+		c.sendToClient(func() {
 			c.inc = inc
 			end(nil)
 		})
@@ -85,13 +85,13 @@ func (c *conn) greet(end func(error)) {
 // adopt passes an open connection to the machine.
 func (l *Link) adopt(c *conn, attempt uint64, addr route.Address) {
 	l.nextID++
-	c.id, c.open, c.last, l.last = l.nextID, true, l.Now, l.Now
+	c.id, c.open, c.lastReceived, l.lastReceived = l.nextID, true, l.Now, l.Now
 	l.conns = append(l.conns, c)
-	out, err := l.m.Opened(nil, l.Now, c.where, attempt, c.id, c.inc, addr)
+	out, err := l.m.Opened(nil, l.Now, c.slot, attempt, c.id, c.inc, addr)
 	if err != nil {
 		l.remove(c)
 		c.open, c.closed, c.broken = false, true, true
-		c.leave()
+		c.dropAtServer()
 		l.Taken += count(err == link.ErrTaken)
 		l.Stale += count(err == link.ErrStale)
 	}
@@ -102,7 +102,7 @@ func (l *Link) adopt(c *conn, attempt uint64, addr route.Address) {
 	}
 }
 
-// dialByHand opens a channel that the machine did not ask for.
-func (l *Link) dialByHand() {
+// dialUnrequested opens a channel that the machine did not ask for.
+func (l *Link) dialUnrequested() {
 	l.dial(link.Slot{Class: foci.Ping}, 0, l.addr(l.tables[0]))
 }

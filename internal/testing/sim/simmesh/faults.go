@@ -19,7 +19,7 @@ func (m *Mesh) Plan(span time.Duration) {
 	for range m.Rand.IntN(4) {
 		m.Background(m.UpTo(span), func() {
 			if l := m.anyLink(); l != nil {
-				l.dialByHand()
+				l.dialUnrequested()
 			}
 		})
 	}
@@ -54,7 +54,7 @@ func (m *Mesh) anyConn() *conn {
 		if !c.broken {
 			open = append(open, c)
 		}
-		if !c.broken || c.there {
+		if !c.broken || c.accepted {
 			kept = append(kept, c)
 		}
 	}
@@ -101,7 +101,7 @@ func (m *Mesh) Heal() {
 		for _, p := range m.procs {
 			for _, l := range p.links {
 				for _, c := range slices.Clone(l.conns) {
-					if c.broken && c.where.Class != foci.Ping && len(c.calls) == 0 {
+					if c.broken && c.slot.Class != foci.Ping && len(c.calls) == 0 {
 						c.close(errReset)
 					}
 				}
@@ -112,7 +112,7 @@ func (m *Mesh) Heal() {
 
 // Reset breaks the link's channels in the given route tables. If the last argument is true, Reset
 // breaks only a single channel. The dialing side notices within the given time.
-func (l *Link) Reset(tables []foci.Table, within time.Duration, one bool) {
+func (l *Link) Reset(tables []foci.Table, maxDelay time.Duration, singleChannel bool) {
 	if l == nil {
 		return
 	}
@@ -124,14 +124,14 @@ func (l *Link) Reset(tables []foci.Table, within time.Duration, one bool) {
 			}
 		}
 	}
-	if one && len(which) > 0 {
+	if singleChannel && len(which) > 0 {
 		i := l.Rand.IntN(len(which))
 		which = which[i : i+1]
 	}
 	for _, c := range which {
 		c.broken = true
 		c.Resets++
-		c.leave()
-		l.Background(l.UpTo(within+1), func() { c.close(errReset) })
+		c.dropAtServer()
+		l.Background(l.UpTo(maxDelay+1), func() { c.close(errReset) })
 	}
 }

@@ -14,17 +14,17 @@ import (
 // package transport/mesh does.
 type Link struct {
 	*Mesh
-	p       *Process
-	to      *Process
-	tables  []foci.Table // route tables in which the two processes can reach each other
-	prefers path.Classes
-	m       *link.Machine
-	conns   []*conn // connections known to the state machine, oldest first
-	dead    bool    // the owning process has ended
-	wake    time.Duration
-	state   link.State
-	since   time.Duration // time of the last state change
-	last    time.Duration // arrival time of the last message received
+	p            *Process
+	to           *Process
+	tables       []foci.Table // route tables in which the two processes can reach each other
+	prefers      path.Classes
+	m            *link.Machine
+	conns        []*conn // connections known to the state machine, oldest first
+	dead         bool    // the owning process has ended
+	wake         time.Duration
+	state        link.State
+	since        time.Duration // time of the last state change
+	lastReceived time.Duration // arrival time of the last message received
 }
 
 // newLink creates a link that is kept open. Some links start out open only while in use, and
@@ -32,7 +32,7 @@ type Link struct {
 func (p *Process) newLink(to *Process, tables []foci.Table) *Link {
 	l := &Link{Mesh: p.Mesh, p: p, to: to, tables: tables, wake: -1}
 	cfg := link.Config{
-		Node: foci.NodeID{byte(to.At) + 1}, Channels: shape, Linked: p.Linked, Eager: p.Eager, Rand: p.Rand.Float64,
+		Node: foci.NodeID{byte(to.At) + 1}, Channels: channelsPerClass, Linked: p.Linked, Eager: p.Eager, Rand: p.Rand.Float64,
 		Timing: timing, MaxMoves: maxMoves,
 	}
 	for c := range cfg.Tables {
@@ -80,27 +80,27 @@ func (l *Link) Load() (n int64) {
 func (l *Link) beat(ping bool) {
 	pulses := make([]link.Pulse, len(l.conns))
 	for i, c := range l.conns {
-		pulses[i] = link.Pulse{Conn: c.id, Heard: c.heard, Asked: c.asked, Load: len(c.calls)}
+		pulses[i] = link.Pulse{Conn: c.id, Heard: c.received, Asked: c.pingPending, Load: len(c.calls)}
 	}
-	l.silence()
+	l.checkSilence()
 	l.step(func(out []link.Effect, now time.Duration) []link.Effect { return l.m.Beat(out, now, pulses) })
 	if !ping {
 		return
 	}
 	for _, c := range l.conns {
-		if c.where.Class == foci.Ping || len(c.calls) > 0 || !l.hasOpen(c.inc, foci.Ping) {
-			c.asked = true
-			c.serve(func() { c.tell(func() { c.asked = false }) })
+		if c.slot.Class == foci.Ping || len(c.calls) > 0 || !l.hasOpen(c.inc, foci.Ping) {
+			c.pingPending = true
+			c.sendToServer(func() { c.sendToClient(func() { c.pingPending = false }) })
 		}
 	}
 }
 
 // step gives the machine an event and carries out its effects.
-func (l *Link) step(tell func(out []link.Effect, now time.Duration) []link.Effect) {
+func (l *Link) step(event func(out []link.Effect, now time.Duration) []link.Effect) {
 	if l.dead {
 		return
 	}
-	l.carryOut(tell(nil, l.Now))
+	l.carryOut(event(nil, l.Now))
 	l.check()
 }
 
@@ -108,10 +108,10 @@ func (l *Link) carryOut(out []link.Effect) {
 	for i := range out {
 		switch e := &out[i]; e.Do {
 		case link.Report:
-			l.became(e.State)
+			l.changeState(e.State)
 		case link.Close:
 			if c := l.conn(e.Conn); c != nil {
-				c.told = true
+				c.lossReported = true
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func (l *Link) carryOut(out []link.Effect) {
 				l.dial(e.Slot, e.Attempt, e.Addr)
 				continue
 			}
-			l.broken("the ping channel %d goes by table %d", e.Slot.Index, e.Addr.Table)
+			l.violate("the ping channel %d goes by table %d", e.Slot.Index, e.Addr.Table)
 		case link.Close:
 			if c := l.conn(e.Conn); c != nil {
 				c.close(e.Err)
@@ -172,17 +172,17 @@ func (l *Link) remove(c *conn) {
 // class foci.NumClasses matches any class.
 func (l *Link) hasOpen(inc foci.Incarnation, class foci.Class) bool {
 	for _, c := range l.conns {
-		if c.usable() && !c.closed && c.inc == inc && (class == foci.NumClasses || c.where.Class == class) {
+		if c.usable() && !c.closed && c.inc == inc && (class == foci.NumClasses || c.slot.Class == class) {
 			return true
 		}
 	}
 	return false
 }
 
-// became checks a change of state and reports it to the process.
-func (l *Link) became(s link.State) {
+// changeState checks a change of state and reports it to the process.
+func (l *Link) changeState(s link.State) {
 	if s == l.state || s == link.Unknown || s == link.Suspect && l.state != link.Up {
-		l.broken("process %d: peer %d became %v after %v", l.p.At, l.to.At, s, l.state)
+		l.violate("process %d: peer %d became %v after %v", l.p.At, l.to.At, s, l.state)
 	}
 	l.Suspects += count(s == link.Suspect)
 	l.Downs += count(s == link.Down)

@@ -11,12 +11,12 @@ import (
 
 // Link timeouts are a fifth of the production values, because runs are short.
 const (
-	handshake  = 400 * time.Millisecond
-	beatEvery  = 100 * time.Millisecond
-	maxBackoff = 400 * time.Millisecond
-	suspect    = 200 * time.Millisecond
-	silent     = 800 * time.Millisecond // a silent peer must be suspected within this time
-	maxMoves   = 8
+	handshakeTimeout = 400 * time.Millisecond
+	beatEvery        = 100 * time.Millisecond
+	maxBackoff       = 400 * time.Millisecond
+	suspectTimeout   = 200 * time.Millisecond
+	maxSilence       = 800 * time.Millisecond // a silent peer must be suspected within this time
+	maxMoves         = 8
 
 	// Settle is the time within which every link is up after the end of all faults.
 	Settle = 2 * time.Second
@@ -24,12 +24,12 @@ const (
 
 var timing = link.Timing{
 	BackoffMin: 20 * time.Millisecond, BackoffMax: maxBackoff, Steady: 200 * time.Millisecond,
-	Suspect: suspect, Patience: 600 * time.Millisecond,
+	Suspect: suspectTimeout, Patience: 600 * time.Millisecond,
 	Quiet: 6, Return: 500 * time.Millisecond,
 }
 
-// shape is the number of channels per class. It is small, so that losing a channel matters.
-var shape = [foci.NumClasses]int{foci.Ping: 1, foci.State: 1, foci.Reg: 2, foci.Bulk: 1, foci.Recovery: 1}
+// channelsPerClass is the number of channels per class. It is small, so that losing a channel matters.
+var channelsPerClass = [foci.NumClasses]int{foci.Ping: 1, foci.State: 1, foci.Reg: 2, foci.Bulk: 1, foci.Recovery: 1}
 
 // Mutants switches off rules of the simulated channels.
 type Mutants struct {
@@ -62,12 +62,12 @@ type Mesh struct {
 	Err    *Broken // the first violated guarantee
 	Healed bool    // faults have ended
 
-	resting bool // pings have stopped
-	procs   []*Process
-	conns   []*conn
-	nextID  link.Conn
-	number  int // number of the latest request
-	probes  []*Request
+	pingsStopped bool // pings have stopped
+	procs        []*Process
+	conns        []*conn
+	nextID       link.Conn
+	number       int // number of the latest request
+	probes       []*Request
 }
 
 // New makes a mesh without processes.
@@ -82,8 +82,8 @@ type Broken struct {
 // Error describes the violation and when it occurred.
 func (b *Broken) Error() string { return fmt.Sprintf("links: after %v: %s", b.After, b.What) }
 
-// broken records a violation, unless an earlier one is recorded.
-func (m *Mesh) broken(format string, args ...any) {
+// violate records a violation, unless an earlier one is recorded.
+func (m *Mesh) violate(format string, args ...any) {
 	if m.Err == nil {
 		m.Err = &Broken{After: m.Now, What: fmt.Sprintf(format, args...)}
 	}

@@ -14,11 +14,11 @@ func (m *Mesh) Probe() {
 	}
 	for range 1 + m.Rand.IntN(4) {
 		q := &Request{
-			Class:  foci.Class(1 + m.Rand.IntN(int(foci.NumClasses)-1)),
-			pieces: 1 + m.Rand.IntN(4), parts: 1 + m.Rand.IntN(4),
+			Class:            foci.Class(1 + m.Rand.IntN(int(foci.NumClasses)-1)),
+			requestFragments: 1 + m.Rand.IntN(4), responseFragments: 1 + m.Rand.IntN(4),
 			fixed: m.Rand.IntN(8) == 0, poison: m.Rand.IntN(100) == 0,
 		}
-		q.stream = q.parts > 1 && m.Rand.IntN(3) == 0
+		q.stream = q.responseFragments > 1 && m.Rand.IntN(3) == 0
 		q.Done = func(_ any, err error) {
 			m.Answered += count(err == nil)
 			m.Failed += count(err != nil)
@@ -42,14 +42,14 @@ func (m *Mesh) anyLink() *Link {
 
 // sendProbe sends a probe, one fragment at a time.
 func (c *conn) sendProbe(q *Request) {
-	for n := range q.pieces {
-		c.serve(func() {
+	for n := range q.requestFragments {
+		c.sendToServer(func() {
 			switch {
 			case q.poison:
 				c.Poisoned++
 				c.reset()
 			case c.maybeBreak(&c.MidBody):
-			case n == q.pieces-1:
+			case n == q.requestFragments-1:
 				c.executeProbe(q)
 			}
 		})
@@ -65,8 +65,8 @@ func (c *conn) executeProbe(q *Request) {
 		if c.broken {
 			return
 		}
-		for range q.parts {
-			c.tell(func() { c.part(q, number, nil) })
+		for range q.responseFragments {
+			c.sendToClient(func() { c.receiveFragment(q, number, nil) })
 			c.maybeBreak(&c.MidBody)
 		}
 	}))

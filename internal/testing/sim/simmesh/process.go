@@ -68,11 +68,11 @@ func (p *Process) Crash() {
 	for _, c := range p.conns {
 		switch {
 		case c.to == p:
-			c.there = false
+			c.accepted = false
 			c.reset()
 		case c.l.p == p && !c.broken:
 			c.broken = true
-			c.leave()
+			c.dropAtServer()
 		}
 	}
 }
@@ -83,8 +83,8 @@ func (p *Process) Drain() {
 	p.Drains++
 	p.Up = false
 	for _, c := range p.conns {
-		if c.to == p && c.there && !c.broken {
-			c.tell(func() {
+		if c.to == p && c.accepted && !c.broken {
+			c.sendToClient(func() {
 				if c.open && !c.closed {
 					c.draining = true
 					c.l.step(func(out []link.Effect, now time.Duration) []link.Effect { return c.l.m.Draining(out, now, c.id) })
@@ -109,7 +109,7 @@ func (p *Process) beats() {
 	n := 0
 	var beat func()
 	beat = p.During(func() {
-		if p.resting {
+		if p.pingsStopped {
 			return
 		}
 		for _, l := range p.links {

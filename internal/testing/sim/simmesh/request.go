@@ -10,11 +10,11 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// streams is the maximum number of requests on a channel. widen is the number of requests on a
+// maxStreams is the maximum number of requests on a channel. widen is the number of requests on a
 // channel at which the link opens another channel of the class.
 const (
-	streams = 8
-	widen   = 3
+	maxStreams = 8
+	widenAt    = 3
 )
 
 var (
@@ -36,11 +36,11 @@ type Request struct {
 	Done func(answer any, err error)
 
 	// Fields of probes. A probe is lost only with its connection, and arrives in order.
-	pieces int  // number of fragments in the request
-	parts  int  // number of fragments in the response
-	fixed  bool // the request must not be sent twice
-	stream bool // the caller gets the response as soon as its first fragment arrives
-	poison bool // the server breaks the connection on receiving the request
+	requestFragments  int  // number of fragments in the request
+	responseFragments int  // number of fragments in the response
+	fixed             bool // the request must not be sent twice
+	stream            bool // the caller gets the response as soon as its first fragment arrives
+	poison            bool // the server breaks the connection on receiving the request
 
 	p        *Process
 	l        *Link // nil for a request to the process itself
@@ -97,7 +97,7 @@ func (p *Process) local(q *Request) {
 func (l *Link) dispatch(q *Request) {
 	for tries := 0; ; tries++ {
 		if tries > 20 {
-			l.broken("request %d finds no channel and no end", q.number)
+			l.violate("request %d finds no channel and no end", q.number)
 			return
 		}
 		if q.ended > 0 && !l.Mutants.MoveHandedOut {
@@ -111,7 +111,7 @@ func (l *Link) dispatch(q *Request) {
 				l.m.Doomed(c.id)
 				continue
 			case q.moves > 0:
-				out, _, err := l.m.Requeue(nil, l.Now, q.asks())
+				out, _, err := l.m.Requeue(nil, l.Now, q.linkRequest())
 				l.settle(q, out, false, err)
 				return
 			default:
@@ -119,7 +119,7 @@ func (l *Link) dispatch(q *Request) {
 				return
 			}
 		}
-		out, waits, err := l.m.Submit(nil, l.Now, q.asks())
+		out, waits, err := l.m.Submit(nil, l.Now, q.linkRequest())
 		if l.settle(q, out, waits, err); waits || err != nil {
 			return
 		}
@@ -138,7 +138,7 @@ func (l *Link) settle(q *Request, out []link.Effect, waits bool, err error) {
 	l.arm()
 }
 
-func (q *Request) asks() link.Request {
+func (q *Request) linkRequest() link.Request {
 	return link.Request{Ref: q, Class: q.Class, Fixed: q.fixed, Moves: q.moves, Since: q.since}
 }
 
@@ -154,7 +154,7 @@ func (l *Link) pick(q *Request) *conn {
 		}
 		switch c := l.conn(id); {
 		case c == nil:
-			l.broken("the machine believes in channel %d, which there is not", id)
+			l.violate("the machine believes in channel %d, which there is not", id)
 			return nil
 		case id == q.Avoid:
 			avoided = c
@@ -166,7 +166,7 @@ func (l *Link) pick(q *Request) *conn {
 		return avoided
 	}
 	c := open[l.Rand.IntN(len(open))]
-	if len(c.calls) >= widen {
+	if len(c.calls) >= widenAt {
 		l.step(func(out []link.Effect, now time.Duration) []link.Effect { return l.m.Widen(out, now, q.Class) })
 	}
 	return c
@@ -177,16 +177,16 @@ func (c *conn) send(q *Request) error {
 	switch {
 	case c.closed || c.draining:
 		return errClosing
-	case len(c.calls) >= streams, q.Payload != nil && !c.Healed && c.Chance(c.Full):
+	case len(c.calls) >= maxStreams, q.Payload != nil && !c.Healed && c.Chance(c.Full):
 		return errFull
 	}
 	c.calls = append(c.calls, q)
 	q.on, q.got = c, 0
 	if q.sent++; q.sent > 1 && q.fixed {
-		c.Mesh.broken("request %d must not be sent twice, and was", q.number)
+		c.Mesh.violate("request %d must not be sent twice, and was", q.number)
 	}
 	if q.sent > maxMoves+1 {
-		c.Mesh.broken("request %d was sent %d times", q.number, q.sent)
+		c.Mesh.violate("request %d was sent %d times", q.number, q.sent)
 	}
 	c.Moved += count(q.sent > 1)
 	if q.Accepted != nil {
@@ -219,8 +219,8 @@ func (c *conn) transmit(q *Request) {
 					c.Dropped++
 					return
 				}
-				c.hear()
-				c.part(q, q.number, answer)
+				c.recordArrival()
+				c.receiveFragment(q, q.number, answer)
 			})
 		})
 	}
@@ -229,21 +229,21 @@ func (c *conn) transmit(q *Request) {
 	}
 }
 
-// part receives one fragment of a response at the client.
-func (c *conn) part(q *Request, number int, answer any) {
+// receiveFragment receives one fragment of a response at the client.
+func (c *conn) receiveFragment(q *Request, number int, answer any) {
 	if !slices.Contains(c.calls, q) {
 		return // the reply is no longer wanted
 	}
 	if number != q.number {
-		c.Mesh.broken("request %d got the answer of request %d", q.number, number)
+		c.Mesh.violate("request %d got the answer of request %d", q.number, number)
 	}
 	q.got++
 	handed := q.stream && q.got == 1
 	c.HandedOut += count(handed)
-	if handed && !c.Mutants.MoveHandedOut || q.got >= q.parts {
+	if handed && !c.Mutants.MoveHandedOut || q.got >= q.responseFragments {
 		c.forget(q)
 	}
-	if handed || q.got >= q.parts && !q.stream {
+	if handed || q.got >= q.responseFragments && !q.stream {
 		q.end(answer, nil)
 	}
 }
@@ -252,23 +252,23 @@ func (c *conn) forget(q *Request) {
 	c.calls = slices.DeleteFunc(slices.Clone(c.calls), func(o *Request) bool { return o == q })
 }
 
-// orphaned lets the machine decide about a request whose channel was lost.
-func (l *Link) orphaned(q *Request, c *conn, why error) {
+// handleLostRequest lets the machine decide about a request whose channel was lost.
+func (l *Link) handleLostRequest(q *Request, c *conn, cause error) {
 	if q.ended > 0 && !l.Mutants.MoveHandedOut || l.dead {
 		return
 	}
 	spared := l.hasOpen(c.inc, q.Class)
 	any := l.hasOpen(c.inc, foci.NumClasses)
-	out, waits, err := l.m.Move(nil, l.Now, q.asks(), c.inc, why)
+	out, waits, err := l.m.Move(nil, l.Now, q.linkRequest(), c.inc, cause)
 	switch {
 	case err == nil:
 		q.moves++
 		l.Spared++
 	case !l.Linked && !q.fixed && any && q.moves < maxMoves:
-		l.broken("request %d failed although channels were open: %v", q.number, err)
+		l.violate("request %d failed although channels were open: %v", q.number, err)
 	}
 	if waits && spared {
-		l.broken("request %d waits although a sibling was open", q.number)
+		l.violate("request %d waits although a sibling was open", q.number)
 	}
 	if l.settle(q, out, waits, err); err == nil && !waits {
 		l.dispatch(q)
@@ -300,16 +300,16 @@ func (q *Request) end(answer any, err error) {
 		return
 	}
 	if q.ended++; q.ended > 1 {
-		p.broken("request %d ended twice, the second time with %v", q.number, err)
+		p.violate("request %d ended twice, the second time with %v", q.number, err)
 		return
 	}
 	if k := foci.KindOf(err); err != nil && k != foci.Unreachable && k != foci.Busy && k != foci.Canceled && k != foci.NoRoute {
-		p.broken("request %d failed with %v", q.number, err)
+		p.violate("request %d failed with %v", q.number, err)
 	} else if err != nil && len(err.Error()) < 10 {
-		p.broken("request %d failed with %q, which says nothing", q.number, err)
+		p.violate("request %d failed with %q, which says nothing", q.number, err)
 	}
 	if err == nil && q.executed == 0 {
-		p.broken("request %d was answered and never executed", q.number)
+		p.violate("request %d was answered and never executed", q.number)
 	}
 	if q.Done != nil {
 		p.After(0, p.During(func() { q.Done(answer, err) }))

@@ -15,38 +15,38 @@ func (l *Link) check() {
 	usable := 0
 	inc := foci.Incarnation(0)
 	for i, c := range l.conns {
-		if c.told || !c.open || l.m.Retired(c.id) {
+		if c.lossReported || !c.open || l.m.Retired(c.id) {
 			continue
 		}
 		for _, o := range l.conns[:i] {
-			if o.where == c.where && !o.told && o.open && !l.m.Retired(o.id) {
-				l.broken("process %d: channels %d and %d have one slot", l.p.At, o.id, c.id)
+			if o.slot == c.slot && !o.lossReported && o.open && !l.m.Retired(o.id) {
+				l.violate("process %d: channels %d and %d have one slot", l.p.At, o.id, c.id)
 			}
 		}
 		if !c.closed {
 			if inc != 0 && inc != c.inc {
-				l.broken("process %d: channels to incarnations %d and %d of peer %d", l.p.At, inc, c.inc, l.to.At)
+				l.violate("process %d: channels to incarnations %d and %d of peer %d", l.p.At, inc, c.inc, l.to.At)
 			}
 			inc = c.inc
 		}
 		usable += count(c.usable())
 	}
 	if up := l.m.State() == link.Up; up != (usable > 0) || l.state != l.m.State() {
-		l.broken("process %d: peer %d is %v (told: %v) with %d channels", l.p.At, l.to.At, l.m.State(), l.state, usable)
+		l.violate("process %d: peer %d is %v (told: %v) with %d channels", l.p.At, l.to.At, l.m.State(), l.state, usable)
 	}
-	if l.state == link.Suspect && l.Now-l.since > suspect {
-		l.broken("process %d: peer %d is a suspect since %v", l.p.At, l.to.At, l.Now-l.since)
+	if l.state == link.Suspect && l.Now-l.since > suspectTimeout {
+		l.violate("process %d: peer %d is a suspect since %v", l.p.At, l.to.At, l.Now-l.since)
 	}
 }
 
-// silence checks that a silent peer is suspected in time.
-func (l *Link) silence() {
-	if l.state != link.Up || l.Now-l.last <= silent {
+// checkSilence checks that a silent peer is suspected in time.
+func (l *Link) checkSilence() {
+	if l.state != link.Up || l.Now-l.lastReceived <= maxSilence {
 		return
 	}
 	for _, c := range l.conns {
-		if c.asked && !c.told {
-			l.broken("process %d: nothing was heard of peer %d since %v, and it is believed up", l.p.At, l.to.At, l.last)
+		if c.pingPending && !c.lossReported {
+			l.violate("process %d: nothing was heard of peer %d since %v, and it is believed up", l.p.At, l.to.At, l.lastReceived)
 		}
 	}
 }
@@ -57,13 +57,13 @@ func (l *Link) silence() {
 func (m *Mesh) Verify() *Broken {
 	for _, q := range m.probes {
 		if q.ended == 0 && !q.l.dead {
-			m.broken("request %d (class %v, sent %d times, executed %d times, got %d of %d) has not ended; its channel: %v", q.number, q.Class, q.sent, q.executed, q.got, q.parts, q.on)
+			m.violate("request %d (class %v, sent %d times, executed %d times, got %d of %d) has not ended; its channel: %v", q.number, q.Class, q.sent, q.executed, q.got, q.responseFragments, q.on)
 		}
 	}
 	for _, p := range m.procs {
 		for _, l := range p.links {
 			if l.state != link.Up {
-				m.broken("process %d: peer %d is %v: %v", p.At, l.to.At, l.state, l.m.LastErr())
+				m.violate("process %d: peer %d is %v: %v", p.At, l.to.At, l.state, l.m.LastErr())
 			}
 			l.verifySlots()
 			for _, c := range slices.Clone(l.conns) {
@@ -73,7 +73,7 @@ func (m *Mesh) Verify() *Broken {
 			}
 		}
 	}
-	m.resting = true
+	m.pingsStopped = true
 	return m.Err
 }
 
@@ -82,7 +82,7 @@ func (m *Mesh) VerifyIdle() *Broken {
 	for _, p := range m.procs {
 		for _, l := range p.links {
 			if n := l.m.Waiting(); n > 0 {
-				m.broken("process %d: %d requests wait for peer %d", p.At, n, l.to.At)
+				m.violate("process %d: %d requests wait for peer %d", p.At, n, l.to.At)
 			}
 		}
 	}
@@ -95,17 +95,17 @@ func (l *Link) verifySlots() {
 		if c > foci.State && !l.Eager {
 			continue
 		}
-		n := shape[c]
+		n := channelsPerClass[c]
 		if c == foci.Ping {
 			n = len(l.tables)
 		}
 		for i := range n {
 			if s := (link.Slot{Class: c, Index: i}); l.m.Open(s) == 0 {
-				l.broken("process %d: channel %v %d to peer %d is %s", l.p.At, c, i, l.to.At, l.m.SlotState(s))
+				l.violate("process %d: channel %v %d to peer %d is %s", l.p.At, c, i, l.to.At, l.m.SlotState(s))
 			}
 		}
 		if t, _ := l.m.Table(c, l.Now); c != foci.Ping && l.prefers[c].Rank(t) > 0 {
-			l.broken("process %d: class %v has not returned to tables %v of peer %d, and takes %d", l.p.At, c, l.prefers[c][0], l.to.At, t)
+			l.violate("process %d: class %v has not returned to tables %v of peer %d, and takes %d", l.p.At, c, l.prefers[c][0], l.to.At, t)
 		}
 	}
 }
