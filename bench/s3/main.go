@@ -37,7 +37,7 @@ func main() {
 // other activity on the machine affects them equally.
 func compare(ctx context.Context, out io.Writer, o options) error {
 	if o.runs < 1 || o.time < time.Millisecond {
-		return fmt.Errorf("-runs %d -time %v: want at least 1 and 1ms", o.runs, o.time)
+		return fmt.Errorf("-runs is %d and -time is %v: -runs must be at least 1, and -time at least 1ms", o.runs, o.time)
 	}
 	dir, err := os.MkdirTemp(o.dir, "foci-s3-")
 	if err != nil {
@@ -68,7 +68,7 @@ func installed() []system {
 	return slices.DeleteFunc(slices.Clone(others), func(y system) bool {
 		_, err := exec.LookPath(y.binary)
 		if err != nil {
-			fmt.Fprintf(os.Stderr, "%s is left out: %v\n", y.name, err)
+			fmt.Fprintf(os.Stderr, "skipping %s: %v\n", y.name, err)
 		}
 		return err != nil
 	})

@@ -111,7 +111,7 @@ func (w *worker) read(ctx context.Context, k *key) error {
 				return nil
 			}
 		}
-		w.load.recordWrong(fmt.Errorf("%v was written and is not found: %w", k.name, err))
+		w.load.recordWrong(fmt.Errorf("%v was written but is not found: %w", k.name, err))
 		return err
 	}
 	if err != nil {
@@ -127,7 +127,7 @@ func (w *worker) read(ctx context.Context, k *key) error {
 			return nil
 		}
 	}
-	err = fmt.Errorf("%v: %d bytes were read that are none of its %d possible contents", k.name, len(got), len(k.possible))
+	err = fmt.Errorf("%v: read %d bytes that match none of the object's %d possible contents", k.name, len(got), len(k.possible))
 	w.load.recordWrong(err)
 	return err
 }

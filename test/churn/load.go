@@ -186,11 +186,11 @@ func (w *worker) checkAll(ctx context.Context) error {
 	for _, k := range w.keys {
 		for try := 1; !k.certain(); try++ {
 			if err := w.change(ctx, k, record.OpPut, w.part()); err != nil && try == maxTries {
-				return fmt.Errorf("%v: overwriting an unknown change: %w", k.name, err)
+				return fmt.Errorf("%v: overwriting a change with an unknown outcome: %w", k.name, err)
 			}
 		}
 		if err := w.read(ctx, k); err != nil {
-			return fmt.Errorf("%v at the end: %w", k.name, err)
+			return fmt.Errorf("final read of %v: %w", k.name, err)
 		}
 		if err := w.load.Wrong(); err != nil {
 			return err

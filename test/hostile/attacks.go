@@ -108,7 +108,7 @@ func brickKeys(ctx context.Context, a *attacker) error {
 			return nil
 		})
 		if n := stored.Load(); n > 0 {
-			return fmt.Errorf("node %d stored %d removes at the end of time", node+1, n)
+			return fmt.Errorf("node %d stored %d removes with the highest possible timestamp", node+1, n)
 		}
 		return err
 	})

@@ -31,7 +31,7 @@ func knockInPlain(ctx context.Context, a *attacker) error {
 			})
 			if err == nil {
 				c.close()
-				return fmt.Errorf("node %d let in a peer that has proved nothing", node+1)
+				return fmt.Errorf("node %d accepted an unauthenticated peer", node+1)
 			}
 			pause(ctx, 5*time.Millisecond)
 		}

@@ -52,7 +52,7 @@ func start(t *testing.T, binary string) *target {
 		defer timer.Stop()
 		_ = c.cmd.Wait()
 		if t.Failed() {
-			t.Logf("foci up said:\n%s", &c.said)
+			t.Logf("output of foci up:\n%s", &c.said)
 		}
 	})
 	c.pids = ready(t, stdout)

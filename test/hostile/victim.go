@@ -79,7 +79,7 @@ func (l *load) read(key int, want []byte) error {
 	defer o.Close()
 	got, err := io.ReadAll(o)
 	if err == nil && !bytes.Equal(got, want) {
-		err = fmt.Errorf("other content came: %.20q, want %.20q", got, want)
+		err = fmt.Errorf("read %.20q, want %.20q", got, want)
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func Main(m *testing.M) int {
 			if err == nil {
 				return status
 			}
-			unavailableReason = "namespaces cannot be made: " + err.Error()
+			unavailableReason = "cannot create namespaces: " + err.Error()
 		}
 		return refuseOrRun(m)
 	}

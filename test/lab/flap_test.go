@@ -13,7 +13,7 @@ func TestFlappingLink(t *testing.T) {
 	c := l.Cluster("a", "b", "c")
 	cl := c.Dial()
 	c.AwaitFullyConnected(10 * time.Second)
-	l.Eventually(20*time.Second, "the keepers of the layout have begun", func() error { return keeping(t, cl) })
+	l.Eventually(20*time.Second, "all layout keepers have joined", func() error { return keeping(t, cl) })
 	load := l.Load(cl, "flap", 20*time.Second)
 	rounds := 5
 	if Full() {

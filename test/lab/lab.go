@@ -56,7 +56,7 @@ func (l *Lab) keepLogs() {
 		for _, p := range h.all {
 			text := p.stderr()
 			const tail = 4 << 10
-			l.t.Logf("%s said at last:\n%s", p.name, text[max(0, len(text)-tail):])
+			l.t.Logf("last output of %s:\n%s", p.name, text[max(0, len(text)-tail):])
 			if keep == "" {
 				continue
 			}

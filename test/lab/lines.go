@@ -90,7 +90,7 @@ func (d *Lines) ReadBack() {
 			line = strings.TrimSuffix(line, "\n")
 			seen[line]++
 			if d.acked[line] != object && d.unknown[line] != object {
-				d.t.Errorf("%s has the line %q, which nobody knows to be there", object, line)
+				d.t.Errorf("%s has the line %q, although no append of that line can have succeeded", object, line)
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (d *Lines) ReadBack() {
 		}
 	}
 	if lost+doubled > 0 {
-		d.t.Errorf("of %d acknowledged lines %d are lost; %d lines are doubled", len(d.acked), lost, doubled)
+		d.t.Errorf("of %d acknowledged lines %d are lost; %d lines are duplicated", len(d.acked), lost, doubled)
 	}
 	if d.internalErr != nil {
 		d.t.Errorf("an append failed without saying why: %v", d.internalErr)

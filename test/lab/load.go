@@ -121,7 +121,7 @@ func (d *Load) Progress(l *Lab, puts int, within time.Duration) time.Duration {
 	return l.Eventually(within, fmt.Sprintf("%d more puts", puts), func() error {
 		if n := d.Acked(); n < want {
 			_, err := d.Failed()
-			return fmt.Errorf("%d are missing; first error: %w", want-n, err)
+			return fmt.Errorf("%d puts are not acknowledged yet; first error: %w", want-n, err)
 		}
 		return nil
 	})
@@ -149,7 +149,7 @@ func (d *Load) ReadBack() {
 	close(work)
 	readers.Wait()
 	if n := lost.Load(); n > 0 {
-		d.t.Errorf("%d of %d acknowledged objects did not come back", n, len(d.acked))
+		d.t.Errorf("%d of %d acknowledged objects could not be read back", n, len(d.acked))
 	}
 }
 
@@ -164,7 +164,7 @@ func same(t testing.TB, s *client.Session, n foci.Name, want []byte) error {
 	defer o.Close()
 	got, err := io.ReadAll(o)
 	if err == nil && !bytes.Equal(got, want) {
-		err = fmt.Errorf("%d other bytes came", len(got))
+		err = fmt.Errorf("read %d bytes that differ from the stored content", len(got))
 	}
 	return err
 }

@@ -102,7 +102,7 @@ func (c *Cluster) FullyConnected() error {
 // AwaitFullyConnected waits until the mesh is fully connected and returns how long that took.
 func (c *Cluster) AwaitFullyConnected(within time.Duration) time.Duration {
 	c.lab.t.Helper()
-	return c.lab.Eventually(within, "a whole mesh", c.FullyConnected)
+	return c.lab.Eventually(within, "a fully connected mesh", c.FullyConnected)
 }
 
 // Size is the resource usage of a process.
@@ -152,7 +152,7 @@ func (c *Cluster) NothingKept(before map[string]Size) {
 	for name, now := range c.Sizes() {
 		c.lab.t.Logf("%s: %v, then %v; in use %d MiB, then %d MiB", name, before[name], now, before[name].Live>>20, now.Live>>20)
 		if now.Live-before[name].Live > live || now.Goroutines-before[name].Goroutines > goroutines {
-			c.lab.t.Errorf("%s keeps more in use: %d MiB, then %d MiB; %v, then %v", name, before[name].Live>>20, now.Live>>20, before[name], now)
+			c.lab.t.Errorf("the live heap or goroutine count of %s has grown: %d MiB, then %d MiB; %v, then %v", name, before[name].Live>>20, now.Live>>20, before[name], now)
 		}
 	}
 }

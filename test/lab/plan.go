@@ -58,7 +58,7 @@ func (c *Cluster) port(a route.Address) port {
 	c.lab.t.Helper()
 	ip, err := netip.ParseAddr(a.Host)
 	if err != nil || !ip.Is4() || a.Port != nodePort {
-		c.lab.t.Fatalf("address %v: the lab wants an IPv4 address and port %d", a, nodePort)
+		c.lab.t.Fatalf("address %v: the lab needs an IPv4 address and port %d", a, nodePort)
 	}
 	b := ip.As4()
 	n := c.plan.nets[a.Table]
@@ -175,7 +175,7 @@ func (l *Lab) checkTrafficUses(what string, table foci.Table, traffic map[foci.T
 	}
 	l.t.Logf("%s: %s", what, strings.Join(text, ", "))
 	if other := all - traffic[table]; all == 0 || other*100 > all {
-		l.t.Errorf("%s: %d of %d bytes passed by other tables than %d, want a hundredth at most", what, other, all, table)
+		l.t.Errorf("%s: %d of %d bytes used a route table other than %d, want at most 1%%", what, other, all, table)
 	}
 }
 

@@ -36,11 +36,11 @@ func (c *Cluster) refill(h *Host) {
 		t.Fatal(err)
 	}
 	c.Restart(h)
-	c.lab.Eventually(20*time.Second, "the keepers of the layout have begun", func() error {
+	c.lab.Eventually(20*time.Second, "all layout keepers have joined", func() error {
 		l, err := c.Layout(h)
 		for i := 0; err == nil && i < len(l.Keepers); i++ {
 			if !l.Keepers[i].Joined {
-				err = fmt.Errorf("keeper %s has not", l.Keepers[i].Name)
+				err = fmt.Errorf("keeper %s has not joined", l.Keepers[i].Name)
 			}
 		}
 		return err

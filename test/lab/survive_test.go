@@ -57,7 +57,7 @@ func keeping(t testing.TB, cl *client.Client) error {
 	}
 	for _, k := range s.Keepers {
 		if !k.Joined {
-			return fmt.Errorf("keeper %s has not", k.Name)
+			return fmt.Errorf("keeper %s has not joined", k.Name)
 		}
 	}
 	return nil
@@ -70,7 +70,7 @@ func underLoad(t *testing.T, l *Lab, c *Cluster, timeout time.Duration) (*client
 	c.AwaitFullyConnected(10 * time.Second)
 	load, lines := l.Load(cl, "puts", timeout), l.Lines(cl, "lines", timeout)
 	load.Progress(l, 200, 20*time.Second)
-	l.Eventually(20*time.Second, "the keepers of the layout have begun", func() error { return keeping(t, cl) })
+	l.Eventually(20*time.Second, "all layout keepers have joined", func() error { return keeping(t, cl) })
 	return cl, load, lines, c.Sizes()
 }
 

@@ -14,7 +14,7 @@ import (
 func Build(dir string) (binary string, err error) {
 	top, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/foci-store/foci").Output()
 	if err != nil {
-		return "", fmt.Errorf("the module of foci: %w", err)
+		return "", fmt.Errorf("locating the foci module: %w", err)
 	}
 	binary = filepath.Join(dir, "foci")
 	build := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "./cmd/foci")

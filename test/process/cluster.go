@@ -68,7 +68,7 @@ func StartCluster(t testing.TB, binary string, nodes int, settings string, timeo
 	}
 	t.Cleanup(func() {
 		if c.Kill(); t.Failed() {
-			t.Logf("the nodes said:\n%s", c.Said())
+			t.Logf("output of the nodes:\n%s", c.Said())
 		}
 	})
 	for _, n := range c.Nodes {

@@ -43,7 +43,7 @@ func againWithMounts(t *testing.T) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, syscall.EPERM) {
-		t.Skip("may not have mounts of its own: ", err)
+		t.Skip("no permission to create a mount namespace: ", err)
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

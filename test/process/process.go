@@ -57,7 +57,7 @@ func MemoryOf(pid int) (m Memory, err error) {
 		_, _ = fmt.Sscanf(line, "RssAnon: %d kB", &m.Anonymous)
 	}
 	if m.Resident == 0 || m.Anonymous == 0 {
-		return m, fmt.Errorf("process %d: its memory is not in /proc", pid)
+		return m, fmt.Errorf("/proc reports no memory usage for process %d", pid)
 	}
 	m.Resident, m.Anonymous = m.Resident<<10, m.Anonymous<<10
 	return m, nil

@@ -47,7 +47,7 @@ func Compare(base, now []bench.AllReport) ([]Verdict, error) {
 			continue
 		}
 		if len(was) == 0 || len(after[row]) == 0 {
-			return nil, fmt.Errorf("%s: no run of a build has its processor time", row)
+			return nil, fmt.Errorf("%s: one of the builds has no run that measured CPU time", row)
 		}
 		out = append(out, Verdict{Row: row, Base: costOf(was), Now: costOf(after[row])})
 	}

@@ -23,7 +23,7 @@ const (
 	longest  = 5 * time.Minute
 )
 
-// TestSpeed fails when an operation takes much more processor time than at bench/BASE.
+// TestSpeed fails when an operation takes much more CPU time than at bench/BASE.
 func TestSpeed(t *testing.T) {
 	rounds, _ := strconv.Atoi(os.Getenv("FOCI_SPEED"))
 	if rounds <= 0 {
@@ -49,7 +49,7 @@ func TestSpeed(t *testing.T) {
 	for i := range rows {
 		t.Log(&rows[i])
 		if rows[i].Slower() {
-			t.Errorf("%s takes more than %v times the processor time of the base; if that is accepted, enter the new commit in bench/BASE", rows[i].Row, MaxRatio)
+			t.Errorf("%s takes more than %v times the CPU time of the base; if that is accepted, enter the new commit in bench/BASE", rows[i].Row, MaxRatio)
 		}
 	}
 }

@@ -112,13 +112,13 @@ func (c *appendCheck) impossible(g *Op, i int, v string) string {
 	case w == nil:
 		return fmt.Sprintf("a get saw %q, which nobody wrote", v)
 	case w.Outcome == Failed:
-		return fmt.Sprintf("%q had certainly failed", v)
+		return fmt.Sprintf("a get saw %q, although its write was reported to have failed", v)
 	case w.Call > g.Return:
 		return fmt.Sprintf("%q was seen before it was written", v)
 	case i == 0 && w.Action != Put && w.Action != Swap:
-		return fmt.Sprintf("%q is an append in the place of the base", v)
+		return fmt.Sprintf("a get saw the appended value %q as the base", v)
 	case i > 0 && w.Action != Append:
-		return fmt.Sprintf("%q is a put above the base", v)
+		return fmt.Sprintf("a get saw the put value %q as an append", v)
 	}
 	return ""
 }

@@ -19,7 +19,7 @@ func Fences(h []Op) error {
 		previous := Op{}
 		for _, o := range done {
 			if o.Token < previous.Token {
-				return &Broken{Promise: "K2", Key: key, What: fmt.Sprintf("a change with token %d took effect after one with %d: %v, %v", o.Token, previous.Token, &o, &previous), History: ops}
+				return &Broken{Promise: "K2", Key: key, What: fmt.Sprintf("a change with token %d took effect after a change with token %d: %v, %v", o.Token, previous.Token, &o, &previous), History: ops}
 			}
 			previous = o
 		}

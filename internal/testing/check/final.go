@@ -15,7 +15,7 @@ func Durable(h []Op, logged func(key string, o *Op) bool) error {
 	for i := range h {
 		o := &h[i]
 		if o.Action != Get && o.Action != GetVersion && !o.Refused && o.Level != foci.One && o.Outcome == Acknowledged && !logged(o.Key, o) {
-			return &Broken{Promise: "D", Key: o.Key, What: "acknowledged and lost: " + o.String()}
+			return &Broken{Promise: "D", Key: o.Key, What: "an acknowledged write was lost: " + o.String()}
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func Register(h []Op, limit time.Duration) error {
 		switch porcupine.CheckOperationsTimeout(registerModel, events, limit) {
 		case porcupine.Ok:
 		case porcupine.Unknown:
-			return fmt.Errorf("P1 of %s: not decided within %v for %d operations", key, limit, len(events))
+			return fmt.Errorf("P1 of %s: linearizability was not decided within %v for %d operations", key, limit, len(events))
 		default:
 			return &Broken{Promise: "P1", Key: key, What: "not linearizable", History: ops}
 		}

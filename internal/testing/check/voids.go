@@ -65,7 +65,7 @@ func (c *voidCheck) checkGet(g *Op) string {
 				return w != v && w.end() >= v.Call && slices.Contains(w.Stored, value)
 			})
 			if !again && slices.Contains(g.Read, value) {
-				return fmt.Sprintf("%q was taken away by client %d and seen", value, v.Client)
+				return fmt.Sprintf("%q was voided by client %d, but a later get returned it", value, v.Client)
 			}
 		}
 	}
@@ -77,11 +77,11 @@ func (c *voidCheck) checkFound(g *Op) string {
 	w := c.byVersion[g.Of]
 	for _, v := range c.voids {
 		if v.Outcome == Acknowledged && v.Return < g.Call && (v.Of == g.Of || w != nil && slices.Contains(v.Taken, w.Value)) {
-			return "a void version was found"
+			return "a read returned a voided version"
 		}
 	}
 	if w != nil && (len(g.Read) == 0 || g.Read[len(g.Read)-1] != w.Value) {
-		return fmt.Sprintf("the version of %q has other content", w.Value)
+		return fmt.Sprintf("reading the version that wrote %q returned different content", w.Value)
 	}
 	return ""
 }
@@ -95,5 +95,5 @@ func (c *voidCheck) checkMissing(g *Op) string {
 	if slices.ContainsFunc(c.voids, func(v *Op) bool { return v.Of == g.Of && v.Call < g.Return }) {
 		return ""
 	}
-	return fmt.Sprintf("the version of %q is missing, and nobody voided it", w.Value)
+	return fmt.Sprintf("the version that wrote %q is missing, although no client voided it", w.Value)
 }

@@ -102,7 +102,7 @@ func (w *apiWalk) object(at string, o types.Object) {
 func (w *apiWalk) walk(at string, t types.Type) {
 	if n, ok := t.(*types.Named); ok && n.Obj().Pkg() != nil && strings.HasPrefix(n.Obj().Pkg().Path(), w.internal) {
 		p := n.Obj().Pkg()
-		w.out = append(w.out, Finding{File: w.rel, Msg: fmt.Sprintf("%s shows %s.%s of %s: callers cannot name it, give it a public type", at, p.Name(), n.Obj().Name(), p.Path())})
+		w.out = append(w.out, Finding{File: w.rel, Msg: fmt.Sprintf("%s shows %s.%s of %s: callers cannot name an internal type, so use a public type instead", at, p.Name(), n.Obj().Name(), p.Path())})
 		return
 	}
 	if w.seen[t] {

@@ -112,7 +112,7 @@ func Layers(m *Module) []Finding {
 	for _, p := range m.Packages {
 		h, ok := height(p.Rel)
 		if !ok {
-			out = append(out, Finding{File: p.Rel, Msg: "this folder is not in the layout; add it to the layers with its height"})
+			out = append(out, Finding{File: p.Rel, Msg: "this folder is not in the layer table; add it to layers in internal/testing/lint"})
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -124,7 +124,7 @@ func Layers(m *Module) []Finding {
 			if th < h || th == h && allowedSideways(p.Rel, to) {
 				continue
 			}
-			out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("imports %s, which is not below it: imports point down only", to)})
+			out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("imports %s, which is not below it in the layer table of internal/testing/lint; a package may import only lower layers", to)})
 		}
 	}
 	return out

@@ -40,12 +40,12 @@ func TestRulesCanFail(t *testing.T) {
 		"layers": {
 			"internal/core/txn: imports client, which is not below it",
 			"internal/core/ring: imports internal/core/txn, which is not below it",
-			"internal/nowhere: this folder is not in the layout",
+			"internal/nowhere: this folder is not in the layer table",
 		},
 		"machines are pure": {
 			"internal/core/ring: imports os:",
 			"internal/core/ring: imports example.com/broken/internal/core/txn:",
-			"ring.go:16: a machine starts no goroutine",
+			"ring.go:16: a state machine must not start goroutines",
 			"ring.go:17: time.Now:",
 		},
 		"package comments": {".: package broken has no package comment"},

@@ -65,14 +65,14 @@ func impureImport(m *Module, from, imp string) string {
 		if to == "." || leaf || within(to, from) || slices.Contains(composed[from], to) {
 			return ""
 		}
-		return "a machine may know the leaves and the root package, not other packages of this module"
+		return "a state machine may import only the root package and the packages listed in sharedPackages and composed, in internal/testing/lint"
 	}
 	if pureBelow[imp] {
 		return ""
 	}
 	for _, bad := range impure {
 		if within(imp, bad) {
-			return "a machine touches no files, sockets, locks, clocks or chance; take what it gives as an argument"
+			return "a state machine must not use files, sockets, locks, clocks or randomness; pass the values in as arguments"
 		}
 	}
 	return ""
@@ -84,10 +84,10 @@ func impureCalls(m *Module, s *Source) []Finding {
 	ast.Inspect(s.AST, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.GoStmt:
-			out = append(out, Finding{s.Rel, m.line(n), "a machine starts no goroutine; return an effect and let the shell do it"})
+			out = append(out, Finding{s.Rel, m.line(n), "a state machine must not start goroutines; return an effect for the caller to carry out"})
 		case *ast.SelectorExpr:
 			if x, ok := n.X.(*ast.Ident); ok && clock != "" && x.Name == clock && clockReaders[n.Sel.Name] {
-				out = append(out, Finding{s.Rel, m.line(n), fmt.Sprintf("time.%s: a machine is told the time as an argument", n.Sel.Name)})
+				out = append(out, Finding{s.Rel, m.line(n), fmt.Sprintf("time.%s: a state machine must not read the clock; pass the time in as an argument", n.Sel.Name)})
 			}
 		}
 		return true

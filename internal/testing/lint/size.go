@@ -23,7 +23,7 @@ func FileLength(m *Module) []Finding {
 	var out []Finding
 	for s := range m.sources() {
 		if s.Lines > MaxFileLines && !ast.IsGenerated(s.AST) {
-			out = append(out, Finding{File: s.Rel, Msg: fmt.Sprintf("%d lines, limit %d: split it by idea", s.Lines, MaxFileLines)})
+			out = append(out, Finding{File: s.Rel, Msg: fmt.Sprintf("%d lines, limit %d: split the file by topic", s.Lines, MaxFileLines)})
 		}
 	}
 	return out
@@ -49,7 +49,7 @@ func FunctionLength(m *Module) []Finding {
 				delete(allowed, key)
 			}
 			if n > limit {
-				out = append(out, Finding{s.Rel, m.line(f), fmt.Sprintf("%s is %d lines long, limit %d: one idea each", functionName(f), n, limit)})
+				out = append(out, Finding{s.Rel, m.line(f), fmt.Sprintf("%s is %d lines long, limit %d: split the function", functionName(f), n, limit)})
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func (s *shell) deny(a *operation.Attempt) {
 	s.After(s.Between(time.Millisecond, 20*time.Millisecond), func() {
 		if !s.closed {
 			s.Denied++
-			s.delivered(a, &txn.Delivery{AttemptOutcome: txn.Refused, Err: foci.Errorf(foci.Denied, "no right to write")})
+			s.delivered(a, &txn.Delivery{AttemptOutcome: txn.Refused, Err: foci.Errorf(foci.Denied, "the client has no write permission")})
 		}
 	})
 }
@@ -114,4 +114,4 @@ func (s *shell) hold(a *operation.Attempt, to *node) func(send func()) {
 // staleEpoch is the cause of a StaleLayout error. Its value is the replica's epoch.
 type staleEpoch foci.Epoch
 
-func (staleEpoch) Error() string { return "newer layout" }
+func (staleEpoch) Error() string { return "the replica has a newer layout" }

@@ -38,7 +38,7 @@ func (c *cluster) checkWrite(o *check.Op) {
 		}
 	}
 	if len(lack) > c.groups/2 {
-		c.quorumErr = &check.Broken{Promise: "D", Key: o.Key, What: fmt.Sprintf("at %v groups %d are a quorum that does not see %v", c.Now, lack, o)}
+		c.quorumErr = &check.Broken{Promise: "D", Key: o.Key, What: fmt.Sprintf("at %v, groups %d form a quorum that lacks an acknowledged write: %v", c.Now, lack, o)}
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *cluster) checkInvariants() {
 				}
 			}
 		}
-		invariant.Check(quorums <= 1, "part %d of the ring has quorums of two layouts: %v", tokenRange, replicas)
+		invariant.Check(quorums <= 1, "the owners of token range %d can form quorums in two layouts (owners by epoch: %v)", tokenRange, replicas)
 	}
 }
 
@@ -88,7 +88,7 @@ func (l *layout) checkMoves() {
 			both := m.tokenRange == o.tokenRange && (m.switched == 0) == (o.switched == 0)
 			invariant.Check(!both || m.group != o.group && (m.switched == 0 || m.from == m.to || o.from == o.to), "moves %+v and %+v overlap", o, m)
 		}
-		invariant.Check(m.switched == 0 || l.owners[m.tokenRange][m.group] == m.to, "move %+v is switched, and the owner is %d", m, l.owners[m.tokenRange][m.group])
+		invariant.Check(m.switched == 0 || l.owners[m.tokenRange][m.group] == m.to, "move %+v has switched owners, but the layout names node %d as the owner", m, l.owners[m.tokenRange][m.group])
 	}
 }
 
@@ -99,9 +99,9 @@ func (n *node) checkReadyToServe(tokenRange int) {
 		return
 	}
 	w, told := n.disk.watermark[tokenRange], &n.disk.reported[tokenRange]
-	invariant.Check(!w.Version.Less(told.Version) && w.Drops >= told.Drops, "node %d had watermark %v and has %v", n.at, *told, w)
+	invariant.Check(!w.Version.Less(told.Version) && w.Drops >= told.Drops, "the watermark of node %d fell from %v to %v", n.at, *told, w)
 	*told = w
-	invariant.Check(n.inSync[tokenRange], "node %d votes at epoch %d, and does not have all of part %d of the ring", n.at, n.epoch, tokenRange)
+	invariant.Check(n.inSync[tokenRange], "node %d serves clients at epoch %d, but lacks records of token range %d", n.at, n.epoch, tokenRange)
 }
 
 // checkNoResurrection checks that data removed by a destroyed tombstone has not reappeared.
@@ -117,7 +117,7 @@ func (n *node) checkNoResurrection(batch []*pending) {
 			continue
 		}
 		for _, r := range log.From(log.ReplicaState().Base) {
-			invariant.Check(r.Op.IsTombstone() || r.Op == record.OpVoid || gone.Less(r.Version), "node %d shows %v of %q, which was removed at %v", n.at, r.Version, r.Name.Key, gone)
+			invariant.Check(r.Op.IsTombstone() || r.Op == record.OpVoid || gone.Less(r.Version), "node %d serves version %v of %q, although the object was removed at version %v", n.at, r.Version, r.Name.Key, gone)
 		}
 	}
 }
@@ -135,6 +135,6 @@ func (n *node) checkEpochOrder(batch []*pending) {
 			continue
 		}
 		since := n.layouts[e].changedAt[rangeOf(p.rec.ID)][0]
-		invariant.Check(p.requestEpoch == 0 || p.requestEpoch >= since, "node %d has a record of epoch %d behind epoch %d, and owners have changed at %d", n.at, p.requestEpoch, e, since)
+		invariant.Check(p.requestEpoch == 0 || p.requestEpoch >= since, "node %d logged a request of epoch %d after adopting epoch %d, although the owners changed at epoch %d", n.at, p.requestEpoch, e, since)
 	}
 }

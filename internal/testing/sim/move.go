@@ -260,13 +260,13 @@ func (n *node) refusesPull(t *wire.Target, tokenRange int) error {
 	case t.Epoch > n.epoch:
 		return n.fetchNewerLayout(t.Epoch)
 	case !l.isSource(n.at, tokenRange):
-		return foci.Errorf(foci.NotReady, "not an old owner")
+		return foci.Errorf(foci.NotReady, "this node is not a previous owner of the token range")
 	case n.directoryLost() && n.mutant != AmnesicDonor:
-		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
+		return foci.Errorf(foci.NotReady, "the node has lost its data directory")
 	case l.isMerging(n.at, tokenRange) && n.mutant != UnreadyDonor:
-		return foci.Errorf(foci.NotReady, "being filled")
+		return foci.Errorf(foci.NotReady, "the node is still receiving the token range")
 	case n.Now < n.readyAt:
-		return foci.Errorf(foci.NotReady, "not compared yet")
+		return foci.Errorf(foci.NotReady, "the node has not yet compared its data with the other replicas")
 	}
 	return nil
 }

@@ -162,15 +162,15 @@ func (n *node) refusal(t *wire.Target, id foci.ID) error {
 	case t.Epoch > n.epoch:
 		return n.fetchNewerLayout(t.Epoch)
 	case n.directoryLost():
-		return foci.Errorf(foci.NotReady, "the content of the directory is lost")
+		return foci.Errorf(foci.NotReady, "the node has lost its data directory")
 	case t.Epoch < n.ownersSince(l, tokenRange, t.Group):
 		return n.stale(n.epoch)
 	case l.owners[tokenRange][t.Group] != n.at:
-		return foci.Errorf(foci.NotReady, "not of group %d", t.Group)
+		return foci.Errorf(foci.NotReady, "this node does not own the token range in group %d", t.Group)
 	case l.isMerging(n.at, tokenRange) && n.mutant != VoteBeforeDone:
-		return &foci.Error{Kind: foci.Busy, Msg: "being filled", RetryAfter: n.UpTo(20 * time.Millisecond)}
+		return &foci.Error{Kind: foci.Busy, Msg: "the node is still receiving the token range", RetryAfter: n.UpTo(20 * time.Millisecond)}
 	case n.Now < n.readyAt:
-		return foci.Errorf(foci.NotReady, "not compared yet")
+		return foci.Errorf(foci.NotReady, "the node has not yet compared its data with the other replicas")
 	}
 	return nil
 }
@@ -229,7 +229,7 @@ func (n *node) fetch(f *wire.Fetch) quorum.Answer {
 		if !f.Backend.IsZero() && n.Chance(0.01) {
 			n.Unreadable++
 			if n.mutant != CorruptDonor {
-				return quorum.Answer{Err: foci.Errorf(foci.Corrupt, "a rotten record")}
+				return quorum.Answer{Err: foci.Errorf(foci.Corrupt, "a record is unreadable")}
 			}
 			continue
 		}

@@ -73,7 +73,7 @@ const relayTimeout = time.Second
 // decline responds that a request was not relayed.
 func (n *node) decline(reply func(quorum.Answer), k foci.Kind, retry time.Duration) {
 	n.Declined++
-	reply(n.withOrigin(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "not passed on", RetryAfter: retry}}))
+	reply(n.withOrigin(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "the relay did not forward the request", RetryAfter: retry}}))
 }
 
 // failRelay breaks a relay in the middle of a request. The relay either crashes or is cut off
@@ -109,7 +109,7 @@ func (r *relay) finish(answer any, err error) {
 		if r.mutant == LossIsRefusal {
 			k = foci.NoRoute
 		}
-		r.reply(r.withOrigin(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "lost while it was passed on"}}))
+		r.reply(r.withOrigin(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "the relay lost the request or its response"}}))
 	}
 }
 

@@ -166,15 +166,15 @@ func (c *cluster) drain() error {
 	limit, until := c.Ran+maxSteps, c.Now+maxDrain
 	c.Run(func() bool { return !c.Settled() && c.Ran < limit && c.Now < until })
 	if !c.Settled() {
-		return livenessError("still busy at %v, after %d steps", c.Now, c.Ran)
+		return livenessError("the simulation is still busy at %v, after %d steps", c.Now, c.Ran)
 	}
 	for _, n := range c.nodes {
 		if len(n.hints.stored) > 0 {
-			return livenessError("node %d still keeps %d hints", n.at, len(n.hints.stored))
+			return livenessError("node %d still has %d undelivered hints", n.at, len(n.hints.stored))
 		}
 	}
 	if m := c.layouts[c.epoch].moves; len(m) > 0 {
-		return livenessError("moves %+v are not done", m)
+		return livenessError("the range transfers %+v have not finished", m)
 	}
 	for _, cl := range c.clients {
 		if cl.running != 0 {
@@ -183,7 +183,7 @@ func (c *cluster) drain() error {
 	}
 	for _, cl := range c.allClients() {
 		if due, busy := cl.shell.machine.NextWake(); busy || cl.shell.machine.Lingering() > 0 {
-			return livenessError("client %d has %d operations that are not idle, and waits until %v", cl.number, cl.shell.machine.Lingering(), due)
+			return livenessError("client %d still has %d operations with pending replica requests; its next timer is at %v", cl.number, cl.shell.machine.Lingering(), due)
 		}
 	}
 	return nil
@@ -220,7 +220,7 @@ func (c *cluster) must(actions ...check.Action) error {
 				return err
 			}
 			if last := &c.history[len(c.history)-1]; last.Outcome != check.Acknowledged {
-				return &check.Broken{Promise: "P1", Key: key, What: fmt.Sprintf("it cannot be used after everything has healed: %v", last)}
+				return &check.Broken{Promise: "P1", Key: key, What: fmt.Sprintf("an operation on the key failed after all faults were healed: %v", last)}
 			}
 		}
 	}
@@ -241,7 +241,7 @@ func (c *cluster) verify() error {
 	}
 	for _, s := range c.rejectedStores {
 		if c.appliedStores[s] {
-			return &check.Broken{Promise: "E", Key: s.Record.Name.Key, What: fmt.Sprintf("nothing was done, it was said, and group %d stored %s", s.Group, s.Record.Payload)}
+			return &check.Broken{Promise: "E", Key: s.Record.Name.Key, What: fmt.Sprintf("a write was reported to have had no effect, but group %d stored %s", s.Group, s.Record.Payload)}
 		}
 	}
 	least := minAcked

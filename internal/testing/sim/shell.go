@@ -135,7 +135,7 @@ func (s *shell) schedule() {
 func (s *shell) answer(o *operation.Operation) {
 	r := o.Ref.(*call)
 	if r.ends++; r.ends > 1 || s.Now > r.deadline || r.idle {
-		s.failCompletion("%T of client %d ended %d times, at %v, its deadline was %v", o.Quorum, s.number, r.ends, s.Now, r.deadline)
+		s.failCompletion("%T of client %d ended %d times, most recently at %v; want once, by its deadline %v", o.Quorum, s.number, r.ends, s.Now, r.deadline)
 		return
 	}
 	if !s.closed {
@@ -147,7 +147,7 @@ func (s *shell) answer(o *operation.Operation) {
 func (s *shell) idle(o *operation.Operation) {
 	r := o.Ref.(*call)
 	if r.ends != 1 || r.idle {
-		s.failCompletion("%T of client %d was idle after %d ends, before: %t", o.Quorum, s.number, r.ends, r.idle)
+		s.failCompletion("%T of client %d became idle after ending %d times (already idle: %t); want one end and one idle event", o.Quorum, s.number, r.ends, r.idle)
 	}
 	r.idle = true
 }

@@ -209,7 +209,7 @@ func (g *versionGet) fetch(replicaState record.ReplicaState, try int) {
 		case changed(err) && try+1 < g.groups:
 			g.fetch(replicaState, try+1)
 		case changed(err):
-			g.end(foci.Errorf(foci.NoQuorum, "no group holds all of the version"))
+			g.end(foci.Errorf(foci.NoQuorum, "no group holds all records of the version"))
 		case err != nil:
 			g.end(err)
 		default:

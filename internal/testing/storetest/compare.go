@@ -21,11 +21,11 @@ func Compare(s Store, m *Model) error {
 	err := s.Scan(foci.ID{}, highest(), func(id foci.ID, v record.ReplicaState) bool {
 		switch {
 		case m.Logs[id] == nil:
-			failed = fmt.Errorf("scan shows %s, which nobody stored", id.Short())
+			failed = fmt.Errorf("scan shows %s, which was never stored", id.Short())
 		case len(seen) > 0 && bytes.Compare(last[:], id[:]) >= 0:
 			failed = fmt.Errorf("scan is out of order at %s", id.Short())
 		case v != m.Logs[id].ReplicaState():
-			failed = fmt.Errorf("scan of %s: vote %+v, want %+v", id.Short(), v, m.Logs[id].ReplicaState())
+			failed = fmt.Errorf("scan of %s: replica state %+v, want %+v", id.Short(), v, m.Logs[id].ReplicaState())
 		}
 		seen[id], last = true, id
 		return failed == nil
@@ -60,7 +60,7 @@ func CompareObject(s Store, m *Model, id foci.ID) error {
 		return err
 	}
 	if replicaState != log.ReplicaState() {
-		return fmt.Errorf("query of %s: vote %+v, want %+v", id.Short(), replicaState, log.ReplicaState())
+		return fmt.Errorf("query of %s: replica state %+v, want %+v", id.Short(), replicaState, log.ReplicaState())
 	}
 	base, ok := log.Get(replicaState.Base)
 	one := ok && replicaState.Count == 1 && !base.Op.IsTombstone() && base.Length <= wire.MaxInline
@@ -151,7 +151,7 @@ func compareLists(s Store, m *Model) error {
 					return fmt.Errorf("list of %s shows %q, want %v", bucket, k.Key, want)
 				}
 				if v := m.Logs[foci.ObjectID(want[0])].ReplicaState(); k.ReplicaState != v {
-					return fmt.Errorf("list of %s: vote on %q %+v, want %+v", bucket, k.Key, k.ReplicaState, v)
+					return fmt.Errorf("list of %s: replica state of %q is %+v, want %+v", bucket, k.Key, k.ReplicaState, v)
 				}
 				if tag := tagOf(m.Logs[foci.ObjectID(want[0])]); k.Tag != tag {
 					return fmt.Errorf("list of %s: %q has the tag %+v, want %+v", bucket, k.Key, k.Tag, tag)

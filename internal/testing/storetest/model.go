@@ -78,7 +78,7 @@ func testManyWriters(t *testing.T, open func(t testing.TB) Store) {
 					return
 				}
 				if state, err := s.Have(r.ID, r.Version, r.Hash); state != wire.HaveStored || err != nil {
-					t.Errorf("acknowledged, but have says %v, %v", state, err)
+					t.Errorf("the put was acknowledged, but Have returned %v, %v", state, err)
 				}
 				if _, err := m.Add(r); err != nil {
 					t.Error(err)
@@ -91,7 +91,7 @@ func testManyWriters(t *testing.T, open func(t testing.TB) Store) {
 	select {
 	case <-ended:
 	case <-time.After(Patience):
-		t.Fatal("writers hang")
+		t.Fatal("the writers did not finish in time")
 	}
 	must(t, Compare(s, m))
 }

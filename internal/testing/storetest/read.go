@@ -162,11 +162,11 @@ func testScan(t *testing.T, s Store) {
 		return len(got) < 100
 	}))
 	if len(got) != 7 || got[0] != records[3].ID || got[6] != records[9].ID {
-		t.Fatalf("scan of 7 with both ends: %d", len(got))
+		t.Fatalf("scan returned %d IDs, want 7 including both bounds", len(got))
 	}
 	n := 0
 	must(t, s.Scan(foci.ID{}, highest(), func(foci.ID, record.ReplicaState) bool { n++; return n < 4 }))
 	if n != 4 {
-		t.Fatalf("scan went on after false: %d", n)
+		t.Fatalf("scan made %d calls, want it to stop after the fourth call returned false", n)
 	}
 }

@@ -138,7 +138,7 @@ func testRemove(t *testing.T, s Store) {
 	must(t, err)
 	rep, err := s.List(&wire.List{Bucket: "bucket"})
 	if err != nil || len(rep.Keys) != 2 || rep.Keys[0].ReplicaState.Exists() || rep.Keys[1].ReplicaState.Exists() {
-		t.Fatalf("list: %+v %v: tombstones must be in it", rep, err)
+		t.Fatalf("list: %+v %v: the listing must include tombstones", rep, err)
 	}
 }
 
@@ -190,7 +190,7 @@ func testWatermark(t *testing.T, s Store) {
 	must(t, err)
 	must(t, s.RaiseWatermark(p, p, foci.Version{Time: 1, Nonce: 1}))
 	if f := s.Watermark(r.ID); f != want.Raise(foci.Version{}) {
-		t.Fatalf("watermark after a lower one: %v", f)
+		t.Fatalf("watermark is %v after raising it to a lower version", f)
 	}
 	old := Record(record.OpPut, "k", 40, []byte("y"), nil)
 	_, err = PutStore(s, &wire.Store{Record: old, Repair: true, Watermark: want})

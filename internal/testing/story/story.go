@@ -20,7 +20,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-var update = flag.Bool("update", false, "write what happens into the stories")
+var update = flag.Bool("update", false, "rewrite the story files with the actual effects")
 
 // Dir is the directory that holds a package's stories.
 const Dir = "testdata/stories"
@@ -47,7 +47,7 @@ func Run(t *testing.T, begin func(*Story) (event func(words []string) []string))
 					t.Fatal(err)
 				}
 			default:
-				t.Errorf("%s: this is what happens:\n%s", file, got)
+				t.Errorf("%s does not match the actual effects; run with -update to accept this output:\n%s", file, got)
 			}
 		})
 	}
@@ -82,7 +82,7 @@ func (s *Story) At(word string) time.Duration {
 	s.T.Helper()
 	now := s.Duration(word)
 	if now < s.Now {
-		s.T.Fatalf("%s: it is %v already", word, s.Now)
+		s.T.Fatalf("event time %s is before the current time %v", word, s.Now)
 	}
 	s.Now = now
 	return now
@@ -101,7 +101,7 @@ func (s *Story) AtWake(word string, nextWake func() (time.Duration, bool)) time.
 	}
 	now := s.At(word)
 	if ok && due < now {
-		s.T.Fatalf("%s: a tick was due at %v", word, due)
+		s.T.Fatalf("the event at %s skips a tick that was due at %v", word, due)
 	}
 	return now
 }
@@ -142,7 +142,7 @@ func (s *Story) Kind(name string) foci.Kind {
 			return k
 		}
 	}
-	s.T.Fatalf("%q: no such kind", name)
+	s.T.Fatalf("%q: no such error kind", name)
 	return 0
 }
 

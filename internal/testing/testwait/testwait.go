@@ -49,7 +49,7 @@ func True(t testing.TB, timeout time.Duration, what string, holds func() bool) {
 	})
 }
 
-var errNot = errors.New("it does not hold")
+var errNot = errors.New("the condition is false")
 
 // Return runs do and returns its result. It fails the test if do has not returned
 // after timeout.
@@ -70,7 +70,7 @@ func Receive[T any](t testing.TB, timeout time.Duration, what string, c <-chan T
 	case v := <-c:
 		return v
 	case <-late.C:
-		t.Fatalf("after %v: %s: nothing", timeout, what)
+		t.Fatalf("after %v: %s: no value was received", timeout, what)
 		panic("unreachable")
 	}
 }

@@ -55,7 +55,7 @@ func TestUntil(t *testing.T) {
 		if got := failure(t, func(t testing.TB) { Until(t, 500*time.Millisecond, "a second", check) }); got != "after 500ms: a second: too early" {
 			t.Error(got)
 		}
-		if got := failure(t, func(t testing.TB) { True(t, time.Second, "never", func() bool { return false }) }); !strings.Contains(got, "never: it does not hold") {
+		if got := failure(t, func(t testing.TB) { True(t, time.Second, "never", func() bool { return false }) }); !strings.Contains(got, "never: the condition is false") {
 			t.Error(got)
 		}
 	})
@@ -69,7 +69,7 @@ func TestReceive(t *testing.T) {
 		if got := Receive(t, time.Second, "a value", c); got != 7 {
 			t.Error(got)
 		}
-		if got := failure(t, func(t testing.TB) { Receive(t, time.Second, "a value", c) }); got != "after 1s: a value: nothing" {
+		if got := failure(t, func(t testing.TB) { Receive(t, time.Second, "a value", c) }); got != "after 1s: a value: no value was received" {
 			t.Error(got)
 		}
 		close(c)

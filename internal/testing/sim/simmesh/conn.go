@@ -13,7 +13,7 @@ import (
 var (
 	errReset   = errors.New("connection reset by peer")
 	errRefused = errors.New("connection refused")
-	errTimeout = errors.New("no answer in time")
+	errTimeout = errors.New("the handshake timed out")
 )
 
 // conn is a connection from a link of one process to another process.
@@ -147,7 +147,7 @@ func (c *conn) close(cause error) {
 		c.l.remove(c)
 		c.l.step(func(out []link.Effect, now time.Duration) []link.Effect { return c.l.m.Lost(out, now, c.id, cause) })
 		if c.Linked && news && !c.draining && c.l.hasOpen(c.inc, foci.NumClasses) {
-			c.Mesh.violate("process %d: channel %d to peer %d was lost, they are linked, and others are open", c.l.p.At, c.id, c.l.to.At)
+			c.Mesh.violate("process %d: channel %d to peer %d was lost in linked mode, but other channels are still open", c.l.p.At, c.id, c.l.to.At)
 		}
 		for _, q := range lost {
 			c.l.handleLostRequest(q, c, cause)

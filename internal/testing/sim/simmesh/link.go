@@ -122,7 +122,7 @@ func (l *Link) carryOut(out []link.Effect) {
 				l.dial(e.Slot, e.Attempt, e.Addr)
 				continue
 			}
-			l.violate("the ping channel %d goes by table %d", e.Slot.Index, e.Addr.Table)
+			l.violate("ping channel %d was dialed in the wrong route table %d", e.Slot.Index, e.Addr.Table)
 		case link.Close:
 			if c := l.conn(e.Conn); c != nil {
 				c.close(e.Err)

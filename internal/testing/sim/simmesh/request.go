@@ -20,7 +20,7 @@ const (
 var (
 	errClosing  = errors.New("the channel is closing")
 	errFull     = &foci.Error{Kind: foci.Busy, Msg: "too many requests on one channel"}
-	errCanceled = &foci.Error{Kind: foci.Canceled, Msg: "the caller canceled it"}
+	errCanceled = &foci.Error{Kind: foci.Canceled, Msg: "the caller canceled the request"}
 	errNoLink   = foci.Errorf(foci.NoRoute, "no link to the node")
 )
 
@@ -97,7 +97,7 @@ func (p *Process) local(q *Request) {
 func (l *Link) dispatch(q *Request) {
 	for tries := 0; ; tries++ {
 		if tries > 20 {
-			l.violate("request %d finds no channel and no end", q.number)
+			l.violate("request %d was neither sent, queued nor failed after 20 attempts", q.number)
 			return
 		}
 		if q.ended > 0 && !l.Mutants.MoveHandedOut {
@@ -154,7 +154,7 @@ func (l *Link) pick(q *Request) *conn {
 		}
 		switch c := l.conn(id); {
 		case c == nil:
-			l.violate("the machine believes in channel %d, which there is not", id)
+			l.violate("the state machine lists channel %d as open, but the channel does not exist", id)
 			return nil
 		case id == q.Avoid:
 			avoided = c
@@ -183,7 +183,7 @@ func (c *conn) send(q *Request) error {
 	c.calls = append(c.calls, q)
 	q.on, q.got = c, 0
 	if q.sent++; q.sent > 1 && q.fixed {
-		c.Mesh.violate("request %d must not be sent twice, and was", q.number)
+		c.Mesh.violate("request %d was sent twice, although it must not be resent", q.number)
 	}
 	if q.sent > maxMoves+1 {
 		c.Mesh.violate("request %d was sent %d times", q.number, q.sent)
@@ -235,7 +235,7 @@ func (c *conn) receiveFragment(q *Request, number int, answer any) {
 		return // the reply is no longer wanted
 	}
 	if number != q.number {
-		c.Mesh.violate("request %d got the answer of request %d", q.number, number)
+		c.Mesh.violate("request %d got the response to request %d", q.number, number)
 	}
 	q.got++
 	handed := q.stream && q.got == 1
@@ -268,7 +268,7 @@ func (l *Link) handleLostRequest(q *Request, c *conn, cause error) {
 		l.violate("request %d failed although channels were open: %v", q.number, err)
 	}
 	if waits && spared {
-		l.violate("request %d waits although a sibling was open", q.number)
+		l.violate("request %d was queued although another channel of its class was open", q.number)
 	}
 	if l.settle(q, out, waits, err); err == nil && !waits {
 		l.dispatch(q)
@@ -304,12 +304,12 @@ func (q *Request) end(answer any, err error) {
 		return
 	}
 	if k := foci.KindOf(err); err != nil && k != foci.Unreachable && k != foci.Busy && k != foci.Canceled && k != foci.NoRoute {
-		p.violate("request %d failed with %v", q.number, err)
+		p.violate("request %d failed with an unexpected kind of error: %v", q.number, err)
 	} else if err != nil && len(err.Error()) < 10 {
-		p.violate("request %d failed with %q, which says nothing", q.number, err)
+		p.violate("request %d failed with %q, which is too short to explain the failure", q.number, err)
 	}
 	if err == nil && q.executed == 0 {
-		p.violate("request %d was answered and never executed", q.number)
+		p.violate("request %d got a response but was never executed", q.number)
 	}
 	if q.Done != nil {
 		p.After(0, p.During(func() { q.Done(answer, err) }))

@@ -20,22 +20,22 @@ func (l *Link) check() {
 		}
 		for _, o := range l.conns[:i] {
 			if o.slot == c.slot && !o.lossReported && o.open && !l.m.Retired(o.id) {
-				l.violate("process %d: channels %d and %d have one slot", l.p.At, o.id, c.id)
+				l.violate("process %d: channels %d and %d occupy the same slot", l.p.At, o.id, c.id)
 			}
 		}
 		if !c.closed {
 			if inc != 0 && inc != c.inc {
-				l.violate("process %d: channels to incarnations %d and %d of peer %d", l.p.At, inc, c.inc, l.to.At)
+				l.violate("process %d has open channels to both incarnations %d and %d of peer %d", l.p.At, inc, c.inc, l.to.At)
 			}
 			inc = c.inc
 		}
 		usable += count(c.usable())
 	}
 	if up := l.m.State() == link.Up; up != (usable > 0) || l.state != l.m.State() {
-		l.violate("process %d: peer %d is %v (told: %v) with %d channels", l.p.At, l.to.At, l.m.State(), l.state, usable)
+		l.violate("process %d: peer %d is %v (last reported as %v), but has %d usable channels", l.p.At, l.to.At, l.m.State(), l.state, usable)
 	}
 	if l.state == link.Suspect && l.Now-l.since > suspectTimeout {
-		l.violate("process %d: peer %d is a suspect since %v", l.p.At, l.to.At, l.Now-l.since)
+		l.violate("process %d: peer %d has been suspect for %v, longer than the timeout", l.p.At, l.to.At, l.Now-l.since)
 	}
 }
 
@@ -46,7 +46,7 @@ func (l *Link) checkSilence() {
 	}
 	for _, c := range l.conns {
 		if c.pingPending && !c.lossReported {
-			l.violate("process %d: nothing was heard of peer %d since %v, and it is believed up", l.p.At, l.to.At, l.lastReceived)
+			l.violate("process %d: peer %d has been silent since %v, but is still considered up", l.p.At, l.to.At, l.lastReceived)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func (l *Link) verifySlots() {
 			}
 		}
 		if t, _ := l.m.Table(c, l.Now); c != foci.Ping && l.prefers[c].Rank(t) > 0 {
-			l.violate("process %d: class %v has not returned to tables %v of peer %d, and takes %d", l.p.At, c, l.prefers[c][0], l.to.At, t)
+			l.violate("process %d: class %v has not returned to the preferred route tables %v for peer %d, and uses table %d", l.p.At, c, l.prefers[c][0], l.to.At, t)
 		}
 	}
 }
