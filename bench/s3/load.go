@@ -26,8 +26,8 @@ var sizes = []struct {
 	maxCalls int64
 }{{1 << 10, 100_000}, {64 << 10, 10_000}, {4 << 20, 500}}
 
-// load calls do from concurrent callers until the duration d has passed or the number of calls
-// reaches most. It returns the number of successful operations and their rate per second.
+// load calls do from concurrent callers until the duration d has passed or do has been called
+// maxCalls times. It returns the number of successful operations and their rate per second.
 func load(d time.Duration, maxCalls int64, do func(i int64) error) (int64, float64, error) {
 	var next, done atomic.Int64
 	errs := make([]error, callers)

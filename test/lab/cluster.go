@@ -147,7 +147,8 @@ func (c *Cluster) layout(plan string) {
 	}
 }
 
-// quotedAddrs returns a node's quoted addresses: first, and one for each additional network.
+// quotedAddrs returns a node's addresses in quotes: firstAddr, and one address for each additional
+// network.
 func (c *Cluster) quotedAddrs(h *Host, firstAddr string) []string {
 	all := []string{strconv.Quote(firstAddr)}
 	for i := 1; i < len(c.tables); i++ {

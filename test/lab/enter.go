@@ -105,7 +105,7 @@ func reexec() (int, error) {
 	err := cmd.Wait()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		return 1, nil //nolint:nilerr // it ran: this is no reason to skip
+		return 1, nil //nolint:nilerr // the child started, so report a failure instead of skipping the tests
 	}
 	return max(cmd.ProcessState.ExitCode(), btoi(err != nil)), nil
 }

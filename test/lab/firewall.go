@@ -11,9 +11,9 @@ import (
 // connections that it is tracking.
 type Firewall struct{ host *Host }
 
-// Firewall routes all traffic between far and the lab's first network, including the test's
-// own, through a firewall. The firewall forgets connections that are idle for the duration
-// forget, and silently drops their later packets.
+// Firewall routes all traffic between farNetwork and the lab's first network, including the test's
+// own traffic, through a firewall. The firewall forgets a connection that is idle for idleTimeout,
+// and silently drops the connection's later packets.
 func (l *Lab) Firewall(farNetwork *Network, idleTimeout time.Duration) *Firewall {
 	l.t.Helper()
 	r := l.Host("firewall", l.lan, farNetwork)

@@ -118,7 +118,7 @@ func (n *Network) addr6(host int) netip.Addr {
 	return netip.AddrFrom16([16]byte{0: 0xfd, 1: 0x77, 7: byte(n.id), 15: byte(host)})
 }
 
-// Eventually waits until check returns nil, and returns how long that took. The argument within is
+// Eventually waits until check returns nil, and returns how long that took. It fails the test after
 // the timeout.
 func (l *Lab) Eventually(timeout time.Duration, what string, check func() error) time.Duration {
 	l.t.Helper()

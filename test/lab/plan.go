@@ -23,7 +23,7 @@ type plan struct {
 // ClusterOf creates the cluster that a nodes file describes, without starting it. Each node
 // gets a host with its addresses, and each route table gets one /24 network. Hosts also join
 // the lab's first network, which carries only metrics. ClusterOf adds settings to every node's
-// foci.toml, and own[name] to that of the named node.
+// foci.toml, and nodeSettings[name] to that of the named node.
 func (l *Lab) ClusterOf(nodes, settings string, nodeSettings map[string]string) *Cluster {
 	l.t.Helper()
 	parsed, err := layout.ParsePlan([]byte(nodes))
@@ -179,8 +179,8 @@ func (l *Lab) checkTrafficUses(what string, table foci.Table, traffic map[foci.T
 	}
 }
 
-// Bench runs foci bench on the first host, against the second host's address in the given route
-// table. It returns the throughput in bytes per second.
+// Bench runs foci bench on clientHost, against the address of nodeHost in the given route table. It
+// returns the throughput in bytes per second.
 func (c *Cluster) Bench(clientHost, nodeHost *Host, table foci.Table, args ...string) float64 {
 	c.lab.t.Helper()
 	args = append([]string{"bench", "--json", "--limit-time", "0s", "--remote", c.At(nodeHost, table)}, args...)

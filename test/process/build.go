@@ -26,8 +26,8 @@ func Build(dir string) (binary string, err error) {
 	return binary, nil
 }
 
-// BuildAt builds foci at a commit of this repository. If the commit is unavailable, it returns
-// the reason in why and no error.
+// BuildAt builds foci at a commit of this repository. If the commit is unavailable, BuildAt returns
+// a skipReason and no error.
 func BuildAt(commit, dir string) (binary, skipReason string, err error) {
 	if _, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Output(); err != nil {
 		return "", fmt.Sprintf("commit %s is not in the repository here: %v", commit, err), nil

@@ -123,9 +123,9 @@ func (c *appendCheck) impossible(g *Op, i int, v string) string {
 	return ""
 }
 
-// mustSee reports whether the get g must include the append a. That is the case if a was
-// acknowledged or seen by another get before g began, and the base that g saw cannot have been
-// written after a.
+// mustSee reports whether get must include appendOp. Two conditions must hold: the append was
+// acknowledged or seen by another get before get began, and the base that get saw cannot have been
+// written after the append.
 func (c *appendCheck) mustSee(get, appendOp *Op) bool {
 	known, ok := c.known[appendOp.Value]
 	return ok && known < get.Call && !slices.ContainsFunc(c.bases, func(b *Op) bool {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// clientFolders lists the folders that must not link a storage engine, and engines lists the storage
-// engines. A program that only talks to a cluster should not contain one.
+// clientFolders lists the folders that must not link a storage engine, and engines lists the
+// storage engines. A program that only talks to a cluster should not contain a storage engine.
 var (
 	clientFolders = []string{"client"}
 	engines       = []string{"internal/storage/store", "github.com/cockroachdb/pebble"}

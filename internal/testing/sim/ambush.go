@@ -78,7 +78,7 @@ func (c *cluster) scheduleAmbushes() {
 	c.runAmbushes(ambushes)
 }
 
-// runAmbushes runs the remaining ambushes in sequence and then starts the random faults.
+// runAmbushes runs the remaining ambushes one after another, and then starts the random faults.
 func (c *cluster) runAmbushes(remaining int) {
 	if c.faultsEnded || remaining == 0 || c.Now > runTime {
 		c.injectFaults()
@@ -114,8 +114,8 @@ func (c *cluster) killWriter(clientIndex int) {
 	}
 }
 
-// pushLayout makes all running nodes adopt the newest layout, and reports whether the token range
-// has finished moving.
+// pushLayout makes all running nodes adopt the newest layout. It reports whether the transfer of
+// the token range has finished.
 func (c *cluster) pushLayout(tokenRange int) bool {
 	for _, n := range c.nodes {
 		if n.up {

@@ -88,9 +88,9 @@ func (s *shell) delivered(a *operation.Attempt, d *txn.Delivery) {
 	s.do(s.machine.Delivered(nil, s.Now, a, d))
 }
 
-// hold returns a function that delays a message, or nil. Some queries wait until the target
-// destroys a tombstone. Some Store requests are delayed for so long that their object may be
-// removed before they arrive.
+// hold returns a function that delays a message, or nil if the message is not delayed. Some queries
+// wait until the target destroys a tombstone. Some Store requests are delayed for so long that
+// their object may be removed before they arrive.
 func (s *shell) hold(a *operation.Attempt, to *node) func(send func()) {
 	if s.faultsEnded {
 		return nil

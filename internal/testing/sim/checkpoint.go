@@ -33,9 +33,9 @@ func (m *mover) begin() {
 	m.Resumed++
 }
 
-// saveCheckpoint writes a checkpoint. The pulled records must already be durable. If the cautious
-// argument is true, a transfer that resumes from the checkpoint pulls from all owners again,
-// because the simulator transfers a token range as a single fragment.
+// saveCheckpoint writes a checkpoint. The pulled records must already be durable. If pullAgain is
+// set, a transfer that resumes from the checkpoint pulls from all owners again, because the
+// simulator transfers a token range as a single fragment.
 func (m *mover) saveCheckpoint(pullAgain bool) {
 	p := &checkpoint{
 		move: m.move, cfg: m.transferConfig(&m.move), done: m.machine.Checkpoint(pullAgain), promised: slices.Clone(m.takeover.Promised),

@@ -87,7 +87,7 @@ type client struct {
 	ahead      time.Duration         // extra clock offset, until the clock is corrected
 	epoch      foci.Epoch            // epoch of the newest layout that the client knows
 	running    int                   // number of operations in progress
-	lastSwaps  map[string]swapResult // result of the last swap of each key; lost on restart, like the turns field
+	lastSwaps  map[string]swapResult // result of the last swap of each key; lost on restart, like swapQueues
 	swapQueues map[string][]func()   // by key: swaps queued behind the running swap
 	token      uint64                // fencing token with which the client believes it holds the lock
 	proc       *simmesh.Process

@@ -31,7 +31,7 @@ func (c *cluster) beginAhead() {
 	}
 }
 
-// shiftClock shifts a clock and shifts it back after a while.
+// shiftClock adds shift to a clock's offset, and undoes the shift after the given duration.
 func (c *cluster) shiftClock(clockOffset *time.Duration, shift, duration time.Duration) {
 	*clockOffset += shift
 	c.After(duration, func() {

@@ -12,16 +12,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// needsEvidence reports whether a refused request might be accepted with evidence from another
-// owner.
+// needsEvidence reports whether a request was refused only because its timestamp is ahead of the
+// node's clock. The node can still accept the request if another owner provides evidence, which
+// means that the owner already holds such a timestamp.
 func (n *node) needsEvidence(e version.Evidence, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked
 }
 
-// inquire asks the object's other owners whether any of them holds a timestamp at least as high as
-// the at argument, which is the time of a record or ballot. It uses the node's own layout and
-// channels. If an owner holds such a timestamp, the node handles the request again with that
-// evidence.
+// inquire looks for evidence for the timestamp of a record or ballot that is ahead of the node's
+// clock. It asks the object's other owners whether any of them holds a timestamp at least as high,
+// using the node's own layout and channels. If an owner does, the node handles the request again
+// with that evidence.
 func (n *node) inquire(m wire.Aimed, timestamp int64, reply func(quorum.Answer), then func(version.Evidence)) {
 	n.Inquiries++
 	incarnation, epoch, ended := n.incarnation, n.epoch, false

@@ -102,8 +102,8 @@ func (c *cluster) crashFor(n *node, kept int, d time.Duration) {
 }
 
 // failTransferSources injects faults into the sources of a range transfer. One source crashes, the
-// others refuse requests for a while, and the layout keepers lose their majority. The layout
-// therefore learns late of a lost directory.
+// other sources refuse requests for a while, and the layout keepers lose their majority. If the
+// crashed source loses its directory, the layout therefore records the loss only after a delay.
 func (c *cluster) failTransferSources() {
 	l := c.layouts[c.epoch]
 	if len(l.moves) == 0 {
@@ -143,8 +143,9 @@ func (c *cluster) randomPairs(n *node) []pair {
 	return pairs
 }
 
-// pairsExcept pairs a client with all nodes except one. Cutting these pairs makes the remaining
-// node's response much older than the other responses in a quorum.
+// pairsExcept pairs a client with all nodes except the excluded node. While these pairs are cut
+// off, only the excluded node responds, so its response is much older than the other responses in
+// the quorum.
 func (c *cluster) pairsExcept(cl *client, excluded *node) []pair {
 	var pairs []pair
 	for _, n := range c.nodes {
@@ -242,10 +243,10 @@ func (c *cluster) destroyTombstones() {
 	}
 }
 
-// mayDestroy reports whether a node may agree to destroy a tombstone, and then destroy it. The since
-// argument is the epoch of the range's last ownership change. The node must refuse while it knows
-// of a transfer of the range. The new owner pulls from one source after another, so it would keep
-// older records if the tombstone were destroyed between two pulls.
+// mayDestroy reports whether a node may agree to destroy a tombstone, and then destroy it.
+// ownersEpoch is the epoch at which the range's owners last changed. The node must refuse while it
+// knows of a transfer of the range. The new owner pulls from one source after another, so the new
+// owner would keep the removed records if the tombstone were destroyed between two pulls.
 func (n *node) mayDestroy(tokenRange int, ownersEpoch foci.Epoch) bool {
 	l := n.layouts[n.epoch]
 	return n.up && !n.directoryLost() && l.changedAt[tokenRange][0] == ownersEpoch && (!l.moving(tokenRange) || n.mutant == DestroyMoving)

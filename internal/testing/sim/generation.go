@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// mayBeEmptied reports whether one more directory may be lost. Every quorum must keep at least
-// one intact directory.
+// mayBeEmptied reports whether the simulator may wipe one more data directory. Every quorum must
+// keep at least one intact directory.
 func (c *cluster) mayBeEmptied() bool {
 	lost := 0
 	for _, n := range c.nodes {
@@ -76,9 +76,10 @@ func (n *node) claim() {
 	})
 }
 
-// registerDirectory is the layout change that refills a lost directory, like Layout.Claim in production. The
-// refill may overlap a switched move in another group. Both backends are then out of quorum, and
-// each must be complete before it serves as a source for the other.
+// registerDirectory is the layout change that registers a node's new directory and starts refilling
+// it, like Layout.Claim in production. At the same time, a backend in another group may have become
+// an owner and still be merging the range. Both backends are then out of quorum, and each must
+// finish its transfer before it serves as a source for the other.
 func (n *node) registerDirectory(next *layout, e foci.Epoch) bool {
 	next.generations[n.at] = n.generation
 	for i := range next.moves {

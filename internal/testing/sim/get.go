@@ -77,8 +77,8 @@ func (g *pendingGet) cacheContent() {
 	}
 }
 
-// readUnfinishedWrite reports whether the newest value that was read belongs to a write that has not
-// returned yet.
+// readUnfinishedWrite reports whether the newest value that the get read was written by an
+// operation that has not returned yet.
 func (g *pendingGet) readUnfinishedWrite() bool {
 	i, err := strconv.Atoi(strings.TrimSuffix(g.read[len(g.read)-1], "."))
 	return err == nil && g.history[i].Return == 0

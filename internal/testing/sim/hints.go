@@ -18,8 +18,8 @@ type hint struct {
 	missed foci.Group
 }
 
-// hintService stores and delivers a node's hints, and is unrelated to the keepers of the layout. It runs
-// in the node's process, and the node also relays requests over the keeper's channels.
+// hintService stores and delivers a node's hints. It runs in the node's process, and the node also
+// relays requests over the service's channels.
 type hintService struct {
 	*node
 	client      *client

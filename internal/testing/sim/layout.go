@@ -127,8 +127,8 @@ func (l *layout) othersSwitched(at engine.Endpoint, tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.to != at && m.switched != 0 })
 }
 
-// change edits its first argument, which becomes the layout of epoch e. It returns false if the
-// edit is not allowed in the current state.
+// change is an edit of a layout. The function modifies next, which becomes the layout of epoch e.
+// It returns false if the edit is not allowed in the current state.
 type change func(next *layout, e foci.Epoch) bool
 
 // apply changes the newest layout. Most nodes are notified, each at a different time. The other
@@ -176,10 +176,10 @@ func (n *node) adopted() {
 	n.startTransfers()
 }
 
-// dropUnowned cleans up after a layout change. It drops the ranges that the node does not own, and
-// stale data in ranges that the node is about to receive. It does so only half of the time,
-// because in production the cleanup is slow and may not finish. A node that is the source of
-// another transfer of the range keeps the data.
+// dropUnowned switches the node to its newest durable layout and cleans up. It drops the ranges
+// that the node does not own, and stale data in ranges that the node is about to receive. It drops
+// data only half of the time, because in production the cleanup is slow and may not finish. A node
+// that is the source of another transfer of the range keeps the data.
 func (n *node) dropUnowned() {
 	if n.disk.epoch == n.epoch {
 		return
@@ -226,9 +226,9 @@ func (c *cluster) rebalance() {
 	c.beginMove(tokenRange, group, first, cancels)
 }
 
-// beginMove starts a transfer to the first eligible node at or after the given node index. If the range
-// is already being copied, begin starts nothing, and cancels that transfer if the cancels argument
-// is true.
+// beginMove starts a transfer to the first eligible node at or after the given node index. If the
+// range is already being copied, beginMove starts nothing, and cancels that transfer if
+// cancelIfCopying is set.
 func (c *cluster) beginMove(tokenRange int, group foci.Group, first int, cancelIfCopying bool) {
 	c.apply(func(next *layout, e foci.Epoch) bool {
 		if m := next.copying(tokenRange, group); m != nil {

@@ -117,9 +117,10 @@ func (m *mover) complete() {
 	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
 }
 
-// destroy drops the records that no old owner holds and that are not newer than the old
-// owners' watermark, because their tombstone has been destroyed. Such records can come from a
-// source that was lost before it sent the tombstone.
+// destroy drops leftover records of removed objects. A record is a leftover if no old owner holds
+// it and it is not newer than the old owners' watermark, because the old owners must then have
+// destroyed it along with its tombstone. A leftover can come from a source that was lost before it
+// sent the tombstone.
 func (m *mover) destroy() {
 	if m.mutant == UnionMerge {
 		return
@@ -216,8 +217,8 @@ func (p *pull) page() {
 	})
 }
 
-// request sends a request to the old owner. On success it calls the function then. On error it ends the
-// pull.
+// request sends a request to the old owner, and passes a successful response to onSuccess. An error
+// ends the pull.
 func (p *pull) request(m wire.Aimed, onSuccess func(*quorum.Answer)) {
 	q := quorum.NewSingle(p.from.Group, m)
 	p.hints.client.runAmong(q, p.Now+time.Second, nil, func() {

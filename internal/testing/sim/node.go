@@ -185,8 +185,8 @@ func (n *node) sealed(m *wire.Store) error {
 	return n.stale(n.disk.logged)
 }
 
-// ownersSince returns the epoch at which the range's owner last changed in any group. Requests
-// from earlier epochs are stale.
+// ownersSince returns the epoch at which the range's owner last changed in any group. Requests from
+// earlier epochs are stale.
 func (n *node) ownersSince(l *layout, tokenRange int, own foci.Group) foci.Epoch {
 	if n.mutant == OwnGroupOnly {
 		return l.changedAt[tokenRange][own]

@@ -151,7 +151,7 @@ func (s *shell) rerouted() {
 	s.do(s.machine.RouteChanged(nil, s.Now))
 }
 
-// announcePeer notifies most of the clients connected to n that the node in the argument is reachable.
+// announcePeer tells most of the clients connected to n that peer is reachable.
 func (n *node) announcePeer(peer *node) {
 	for _, cl := range n.clients {
 		s := cl.shell

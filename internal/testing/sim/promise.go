@@ -84,8 +84,8 @@ func (n *node) handoffState(m *wire.Sums) quorum.Answer {
 	return quorum.Answer{Msg: &wire.SumsReply{Epoch: m.Epoch, HandoffState: n.disk.promises.HandoffState(m.TokenRanges, true)}}
 }
 
-// reportMissing reports to p.heir the objects for which the old owner lacks records that this node
-// holds. Production finds these objects by comparing digests.
+// reportMissing finds the objects for which the old owner lacks records that this node holds, and
+// records them in p.takeover. Production finds these objects by comparing digests.
 func (p *pull) reportMissing(keys []string) {
 	for _, key := range keys {
 		id := objectID(key)

@@ -223,7 +223,7 @@ func (s *store) removeVoided(l *object.Log, r *record.Record) (bool, error) {
 	return false, err
 }
 
-// without returns a copy of l without the records for which the gone function returns true.
+// without returns a copy of l that omits the records for which exclude returns true.
 func without(l *object.Log, exclude func(r *record.Record) bool) *object.Log {
 	left := &object.Log{}
 	for _, r := range l.From(foci.Version{}) {
@@ -259,9 +259,9 @@ func (s *store) voids(id foci.ID) (all []foci.Version) {
 	return all
 }
 
-// drop destroys a lone tombstone, all older records and the voids above it, and raises the
-// watermark. It does nothing if the object has changed since all groups reported the
-// replica state in the voted argument.
+// drop destroys an object whose content is only a tombstone. It deletes the tombstone, all older
+// records and all newer voids, and raises the watermark. It does nothing if the object has changed
+// since all groups reported agreedState.
 func (s *store) drop(id foci.ID, agreedState *record.ReplicaState) {
 	v := s.log(id).ReplicaState()
 	if !v.Same(agreedState) || s.inFlight(id) || s.hasSeparateFence(id) {

@@ -135,8 +135,8 @@ func (k *hintService) confirm(m *wire.Hint, reply func(quorum.Answer)) {
 	})
 }
 
-// read reads an object through Paxos, which confirms its content. The groups in the slice argument
-// are asked first.
+// read reads an object through Paxos, which confirms its content. The preferred groups are asked
+// first.
 func (k *hintService) read(id foci.ID, level foci.Level, preferred []foci.Group, done func(error)) {
 	k.Confirmed++
 	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })
@@ -150,9 +150,10 @@ func (k *hintService) read(id foci.ID, level foci.Level, preferred []foci.Group,
 	})
 }
 
-// reconcile makes two groups agree on one object. If a Paxos promise makes a group refuse the
-// missing records, settle repeats the repair with all groups, which can prove that enough
-// replicas hold the records. If that fails too, settle confirms the content through Paxos.
+// reconcile makes two groups agree on one object. A group may refuse the missing records because of
+// a Paxos promise. In that case reconcile repeats the repair with all groups, because a repair
+// overrides a promise if enough replicas hold the records. If that repair fails too, reconcile
+// confirms the content through Paxos.
 func (k *hintService) reconcile(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
 	k.repair(id, from, groups, func(err error) {
 		switch {

@@ -51,9 +51,9 @@ func (c *client) startNextSwap(key string) {
 	waiting[0]()
 }
 
-// reusePromises lets a swap reuse the Paxos promises of the client's last swap of the key, usually on
-// condition that nothing has changed since. It returns the new expected content, or nil if the
-// expectation is unchanged.
+// reusePromises lets a swap reuse the Paxos promises of the client's last swap of the key. It
+// usually also changes the swap's condition to require that the object is unchanged since that last
+// swap. In that case it returns the content that the swap expects. Otherwise it returns nil.
 func (c *client) reusePromises(i int, change *paxos.Change) (expected []string) {
 	key := c.history[i].Key
 	o, ok := c.lastSwaps[key]

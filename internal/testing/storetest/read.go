@@ -97,8 +97,8 @@ func testList(t *testing.T, s Store) {
 	}
 }
 
-// testPrefixes checks that a listing returns one key per common prefix: the first key that is not
-// removed or, if removed keys are requested, the first key.
+// testPrefixes checks that a listing returns one key per common prefix. That key is the first key
+// that is not removed. If the request includes removed keys, it is simply the first key.
 func testPrefixes(t *testing.T, s Store) {
 	var records []record.Record
 	for i, k := range []string{"a", "a/1", "a/2", "b/", "b/x", "c", "c/1/2", "c/1/3", "d/1", "d/2"} {

@@ -35,7 +35,7 @@ const Now = int64(1_000_000_000_000_000_000)
 // Patience is how long a test waits for an acknowledgement.
 const Patience = 20 * time.Second
 
-// Record returns a record for the object bucket/key, whose version has the timestamp at.
+// Record returns a record for the object bucket/key, whose version has the given timestamp.
 func Record(op record.Op, key string, timestamp int64, payload, meta []byte) record.Record {
 	n := foci.Name{Bucket: "bucket", Key: key}
 	r := record.Record{ID: foci.ObjectID(n), Name: n, Meta: meta, Payload: payload}
@@ -44,7 +44,7 @@ func Record(op record.Op, key string, timestamp int64, payload, meta []byte) rec
 	return r
 }
 
-// VoidMeta returns the metadata of a record that voids the version with timestamp at.
+// VoidMeta returns the metadata of a record that voids the version with the given timestamp.
 func VoidMeta(timestamp int64, above bool) []byte {
 	return (&record.Void{Version: foci.Version{Time: timestamp, Nonce: uint64(timestamp)*7 + 1}, Above: above}).Append(nil)
 }

@@ -38,7 +38,7 @@ func (w *World) schedule(d time.Duration, f func(), background bool) {
 	w.queue.push(event{w.Now + max(d, 0), w.serial, background, f})
 }
 
-// Run runs events until the queue is empty or the more callback returns false.
+// Run runs events until the queue is empty or keepRunning returns false.
 func (w *World) Run(keepRunning func() bool) {
 	for len(w.queue) > 0 && keepRunning() {
 		e := w.queue.pop()

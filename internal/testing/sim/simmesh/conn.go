@@ -41,8 +41,8 @@ type conn struct {
 	pingPending  bool          // a ping is unanswered
 }
 
-// passes reports whether a message sent on a path now arrives. A message sent into a
-// cut breaks the connection, and neither side notices.
+// passes reports whether a message that is sent on a path at this moment arrives. If the path is
+// cut, the connection breaks, and neither side notices.
 func (c *conn) passes(p engine.Path) bool {
 	if !c.broken && c.IsCut(p) {
 		c.broken = true
@@ -104,8 +104,8 @@ func (c *conn) dropAtServer() {
 	c.Background(c.delay(), c.to.During(func() { c.to.inbound(c.l.p, -1) }))
 }
 
-// inbound tells the link to a process that a connection from that process was opened
-// or closed.
+// inbound tells p's link to the process from that an incoming connection was opened (change is 1)
+// or closed (change is -1).
 func (p *Process) inbound(from *Process, change int) {
 	l := p.Link(from.At)
 	if l == nil {

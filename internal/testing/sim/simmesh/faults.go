@@ -93,8 +93,9 @@ func (m *Mesh) cutPath() {
 }
 
 // Heal ends all link faults. The caller must heal the network and restart the processes. Idle
-// connections are not pinged, so Heal closes the broken ones halfway through [Settle], as TCP
-// keepalive would. Otherwise their first use might detect the failure too late.
+// connections are not pinged, so a broken idle connection would be detected only on its next use,
+// which may be too late. Heal therefore closes such connections halfway through [Settle], as TCP
+// keepalive would.
 func (m *Mesh) Heal() {
 	m.Healed = true
 	m.Background(Settle/2, func() {
@@ -110,8 +111,8 @@ func (m *Mesh) Heal() {
 	})
 }
 
-// Reset breaks the link's channels in the given route tables. If the last argument is true, Reset
-// breaks only a single channel. The dialing side notices within the given time.
+// Reset breaks the link's channels in the given route tables, or only one of those channels if
+// singleChannel is set. The dialing side notices within maxDelay.
 func (l *Link) Reset(tables []foci.Table, maxDelay time.Duration, singleChannel bool) {
 	if l == nil {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
-// maxStreams is the maximum number of requests on a channel. widen is the number of requests on a
-// channel at which the link opens another channel of the class.
+// maxStreams is the maximum number of requests on a channel. When a channel carries widenAt
+// requests, the link opens another channel of the same class.
 const (
 	maxStreams = 8
 	widenAt    = 3
