@@ -134,7 +134,7 @@ func run(ctx context.Context, s store, l load, d time.Duration, during func() er
 
 // killed kills each member in turn while eight keys are being updated. It returns the longest
 // time that an update took, including retries.
-func killed(ctx context.Context, s store, d time.Duration) (slowest result, err error) {
+func killed(ctx context.Context, s store, d time.Duration) (worst result, err error) {
 	l := load{callers: 8, begin: func(s store, ctx context.Context, i int) (func() error, error) {
 		return s.compete(ctx, fmt.Sprint("kill-", i), true)
 	}}
@@ -147,9 +147,9 @@ func killed(ctx context.Context, s store, d time.Duration) (slowest result, err 
 			err = m.start()
 		}
 		if err != nil {
-			return slowest, fmt.Errorf("with %s killed: %w", m.Name, err)
+			return worst, fmt.Errorf("with %s killed: %w", m.Name, err)
 		}
-		slowest.slowest = max(slowest.slowest, r.slowest)
+		worst.slowest = max(worst.slowest, r.slowest)
 	}
-	return slowest, nil
+	return worst, nil
 }

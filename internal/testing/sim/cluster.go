@@ -41,7 +41,7 @@ type cluster struct {
 	detectsSkew        bool                     // nodes detect their own clock skew
 	slowSyncRate       float64                  // share of fsyncs that take up to half a second
 	relayFailureRate   float64                  // share of requests that lose their relay midway
-	// The kept field holds the requests that stored a record on a replica. The denied field holds the
+	// appliedStores holds the requests that stored a record on a replica. rejectedStores holds the
 	// requests whose sender was told that they had no effect and never will.
 	appliedStores  map[*wire.Store]bool
 	rejectedStores []*wire.Store
