@@ -27,14 +27,14 @@ func FuzzRecovery(f *testing.F) {
 	write(f, w, true, &Record{Kind: Mark})
 	whole, err := vfs.ReadFile(fs, dir+"/"+fileName(1), MaxSize)
 	must(f, err)
-	for _, mended := range []bool{false, true} {
-		f.Add(whole, uint32(0), mended)
-		f.Add(whole[:HeaderSize], uint32(HeaderSize), mended)
-		f.Add(whole[:700], uint32(HeaderSize), mended)
+	for _, repaired := range []bool{false, true} {
+		f.Add(whole, uint32(0), repaired)
+		f.Add(whole[:HeaderSize], uint32(HeaderSize), repaired)
+		f.Add(whole[:700], uint32(HeaderSize), repaired)
 	}
-	f.Fuzz(func(t *testing.T, file []byte, from uint32, mended bool) {
-		if mended {
-			file = mend(file)
+	f.Fuzz(func(t *testing.T, file []byte, from uint32, repaired bool) {
+		if repaired {
+			file = fixChecksums(file)
 		}
 		fs := newDisk(t)
 		out, err := vfs.Create(fs, dir+"/"+fileName(1))
@@ -87,8 +87,8 @@ func goesOn(t *testing.T, fs vfs.FS, from Pos, size int) {
 	})
 }
 
-// mend corrects the checksums of heads, so that fuzzing reaches the code behind them.
-func mend(file []byte) []byte {
+// fixChecksums corrects the checksums of heads, so that fuzzing reaches the code behind them.
+func fixChecksums(file []byte) []byte {
 	file = bytes.Clone(file)
 	le := binary.LittleEndian
 	if len(file) < HeaderSize {
@@ -98,7 +98,7 @@ func mend(file []byte) []byte {
 	h := Header{Format: le.Uint32(file[8:]), Salt: le.Uint32(file[12:])}
 	magic := h.magic()
 	for i := bytes.Index(file, magic); i >= 0; {
-		h.mend(file[i:], uint32(i))
+		h.fixChecksum(file[i:], uint32(i))
 		next := bytes.Index(file[i+1:], magic)
 		if next < 0 {
 			break
@@ -108,8 +108,8 @@ func mend(file []byte) []byte {
 	return file
 }
 
-// mend corrects the checksum of the head at the beginning of b.
-func (g *Header) mend(b []byte, offset uint32) {
+// fixChecksum corrects the checksum of the head at the beginning of b.
+func (g *Header) fixChecksum(b []byte, offset uint32) {
 	le := binary.LittleEndian
 	if g.Format < 3 {
 		if len(b) >= oldFixedSize {

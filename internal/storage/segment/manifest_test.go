@@ -185,7 +185,7 @@ func TestOneCopyOfTheManifestIsEnough(t *testing.T) {
 			_, err = c.Manifest()
 			must(t, err)
 			if c, err := Load(fs, dir, backend); err != nil || !c.Sound() {
-				t.Errorf("copy %d %s: not mended: %v", i, what, err)
+				t.Errorf("copy %d %s: not repaired: %v", i, what, err)
 			}
 		}
 	}

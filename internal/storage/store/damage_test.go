@@ -168,7 +168,7 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 		clone := disk.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})
 		flip(t, clone, path, int(info.Size()/2))
 		// Not every damage is met while opening; what is met later is Corrupt,
-		// never a wrong answer, and mended by the next start.
+		// never a wrong answer, and repaired by the next start.
 		b := open(t, testOptions(clone))
 		if err := storetest.Compare(b, m); err != nil {
 			wantKind(t, err, foci.Corrupt)

@@ -229,7 +229,7 @@ func (d *faultDir) served(b *Backend) string {
 	case bad:
 		return "corrupt"
 	case d.log.n.Load() > 0:
-		return "mended"
+		return "repaired"
 	default:
 		return "served"
 	}

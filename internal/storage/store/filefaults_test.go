@@ -76,7 +76,7 @@ func flipped(b []byte, at int) []byte {
 }
 
 // outcomes are what may come of a fault, from good to bad.
-var outcomes = []string{"served", "mended", "corrupt", "not ready", "refused"}
+var outcomes = []string{"served", "repaired", "corrupt", "not ready", "refused"}
 
 // cell is the outcomes of one fault of one kind of file.
 type cell map[string]bool
@@ -95,7 +95,7 @@ func (c cell) String() string {
 }
 
 // is reports whether the document says all outcomes of a cell, and, with all, nothing
-// worse than mended that was not seen: whether an index is used or rebuilt may depend on
+// worse than repaired that was not seen: whether an index is used or rebuilt may depend on
 // what was under way.
 func (c cell) is(documented string, all bool) bool {
 	words := strings.Split(documented, " or ")
@@ -105,7 +105,7 @@ func (c cell) is(documented string, all bool) bool {
 		}
 	}
 	for _, w := range words {
-		if all && worse(w, "mended") && w != "corrupt" && !c[w] {
+		if all && worse(w, "repaired") && w != "corrupt" && !c[w] {
 			return false
 		}
 	}
@@ -141,7 +141,7 @@ func (d *faultDir) stopped(name string, harm func(now, before []byte) []byte, no
 		closeIt(d.t, b)
 	}
 	b, second := c.open()
-	if worse(second, first) && second != "mended" {
+	if worse(second, first) && second != "repaired" {
 		d.t.Errorf("%s: %s at the first start, %s at the second", name, first, second)
 	}
 	if b != nil {
