@@ -106,7 +106,7 @@ func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 	}
 	reply := wire.SumsReply{Epoch: m.Epoch, Depth: uint8(depth), Sums: sums, KeepsHistory: b.Directory().KeepsHistory()}
 	if m.Removed {
-		reply.Watermark, reply.HandoffState = b.NewestWatermark(m.TokenRanges), b.Promises().HandoffState(m.TokenRanges, q.From == 0)
+		reply.Watermark, reply.HandoffState = b.Watermarks().Newest(m.TokenRanges), b.Promises().HandoffState(m.TokenRanges, q.From == 0)
 	}
 	in.Reply(reply.Append(nil), nil)
 }

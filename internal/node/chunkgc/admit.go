@@ -19,7 +19,7 @@ var busy = &foci.Error{Kind: foci.Busy, Msg: "an earlier version of an object is
 // Answer reports which of the uploads in m are old and unreferenced on backend b, under layout l. With
 // m.Refuse it first raises the watermarks, so that no later write can reference these uploads.
 //
-// It fails with Busy, or with the errors of [store.Backend.ReferencesUpload] and
+// It fails with Busy, or with the errors of [store.Garbage.ReferencesUpload] and
 // [store.Backend.RaiseWatermark].
 func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads) (*wire.Verdicts, error) {
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Uploads))}
@@ -38,7 +38,7 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 		if c.young(u.Version, now) {
 			continue
 		}
-		named, err := b.ReferencesUpload(u.Object, u.Upload)
+		named, err := b.Garbage().ReferencesUpload(u.Object, u.Upload)
 		if err != nil && foci.KindOf(err) != foci.Corrupt { // an unreadable record may reference the upload
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads,
 // upload.
 //
 // Unless Admit fails, the caller must call the returned function when the write has succeeded or
-// failed. Admit fails with Gone, or with the errors of [store.Backend.ReferencesUpload].
+// failed. Admit fails with Gone, or with the errors of [store.Garbage.ReferencesUpload].
 func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err error) {
 	r := &s.Record
 	if !r.Manifest || s.Repair {
@@ -122,7 +122,7 @@ func (c *Collector) named(b *store.Backend, id foci.ID, old record.Head) error {
 		if watermark.Time < old[i].Version.Time+int64(age) {
 			continue
 		}
-		named, err := b.ReferencesUpload(id, old[i].Upload)
+		named, err := b.Garbage().ReferencesUpload(id, old[i].Upload)
 		if err != nil {
 			return err
 		}

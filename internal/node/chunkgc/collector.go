@@ -120,7 +120,7 @@ func (c *Collector) round(ctx context.Context) {
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		after, last := ring.TokenRange{Last: math.MaxUint64}.IDs()
 		for after != last && ctx.Err() == nil {
-			heads, next, err := b.GCCandidates(after, last, now-int64(c.cfg.Age+day), now-int64(day))
+			heads, next, err := b.Garbage().GCCandidates(after, last, now-int64(c.cfg.Age+day), now-int64(day))
 			if err != nil {
 				c.cfg.Log.Debug("cannot read the stored objects", "backend", lb.ID.Short(), "err", err)
 				return

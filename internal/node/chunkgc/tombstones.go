@@ -54,7 +54,7 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 // all objects if the requesting collector has a different layout. A backend that takes over an object
 // pulls from the old owners one at a time, so the tombstone must stay until the move ends.
 //
-// It fails with the errors of [store.Backend.Destroy].
+// It fails with the errors of [store.Garbage.Destroy].
 func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Objects))}
 	var ids []foci.ID
@@ -65,7 +65,7 @@ func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Remove
 		if m.Epoch != l.Epoch || l.IsMoving(o.Object.Prefix()) {
 			continue
 		}
-		only, err := b.OnlyTombstone(o.Object, o.Version)
+		only, err := b.Garbage().OnlyTombstone(o.Object, o.Version)
 		if err != nil {
 			return nil, err
 		}
@@ -76,7 +76,7 @@ func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Remove
 	if !m.Destroy || len(ids) == 0 {
 		return reply, nil
 	}
-	gone, err := b.Destroy(ids, versions)
+	gone, err := b.Garbage().Destroy(ids, versions)
 	if err != nil {
 		return nil, err
 	}

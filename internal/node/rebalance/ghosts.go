@@ -22,7 +22,7 @@ import (
 // old owner. Each candidate is checked against all old owners.
 func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
 	for _, piece := range l.Fragments(m) {
-		if len(piece.Owners) == 0 || w.to.NewestWatermark(piece.TokenRanges).IsZero() {
+		if len(piece.Owners) == 0 || w.to.Watermarks().Newest(piece.TokenRanges).IsZero() {
 			continue // there is no owner to compare with, or no tombstone was ever destroyed
 		}
 		var err error

@@ -120,7 +120,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 		}
 		theirs, _, err := ask[wire.SumsReply](ctx, p, &wire.Sums{Target: p.target(), Compared: p.compared(), From: uint8(q.From), To: uint8(q.To), Cells: q.Cells, Set: p.set})
 		if err == nil {
-			err = p.to.RaiseWatermarks(p.ranges, theirs.Watermark)
+			err = p.to.Watermarks().RaiseRanges(p.ranges, theirs.Watermark)
 		}
 		if err == nil {
 			err = p.to.Promises().Inherit(&theirs.HandoffState)

@@ -54,8 +54,8 @@ func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) 
 
 // segmentFrom returns the next segment to read and the offset at which its records end.
 func (s *Scrubber) segmentFrom(st *scrub.State) (number uint64, length uint32, ok bool) {
-	visible := s.cfg.Visible()
-	for _, e := range s.cfg.Segments() {
+	visible := s.cfg.Source.Visible()
+	for _, e := range s.cfg.Source.Segments() {
 		if e.Number < st.At.Segment || e.State != segment.Live || e.Number > min(st.End.Segment, visible.Segment) {
 			continue
 		}
@@ -73,7 +73,7 @@ func (s *Scrubber) segmentFrom(st *scrub.State) (number uint64, length uint32, o
 
 // live reports whether a segment is a part of the log.
 func (s *Scrubber) live(number uint64) bool {
-	for _, e := range s.cfg.Segments() {
+	for _, e := range s.cfg.Source.Segments() {
 		if e.Number == number {
 			return e.State == segment.Live
 		}
@@ -198,7 +198,7 @@ func (s *Scrubber) serves(h *segment.Head, loc segment.Loc) bool {
 
 // dropped reports whether a record that is left in the log needs no row.
 func (s *Scrubber) dropped(id *foci.ID, e *record.Entry, at segment.Loc) bool {
-	dropped, err := s.cfg.Dropped(id, e, at)
+	dropped, err := s.cfg.Source.Dropped(id, e, at)
 	if errors.Is(err, index.ErrDamaged) {
 		s.damaged(err)
 	}
@@ -207,7 +207,7 @@ func (s *Scrubber) dropped(id *foci.ID, e *record.Entry, at segment.Loc) bool {
 
 // row looks up a transaction in the index.
 func (s *Scrubber) row(id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
-	x := s.cfg.Index()
+	x := s.cfg.Source.Index()
 	sum, found, err := x.Object(id)
 	switch {
 	case err != nil || !found:

@@ -19,7 +19,7 @@ const (
 // measure returns how many bytes a second the disk reads; 0: the log is too small.
 func (s *Scrubber) measure() int64 {
 	var whole []segment.Entry
-	for _, e := range s.cfg.Segments() {
+	for _, e := range s.cfg.Source.Segments() {
 		if e.State == segment.Live && e.Sealed >= 2*measurePiece {
 			whole = append(whole, e)
 		}

@@ -42,12 +42,13 @@ func TestRecordMovesMeanwhile(t *testing.T) {
 	}
 	at(5)
 	s := of(fs, segment.Pos{Segment: 7, Offset: 500})
-	s.cfg.Index, s.cfg.Files = func() *index.Index { return x }, segment.NewFiles(fs, "/b", 1)
-	s.cfg.Segments = func() []segment.Entry {
+	source := s.cfg.Source.(*fakeSource)
+	source.index, s.cfg.Files = x, segment.NewFiles(fs, "/b", 1)
+	source.segments = func() []segment.Entry {
 		at(6)
 		return []segment.Entry{{Number: 4, Sealed: 1000, State: segment.Live}}
 	}
-	s.cfg.Damaged = func(err error) { t.Error(err) }
+	source.damaged = func(err error) { t.Error(err) }
 	if err := s.lookUp(h, segment.Loc{Segment: 4, Offset: 64, Head: 96}); err != nil {
 		t.Error(err)
 	}

@@ -47,7 +47,7 @@ func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outc
 
 // rows returns the rows starting at the given cursor, and the cursor for the next step.
 func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more bool, err error) {
-	x := s.cfg.Index()
+	x := s.cfg.Source.Index()
 	add := func(id *foci.ID, p *index.Placed) bool {
 		if more = len(rows) == stepRows; more {
 			next = scrub.Cursor{ID: *id, Version: p.Entry.Version}

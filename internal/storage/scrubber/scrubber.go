@@ -21,7 +21,7 @@ const FileName = "scrub"
 // DefaultDelay is the time between a backend's start and its first scrub step.
 const DefaultDelay = time.Minute
 
-// Config gives a Scrubber access to its backend.
+// Config configures the Scrubber of one backend.
 type Config struct {
 	scrub.Config
 	Delay   time.Duration // from Start to the first step, unless a pass is asked for
@@ -29,24 +29,31 @@ type Config struct {
 	Dir     string // the backend's directory
 	Backend foci.BackendID
 	Log     *slog.Logger
-	Now     func() int64 // the clock, in nanoseconds since 1970
-	Damage  *damage.List // receives the damaged records
+	Now     func() int64   // the clock, in nanoseconds since 1970
+	Damage  *damage.List   // receives the damaged records
+	Files   *segment.Files // the backend's segment files; use them only between Source.Use and Source.Done
+	Source  Source
+}
 
-	// Use and Done bracket every use of the files and the index. Use fails if the backend is
-	// closed. Index may be called only between them.
-	Use   func() error
-	Done  func()
-	Index func() *index.Index
-	Files *segment.Files
-
-	Segments func() []segment.Entry // returns the log's segments in order; the last one is still growing
-	Visible  func() segment.Pos     // returns the position up to which the log has been applied to the index
-	Work     func() uint64          // a counter that grows with foreground work and with uses of Files
-	Damaged  func(error)            // notes that the index is damaged
-
-	// Dropped reports whether the transaction whose log record is at the given location may have been
-	// dropped by compaction, forgotten or destroyed.
-	Dropped func(*foci.ID, *record.Entry, segment.Loc) (bool, error)
+// Source gives a Scrubber access to the log and the index of a running backend.
+type Source interface {
+	// Use keeps the index and the segment files open until Done is called. It fails if the backend
+	// is closed.
+	Use() error
+	Done()
+	// Index returns the index. Call it only between Use and Done.
+	Index() *index.Index
+	// Segments returns the log's segments in order. The last segment is still growing.
+	Segments() []segment.Entry
+	// Visible returns the position up to which the log has been applied to the index.
+	Visible() segment.Pos
+	// Work returns a counter that grows with foreground work and with each use of Config.Files.
+	Work() uint64
+	// IndexDamaged reports to the backend that its index disagrees with its log.
+	IndexDamaged(err error)
+	// Dropped reports whether the log record at loc may lack an index row on purpose, because its
+	// transaction was dropped by compaction, forgotten or destroyed.
+	Dropped(id *foci.ID, e *record.Entry, loc segment.Loc) (bool, error)
 }
 
 // Scrubber scrubs one backend.
@@ -154,7 +161,7 @@ func (s *Scrubber) run() {
 
 // busy reports whether the backend has done foreground work since the previous call.
 func (s *Scrubber) busy() bool {
-	work := s.cfg.Work() - s.uses
+	work := s.cfg.Source.Work() - s.uses
 	busy := work != s.work
 	s.work = work
 	return busy
@@ -165,10 +172,10 @@ func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
 	if step.Do == scrub.Wait {
 		return s.pause(step.Until)
 	}
-	if err := s.cfg.Use(); err != nil {
+	if err := s.cfg.Source.Use(); err != nil {
 		return false
 	}
-	defer s.cfg.Done()
+	defer s.cfg.Source.Done()
 	began := time.Now()
 	var told func(now time.Duration)
 	switch step.Do {
@@ -202,9 +209,9 @@ func (s *Scrubber) begin() func(time.Duration) {
 	if s.cfg.Rate == 0 {
 		rate = s.measure()
 	}
-	end := s.cfg.Visible()
+	end := s.cfg.Source.Visible()
 	total := int64(0)
-	for _, e := range s.cfg.Segments() {
+	for _, e := range s.cfg.Source.Segments() {
 		switch {
 		case e.State != segment.Live || e.Number > end.Segment:
 		case e.Number == end.Segment:
@@ -230,7 +237,7 @@ func (s *Scrubber) begin() func(time.Duration) {
 // forgetRemoved drops the bad records of segments that are not there any more.
 func (s *Scrubber) forgetRemoved() {
 	live := map[uint64]bool{}
-	for _, e := range s.cfg.Segments() {
+	for _, e := range s.cfg.Source.Segments() {
 		live[e.Number] = e.State == segment.Live
 	}
 	listed, _ := s.cfg.Damage.All()
@@ -280,6 +287,6 @@ func (s *Scrubber) damaged(err error) {
 	}
 	s.mu.Unlock()
 	if first {
-		s.cfg.Damaged(err)
+		s.cfg.Source.IndexDamaged(err)
 	}
 }

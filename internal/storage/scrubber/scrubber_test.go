@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -53,7 +54,7 @@ func FuzzSavedFields(f *testing.F) {
 func of(fs vfs.FS, visible segment.Pos, entries ...segment.Entry) *Scrubber {
 	return New(Config{
 		FS: fs, Dir: "/", Now: func() int64 { return 1000 }, Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Damage: new(damage.List),
-		Segments: func() []segment.Entry { return entries }, Visible: func() segment.Pos { return visible }, Delay: time.Hour,
+		Source: &fakeSource{segments: func() []segment.Entry { return entries }, visible: visible}, Delay: time.Hour,
 	})
 }
 
@@ -93,7 +94,6 @@ func TestWhatIsRead(t *testing.T) {
 // TestStop ends a scrub that waits, and one that was never started.
 func TestStop(t *testing.T) {
 	s := of(vfs.NewCrashable(), segment.Pos{})
-	s.cfg.Work = func() uint64 { return 0 }
 	s.Start()
 	s.Stop()
 	s.Stop()
@@ -123,3 +123,18 @@ func TestUnsavedPosition(t *testing.T) {
 		t.Errorf("%+v", again)
 	}
 }
+
+// fakeSource is an idle backend. A call of a method that it does not define panics.
+type fakeSource struct {
+	Source
+	index    *index.Index
+	segments func() []segment.Entry
+	visible  segment.Pos
+	damaged  func(error)
+}
+
+func (f *fakeSource) Index() *index.Index       { return f.index }
+func (f *fakeSource) Segments() []segment.Entry { return f.segments() }
+func (f *fakeSource) Visible() segment.Pos      { return f.visible }
+func (f *fakeSource) Work() uint64              { return 0 }
+func (f *fakeSource) IndexDamaged(err error)    { f.damaged(err) }

@@ -44,7 +44,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	if err == nil && found {
 		err = object.SameContent(&at.Entry, &r.Entry)
 		if err == nil && !it.store.Held {
-			err = c.b.promises.disowned(r.ID, r.Op, r.Version)
+			err = c.promises.disowned(r.ID, r.Op, r.Version)
 		}
 	}
 	if err != nil {
@@ -76,8 +76,8 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 // validate returns an error if a new record must be rejected. replicaState is the current state of
 // the record's object.
 func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) error {
-	c.b.promises.addEvidence(s)
-	err := object.Admit(s, replicaState.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.b.opts.Now())
+	c.promises.addEvidence(s)
+	err := object.Admit(s, replicaState.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.opts.Now())
 	if err == nil { // replay skips this check: compaction can move a base record after its appends in the log
 		err = object.Fits(replicaState, &s.Record.Entry)
 	}
@@ -85,7 +85,7 @@ func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) e
 		err = promise.Fenced(s, replicaState)
 	}
 	if err == nil {
-		err = c.b.promises.validate(s)
+		err = c.promises.validate(s)
 	}
 	return err
 }
@@ -153,12 +153,12 @@ func (c *committer) repeat(it *item, batch *commitBatch) {
 			return
 		}
 	}
-	c.b.queue.finish(*it)
+	c.queue.finish(*it)
 	it.done(true, nil)
 }
 
 func (c *committer) refuse(it *item, err error) {
-	c.b.queue.finish(*it)
+	c.queue.finish(*it)
 	it.done(false, err)
 }
 

@@ -35,9 +35,10 @@ func TestNothingFollowsABatchThatIsNotIndexed(t *testing.T) {
 	defer takes.Close()
 
 	b := &Backend{
-		index: takes, queue: newQueue(&Options{MaxQueueRecords: 10, MaxQueueBytes: mib}), log: slog.New(slog.DiscardHandler),
+		reader: reader{index: takes}, queue: newQueue(&Options{MaxQueueRecords: 10, MaxQueueBytes: mib}), log: slog.New(slog.DiscardHandler),
 		sums: sums.NewSets(sums.Config{}),
 	}
+	b.connectParts()
 	var got []error
 	r := newRecord(1, 10)
 	it := item{store: &wire.Store{Record: r}, done: func(_ bool, err error) { got = append(got, err) }}
@@ -46,7 +47,7 @@ func TestNothingFollowsABatchThatIsNotIndexed(t *testing.T) {
 	}
 	bad := &commitBatch{number: 1, items: []item{it}, rows: refuses.NewRows()}
 	next := &commitBatch{number: 2, items: []item{it}, rows: takes.NewRows(), end: segment.Pos{Segment: 1, Offset: 4096}}
-	c := &committer{b: b, back: make(chan *commitBatch, 2)}
+	c := b.newCommitter()
 	c.entries.add(bad)
 	c.entries.add(next)
 	if !c.enter(bad) || !c.enter(next) {
@@ -61,8 +62,8 @@ func TestNothingFollowsABatchThatIsNotIndexed(t *testing.T) {
 			t.Errorf("caller %d: %v", i, err)
 		}
 	}
-	if b.visibleBatch.Load() != 0 || b.queue.len() != 0 {
-		t.Errorf("batch %d is visible, %d records wait", b.visibleBatch.Load(), b.queue.len())
+	if b.visible.batch.Load() != 0 || b.queue.len() != 0 {
+		t.Errorf("batch %d is visible, %d records wait", b.visible.batch.Load(), b.queue.len())
 	}
 	if m, err := takes.Meta(); err != nil || m.Cursor != (segment.Pos{}) {
 		t.Errorf("the cursor has passed a batch that is not in the index: %+v, %v", m, err)

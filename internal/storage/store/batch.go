@@ -81,14 +81,14 @@ func (batch *commitBatch) release() {
 // holds at least as many records as that batch had. Without this wait, sequential writers split
 // into two alternating groups, which halves the records per fsync.
 func (c *committer) pace() {
-	for c.moving() > 0 && c.b.queue.ready() < c.last {
+	for c.moving() > 0 && c.queue.ready() < c.last {
 		c.reclaim(<-c.back)
 	}
 	// Callers that were just answered may queue their next record: yield to them.
 	for range maxYields {
-		before := c.b.queue.ready()
+		before := c.queue.ready()
 		runtime.Gosched()
-		if now := c.b.queue.ready(); now == before || now >= c.b.opts.MaxBatchRecords {
+		if now := c.queue.ready(); now == before || now >= c.opts.MaxBatchRecords {
 			return
 		}
 	}

@@ -183,7 +183,7 @@ func TestVisibleIsNotRefused(t *testing.T) {
 	for _, answers := range [][]error{{nil}, {why, nil}, {nil, why}} {
 		b, batch := &Backend{queue: newQueue(&Options{})}, new(commitBatch)
 		for _, err := range answers {
-			b.answer(batch, err)
+			b.newCommitter().applier.answer(batch, err)
 		}
 		if waits, err := batch.share(&item{}); waits || err != nil {
 			t.Errorf("after %v: waits %v, %v", answers, waits, err)
@@ -200,7 +200,7 @@ func TestQuickCommitIsNotRefused(t *testing.T) {
 	full.Store(true)
 	go func() { _ = b.index.Flush() }()
 	<-b.index.Full()
-	c := &committer{b: b, back: make(chan *commitBatch, 2)}
+	c := b.newCommitter()
 	var heard [2][]error
 	var batches [2]*commitBatch
 	for i := range batches {

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 const (
@@ -16,10 +15,22 @@ const (
 	rememberedBatches = 5 // applied batches that stay in the plan, because a queued item's cached row may predate them
 )
 
-// committer writes the log. The worker that holds turn has exclusive use of all fields except
-// entries.
+// committer writes the log. The fields above turn never change. The worker that holds turn has
+// exclusive use of the other fields, except for entries.
 type committer struct {
-	b    *Backend
+	opts       *Options
+	id         foci.BackendID
+	queue      *queue
+	reader     *reader
+	health     *health
+	promises   *PromiseStore
+	seals      *sealer
+	ranges     *Ranges
+	compaction *Compaction
+	applier    *applier
+	syncs      *latency.Histogram // fsync latency of the batches
+	ended      chan struct{}      // closed when no more batches will be committed
+
 	turn sync.Mutex // guards what follows
 
 	plan *plan
@@ -58,13 +69,13 @@ func (c *committer) take() (*commitBatch, bool) {
 	batch := c.idle()
 	c.pace()
 	var ok bool
-	batch.taken, ok = c.b.queue.take(batch.taken[:0], c.b.opts.MaxBatchRecords, c.b.opts.MaxBatchBytes)
+	batch.taken, ok = c.queue.take(batch.taken[:0], c.opts.MaxBatchRecords, c.opts.MaxBatchBytes)
 	c.settle()
 	if !ok {
 		c.drain()
 		c.mark()
 		c.over = true
-		close(c.b.ended)
+		close(c.ended)
 		return nil, false
 	}
 	c.last = len(batch.taken)
@@ -86,7 +97,7 @@ func (c *committer) commit(batch *commitBatch) bool {
 		return false
 	}
 	c.end.Sync() // sync the previous batch's length note; the disk is idle during admission
-	batch.rows = c.b.index.NewRows()
+	batch.rows = c.reader.index.NewRows()
 	c.log.Reset(c.writer)
 	batch.number = c.next
 	c.plan.changes = &batch.changes
@@ -125,7 +136,7 @@ func (c *committer) countLiving(batch *commitBatch) (err error) {
 
 // prepare ensures that the current segment exists and has room for the batch.
 func (c *committer) prepare(batch *commitBatch) error {
-	if err := c.b.refusal(); err != nil {
+	if err := c.health.refusal(); err != nil {
 		return err
 	}
 	if c.unnoted != (segment.Pos{}) {
@@ -134,16 +145,16 @@ func (c *committer) prepare(batch *commitBatch) error {
 		}
 	}
 	need := spaceOf(batch.taken)
-	if err := c.b.room(need); err != nil {
-		c.b.compaction.wake()
+	if err := c.health.room(need); err != nil {
+		c.compaction.wake()
 		if c.refuseRegular(batch, err); len(batch.taken) == 0 {
 			return err
 		}
 		need = spaceOf(batch.taken)
 	}
-	if c.writer != nil && c.writer.Len() > segment.HeaderSize && c.writer.Len()+need > c.b.opts.SegmentBytes {
+	if c.writer != nil && c.writer.Len() > segment.HeaderSize && c.writer.Len()+need > c.opts.SegmentBytes {
 		c.seal()
-		c.b.compaction.wake()
+		c.compaction.wake()
 	}
 	if c.writer != nil {
 		return nil
@@ -169,7 +180,7 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 		if it.reserved {
 			kept = append(kept, it)
 		} else {
-			c.b.refuse([]item{it}, err)
+			c.queue.refuse([]item{it}, err)
 		}
 	}
 	clear(batch.taken[len(kept):])
@@ -180,10 +191,10 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 // write the manifest, begin reuses the segment from that call.
 func (c *committer) begin() error {
 	if c.created == nil {
-		h := segment.NewHeader(c.b.id, c.prev, c.sealed)
+		h := segment.NewHeader(c.id, c.prev, c.sealed)
 		var none segment.Batch
 		none.ResetFirst(h)
-		w, err := segment.Create(c.b.opts.FS, c.b.segmentsDir(), h, &none)
+		w, err := segment.Create(c.opts.FS, c.opts.segmentsDir(), h, &none)
 		if err != nil {
 			return c.broken(err)
 		}
@@ -193,7 +204,7 @@ func (c *committer) begin() error {
 		return c.broken(err)
 	}
 	c.writer, c.created = c.created, nil
-	c.b.segments.Store(uint64(c.manifest.Len()))
+	c.reader.visible.segmentCount.Store(uint64(c.manifest.Len()))
 	return nil
 }
 
@@ -205,19 +216,19 @@ func (c *committer) seal() {
 }
 
 func (c *committer) write(batch *commitBatch) error {
-	c.writer.Ahead(&c.log, c.b.opts.SegmentBytes)
+	c.writer.Ahead(&c.log, c.opts.SegmentBytes)
 	err := c.writer.Write(&c.log)
 	if err == nil {
 		began := latency.Now()
 		err = c.writer.Sync()
-		c.b.syncs.Observe(latency.Now() - began)
+		c.syncs.Observe(latency.Now() - began)
 	}
 	if err != nil {
 		c.seal()
 		return c.broken(err)
 	}
 	if c.note(c.log.End()) == nil && slices.ContainsFunc(batch.items, func(it item) bool { return !it.reserved }) {
-		c.b.full.Store(nil)
+		c.health.full.Store(nil)
 	}
 	return nil
 }
@@ -239,16 +250,16 @@ func (c *committer) note(end segment.Pos) error {
 // next batch retries in a new segment. After a failed fsync, the backend stops writing.
 func (c *committer) broken(err error) error {
 	if segment.IsSyncError(err) {
-		return c.b.stop(&foci.Error{
-			Kind: foci.ReadOnly, Op: "commit", Where: c.b.opts.Dir, Msg: "writes are rejected", Err: err,
+		return c.health.stop(&foci.Error{
+			Kind: foci.ReadOnly, Op: "commit", Where: c.opts.Dir, Msg: "writes are rejected", Err: err,
 			Fix: "check the disk and restart the node; if it happens again, replace the disk",
 		})
 	}
 	e := &foci.Error{
-		Kind: foci.ReadOnly, Op: "commit", Where: c.b.opts.Dir, Msg: "cannot write to the disk", Err: err,
+		Kind: foci.ReadOnly, Op: "commit", Where: c.opts.Dir, Msg: "cannot write to the disk", Err: err,
 		Fix: "free space on the disk; writing resumes by itself",
 	}
-	c.b.full.Store(e)
+	c.health.full.Store(e)
 	return e
 }
 
@@ -260,23 +271,15 @@ func (c *committer) fail(batch *commitBatch, err error) {
 	if batch.rows != nil { // items that were not admitted have already been answered
 		refused = append(batch.items, batch.again...)
 	}
-	c.b.refuse(refused, err)
+	c.queue.refuse(refused, err)
 	c.drain()
 	c.plan.forget()
-	c.plan.live = living{by: c.b.live.clone()}
+	c.plan.live = living{by: c.reader.visible.live.clone()}
 	for _, p := range c.past {
 		p.ids, c.gone = p.ids[:0], p.number
 	}
-	c.watermarks, c.epoch = *c.b.watermarks.Load(), foci.Epoch(c.b.epoch.Load())
+	c.watermarks, c.epoch = *c.reader.visible.watermarks.Load(), foci.Epoch(c.reader.visible.epoch.Load())
 	c.recycle(batch)
-}
-
-// refuse fails items that have been taken from the queue.
-func (b *Backend) refuse(items []item, err error) {
-	b.queue.finish(items...)
-	for i := range items {
-		items[i].done(false, err)
-	}
 }
 
 // mark writes a [segment.Mark] record as the last record of a clean shutdown, and closes the log.
@@ -290,7 +293,7 @@ func (c *committer) mark() {
 	if c.writer == nil {
 		return
 	}
-	if c.unsure && c.b.refusal() == nil {
+	if c.unsure && c.health.refusal() == nil {
 		var b segment.Batch
 		b.Reset(c.writer)
 		b.Append(&segment.Record{Kind: segment.Mark})
@@ -301,21 +304,4 @@ func (c *committer) mark() {
 	}
 	_ = c.writer.Close()
 	c.writer = nil
-}
-
-// room returns an error if a write would leave less than the reserved free space.
-func (b *Backend) room(need int64) error {
-	if b.opts.ReserveBytes < 0 {
-		return nil
-	}
-	free, ok := vfs.Free(b.opts.FS, b.opts.Dir)
-	if !ok || free >= uint64(need+b.opts.ReserveBytes) {
-		return nil
-	}
-	e := &foci.Error{
-		Kind: foci.ReadOnly, Op: "commit", Where: b.opts.Dir, Msg: "the disk is full",
-		Fix: "free space on the disk; writing resumes by itself",
-	}
-	b.full.Store(e)
-	return e
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -39,19 +38,19 @@ type sweep struct {
 // the manifest marks the segment as being removed, only record locations change, and an error
 // leaves the segment in place.
 func (k *compactor) compact(s compaction.Segment) error {
-	file, err := k.b.files.Acquire(s.Number)
+	file, err := k.reader.files.Acquire(s.Number)
 	if err != nil {
 		return err
 	}
-	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file, classifier: classifier{b: k.b, segment: s.Number, now: k.b.opts.Now()}}
-	w.retention = k.b.retention()
+	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file, classifier: classifier{policy: k.history, segment: s.Number, now: k.opts.Now()}}
+	w.retention = k.history.retention()
 	err = w.copyAll(s)
 	file.Done()
 	if errors.Is(err, errNotWorth) {
 		return nil
 	}
 	if err == nil && w.settled { // the segment will not be replayed, so the hint deletion must be durable in the index
-		err = k.b.flushIndex()
+		err = k.health.flushIndex()
 	}
 	if err == nil {
 		err = w.markRemoving()
@@ -68,7 +67,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 // removal.
 func (w *sweep) finish() error {
 	if w.drops {
-		file, err := w.k.b.files.Acquire(w.number)
+		file, err := w.k.reader.files.Acquire(w.number)
 		switch {
 		case errors.Is(err, segment.ErrRemoved): // the file is gone; only the manifest update is missing
 		case err != nil:
@@ -125,7 +124,7 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	if err := w.look(); err != nil {
 		return err
 	}
-	p, seen, found, err := w.k.b.placeOf(&h.ID, h.Version)
+	p, seen, found, err := w.k.reader.placeOf(&h.ID, h.Version)
 	if err != nil || !found || p.Loc != loc {
 		return err
 	}
@@ -147,13 +146,13 @@ func (w *sweep) send(it item) error {
 	if busy && !k.pace.urgent {
 		most, records = busyFlight, busyRecords
 		if k.pace.pressed { // allow as many copies in the queue as foreground records
-			most, records = 4*busyFlight, max(busyRecords, k.b.queue.len()-k.flight.len())
+			most, records = 4*busyFlight, max(busyRecords, k.queue.len()-k.flight.len())
 		}
 		k.note(func(c *CompactionStats) { c.Paused = "others are served" })
 	} else {
 		k.note(func(c *CompactionStats) { c.Paused = "" })
 	}
-	if !k.pace.wait(bytes, busy, k.b.closing) {
+	if !k.pace.wait(bytes, busy, k.closing) {
 		return errClosed()
 	}
 	if err := k.flight.enter(bytes, most, records); err != nil {
@@ -172,7 +171,7 @@ func (w *sweep) send(it item) error {
 		k.flight.leave(bytes, err)
 	}
 	for {
-		err := k.b.queue.put(it)
+		err := k.queue.put(it)
 		if foci.KindOf(err) != foci.Busy {
 			if err != nil {
 				k.flight.leave(bytes, err)
@@ -189,8 +188,8 @@ func (w *sweep) send(it item) error {
 // busy reports whether the backend has recently had foreground writes or reads. Compaction
 // competes with both for CPU time.
 func (k *compactor) busy() bool {
-	now, reads := time.Now(), k.b.files.Uses()
-	if reads != k.reads || k.b.queue.len() > k.flight.len() {
+	now, reads := time.Now(), k.reader.files.Uses()
+	if reads != k.reads || k.queue.len() > k.flight.len() {
 		k.reads, k.idle = reads, now.Add(serving)
 	}
 	return now.Before(k.idle)
@@ -202,41 +201,21 @@ const serving = 10 * time.Millisecond
 // fullQueue is how long compaction waits before it retries when the commit queue is full.
 const fullQueue = 5 * time.Millisecond
 
-func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.b.closing) }
+func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.closing) }
 
 // remove deletes a segment that has no needed records left.
 func (k *compactor) remove(number, bytes uint64) error {
-	if err := k.b.flushIndex(); err != nil {
+	if err := k.health.flushIndex(); err != nil {
 		return err
 	}
-	if err := k.b.files.Remove(number, k.b.closing); err != nil {
+	if err := k.reader.files.Remove(number, k.closing); err != nil {
 		return err
 	}
 	if err := k.manifest.MarkRemoved(number); err != nil {
 		return err
 	}
-	k.b.segments.Store(uint64(k.manifest.Len()))
+	k.reader.visible.segmentCount.Store(uint64(k.manifest.Len()))
 	k.chooser.Removed(number)
 	k.note(func(c *CompactionStats) { c.Removed, c.Freed = c.Removed+1, c.Freed+bytes })
 	return nil
-}
-
-// flushIndex makes the index durable, so that deleted rows cannot reappear and no row on disk
-// points into a removed segment. It returns early if the index fails or runs out of space.
-func (b *Backend) flushIndex() error {
-	x := b.index
-	ended := make(chan error, 1)
-	go func() { ended <- x.Flush() }()
-	for {
-		select {
-		case err := <-ended:
-			return err
-		case <-x.Gone():
-			return b.noSpace(index.ErrGone.Error())
-		case <-x.Full():
-			return b.noSpace(indexWaits)
-		case <-b.closing:
-			return errClosed()
-		}
-	}
 }

@@ -21,7 +21,7 @@ const (
 
 // classifier determines the disposition of a segment's records, in id order.
 type classifier struct {
-	b       *Backend
+	policy  *historyPolicy
 	segment uint64
 	now     int64
 	ids     *inOrder
@@ -81,7 +81,7 @@ func (j *classifier) recall(r *record.Record) (p index.Placed, found bool) {
 // lookAt loads an object's history and computes which part may be dropped. It reads the index a
 // second time only if the history exceeds maxHistory.
 func (j *classifier) lookAt(id *foci.ID, bucket string, base foci.Version) error {
-	cut := j.b.retentionOf(bucket).Cut(j.now)
+	cut := j.policy.retentionOf(bucket).Cut(j.now)
 	j.id, j.history = *id, j.history[:0]
 	all := true
 	err := j.ids.rows.Versions(id, foci.Version{}, func(p index.Placed) bool {

@@ -65,14 +65,14 @@ func (w *sweep) carries(h *segment.Head, loc segment.Loc) (bytes uint64, err err
 		}
 	case segment.Watermark:
 		if !w.watermark {
-			w.watermark, bytes = true, uint64(len(w.k.b.watermarks.Load().Ranges()))*loc.Space()
+			w.watermark, bytes = true, uint64(len(w.k.reader.visible.watermarks.Load().Ranges()))*loc.Space()
 		}
 	case segment.Hint, segment.Unhint:
 		if !w.first(h) {
 			return 0, nil
 		}
 		k := hintOf(&h.Record)
-		row, err := w.k.b.index.Hint(k.Group, &k.ID)
+		row, err := w.k.reader.index.Hint(k.Group, &k.ID)
 		if err == nil && (row != nil || !w.oldest()) {
 			bytes = loc.Space()
 		}
@@ -90,7 +90,7 @@ func (w *sweep) oldest() bool {
 
 // carryWatermarks rewrites the watermark and the raise count of every range.
 func (w *sweep) carryWatermarks() error {
-	for _, r := range w.k.b.watermarks.Load().Ranges() {
+	for _, r := range w.k.reader.visible.watermarks.Load().Ranges() {
 		rec := watermarkRecord(r.From, r.To, r.Watermark.Version)
 		rec.Copy, rec.Absolute = true, true
 		if err := w.send(item{rec: rec}); err != nil {
@@ -152,15 +152,14 @@ const hintMoves = time.Millisecond
 // tryHint makes one attempt for carryHint. It returns false if the hint is being stored,
 // delivered or deleted.
 func (w *sweep) tryHint(k Hint) (done bool, err error) {
-	b := w.k.b
-	m, moving := b.hints.carry(k)
+	m, moving := w.k.hints.carry(k)
 	if moving {
 		return false, nil
 	}
-	row, err := b.index.Hint(k.Group, &k.ID)
+	row, err := w.k.reader.index.Hint(k.Group, &k.ID)
 	if err != nil || row == nil && w.oldest() {
 		w.settled = true
-		b.hints.endDeletion(k, m, err)
+		w.k.hints.endDeletion(k, m, err)
 		return true, err
 	}
 	kind := segment.Hint
@@ -174,9 +173,9 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 	}
 	end := func(_ bool, err error) {
 		if row != nil {
-			b.hints.carried(k, m)
+			w.k.hints.carried(k, m)
 		} else {
-			b.hints.endDeletion(k, m, err)
+			w.k.hints.endDeletion(k, m, err)
 		}
 	}
 	if err = w.send(item{rec: rec, done: end}); err != nil {
@@ -198,7 +197,7 @@ func (r *replayer) forgetRemoving(m *segment.Manifest, fs vfs.FS) error {
 				return err
 			}
 		}
-		if err := r.b.files.Remove(s.Number, r.b.closing); err != nil {
+		if err := r.files.Remove(s.Number, r.closing); err != nil {
 			return err
 		}
 		if err := m.MarkRemoved(s.Number); err != nil {
@@ -213,7 +212,7 @@ func (r *replayer) forgetSegment(s segment.Entry, fs vfs.FS) error {
 	if err := r.flush(); err != nil { // the replayed rows must be visible to the lookups below
 		return err
 	}
-	f, err := segment.OpenFile(fs, r.b.segmentsDir(), s.Number)
+	f, err := segment.OpenFile(fs, r.opts.segmentsDir(), s.Number)
 	if errors.Is(err, iofs.ErrNotExist) {
 		return nil // the rows were durably deleted before the file was removed
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"slices"
 	"sync"
 
@@ -22,7 +23,8 @@ const (
 // to the original, but an index rebuild would restore the original. While any such segment exists,
 // a tombstone therefore cannot be assumed to be its object's only record.
 type originals struct {
-	b        *Backend
+	opts     *Options
+	log      *slog.Logger
 	manifest *segment.Manifest
 
 	mu    sync.Mutex // guards the fields below and the file
@@ -33,7 +35,7 @@ type originals struct {
 // read loads the list of segments from its file. If that fails, any segment is assumed to hold
 // originals.
 func (o *originals) read() {
-	text, err := vfs.ReadFile(o.b.opts.FS, o.name(), maxCopiedBytes)
+	text, err := vfs.ReadFile(o.opts.FS, o.name(), maxCopiedBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -41,7 +43,7 @@ func (o *originals) read() {
 		err = json.Unmarshal(text, &o.noted)
 	}
 	if err != nil {
-		o.b.log.Warn("removed objects keep their tombstones until all current segments are compacted", "file", o.name(), "err", err)
+		o.log.Warn("removed objects keep their tombstones until all current segments are compacted", "file", o.name(), "err", err)
 		o.noted = nil
 		for _, e := range o.manifest.Entries() {
 			o.noted = append(o.noted, e.Number)
@@ -50,7 +52,7 @@ func (o *originals) read() {
 	o.left = slices.Clone(o.noted)
 }
 
-func (o *originals) name() string { return o.b.opts.FS.PathJoin(o.b.opts.Dir, copiedFile) }
+func (o *originals) name() string { return o.opts.FS.PathJoin(o.opts.Dir, copiedFile) }
 
 // note durably records that records are about to be copied from a segment.
 func (o *originals) note(number uint64) error {
@@ -62,7 +64,7 @@ func (o *originals) note(number uint64) error {
 	noted := append(slices.DeleteFunc(slices.Clone(o.noted), o.gone), number)
 	text, err := json.Marshal(noted)
 	if err == nil {
-		err = vfs.WriteFile(o.b.opts.FS, o.name(), text)
+		err = vfs.WriteFile(o.opts.FS, o.name(), text)
 	}
 	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", copiedFile, err)

@@ -46,12 +46,12 @@ func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
 	}
 	closeIt(t, b)
 	b = open(t, o) // which knows of the original, too
-	only, err := b.OnlyTombstone(old.ID, remove.Version)
+	only, err := b.Garbage().OnlyTombstone(old.ID, remove.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if only {
-		if _, err := b.Destroy([]foci.ID{old.ID}, []foci.Version{remove.Version}); err != nil {
+		if _, err := b.Garbage().Destroy([]foci.ID{old.ID}, []foci.Version{remove.Version}); err != nil {
 			t.Fatal(err)
 		}
 	}

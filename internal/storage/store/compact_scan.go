@@ -147,7 +147,7 @@ func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segmen
 // some opens an index snapshot and calls fn for each of the given records, which must be sorted by
 // id.
 func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
-	if w.classifier.ids, err = w.k.b.inOrder(); err != nil {
+	if w.classifier.ids, err = w.k.reader.inOrder(); err != nil {
 		return err
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
@@ -164,9 +164,9 @@ type inOrder struct {
 	batch uint64 // number of a batch that the snapshot includes; see sighting
 }
 
-func (b *Backend) inOrder() (*inOrder, error) {
-	batch := b.visibleBatch.Load()
-	rows, err := b.index.Ascending()
+func (rd *reader) inOrder() (*inOrder, error) {
+	batch := rd.visible.batch.Load()
+	rows, err := rd.index.Ascending()
 	return &inOrder{rows, batch}, err
 }
 
@@ -176,7 +176,7 @@ func (o *inOrder) look(id *foci.ID) (s sighting, err error) {
 	return s, err
 }
 
-// placeOf is like [Backend.placeOf] but reads the snapshot.
+// placeOf is like [reader.placeOf] but reads the snapshot.
 func (o *inOrder) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
 	if seen, err = o.look(id); err == nil {
 		p, found, err = o.placeIn(&seen.sum, id, v)
@@ -200,7 +200,7 @@ func (w *sweep) look() error {
 	if err := w.k.stopped(); err != nil {
 		return err
 	}
-	if !w.k.pace.wait(lookCost, w.k.busy(), w.k.b.closing) {
+	if !w.k.pace.wait(lookCost, w.k.busy(), w.k.closing) {
 		return errClosed()
 	}
 	return nil

@@ -239,7 +239,7 @@ func TestWatermarksAreCarriedOnce(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	for i := range uint64(10) {
-		if w := b.watermarks.Load().Of(10 * i); w.Drops != 1 || w.Version.Time != 1+int64(i) {
+		if w := b.visible.watermarks.Load().Of(10 * i); w.Drops != 1 || w.Version.Time != 1+int64(i) {
 			t.Errorf("watermark %d: %+v", i, w)
 		}
 	}

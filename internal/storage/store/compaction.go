@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"log/slog"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,9 @@ import (
 // Compaction controls a backend's compactor and reports its statistics. It is usable before the
 // compactor has started.
 type Compaction struct {
-	backend host
+	id      foci.BackendID
+	reader  *reader
+	health  *health
 	running atomic.Pointer[compactor] // nil until the backend accepts writes
 	rate    atomic.Int64              // Options.CompactRate, unless SetRates has changed it
 }
@@ -33,7 +36,15 @@ type Compaction struct {
 // Nothing is lost before step 3, and a replay skips the segment after step 3. Compaction can
 // therefore be interrupted at any point.
 type compactor struct {
-	b        *Backend
+	opts    *Options
+	log     *slog.Logger
+	reader  *reader
+	health  *health
+	queue   *queue
+	hints   *HintStore
+	history *historyPolicy
+	closing <-chan struct{}
+
 	manifest *segment.Manifest
 	chooser  compaction.Chooser
 	backlog  compaction.Backlog
@@ -80,11 +91,13 @@ const (
 
 func (b *Backend) startCompaction(m *segment.Manifest) {
 	k := &compactor{
-		b: b, manifest: m, began: time.Now(), pace: pace{rate: &b.compaction.rate},
+		opts: &b.opts, log: b.log, reader: &b.reader, health: &b.health, queue: b.queue,
+		hints: &b.hints, history: &b.history, closing: b.closing,
+		manifest: m, began: time.Now(), pace: pace{rate: &b.compaction.rate},
 		chooser: compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
 		ask:     make(chan chan<- error), look: make(chan struct{}, 1), soon: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
-	k.copied.b, k.copied.manifest = b, m
+	k.copied.opts, k.copied.log, k.copied.manifest = &b.opts, b.log, m
 	k.copied.read()
 	k.flight.changed.L = &k.flight.mu
 	b.compaction.running.Store(k)
@@ -97,13 +110,13 @@ func (b *Backend) startCompaction(m *segment.Manifest) {
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
 func (cp *Compaction) Run() error {
-	if err := cp.backend.enterUse(); err != nil {
+	if err := cp.reader.enterUse(); err != nil {
 		return err
 	}
 	k := cp.running.Load()
-	cp.backend.leaveUse()
+	cp.reader.leaveUse()
 	if k == nil {
-		return cp.backend.refusal()
+		return cp.health.refusal()
 	}
 	ended := make(chan error, 1)
 	select {
@@ -118,12 +131,12 @@ func (cp *Compaction) Run() error {
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
 func (cp *Compaction) Request() error {
-	if err := cp.backend.refusal(); err != nil {
+	if err := cp.health.refusal(); err != nil {
 		return err
 	}
 	k := cp.running.Load()
 	if k == nil {
-		return foci.Errorf(foci.NotReady, "backend %s is starting", cp.backend.ID().Short())
+		return foci.Errorf(foci.NotReady, "backend %s is starting", cp.id.Short())
 	}
 	k.note(func(c *CompactionStats) {
 		c.Asked = true
@@ -153,7 +166,7 @@ func (k *compactor) work() {
 		var asked chan<- error
 		wanted := false
 		select {
-		case <-k.b.closing:
+		case <-k.closing:
 			return
 		case asked = <-k.ask:
 			k.chooser.Reconsider()
@@ -164,14 +177,14 @@ func (k *compactor) work() {
 		case <-every.C:
 		}
 		var err error
-		if asked != nil || wanted || !k.b.opts.NoCompaction {
+		if asked != nil || wanted || !k.opts.NoCompaction {
 			err = k.all()
 		}
 		if wanted {
 			k.note(func(c *CompactionStats) {
 				c.Asked = len(k.soon) > 0 // another request may have arrived meanwhile
 				if err == nil {
-					c.Ended = k.b.opts.Now()
+					c.Ended = k.opts.Now()
 				}
 			})
 		}
@@ -217,12 +230,12 @@ func (k *compactor) attempt(number uint64, work func() error) error {
 	case kind == foci.ReadOnly || kind == foci.Busy || kind == foci.NotReady:
 		if why := err.Error(); why != k.told { // log once, or a full disk would flood the log and the event list
 			k.told = why
-			k.b.log.Warn("compaction is interrupted", "segment", number, "err", err)
+			k.log.Warn("compaction is interrupted", "segment", number, "err", err)
 		}
 		return err
 	}
-	k.b.log.Error("a segment cannot be compacted, it is left as it is", "segment", number, "err", err)
-	k.chooser.Exclude(number, err.Error())
+	k.log.Error("a segment cannot be compacted, it is left as it is", "segment", number, "err", err)
+	k.chooser.Leave(number, err.Error())
 	k.note(func(c *CompactionStats) { c.Why = err.Error() })
 	return nil
 }
@@ -243,7 +256,7 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 	space := k.space()
 	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
 	k.pace.urgent = space.Tight
-	k.pace.pressed = k.backlog.Urgent(pending, live, uint64(k.b.opts.SegmentBytes))
+	k.pace.pressed = k.backlog.Presses(pending, live, uint64(k.opts.SegmentBytes))
 	return s, ok, nil
 }
 
@@ -251,8 +264,8 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 // the log, and its live bytes.
 func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64) {
 	entries := k.manifest.Entries()
-	live := k.b.live.clone()
-	visible := k.b.visibleSegment.Load()
+	live := k.reader.visible.live.clone()
+	visible := k.reader.visible.segment.Load()
 	for i := range entries {
 		e := &entries[i]
 		total += uint64(e.Sealed)
@@ -261,38 +274,37 @@ func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64
 			sealed = append(sealed, compaction.Segment{Number: e.Number, Bytes: uint64(e.Sealed) - segment.HeaderSize, Live: live[e.Number].Bytes})
 		}
 	}
-	return sealed, total + k.b.visibleBytes.Load(), alive
+	return sealed, total + k.reader.visible.offset.Load(), alive
 }
 
 // space returns the disk space that compaction may use: all free space except indexSlack.
 // Compaction may use the reserve, because it frees more than it writes.
 func (k *compactor) space() compaction.Space {
-	b := k.b
-	free, ok := vfs.Free(b.opts.FS, b.opts.Dir)
+	free, ok := vfs.Free(k.opts.FS, k.opts.Dir)
 	if !ok {
 		return compaction.Space{Free: math.MaxInt64}
 	}
 	return compaction.Space{
 		Free:  free - min(free, indexSlack),
-		Tight: free < uint64(max(b.opts.ReserveBytes, 0)+2*b.opts.SegmentBytes),
+		Tight: free < uint64(max(k.opts.ReserveBytes, 0)+2*k.opts.SegmentBytes),
 	}
 }
 
 // stopped returns an error if compaction cannot run at the moment.
 func (k *compactor) stopped() error {
 	select {
-	case <-k.b.closing:
+	case <-k.closing:
 		return errClosed()
 	default:
 	}
-	if e := k.b.stopped.Load(); e != nil {
+	if e := k.health.stopped.Load(); e != nil {
 		return e
 	}
-	if why := k.b.index.Trouble(); why != "" {
-		return k.b.noSpace(why)
+	if why := k.reader.index.Trouble(); why != "" {
+		return k.health.noSpace(why)
 	}
-	if k.b.index.IsFull() {
-		return k.b.noSpace(indexWaits)
+	if k.reader.index.IsFull() {
+		return k.health.noSpace(indexWaits)
 	}
 	return nil
 }

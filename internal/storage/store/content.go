@@ -17,10 +17,10 @@ import (
 // A Content holds no file open between reads. If the backend is closed, ReadAt fails with
 // Closed. A Content must be read sequentially and is not safe for concurrent use.
 type Content struct {
-	b     *Backend
-	id    foci.ID
-	parts []payloadPart
-	size  int64
+	reader *reader
+	id     foci.ID
+	parts  []payloadPart
+	size   int64
 
 	at    int64          // offset of the next byte to return
 	part  int            // index of the current part
@@ -113,10 +113,10 @@ func (c *Content) next(p []byte) error {
 	if c.part >= len(c.parts) {
 		return io.EOF
 	}
-	if err := c.b.enterUse(); err != nil {
+	if err := c.reader.enterUse(); err != nil {
 		return err
 	}
-	defer c.b.leaveUse()
+	defer c.reader.leaveUse()
 	return c.load(p)
 }
 
@@ -136,7 +136,7 @@ func (c *Content) load(p []byte) error {
 
 // follow finds the new location of a record that compaction has moved.
 func (c *Content) follow(part *payloadPart) error {
-	p, _, found, err := c.b.placeOf(&c.id, part.version)
+	p, _, found, err := c.reader.placeOf(&c.id, part.version)
 	if err == nil && !found {
 		err = foci.Errorf(foci.Gone, "version %v was reclaimed while it was read: a newer one has replaced it", part.version)
 	}
@@ -146,7 +146,7 @@ func (c *Content) follow(part *payloadPart) error {
 
 func (c *Content) loadPart(p []byte) error {
 	part := &c.parts[c.part]
-	r, err := c.b.files.Acquire(part.loc.Segment)
+	r, err := c.reader.files.Acquire(part.loc.Segment)
 	if err != nil {
 		return err
 	}
@@ -188,13 +188,13 @@ func (c *Content) loadPart(p []byte) error {
 // Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
 // reclaimed meanwhile), Closed.
 func (b *Backend) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err error) {
-	c = &Content{b: b, id: f.ID}
+	c = &Content{reader: &b.reader, id: f.ID}
 	if err := b.enterUse(); err != nil {
 		return rep, c, err
 	}
 	defer b.leaveUse()
 	err = again(func() error {
-		*c = Content{b: b, id: f.ID}
+		*c = Content{reader: &b.reader, id: f.ID}
 		rep, err = b.openContent(f, c)
 		return err
 	})
@@ -211,7 +211,7 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 	for i := range places {
 		rep.Entries[i].Entry = places[i].Entry
 	}
-	a := fetchBuilder{b: b, f: f, rep: &rep, content: c}
+	a := fetchBuilder{reader: &b.reader, f: f, rep: &rep, content: c}
 	goOn := true
 	for i := 0; i < len(places) && goOn && err == nil; i++ {
 		goOn, err = a.add(i, &places[i])
@@ -220,7 +220,7 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 		err = a.voids(places)
 	}
 	if err == nil {
-		rep.Since, err = b.since(f)
+		rep.Since, err = b.history.since(f)
 	}
 	if err == nil && c.size > 0 {
 		err = c.load(nil)

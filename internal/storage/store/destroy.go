@@ -8,6 +8,16 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
+// Garbage is the backend's side of garbage collection. It finds candidate chunks and tombstones,
+// reports whether an upload is still referenced, and destroys tombstones.
+type Garbage struct {
+	reader     *reader
+	queue      *queue
+	history    *historyPolicy
+	watermarks *WatermarkStore
+	compaction *Compaction
+}
+
 // onlyTombstone reports whether the index has only a destroyable tombstone for an object. A
 // tombstone with fencing tokens is never destroyed. The log may still hold other records of the
 // object; see [originals].
@@ -19,17 +29,17 @@ func onlyTombstone(s *index.Summary) bool {
 // absent and covered by a watermark of at least v.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (b *Backend) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
-	if err := b.enterUse(); err != nil {
+func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
+	if err := g.reader.enterUse(); err != nil {
 		return false, err
 	}
-	defer b.leaveUse()
-	seen, err := b.look(&id, false)
+	defer g.reader.leaveUse()
+	seen, err := g.reader.look(&id, false)
 	if s := &seen.sum; s.Total > 0 {
-		k := b.compaction.running.Load()
+		k := g.compaction.running.Load()
 		return onlyTombstone(s) && s.ReplicaState.Base == v && k != nil && !k.copied.any(), err
 	}
-	return !b.Watermark(id).Version.Less(v), err
+	return !g.reader.visible.watermark(id).Version.Less(v), err
 }
 
 // maxRaised is the number of watermark ranges at which Destroy stops creating new ones. Every
@@ -40,8 +50,8 @@ const maxRaised = 16
 // raise restarts the repairs of old records in its range, so the range normally spans only the
 // given ids, which the garbage collector picks close together. Once there are maxRaised watermark
 // ranges, the result spans all ids, which merges the ranges that have older watermarks.
-func (b *Backend) raised(ids []foci.ID) (from, to uint64) {
-	if len(b.watermarks.Load().Ranges()) >= maxRaised {
+func (g *Garbage) raised(ids []foci.ID) (from, to uint64) {
+	if len(g.reader.visible.watermarks.Load().Ranges()) >= maxRaised {
 		return 0, math.MaxUint64
 	}
 	from = math.MaxUint64
@@ -57,7 +67,7 @@ func (b *Backend) raised(ids []foci.ID) (from, to uint64) {
 // rebuilt, a destroyed tombstone reappears until compaction removes its segment.
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Closed.
-func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {
+func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {
 	var newest foci.Version
 	for _, v := range versions {
 		if newest.Less(v) {
@@ -67,15 +77,15 @@ func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	from, to := b.raised(ids)
-	if err := b.RaiseWatermark(from, to, newest); err != nil {
+	from, to := g.raised(ids)
+	if err := g.watermarks.Raise(from, to, newest); err != nil {
 		return nil, err
 	}
 	gone = make([]bool, len(ids))
 	ended := make(chan error, len(ids))
 	sent := 0
 	for i := range ids {
-		r, seen, found := b.anyRecord(&ids[i])
+		r, seen, found := g.reader.anyRecord(&ids[i])
 		if found != nil && foci.KindOf(found) == foci.Corrupt {
 			continue // keep this tombstone until it is repaired, and continue with the others
 		}
@@ -89,7 +99,7 @@ func (b *Backend) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 		if !onlyTombstone(&seen.sum) || seen.sum.ReplicaState.Base != versions[i] {
 			continue
 		}
-		err = b.queue.put(eraseItem(r, seen, func(stays bool, err error) {
+		err = g.queue.put(eraseItem(r, seen, func(stays bool, err error) {
 			gone[i] = err == nil && !stays
 			ended <- err
 		}))

@@ -26,14 +26,14 @@ func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
 	for i := range n {
 		r := storetest.Record(record.OpRemove, fmt.Sprint(i), int64(n+i), nil, nil)
 		stores(t, b, storetest.NewModel(), r)
-		gone, err := b.Destroy([]foci.ID{r.ID}, []foci.Version{r.Version})
+		gone, err := b.Garbage().Destroy([]foci.ID{r.ID}, []foci.Version{r.Version})
 		if err != nil || !gone[0] || b.Watermark(r.ID).Version.Less(r.Version) {
 			t.Fatal(gone, err, b.Watermark(r.ID))
 		}
 		if now := b.Watermark(other); now != was {
 			changes, was = changes+1, now
 		}
-		if ranges := len(b.watermarks.Load().Ranges()); ranges > maxRaised+2 {
+		if ranges := len(b.visible.watermarks.Load().Ranges()); ranges > maxRaised+2 {
 			t.Fatalf("%d ranges with watermarks", ranges)
 		}
 	}
@@ -54,7 +54,7 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 	}
 	lives, removed := storetest.Record(record.OpPut, "lives", 2, nil, nil), storetest.Record(record.OpRemove, "removed", 3, nil, nil)
 	stores(t, b, m, lives, removed)
-	if gone, err := b.Destroy([]foci.ID{removed.ID}, []foci.Version{removed.Version}); err != nil || !gone[0] {
+	if gone, err := b.Garbage().Destroy([]foci.ID{removed.ID}, []foci.Version{removed.Version}); err != nil || !gone[0] {
 		t.Fatal(gone, err)
 	}
 	for _, c := range []struct {
@@ -65,7 +65,7 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if may, err := b.mayLack(&c.r.ID, &c.r.Entry, p.Loc); err != nil || may != c.want {
+		if may, err := b.history.mayLack(&c.r.ID, &c.r.Entry, p.Loc); err != nil || may != c.want {
 			t.Errorf("%v: the index may lack it: %t, want %t, %v", c.r.Name, may, c.want, err)
 		}
 	}
@@ -84,7 +84,7 @@ func TestDestroyBesideRottenTombstone(t *testing.T) {
 		t.Fatal(err)
 	}
 	flip(t, disk, fmt.Sprintf("/backend/segments/%016x.seg", p.Loc.Segment), int(p.Loc.Offset)+40)
-	gone, err := b.Destroy([]foci.ID{findDamaged.ID, sound.ID}, []foci.Version{findDamaged.Version, sound.Version})
+	gone, err := b.Garbage().Destroy([]foci.ID{findDamaged.ID, sound.ID}, []foci.Version{findDamaged.Version, sound.Version})
 	if err != nil || !slices.Equal(gone, []bool{false, true}) {
 		t.Errorf("gone: %v, %v", gone, err)
 	}

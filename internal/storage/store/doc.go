@@ -20,20 +20,29 @@
 //
 // # Parts
 //
-// [Backend] opens and closes the directory, owns the index and the segment files, and provides
-// the record API. Each part below owns its state and is reached through an accessor, such as
-// [Backend.Hints]. parts.go connects the parts to the backend.
+// [Backend] opens and closes the directory and provides the record API. It is built from parts that
+// own their state and locks. No part refers to the Backend; parts.go gives each part the other parts
+// that it needs. The exported parts are reached through accessors, such as [Backend.Hints].
 //
 //   - [PromiseStore] holds the compare-and-set promises and writes promises.json.
 //   - [HintStore] stores hints and coordinates their delivery.
 //   - [Directory] holds the disk generation and writes backend.json.
 //   - [Ranges] deletes token ranges that have moved away (left.json) and saves the progress of
 //     a range transfer (takeover.json).
+//   - [WatermarkStore] reads and raises watermarks.
+//   - [Garbage] finds garbage collection candidates and destroys tombstones.
 //   - [Compaction] controls the compactor, which reclaims disk space.
 //   - [Integrity] controls the scrubber, lists damaged records and repairs them.
 //
-// The committer is the only writer of the log. It has no accessor: Backend and the parts send it
-// items through the queue.
+// The other parts are internal:
+//
+//   - [reader] owns the index and the segment files, and looks up records.
+//   - [health] tracks whether writes are accepted.
+//   - [historyPolicy] decides how much of an object's history is kept.
+//   - [sealer] writes the cutoff of a new layout to the log.
+//   - [committer] is the only writer of the log. The other parts send it items through the queue.
+//   - [applier] applies committed batches to the index, which makes them visible.
+//   - [replayer] applies the log to the index at startup.
 //
 // # Goroutines
 //
@@ -56,7 +65,7 @@
 // control the compactor and the scrubber; the other parts have no goroutine of their own.
 //
 // The done callbacks of Put and HintStore.Add run on one of these goroutines, or before the call
-// returns. They may run with committer.turn held or Backend.life read-locked, so a callback
+// returns. They may run with committer.turn held or reader.life read-locked, so a callback
 // must be quick and must not call Close.
 //
 // # Locks
@@ -64,7 +73,7 @@
 // Acquire locks in this order:
 //
 //	sums.Keeper.gate   orders a batch's changes to rows and sums against a scan's snapshot
-//	Backend.life       read-locked to use the index and files; write-locked to close or replace the index
+//	reader.life        read-locked to use the index and files; write-locked to close or replace the index
 //	committer.turn     the log writer and the plan
 //	PromiseStore.mu    the promise table and its file
 //	entries.mu         batches that are in the log but not yet in the index

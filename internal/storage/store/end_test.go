@@ -26,7 +26,7 @@ func atEnd(op vfs.Op) bool { return op.Path == endNote }
 // noted is what the length note says.
 func noted(t *testing.T, b *Backend, fs vfs.FS) segment.Pos {
 	t.Helper()
-	chain, err := segment.Load(fs, b.segmentsDir(), b.ID())
+	chain, err := segment.Load(fs, b.opts.segmentsDir(), b.ID())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 // Otherwise a scrub would report the missing rows as damage.
 func (c *committer) noteErased(batch *commitBatch) error {
 	end := c.log.End()
-	return batch.rows.SetForgotten(c.b.ranges.changeForgotten(func(f *index.Forgotten) index.Forgotten {
+	return batch.rows.SetForgotten(c.ranges.changeForgotten(func(f *index.Forgotten) index.Forgotten {
 		return index.Forgotten{Until: end, TokenRanges: f.TokenRanges}
 	}))
 }

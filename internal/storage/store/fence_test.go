@@ -53,10 +53,10 @@ func TestFencesStay(t *testing.T) {
 		if err := putPlain(b, put); foci.KindOf(err) != foci.Outbid {
 			t.Errorf("a plain put above it: %v", err)
 		}
-		if only, err := b.OnlyTombstone(removed.ID, removed.Version); only || err != nil {
+		if only, err := b.Garbage().OnlyTombstone(removed.ID, removed.Version); only || err != nil {
 			t.Errorf("it may be destroyed: %t, %v", only, err)
 		}
-		if gone, err := b.Destroy([]foci.ID{removed.ID}, []foci.Version{removed.Version}); err != nil || gone[0] {
+		if gone, err := b.Garbage().Destroy([]foci.ID{removed.ID}, []foci.Version{removed.Version}); err != nil || gone[0] {
 			t.Errorf("it was destroyed: %v, %v", gone, err)
 		}
 	}
@@ -101,7 +101,7 @@ func TestFencesOutliveCompaction(t *testing.T) {
 	if n := b.Compaction().Stats().Dropped; n != 2 {
 		t.Errorf("%d records were dropped, want both puts", n)
 	}
-	if only, err := b.OnlyTombstone(removed.ID, removed.Version); only || err != nil {
+	if only, err := b.Garbage().OnlyTombstone(removed.ID, removed.Version); only || err != nil {
 		t.Errorf("the tombstone may be destroyed: %t, %v", only, err)
 	}
 }

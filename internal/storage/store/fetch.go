@@ -37,9 +37,9 @@ func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []
 }
 
 // entries returns the requested part of the object's log, and whether more entries follow.
-func (b *Backend) entries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
-	batch := b.visibleBatch.Load()
-	s, ok, err := b.index.Object(&f.ID)
+func (rd *reader) entries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
+	batch := rd.visible.batch.Load()
+	s, ok, err := rd.index.Object(&f.ID)
 	if err != nil || !ok || s.ReplicaState.Newest.Less(f.From) {
 		return nil, false, err
 	}
@@ -56,24 +56,24 @@ func (b *Backend) entries(f *wire.Fetch) (places []index.Placed, more bool, err 
 		}
 		return []index.Placed{s.Placed}, goesOn(e.Version), nil
 	}
-	places, more, err = b.scanned(f, limit)
-	for i := 0; i < maxMoves && err == nil && len(places) == 0 && batch != b.visibleBatch.Load(); i++ {
+	places, more, err = rd.scanned(f, limit)
+	for i := 0; i < maxMoves && err == nil && len(places) == 0 && batch != rd.visible.batch.Load(); i++ {
 		// Compaction may have dropped the history meanwhile, leaving only the object row.
-		batch = b.visibleBatch.Load()
-		if s, _, err = b.index.Object(&f.ID); err == nil && s.Total == 1 {
-			return b.entries(f)
+		batch = rd.visible.batch.Load()
+		if s, _, err = rd.index.Object(&f.ID); err == nil && s.Total == 1 {
+			return rd.entries(f)
 		}
 		if err == nil {
-			places, more, err = b.scanned(f, limit)
+			places, more, err = rd.scanned(f, limit)
 		}
 	}
 	return places, more, err
 }
 
 // scanned reads the version rows in the requested range.
-func (b *Backend) scanned(f *wire.Fetch, limit int) (places []index.Placed, more bool, err error) {
+func (rd *reader) scanned(f *wire.Fetch, limit int) (places []index.Placed, more bool, err error) {
 	bounded := !f.To.IsZero()
-	err = b.index.Versions(&f.ID, f.From, func(p index.Placed) bool {
+	err = rd.index.Versions(&f.ID, f.From, func(p index.Placed) bool {
 		if bounded && f.To.Less(p.Entry.Version) {
 			return false
 		}
@@ -88,7 +88,7 @@ func (b *Backend) scanned(f *wire.Fetch, limit int) (places []index.Placed, more
 
 // fetchBuilder builds a Fetch response.
 type fetchBuilder struct {
-	b       *Backend
+	reader  *reader
 	f       *wire.Fetch
 	rep     *wire.FetchReply
 	content *Content
@@ -146,7 +146,7 @@ func (c *fetchBuilder) voids(places []index.Placed) error {
 }
 
 func (c *fetchBuilder) head(p *index.Placed) (*segment.Head, error) {
-	r, err := c.b.files.Acquire(p.Loc.Segment)
+	r, err := c.reader.files.Acquire(p.Loc.Segment)
 	if err != nil {
 		return nil, err
 	}

@@ -3,13 +3,11 @@ package store
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
-	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // forgetStep is the number of objects that Forget deletes in one step.
@@ -30,7 +28,7 @@ const forgetStep = 256
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.
 func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, before foci.Epoch, pace func(objects int)) (objects int, err error) {
-	if err := r.backend.refusal(); err != nil {
+	if err := r.health.refusal(); err != nil {
 		return 0, err
 	}
 	r.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(tokenRanges) })
@@ -44,11 +42,11 @@ func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, befo
 			return f.objects, err
 		}
 	}
-	if err := r.backend.enterUse(); err != nil {
+	if err := r.reader.enterUse(); err != nil {
 		return f.objects, err
 	}
-	defer r.backend.leaveUse()
-	if err := r.backend.flushIndex(); err != nil {
+	defer r.reader.leaveUse()
+	if err := r.health.flushIndex(); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
 	if err := r.noteLeft(f.gone, before); err != nil {
@@ -93,11 +91,11 @@ func (f *forgetting) tokenRange(a ring.TokenRange) error {
 
 // idsAfter returns the next objects and chunks in a range.
 func (r *Ranges) idsAfter(after, last foci.ID) (ids []foci.ID, err error) {
-	if err := r.backend.enterUse(); err != nil {
+	if err := r.reader.enterUse(); err != nil {
 		return nil, err
 	}
-	defer r.backend.leaveUse()
-	err = r.backend.currentIndex().Objects(after, last, func(id foci.ID, _ *index.Summary) bool {
+	defer r.reader.leaveUse()
+	err = r.reader.index.Objects(after, last, func(id foci.ID, _ *index.Summary) bool {
 		if id != after {
 			ids = append(ids, id)
 		}
@@ -117,7 +115,7 @@ func (f *forgetting) step(ids []foci.ID) (n int, err error) {
 	for i := range ids {
 		var r *record.Record
 		var seen sighting
-		r, seen, err = f.ranges.backend.anyRecord(&ids[i])
+		r, seen, err = f.ranges.reader.anyRecord(&ids[i])
 		if foci.KindOf(err) == foci.Corrupt {
 			f.left, err = cmp.Or(f.left, err), nil
 			continue
@@ -156,51 +154,4 @@ func (f *forgetting) send(it item) error {
 			return errClosed()
 		}
 	}
-}
-
-// anyRecord returns the object's row and the head of any of its records. Callers need the head for
-// the object's name. r is nil if there is no such object.
-func (b *Backend) anyRecord(id *foci.ID) (r *record.Record, seen sighting, err error) {
-	if err := b.enterUse(); err != nil {
-		return nil, seen, err
-	}
-	defer b.leaveUse()
-	err = again(func() (err error) {
-		if seen, err = b.look(id, false); err != nil || seen.sum.Total == 0 {
-			return err
-		}
-		r, err = b.anyHead(id, &seen.sum)
-		return err
-	})
-	return r, seen, err
-}
-
-// anyHead returns the head of any record of an object. The object must have at least one record.
-func (b *Backend) anyHead(id *foci.ID, s *index.Summary) (r *record.Record, err error) {
-	if s.Sole {
-		if r, err = b.headOf(id, s.Loc); err == nil || s.Total == 1 {
-			return r, err
-		}
-	}
-	failed := b.index.Versions(id, foci.Version{}, func(p index.Placed) bool {
-		r, err = b.headOf(id, p.Loc)
-		return foci.KindOf(err) == foci.Corrupt // try the next record, which may be intact
-	})
-	return r, errors.Join(failed, err)
-}
-
-func (b *Backend) headOf(id *foci.ID, at segment.Loc) (*record.Record, error) {
-	f, err := b.files.Acquire(at.Segment)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Done()
-	h, err := f.ReadHead(at)
-	if err == nil {
-		err = sameObject(h, id)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &h.Record.Record, nil
 }

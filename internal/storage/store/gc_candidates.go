@@ -19,15 +19,15 @@ const gcStep = 16 << 10
 // the after argument of another call. The scan is complete when next equals the last argument.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (b *Backend) GCCandidates(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
-	if err := b.enterUse(); err != nil {
+func (g *Garbage) GCCandidates(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
+	if err := g.reader.enterUse(); err != nil {
 		return nil, next, err
 	}
-	defer b.leaveUse()
+	defer g.reader.leaveUse()
 	var places []index.Placed
 	var ids []foci.ID
 	next, rows := last, 0
-	err = b.index.Objects(after, last, func(id foci.ID, s *index.Summary) bool {
+	err = g.reader.index.Objects(after, last, func(id foci.ID, s *index.Summary) bool {
 		e := &s.Entry
 		chunk := s.Sole && e.Op == record.OpChunk && e.Size > 0 && e.Version.Time <= chunks
 		if id != after && (chunk || onlyTombstone(s) && e.Version.Time <= tombstones) {
@@ -39,7 +39,7 @@ func (b *Backend) GCCandidates(after, last foci.ID, chunks, tombstones int64) (f
 		return rows < gcStep
 	})
 	for i := range places {
-		if h, err := b.headOf(&ids[i], places[i].Loc); err == nil {
+		if h, err := g.reader.recordHead(&ids[i], places[i].Loc); err == nil {
 			found = append(found, *h)
 		}
 	}
@@ -50,15 +50,15 @@ func (b *Backend) GCCandidates(after, last foci.ID, chunks, tombstones int64) (f
 // compaction may drop are ignored; see [compaction.Retention].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) ReferencesUpload(id foci.ID, upload foci.UploadID) (named bool, err error) {
-	if err := b.enterUse(); err != nil {
+func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (named bool, err error) {
+	if err := g.reader.enterUse(); err != nil {
 		return false, err
 	}
-	defer b.leaveUse()
+	defer g.reader.leaveUse()
 	err = again(func() error {
-		heads, err := b.manifestHeads(&id)
+		heads, err := g.manifestHeads(&id)
 		for i := 0; i < len(heads) && err == nil && !named; i++ {
-			named, err = b.headReferences(&id, &heads[i], upload)
+			named, err = g.headReferences(&id, &heads[i], upload)
 		}
 		return err
 	})
@@ -66,12 +66,12 @@ func (b *Backend) ReferencesUpload(id foci.ID, upload foci.UploadID) (named bool
 }
 
 // manifestHeads returns the locations of an object's retained transactions whose content is in chunks.
-func (b *Backend) manifestHeads(id *foci.ID) (heads []index.Placed, err error) {
-	s, ok, err := b.index.Object(id)
+func (g *Garbage) manifestHeads(id *foci.ID) (heads []index.Placed, err error) {
+	s, ok, err := g.reader.index.Object(id)
 	if err != nil || !ok {
 		return nil, err
 	}
-	from, err := b.cut(id, foci.Version{}, b.present)
+	from, err := g.history.cut(id, foci.Version{}, g.history.present)
 	add := func(p index.Placed) bool {
 		if p.Entry.Manifest && !p.Entry.Version.Less(from) {
 			heads = append(heads, p)
@@ -81,13 +81,13 @@ func (b *Backend) manifestHeads(id *foci.ID) (heads []index.Placed, err error) {
 	if s.Total == 1 {
 		add(s.Placed)
 	} else if err == nil {
-		err = b.index.Versions(id, from, add)
+		err = g.reader.index.Versions(id, from, add)
 	}
 	return heads, err
 }
 
-func (b *Backend) headReferences(id *foci.ID, at *index.Placed, upload foci.UploadID) (bool, error) {
-	h, err := b.read(id, at.Loc, nil)
+func (g *Garbage) headReferences(id *foci.ID, at *index.Placed, upload foci.UploadID) (bool, error) {
+	h, err := g.reader.read(id, at.Loc, nil)
 	if err != nil {
 		return false, err
 	}

@@ -14,9 +14,9 @@ import (
 // keep all history. It also tracks the log positions by which a node detects a rolled-back
 // directory.
 type Directory struct {
-	backend host
-	opts    *Options
-	log     *slog.Logger
+	health *health
+	opts   *Options
+	log    *slog.Logger
 
 	fileMu       sync.Mutex               // held while backend.json or left.json is written
 	identity     atomic.Pointer[identity] // content of backend.json
@@ -57,7 +57,7 @@ func (d *Directory) Rebirth() error {
 func (d *Directory) updateIdentity(change func(*identity) error) error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()
-	if err := d.backend.refusal(); err != nil {
+	if err := d.health.refusal(); err != nil {
 		return err // a directory that is still being opened may be in the middle of a migration
 	}
 	id := *d.identity.Load()

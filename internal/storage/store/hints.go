@@ -36,8 +36,10 @@ func LastHint(g foci.Group) Hint {
 // in-memory state. It ensures that a hint that arrives again during delivery is not lost, and that
 // a hint repeated at any other time causes no write.
 type HintStore struct {
-	backend host
-	queue   *queue
+	id     foci.BackendID
+	reader *reader
+	health *health
+	queue  *queue
 
 	mu      sync.Mutex  // guards the fields below
 	pool    *share.Pool // counts stored and pending hints per sender
@@ -82,23 +84,23 @@ func (h *HintStore) Add(k Hint, v foci.Version, by share.Who, done func(error)) 
 }
 
 func (h *HintStore) add(k Hint, v foci.Version, by share.Who, done func(error)) error {
-	if err := h.backend.refusal(); err != nil {
+	if err := h.health.refusal(); err != nil {
 		return err
 	}
-	if err := h.backend.enterUse(); err != nil {
+	if err := h.reader.enterUse(); err != nil {
 		return err
 	}
-	defer h.backend.leaveUse()
-	if _, found, err := h.backend.currentIndex().Object(&k.ID); err != nil || !found {
+	defer h.reader.leaveUse()
+	if _, found, err := h.reader.index.Object(&k.ID); err != nil || !found {
 		if err == nil {
-			err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", h.backend.ID().Short(), k.ID.Short())
+			err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", h.id.Short(), k.ID.Short())
 		}
 		return err
 	}
 	if wait := h.give(k, v, by, done); !wait {
 		return nil
 	}
-	row, err := h.backend.currentIndex().Hint(k.Group, &k.ID)
+	row, err := h.reader.index.Hint(k.Group, &k.ID)
 	if err != nil || row != nil {
 		h.kept(k, false, err)
 		return nil
@@ -138,7 +140,7 @@ func (h *HintStore) give(k Hint, v foci.Version, by share.Who, done func(error))
 func (h *HintStore) write(k Hint, by share.Who) {
 	if why, ok := h.count(by); !ok {
 		h.kept(k, true, &foci.Error{
-			Kind: foci.TooLarge, Where: "backend " + h.backend.ID().Short(), Msg: "its hints are at the limit: " + why,
+			Kind: foci.TooLarge, Where: "backend " + h.id.Short(), Msg: "its hints are at the limit: " + why,
 			Fix: "start the group that is unreachable; anti-entropy repairs the writes that have no hint",
 		})
 		return
@@ -198,10 +200,10 @@ func (h *HintStore) note(k Hint, m object.Missed, anew bool) {
 // end is nil if another operation is using the hint, or if the hint has been deleted since it
 // was listed.
 func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(brought bool)) {
-	if h.backend.enterUse() != nil {
+	if h.reader.enterUse() != nil {
 		return from, nil
 	}
-	defer h.backend.leaveUse()
+	defer h.reader.leaveUse()
 	m := new(movingHint) // while its row is looked up, callers of Add wait
 	h.mu.Lock()
 	if h.moving[k] != nil {
@@ -210,7 +212,7 @@ func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(brought b
 	}
 	h.moving[k] = m
 	h.mu.Unlock()
-	row, err := h.backend.currentIndex().Hint(k.Group, &k.ID)
+	row, err := h.reader.index.Hint(k.Group, &k.ID)
 	if err != nil || row == nil {
 		h.endDeletion(k, m, err)
 		return from, nil
@@ -302,11 +304,11 @@ func (h *HintStore) carried(k Hint, m *movingHint) {
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (h *HintStore) List(after Hint, limit int) (list []GivenHint, err error) {
-	if err := h.backend.enterUse(); err != nil {
+	if err := h.reader.enterUse(); err != nil {
 		return nil, err
 	}
-	defer h.backend.leaveUse()
-	err = h.backend.currentIndex().Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, row []byte) bool {
+	defer h.reader.leaveUse()
+	err = h.reader.index.Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, row []byte) bool {
 		list = append(list, GivenHint{Hint{g, id}, senderOf(row)})
 		return len(list) < limit
 	})

@@ -12,24 +12,24 @@ import (
 // since returns the version below which compaction has dropped, or may drop, transactions of
 // the object. It returns zero if the log is complete or f requests no history. Call it after
 // reading the log.
-func (b *Backend) since(f *wire.Fetch) (foci.Version, error) {
-	return b.cut(&f.ID, f.From, func() []compaction.Cut { return append(b.horizons(), b.present()...) })
+func (hp *historyPolicy) since(f *wire.Fetch) (foci.Version, error) {
+	return hp.cut(&f.ID, f.From, func() []compaction.Cut { return append(hp.horizons(), hp.present()...) })
 }
 
 // mayLack reports whether a record may legitimately have no index row, because compaction,
 // Forget or Destroy deleted it.
-func (b *Backend) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
-	if b.ranges.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !b.Watermark(*id).Version.Less(e.Version) {
+func (hp *historyPolicy) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
+	if hp.ranges.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !hp.reader.visible.watermark(*id).Version.Less(e.Version) {
 		return true, nil
 	}
-	cut, err := b.cut(id, e.Version, b.horizons)
+	cut, err := hp.cut(id, e.Version, hp.horizons)
 	return e.Version.Less(cut), err
 }
 
 // horizons returns the cuts (per-object history cutoffs) below which past compactions may have
 // dropped history.
-func (b *Backend) horizons() (cuts []compaction.Cut) {
-	if dropped := b.dropped.Load(); dropped != nil {
+func (hp *historyPolicy) horizons() (cuts []compaction.Cut) {
+	if dropped := hp.dropped.Load(); dropped != nil {
 		for _, h := range *dropped {
 			cuts = append(cuts, compaction.CutAt(h.Until, h.Keep))
 		}
@@ -41,18 +41,18 @@ func (b *Backend) horizons() (cuts []compaction.Cut) {
 // is selected by any of the history cutoffs that the usual function returns. It returns zero unless
 // the from argument is older than the object's base. If the bucket has its own retention, cut uses
 // only that retention, because that retention has applied since the object's first record.
-func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
-	s, ok, err := b.index.Object(id)
+func (hp *historyPolicy) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
+	s, ok, err := hp.reader.index.Object(id)
 	if err != nil || !ok || !from.Less(s.ReplicaState.Base) {
 		return newest, err
 	}
-	r, own, err := b.ownRetention(id, &s)
+	r, own, err := hp.ownRetention(id, &s)
 	if err != nil {
 		return newest, err
 	}
 	var cuts []compaction.Cut
 	if own {
-		cuts = []compaction.Cut{r.Cut(b.opts.Now())}
+		cuts = []compaction.Cut{r.Cut(hp.opts.Now())}
 	} else {
 		cuts = usual()
 	}
@@ -67,7 +67,7 @@ func (b *Backend) cut(id *foci.ID, from foci.Version, usual func() []compaction.
 	if s.Total == 1 {
 		add(s.Placed)
 	} else {
-		err = b.index.Versions(id, foci.Version{}, add)
+		err = hp.reader.index.Versions(id, foci.Version{}, add)
 	}
 	for i := range cuts {
 		if v := cuts[i].Version(); newest.Less(v) {
@@ -89,6 +89,6 @@ func (w *sweep) markRemoving() error {
 		return err
 	}
 	all := m.Horizons()
-	w.k.b.dropped.Store(&all)
+	w.k.history.dropped.Store(&all)
 	return nil
 }

@@ -115,10 +115,10 @@ func TestKeptHistoryHoldsChunksAndTombstones(t *testing.T) {
 	if dropsHistory(t, b, "k") {
 		t.Error("history was dropped")
 	}
-	if named, err := b.ReferencesUpload(large.ID, upload); err != nil || !named {
+	if named, err := b.Garbage().ReferencesUpload(large.ID, upload); err != nil || !named {
 		t.Errorf("the chunks of a replaced version may be freed (%v)", err)
 	}
-	gone, err := b.Destroy([]foci.ID{removal.ID}, []foci.Version{removal.Version})
+	gone, err := b.Garbage().Destroy([]foci.ID{removal.ID}, []foci.Version{removal.Version})
 	if err != nil || gone[0] {
 		t.Errorf("the tombstone above a kept version was destroyed (%v)", err)
 	}

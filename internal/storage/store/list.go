@@ -68,14 +68,14 @@ func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 // base returns an object's base record without its payload, or nil if it cannot be read. The at
 // argument is the location that the listing saw. If that location is zero or the record has moved,
 // base looks the record up in the index, which takes three times as long.
-func (b *Backend) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record.Record) {
+func (rd *reader) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record.Record) {
 	if at != (segment.Loc{}) {
-		if h, err := b.head(id, at); err == nil && h.Version == v {
+		if h, err := rd.head(id, at); err == nil && h.Version == v {
 			return &h.Record.Record
 		}
 	}
 	err := again(func() (err error) {
-		_, rec, err = b.stat(*id)
+		_, rec, err = rd.stat(*id)
 		return err
 	})
 	if err != nil || rec == nil || rec.Version != v {
@@ -138,7 +138,7 @@ func tagOf(t *index.Tag) wire.Tag {
 // addWatermarks fills in the watermark of each key. As in Query, watermarks must be read after
 // the rows.
 func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
-	all := *b.watermarks.Load()
+	all := *b.visible.watermarks.Load()
 	if len(all) == 0 {
 		return // avoid hashing the names
 	}

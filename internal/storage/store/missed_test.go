@@ -45,7 +45,7 @@ func TestMissedSinceWhen(t *testing.T) {
 	from(foci.Version{})(false)
 	give(at(3))
 	from(foci.Version{})(true)
-	_ = b.control(item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // it is dropped then
+	_ = commitControl(b.queue, &b.health, item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // it is dropped then
 	give(at(4))
 	from(at(4))(false)
 	if err := b.Close(); err != nil {

@@ -131,8 +131,8 @@ func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 		return err
 	}
 	b.install(r, chain.Len())
-	b.inMemory.Store(b.noSpace("the disk is full, or index files cannot be created on it"))
-	b.log.Error("the backend serves reads, but rejects writes until it can write its index", "err", b.inMemory.Load())
+	b.health.inMemory.Store(b.health.noSpace("the disk is full, or index files cannot be created on it"))
+	b.log.Error("the backend serves reads, but rejects writes until it can write its index", "err", b.health.inMemory.Load())
 	return nil
 }
 
@@ -147,7 +147,7 @@ func (b *Backend) promote(a *attempt) {
 		return
 	}
 	if r.err != nil {
-		why := b.stop(&foci.Error{
+		why := b.health.stop(&foci.Error{
 			Kind: foci.ReadOnly, Op: "open index", Where: b.opts.Dir, Msg: "writes are rejected", Err: r.err,
 			Fix: "restart the node",
 		})
@@ -164,7 +164,7 @@ func (b *Backend) promote(a *attempt) {
 	b.install(r.replayer, r.committer.manifest.Len())
 	b.life.Unlock()
 	b.start(r)
-	b.inMemory.Store(nil)
+	b.health.inMemory.Store(nil)
 	old.Close()
 	b.log.Info("there is space again: writes are accepted")
 }
@@ -177,7 +177,7 @@ func (b *Backend) refuseQueued(why error) {
 		if !ok {
 			break
 		}
-		b.refuse(items, why)
+		b.queue.refuse(items, why)
 	}
 	close(b.ended)
 }

@@ -141,3 +141,5 @@ func (o *Options) fillCompaction() error {
 	}
 	return nil
 }
+
+func (o *Options) segmentsDir() string { return o.FS.PathJoin(o.Dir, segmentsDir) }

@@ -11,7 +11,7 @@ func TestBatchesComeBackInOrder(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 	b := &Backend{queue: newQueue(&Options{})}
 	for range 20_000 {
-		c := &committer{b: b, back: make(chan *commitBatch, movingBatches)}
+		c := b.newCommitter()
 		var batches [movingBatches]*commitBatch
 		for i := range batches {
 			batches[i] = &commitBatch{number: uint64(i + 1)}

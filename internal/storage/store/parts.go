@@ -1,37 +1,51 @@
 package store
 
 import (
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// host is the interface through which a part accesses its backend.
-type host interface {
-	ID() foci.BackendID
-	// refusal returns why the backend rejects writes: ReadOnly or NotReady. It returns nil if the
-	// backend accepts writes.
-	refusal() error
-	// enterUse keeps the index and the segment files open until leaveUse. It fails with Closed or
-	// NotReady.
-	enterUse() error
-	leaveUse()
-	// currentIndex returns the index. Call it between enterUse and leaveUse, because a backend
-	// that was opened on a full disk replaces its index.
-	currentIndex() *index.Index
-}
-
-func (b *Backend) currentIndex() *index.Index { return b.index }
-
 // connectParts gives each part its dependencies. Open calls it before any goroutine starts.
 func (b *Backend) connectParts() {
+	rd, h := &b.reader, &b.health
+	b.health = health{opts: &b.opts, log: b.log, reader: rd, closing: b.closing}
+	b.history = historyPolicy{opts: &b.opts, reader: rd, dir: &b.dir, ranges: &b.ranges}
+	b.seals = sealer{queue: b.queue, health: h}
+	b.watermarks = WatermarkStore{visible: &b.visible, queue: b.queue, health: h}
+	b.garbage = Garbage{reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction}
+	b.ranges = Ranges{reader: rd, health: h, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, closing: b.closing}
+
+	// These parts may already hold state, so they are not replaced.
 	b.promises.opts = &b.opts
-	b.hints.backend, b.hints.queue = b, b.queue
-	b.dir.backend, b.dir.opts, b.dir.log = b, &b.opts, b.log
-	b.ranges = Ranges{backend: b, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, closing: b.closing}
-	b.compaction.backend = b
-	b.integrity.backend, b.integrity.compaction = b, &b.compaction
-	b.integrity.queue, b.integrity.files = b.queue, b.files
+	b.hints.id, b.hints.reader, b.hints.health, b.hints.queue = b.id, rd, h, b.queue
+	b.dir.health, b.dir.opts, b.dir.log = h, &b.opts, b.log
+	b.compaction.id, b.compaction.reader, b.compaction.health = b.id, rd, h
+	b.integrity.id, b.integrity.reader, b.integrity.health = b.id, rd, h
+	b.integrity.queue, b.integrity.compaction = b.queue, &b.compaction
 }
+
+// newCommitter returns a committer that is connected to the other parts but has no log to write yet.
+func (b *Backend) newCommitter() *committer {
+	return &committer{
+		opts: &b.opts, id: b.id, queue: b.queue, reader: &b.reader, health: &b.health, promises: &b.promises,
+		seals: &b.seals, ranges: &b.ranges, compaction: &b.compaction, syncs: &b.syncs, ended: b.ended,
+		applier: &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir},
+		back:    make(chan *commitBatch, movingBatches),
+	}
+}
+
+// newReplayer returns a replayer that fills the index x with the rows that p computes.
+func (b *Backend) newReplayer(x *index.Index, p *plan) *replayer {
+	return &replayer{
+		opts: &b.opts, indexOptions: b.indexOptions(), log: b.log, files: b.files, ranges: &b.ranges,
+		damage: &b.integrity.bad, closing: b.closing, index: x, plan: p,
+	}
+}
+
+// Watermarks returns the part that reads and raises watermarks.
+func (b *Backend) Watermarks() *WatermarkStore { return &b.watermarks }
+
+// Garbage returns the part that serves garbage collection.
+func (b *Backend) Garbage() *Garbage { return &b.garbage }
 
 // Promises returns the backend's compare-and-set promises.
 func (b *Backend) Promises() *PromiseStore { return &b.promises }

@@ -18,7 +18,7 @@ func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, er
 		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
 		return rep, b.fillReplicaState(m, rep)
 	}
-	if err := b.refusal(); err != nil {
+	if err := b.health.refusal(); err != nil {
 		return nil, err
 	}
 	it := item{prepare: &preparing{m: m, by: by}, reserved: true}
@@ -62,10 +62,10 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 	if w := c.watermarks.Of(m.ID.Prefix()).Version; newest.Less(w) {
 		newest = w
 	}
-	p := &c.b.promises
+	p := c.promises
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, outbid, err := p.table.Prepare(m, it.prepare.by, newest, c.b.opts.Now())
+	n, outbid, err := p.table.Prepare(m, it.prepare.by, newest, c.opts.Now())
 	if err == nil {
 		err = p.persist(&n)
 	}

@@ -16,7 +16,7 @@ import (
 // Kinds of errors: Busy (the queue is full), StaleLayout (see [Backend.Adopt]),
 // ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (damaged index), Closed.
 func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
-	err := b.refusal()
+	err := b.health.refusal()
 	if err == nil {
 		err = checkShape(s)
 	}
@@ -36,7 +36,7 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	}
 	defer b.leaveUse()
 	it := item{store: s, done: done}
-	visible := b.visibleBatch.Load()
+	visible := b.visible.batch.Load()
 	// Use a cached row only if it is recent: the plan must still hold all later batches when the record
 	// leaves the queue.
 	if seen, ok := b.sightings.recall(&s.Record.ID, visible-min(visible, rememberedBatches/2)); ok {
@@ -48,20 +48,6 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 		return err
 	}
 	return b.queue.put(it)
-}
-
-// look reads an object's row, or the zero Summary if there is none, together with the number of a
-// batch that the row is known to include. Set absent if the object probably does not exist, which
-// selects a lookup that is faster for that case.
-func (b *Backend) look(id *foci.ID, absent bool) (s sighting, err error) {
-	s.batch = b.visibleBatch.Load()
-	if absent {
-		s.sum, err = b.index.Absent(id)
-	} else {
-		s.sum, _, err = b.index.Object(id)
-	}
-	s.known = err == nil
-	return s, err
 }
 
 // checkShape validates the properties that the log and the index rely on, without reading the
@@ -78,48 +64,4 @@ func checkShape(s *wire.Store) error {
 		return foci.Errorf(foci.Invalid, "record %v of %v: id does not belong to the name", r.Version, r.Name)
 	}
 	return r.Name.Validate()
-}
-
-// refusal returns the reason why the backend rejects records, or nil if it accepts them.
-func (b *Backend) refusal() error {
-	if err := b.committerError(); err != nil {
-		return err
-	}
-	if why := b.index.Trouble(); why != "" {
-		return b.noSpace(why)
-	}
-	if b.index.IsFull() {
-		return b.noSpace(indexWaits)
-	}
-	return nil
-}
-
-// committerError returns an error if no committer is accepting items.
-func (b *Backend) committerError() error {
-	if b.notReady != nil {
-		return b.notReady
-	}
-	if e := b.stopped.Load(); e != nil {
-		return e
-	}
-	if e := b.inMemory.Load(); e != nil {
-		return e
-	}
-	return nil
-}
-
-// noSpace returns the error for a full disk. The backend accepts records again once there is space.
-func (b *Backend) noSpace(why string) *foci.Error {
-	return &foci.Error{
-		Kind: foci.ReadOnly, Op: "commit", Where: b.opts.Dir, Msg: why,
-		Fix: "free space on the disk; writing resumes by itself",
-	}
-}
-
-// stop makes the backend read-only until it is reopened. It returns the first reason given.
-func (b *Backend) stop(why *foci.Error) error {
-	if b.stopped.CompareAndSwap(nil, why) {
-		b.log.Error("backend is read-only", "err", why)
-	}
-	return b.stopped.Load()
 }

@@ -48,9 +48,9 @@ func again(read func() error) (err error) {
 // compaction of a whole segment.
 const maxMoves = 4
 
-func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
+func (rd *reader) query(id foci.ID, inline uint32, from segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
 	var seen sighting
-	v, err = b.replicaState(&id, false, &seen)
+	v, err = rd.replicaState(&id, false, &seen)
 	s := &seen.sum
 	if err != nil || inline == 0 {
 		return v, nil, err
@@ -58,7 +58,7 @@ func (b *Backend) query(id foci.ID, inline uint32, from segment.Lender) (v recor
 	if !s.Sole || s.ReplicaState.BaseOp == 0 || s.ReplicaState.BaseOp.IsTombstone() || s.Loc.Length > inline {
 		return v, nil, nil
 	}
-	h, err := b.read(&id, s.Loc, from)
+	h, err := rd.read(&id, s.Loc, from)
 	if err != nil {
 		return v, nil, err
 	}
@@ -93,9 +93,9 @@ func (b *Backend) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 	return v, rec, err
 }
 
-func (b *Backend) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err error) {
+func (rd *reader) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err error) {
 	var seen sighting
-	v, err = b.replicaState(&id, false, &seen)
+	v, err = rd.replicaState(&id, false, &seen)
 	s := &seen.sum
 	if err != nil || v.BaseOp == 0 || v.BaseOp.IsTombstone() {
 		return v, nil, err
@@ -103,57 +103,29 @@ func (b *Backend) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 	p := s.Placed
 	if !s.Sole || p.Entry.Version != v.Base {
 		var ok bool
-		if p, ok, err = b.index.Version(&id, v.Base); err != nil || !ok {
+		if p, ok, err = rd.index.Version(&id, v.Base); err != nil || !ok {
 			return v, nil, err
 		}
 	}
-	h, err := b.head(&id, p.Loc)
+	h, err := rd.head(&id, p.Loc)
 	if err != nil {
 		return v, nil, err
 	}
 	return v, &h.Record.Record, nil
 }
 
-// head reads a record without its payload.
-func (b *Backend) head(id *foci.ID, at segment.Loc) (*segment.Head, error) {
-	f, err := b.files.Acquire(at.Segment)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Done()
-	h, err := f.ReadHead(at)
-	if err == nil {
-		err = sameObject(h, id)
-	}
-	return h, err
-}
-
 // replicaState returns the replica state and caches the row. Set absent if the object probably does
-// not exist; see [Backend.look].
-func (b *Backend) replicaState(id *foci.ID, absent bool, seen *sighting) (v record.ReplicaState, err error) {
-	if *seen, err = b.look(id, absent); err != nil {
+// not exist; see [reader.look].
+func (rd *reader) replicaState(id *foci.ID, absent bool, seen *sighting) (v record.ReplicaState, err error) {
+	if *seen, err = rd.look(id, absent); err != nil {
 		return v, err
 	}
-	b.sightings.note(id, *seen)
+	rd.sightings.note(id, *seen)
 	// Read the watermark after the object. The watermark is raised before any record is destroyed, so
 	// either the object or the watermark shows the destroyed version.
 	v = seen.sum.ReplicaState
-	v.Watermark = b.Watermark(*id)
+	v.Watermark = rd.visible.watermark(*id)
 	return v, nil
-}
-
-// read reads and verifies a whole record.
-func (b *Backend) read(id *foci.ID, loc segment.Loc, from segment.Lender) (*segment.Head, error) {
-	f, err := b.files.Acquire(loc.Segment)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Done()
-	h, err := f.ReadLent(loc, from)
-	if err == nil {
-		err = sameObject(h, id)
-	}
-	return h, err
 }
 
 // sameObject guards against an index that points at another object's record.
@@ -188,18 +160,6 @@ func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveStat
 	default:
 		return wire.HaveNo, nil
 	}
-}
-
-// placeOf returns the log location of a visible transaction, and the object's row.
-func (b *Backend) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
-	if seen, err = b.look(id, false); err != nil {
-		return p, seen, false, err
-	}
-	if p, found, sure := placeIn(&seen.sum, v); sure {
-		return p, seen, found, nil
-	}
-	p, found, err = b.index.Version(id, v)
-	return p, seen, found, err
 }
 
 // placeIn looks for a transaction in the object row. If sure is false, the caller must check

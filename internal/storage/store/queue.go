@@ -236,3 +236,29 @@ func (t *sightings) recall(id *foci.ID, batch uint64) (s sighting, ok bool) {
 	defer k.mu.Unlock()
 	return k.s, k.s.known && k.id == *id && k.s.batch >= batch
 }
+
+// refuse fails items that have been taken from the queue.
+func (q *queue) refuse(items []item, err error) {
+	q.finish(items...)
+	for i := range items {
+		items[i].done(false, err)
+	}
+}
+
+// commitControl queues a control record and waits until it is durable. A seal is queued even while the
+// index waits for space: the seal must take effect after the writes that were queued earlier.
+func commitControl(q *queue, h *health, it item) error {
+	check := h.refusal
+	if it.seal != nil {
+		check = h.committerError
+	}
+	if err := check(); err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	it.done = func(_ bool, err error) { ended <- err }
+	if err := q.put(it); err != nil {
+		return err
+	}
+	return <-ended
+}

@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"errors"
+	"log/slog"
 	"maps"
 
 	"github.com/foci-store/foci"
@@ -20,7 +21,14 @@ const replayRecords = 1024
 
 // replayer applies the log to an index at startup.
 type replayer struct {
-	b         *Backend
+	opts         *Options
+	indexOptions *index.Options
+	log          *slog.Logger
+	files        *segment.Files
+	ranges       *Ranges
+	damage       *damage.List
+	closing      <-chan struct{}
+
 	index     *index.Index
 	plan      *plan
 	rows      *index.Rows
@@ -47,8 +55,9 @@ func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() erro
 	}
 	b.dir.decideHistory(chain)
 	horizons := chain.Horizons()
-	b.dropped.Store(&horizons)
-	r := &replayer{b: b, index: x, chain: chain, plan: newPlan(x, live, b.setOf), after: after, segments: chain.Len()}
+	b.history.dropped.Store(&horizons)
+	r := b.newReplayer(x, newPlan(x, live, b.setOf))
+	r.chain, r.after, r.segments = chain, after, chain.Len()
 	if r.meta, err = x.Meta(); err == nil {
 		r.forgotten, err = x.Forgotten()
 	}
@@ -95,7 +104,8 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &committer{b: b, plan: r.plan, next: 1, manifest: manifest, prev: chain.Newest(), sealed: tail.Proven}
+	c := b.newCommitter()
+	c.plan, c.next, c.manifest, c.prev, c.sealed = r.plan, 1, manifest, chain.Newest(), tail.Proven
 	if err := c.rewrite(r, chain, tail, fs); err != nil {
 		return nil, nil, err
 	}
@@ -111,7 +121,7 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 	if c.writer != nil {
 		end.Offset = c.writer.Synced()
 	}
-	if c.end, err = segment.OpenEnd(fs, b.segmentsDir(), b.id, end); err != nil {
+	if c.end, err = segment.OpenEnd(fs, b.opts.segmentsDir(), b.id, end); err != nil {
 		return nil, nil, err
 	}
 	return c, r, nil
@@ -120,9 +130,9 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 // load loads the log's segments.
 func (b *Backend) load(fs vfs.FS) (*segment.Chain, error) {
 	if b.format == 1 {
-		return segment.LoadUnlisted(fs, b.segmentsDir(), b.id)
+		return segment.LoadUnlisted(fs, b.opts.segmentsDir(), b.id)
 	}
-	return segment.Load(fs, b.segmentsDir(), b.id)
+	return segment.Load(fs, b.opts.segmentsDir(), b.id)
 }
 
 // unchanged returns the index's cursor from before the replay, or zero if the replay added
@@ -137,7 +147,7 @@ func (r *replayer) unchanged() segment.Pos {
 // finish indexes the remaining records.
 func (r *replayer) finish() (err error) {
 	if err = r.flush(); err == nil {
-		r.hints, err = countHints(r.index, r.b.opts.MaxHints)
+		r.hints, err = countHints(r.index, r.opts.MaxHints)
 	}
 	return err
 }
@@ -145,14 +155,14 @@ func (r *replayer) finish() (err error) {
 // install makes the replayed state the backend's state.
 func (b *Backend) install(r *replayer, segments int) {
 	b.index = r.index
-	b.segments.Store(uint64(segments))
-	b.totals.store(r.meta.Totals)
-	b.live.store(maps.Clone(r.plan.live.by))
-	b.visibleSegment.Store(r.meta.Cursor.Segment)
-	b.visibleBytes.Store(uint64(r.meta.Cursor.Offset))
-	b.watermarks.Store(&r.meta.Watermarks)
+	b.visible.segmentCount.Store(uint64(segments))
+	b.visible.totals.store(r.meta.Totals)
+	b.visible.live.store(maps.Clone(r.plan.live.by))
+	b.visible.segment.Store(r.meta.Cursor.Segment)
+	b.visible.offset.Store(uint64(r.meta.Cursor.Offset))
+	b.visible.watermarks.Store(&r.meta.Watermarks)
 	b.ranges.forgotten.Store(&r.forgotten)
-	b.epoch.Store(uint64(r.meta.Epoch))
+	b.visible.epoch.Store(uint64(r.meta.Epoch))
 	b.hints.mu.Lock()
 	b.hints.pool = r.hints
 	b.hints.mu.Unlock()
@@ -162,7 +172,7 @@ func (b *Backend) install(r *replayer, segments int) {
 // be trusted: an fsync of them may have failed before the restart, and the operating system does
 // not report that failure again.
 func (c *committer) rewrite(r *replayer, chain *segment.Chain, tail segment.Tail, fs vfs.FS) error {
-	h := segment.NewHeader(c.b.id, c.prev, c.sealed)
+	h := segment.NewHeader(c.id, c.prev, c.sealed)
 	var first segment.Batch
 	first.ResetFirst(h)
 	var copies []segment.Record
@@ -177,7 +187,7 @@ func (c *committer) rewrite(r *replayer, chain *segment.Chain, tail segment.Tail
 	if err != nil || len(copies) == 0 {
 		return err
 	}
-	if c.writer, err = segment.Create(fs, c.b.segmentsDir(), h, &first); err != nil {
+	if c.writer, err = segment.Create(fs, c.opts.segmentsDir(), h, &first); err != nil {
 		return err
 	}
 	if err = c.manifest.Add(h.Number, h.PrevLen); err != nil {
@@ -212,13 +222,13 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 // so the damage is found again.
 func (r *replayer) bad(number uint64, from, to uint32) error {
 	if r.lost == nil {
-		r.index.Distrust(r.b.indexOptions())
+		r.index.Distrust(r.indexOptions)
 	}
 	if r.lost == nil {
 		r.lost = foci.Errorf(foci.Corrupt, "bytes %d to %d of segment %d had been synced, but are not a valid record", from, to, number)
 	}
-	r.b.log.Error("log is damaged", "segment", number, "from", from, "to", to)
-	r.b.integrity.bad.Add(damage.Record{Segment: number, Offset: from, End: to, Seen: r.b.opts.Now()})
+	r.log.Error("log is damaged", "segment", number, "from", from, "to", to)
+	r.damage.Add(damage.Record{Segment: number, Offset: from, End: to, Seen: r.opts.Now()})
 	return nil
 }
 
@@ -253,7 +263,7 @@ func (r *replayer) watermark(rec *segment.Record) {
 // acknowledged one and stays, with two exceptions that update the location: the new record is a
 // copy, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
-	if l := r.b.ranges.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
+	if l := r.ranges.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), TokenRanges: r.forgotten.TokenRanges}
 		if !r.leaves {
 			r.leaves, r.forgotten = true, r.forgotten.With(l.tokenRanges())
@@ -270,7 +280,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	}
 	if found {
 		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
-			r.b.log.Error("log holds a version twice; the first copy is used", "id", rec.ID.Short(), "err", err)
+			r.log.Error("log holds a version twice; the first copy is used", "id", rec.ID.Short(), "err", err)
 		} else if rec.Copy || r.chain.Removing(at.Loc.Segment) {
 			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}})
 		}

@@ -71,7 +71,7 @@ func TestCopiedTwice(t *testing.T) {
 // several contents. So a replay counts more appends above one base than are ever taken.
 func TestReplayOfMovedBases(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
-	r := &replayer{b: b, index: b.index, plan: newPlan(b.index, map[uint64]index.Live{}, defaultBuckets{}.SetOf)}
+	r := b.newReplayer(b.index, newPlan(b.index, map[uint64]index.Live{}, defaultBuckets{}.SetOf))
 	next := storetest.Record(record.OpAppend, "key", 2, nil, nil)
 	so := index.Summary{Total: record.MaxCount, ReplicaState: record.ReplicaState{Count: record.MaxCount, Newest: foci.Version{Time: 1}}}
 	if _, err := r.plan.open(&next.ID, &sighting{known: true, sum: so}); err != nil {
@@ -107,7 +107,7 @@ func counted(t *testing.T, b *Backend, m *storetest.Model) map[uint64]index.Live
 func checkLive(t *testing.T, b *Backend, m *storetest.Model) {
 	t.Helper()
 	want := fmt.Sprint(counted(t, b, m))
-	if got := fmt.Sprint(b.live.clone()); got != want {
+	if got := fmt.Sprint(b.visible.live.clone()); got != want {
 		t.Fatalf("living: %s, want %s", got, want)
 	}
 	rows, err := b.index.Live()

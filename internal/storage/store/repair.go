@@ -58,7 +58,7 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc, seen sighting) e
 	}
 	ended := make(chan error, 1)
 	// Write the record as a compaction copy, so that it replaces the original.
-	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.backend.Epoch(), Record: *r}
+	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.visible.currentEpoch(), Record: *r}
 	if err := g.queue.put(item{rec: rec, from: from, seen: seen, done: func(_ bool, err error) { ended <- err }}); err != nil {
 		return err
 	}
@@ -68,21 +68,21 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc, seen sighting) e
 // findDamaged returns the location of a transaction's record if the record is damaged. It
 // returns zero if the record is intact or absent.
 func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, seen sighting, err error) {
-	if err := g.backend.refusal(); err != nil {
+	if err := g.health.refusal(); err != nil {
 		return at, seen, err
 	}
-	if err := g.backend.enterUse(); err != nil {
+	if err := g.reader.enterUse(); err != nil {
 		return at, seen, err
 	}
-	defer g.backend.leaveUse()
-	p, seen, found, err := g.backend.placeOf(&r.ID, r.Version)
+	defer g.reader.leaveUse()
+	p, seen, found, err := g.reader.placeOf(&r.ID, r.Version)
 	if err != nil || !found {
 		return at, seen, err
 	}
 	if err := object.SameContent(&p.Entry, &r.Entry); err != nil {
 		return at, seen, err
 	}
-	file, err := g.files.Acquire(p.Loc.Segment)
+	file, err := g.reader.files.Acquire(p.Loc.Segment)
 	if err != nil {
 		return at, seen, err
 	}

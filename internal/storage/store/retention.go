@@ -1,46 +1,60 @@
 package store
 
 import (
+	"sync/atomic"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
 )
 
+// historyPolicy decides how much of each object's history the backend keeps, and remembers how much
+// compaction may already have dropped.
+type historyPolicy struct {
+	opts   *Options
+	reader *reader
+	dir    *Directory
+	ranges *Ranges
+
+	dropped atomic.Pointer[[]segment.Horizon] // horizons of the history that compaction may have dropped
+}
+
 // retention returns the backend's default retention, which applies to buckets without their own.
-func (b *Backend) retention() compaction.Retention {
-	if b.dir.KeepsHistory() {
+func (hp *historyPolicy) retention() compaction.Retention {
+	if hp.dir.KeepsHistory() {
 		return forever
 	}
-	return compaction.Retention{Versions: b.opts.HistoryVersions, Age: max(b.opts.HistoryAge, 0)}
+	return compaction.Retention{Versions: hp.opts.HistoryVersions, Age: max(hp.opts.HistoryAge, 0)}
 }
 
 // retentionOf returns the retention of a bucket. While the known layout is older than the
 // adopted epoch, it keeps all history, because the newer layout may give the bucket its own
 // retention.
-func (b *Backend) retentionOf(bucket string) compaction.Retention {
-	all := b.opts.Buckets()
-	if all.AsOf() < b.Epoch() {
+func (hp *historyPolicy) retentionOf(bucket string) compaction.Retention {
+	all := hp.opts.Buckets()
+	if all.AsOf() < hp.reader.visible.currentEpoch() {
 		return forever
 	}
 	if r, own := all.Retentions()[bucket]; own {
 		return r
 	}
-	return b.retention()
+	return hp.retention()
 }
 
 // present returns the cut (history cutoff) below which compaction may currently drop history.
-func (b *Backend) present() []compaction.Cut {
-	return []compaction.Cut{b.retention().Cut(b.opts.Now())}
+func (hp *historyPolicy) present() []compaction.Cut {
+	return []compaction.Cut{hp.retention().Cut(hp.opts.Now())}
 }
 
 // ownRetention returns the retention of an object's bucket, if the bucket overrides the
 // default. It reads the bucket name from the log only if some bucket has an override.
-func (b *Backend) ownRetention(id *foci.ID, s *index.Summary) (r compaction.Retention, own bool, err error) {
-	all := b.opts.Buckets().Retentions()
+func (hp *historyPolicy) ownRetention(id *foci.ID, s *index.Summary) (r compaction.Retention, own bool, err error) {
+	all := hp.opts.Buckets().Retentions()
 	if len(all) == 0 {
 		return r, false, nil
 	}
-	h, err := b.anyHead(id, s)
+	h, err := hp.reader.anyHead(id, s)
 	if err != nil || h == nil {
 		return r, false, err
 	}

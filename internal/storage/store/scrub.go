@@ -1,33 +1,30 @@
 package store
 
 import (
+	"log/slog"
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/sums"
 )
 
 // Integrity finds and repairs damaged records. It owns the scrubber and the list of known damage.
 type Integrity struct {
-	backend    integrityHost
+	id         foci.BackendID
+	reader     *reader
+	health     *health
 	queue      *queue
-	files      *segment.Files
 	compaction *Compaction
 
 	scrub     atomic.Pointer[scrubber.Scrubber] // nil until the backend accepts writes
 	scrubRate atomic.Int64                      // Options.ScrubRate, unless SetRates has changed it
 	bad       damage.List
-}
-
-// integrityHost is the interface through which Integrity accesses its backend.
-type integrityHost interface {
-	host
-	Epoch() foci.Epoch
-	placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error)
 }
 
 // ScrubStatus describes the scrub of a backend.
@@ -42,14 +39,8 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 	s := scrubber.New(scrubber.Config{
 		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: b.opts.scrubDelay,
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.integrity.bad,
-		Use: b.enterUse, Done: b.leaveUse, Index: func() *index.Index { return b.index }, Files: b.files,
-		Segments: m.Entries, Visible: b.sums.At,
-		Work: func() uint64 { return b.visibleBatch.Load() + b.files.Uses() },
-		Damaged: func(err error) {
-			b.log.Error("index is wrong; it will be rebuilt from the log when the node is restarted", "err", err)
-			b.index.Distrust(b.indexOptions())
-		},
-		Dropped: b.mayLack,
+		Files:  b.files,
+		Source: &scrubSource{reader: &b.reader, history: &b.history, sums: b.sums, manifest: m, log: b.log, indexOptions: b.indexOptions()},
 	})
 	b.integrity.scrub.Store(s)
 	s.SetRate(b.integrity.scrubRate.Load()) // the rate may have changed meanwhile
@@ -75,10 +66,10 @@ func (b *Backend) SetRates(scrub, compact int64) {
 func (g *Integrity) RequestScrub() error {
 	s := g.scrub.Load()
 	if s == nil {
-		if err := g.backend.refusal(); err != nil {
+		if err := g.health.refusal(); err != nil {
 			return err
 		}
-		return foci.Errorf(foci.NotReady, "backend %s is starting", g.backend.ID().Short())
+		return foci.Errorf(foci.NotReady, "backend %s is starting", g.id.Short())
 	}
 	s.Ask()
 	return nil
@@ -110,4 +101,30 @@ func (g *Integrity) ScrubStatus() (st ScrubStatus) {
 		st.Bad, st.Over = st.Bad[:maxShown], st.Over+uint64(n-maxShown)
 	}
 	return st
+}
+
+// scrubSource implements [scrubber.Source] for a backend.
+type scrubSource struct {
+	reader       *reader
+	history      *historyPolicy
+	sums         *sums.Sets
+	manifest     *segment.Manifest
+	log          *slog.Logger
+	indexOptions *index.Options
+}
+
+func (s *scrubSource) Use() error                { return s.reader.enterUse() }
+func (s *scrubSource) Done()                     { s.reader.leaveUse() }
+func (s *scrubSource) Index() *index.Index       { return s.reader.index }
+func (s *scrubSource) Segments() []segment.Entry { return s.manifest.Entries() }
+func (s *scrubSource) Visible() segment.Pos      { return s.sums.At() }
+func (s *scrubSource) Work() uint64              { return s.reader.visible.batch.Load() + s.reader.files.Uses() }
+
+func (s *scrubSource) IndexDamaged(err error) {
+	s.log.Error("index is wrong; it will be rebuilt from the log when the node is restarted", "err", err)
+	s.reader.index.Distrust(s.indexOptions)
+}
+
+func (s *scrubSource) Dropped(id *foci.ID, e *record.Entry, loc segment.Loc) (bool, error) {
+	return s.history.mayLack(id, e, loc)
 }

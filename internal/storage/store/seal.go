@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -51,11 +52,27 @@ func (s *seal) refuses(m *wire.Store) error {
 // Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
 // durable, and Adopt can be called again.
 func (b *Backend) Adopt(e foci.Epoch, since func(prefix uint64) foci.Epoch) error {
-	s := seal{e, since}
-	err := b.control(epochItem(s))
+	return b.seals.commit(seal{e, since})
+}
+
+// Epoch returns the highest layout epoch that the backend has adopted.
+func (b *Backend) Epoch() foci.Epoch { return b.visible.currentEpoch() }
+
+// sealer writes seals to the log. If a write fails, the sealer keeps the seal in memory, where the
+// committer still enforces it.
+type sealer struct {
+	queue  *queue
+	health *health
+
+	unlogged atomic.Pointer[seal] // the newest seal that could not be written to the log; nil: none
+}
+
+// commit puts a seal into effect and waits until the seal is durable.
+func (l *sealer) commit(s seal) error {
+	err := commitControl(l.queue, l.health, epochItem(s))
 	for err != nil {
-		old := b.unlogged.Load()
-		if old != nil && old.epoch >= e || b.unlogged.CompareAndSwap(old, &s) {
+		old := l.unlogged.Load()
+		if old != nil && old.epoch >= s.epoch || l.unlogged.CompareAndSwap(old, &s) {
 			break
 		}
 	}
@@ -64,7 +81,7 @@ func (b *Backend) Adopt(e foci.Epoch, since func(prefix uint64) foci.Epoch) erro
 
 // outdated returns an error if the newest layout passed to Adopt rejects the write.
 func (c *committer) outdated(m *wire.Store) error {
-	if s := c.b.unlogged.Load(); s != nil && s.epoch > c.adopted.epoch {
+	if s := c.seals.unlogged.Load(); s != nil && s.epoch > c.adopted.epoch {
 		return s.refuses(m)
 	}
 	return c.adopted.refuses(m)

@@ -5,14 +5,11 @@ import (
 	"io"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/backendstats"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -30,12 +27,16 @@ type Backend struct {
 	format int // format of the directory when it was opened
 	log    *slog.Logger
 	lock   io.Closer
-	index  *index.Index
-	files  *segment.Files
 	queue  *queue
 	ended  chan struct{} // closed when no more batches will be committed
 
 	// The parts, which own their state and locks. See the package comment.
+	reader
+	health     health
+	history    historyPolicy
+	seals      sealer
+	watermarks WatermarkStore
+	garbage    Garbage
 	promises   PromiseStore
 	hints      HintStore
 	dir        Directory
@@ -43,31 +44,10 @@ type Backend struct {
 	compaction Compaction
 	integrity  Integrity
 
-	life    sync.RWMutex // held for reading while index and files are used
-	closed  bool
+	sums    *sums.Sets
+	syncs   latency.Histogram
 	closing chan struct{} // closed by Close
 	close   sync.Once
-
-	watermarks atomic.Pointer[index.Watermarks]
-	epoch      atomic.Uint64
-	segments   atomic.Uint64
-	syncs      latency.Histogram
-
-	sightings    sightings
-	visibleBatch atomic.Uint64 // number of the newest batch in the index
-	totals       sharedTotals
-	live         sharedLive
-	sums         *sums.Sets
-	dropped      atomic.Pointer[[]segment.Horizon] // horizons of the history that compaction may have dropped
-	unlogged     atomic.Pointer[seal]              // the newest seal that could not be written to the log; nil: none
-
-	visibleSegment atomic.Uint64 // all records in segments with lower numbers are in the index
-	visibleBytes   atomic.Uint64 // indexed bytes of visibleSegment
-
-	notReady error                      // the log is damaged; set once, by Open
-	stopped  atomic.Pointer[foci.Error] // why the backend is read-only until it is reopened
-	full     atomic.Pointer[foci.Error] // why the last batch could not be written
-	inMemory atomic.Pointer[foci.Error] // why writes are rejected after a start on a full disk
 }
 
 // maxOpenSegments is how many segments are kept open for reading.
@@ -106,9 +86,9 @@ func (b *Backend) open() error {
 	b.id, b.format = who.Backend, who.Format
 	b.dir.identity.Store(&who)
 	b.log = b.opts.Logger.With("backend", b.id.Short())
-	b.files = segment.NewFiles(b.opts.FS, b.segmentsDir(), maxOpenSegments)
+	b.files = segment.NewFiles(b.opts.FS, b.opts.segmentsDir(), maxOpenSegments)
 	b.connectParts()
-	b.watermarks.Store(new(index.Watermarks))
+	b.visible.watermarks.Store(new(index.Watermarks))
 	b.ranges.forgotten.Store(new(index.Forgotten))
 	l, err := b.ranges.readLeft()
 	if err != nil {
@@ -120,7 +100,7 @@ func (b *Backend) open() error {
 	}
 	b.sums = sums.NewSets(sums.Config{
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Key: digest.KeyOf(b.opts.Cluster), Log: b.log,
-		Scan: b.states, Objects: func() uint64 { return b.totals.load().Objects },
+		Scan: b.states, Objects: func() uint64 { return b.visible.totals.load().Objects },
 	})
 	a := b.attempt()
 	select {
@@ -172,7 +152,6 @@ func (b *Backend) start(r recovered) {
 	c.plan.key = digest.KeyOf(b.opts.Cluster)
 	c.adopted = sealOf(c.epoch)
 	b.startScrub(c.manifest)
-	c.back = make(chan *commitBatch, movingBatches)
 	for range movingBatches {
 		c.free = append(c.free, new(commitBatch))
 	}
@@ -183,87 +162,15 @@ func (b *Backend) start(r recovered) {
 	b.startCompaction(c.manifest)
 }
 
-func (b *Backend) segmentsDir() string { return b.opts.FS.PathJoin(b.opts.Dir, segmentsDir) }
-
 // ID returns the backend's ID, which is stored in its directory.
 func (b *Backend) ID() foci.BackendID { return b.id }
 
-// enterUse keeps the index and the segment files open until leaveUse is called.
-func (b *Backend) enterUse() error {
-	b.life.RLock()
-	switch {
-	case b.closed:
-		b.life.RUnlock()
-		return errClosed()
-	case b.notReady != nil:
-		b.life.RUnlock()
-		return b.notReady
-	}
-	return nil
-}
-
-func (b *Backend) leaveUse() { b.life.RUnlock() }
-
-// Watermark returns the watermark of the id's range.
-func (b *Backend) Watermark(id foci.ID) record.Watermark { return b.watermarks.Load().Of(id.Prefix()) }
-
-// NewestWatermark returns the newest watermark of the ids in tokenRanges.
-func (b *Backend) NewestWatermark(tokenRanges []ring.TokenRange) foci.Version {
-	return b.watermarks.Load().Newest(tokenRanges)
-}
-
-// RaiseWatermarks raises the watermark to v in those parts of the token ranges that have a lower
-// watermark. It also raises the gaps between those parts: a backend has many ranges, and raising
-// each separately would cost an fsync and a watermark range.
-func (b *Backend) RaiseWatermarks(tokenRanges []ring.TokenRange, v foci.Version) error {
-	below := b.watermarks.Load().Below(tokenRanges, v)
-	if len(below) == 0 {
-		return nil
-	}
-	from, to := below[0].First, below[0].Last
-	for _, a := range below {
-		from, to = min(from, a.First), max(to, a.Last)
-	}
-	return b.RaiseWatermark(from, to, v)
-}
-
-// RaiseWatermark raises the watermark of the id prefixes from..to, inclusive. Call it before
-// destroying records in that range with versions up to v. It returns when the change is durable.
-// Every call changes the watermark; see [record.Watermark.Raise].
-func (b *Backend) RaiseWatermark(from, to uint64, v foci.Version) error {
-	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
-		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
-	}
-	return b.control(item{rec: watermarkRecord(from, to, v)})
-}
-
-// Epoch is the highest layout epoch that the backend has adopted.
-func (b *Backend) Epoch() foci.Epoch { return foci.Epoch(b.epoch.Load()) }
-
-// control queues a control record and waits until it is durable. A seal is queued even while the
-// index waits for space: the seal must take effect after the writes that were queued earlier.
-func (b *Backend) control(it item) error {
-	check := b.refusal
-	if it.seal != nil {
-		check = b.committerError
-	}
-	if err := check(); err != nil {
-		return err
-	}
-	ended := make(chan error, 1)
-	it.done = func(_ bool, err error) { ended <- err }
-	if err := b.queue.put(it); err != nil {
-		return err
-	}
-	return <-ended
-}
-
 // Stats returns a snapshot of the backend's statistics.
 func (b *Backend) Stats() Stats {
-	t := b.totals.load()
+	t := b.visible.totals.load()
 	s := Stats{
 		Records: t.Records, Objects: t.Objects, Bytes: t.Bytes,
-		Segments: int(b.segments.Load()), Queued: b.queue.len(), Damaged: b.integrity.bad.Count(), Syncs: b.syncs.Counts(),
+		Segments: int(b.visible.segmentCount.Load()), Queued: b.queue.len(), Damaged: b.integrity.bad.Count(), Syncs: b.syncs.Counts(),
 	}
 	s.Hints, s.Unhinted = b.hints.stats()
 	s.Free, _ = vfs.Free(b.opts.FS, b.opts.Dir)
@@ -274,9 +181,9 @@ func (b *Backend) Stats() Stats {
 	if b.notReady != nil {
 		s.NotReady = b.notReady.Error()
 	}
-	if err := b.refusal(); err != nil {
+	if err := b.health.refusal(); err != nil {
 		s.ReadOnly = err.Error()
-	} else if e := b.full.Load(); e != nil {
+	} else if e := b.health.full.Load(); e != nil {
 		s.ReadOnly = e.Error()
 	}
 	return s

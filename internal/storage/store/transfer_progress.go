@@ -28,7 +28,7 @@ type takeoverText struct {
 //
 // Kinds of errors: ReadOnly, NotReady, Closed, TooLarge.
 func (r *Ranges) SaveTransferProgress(progress []byte) error {
-	if err := r.backend.refusal(); err != nil {
+	if err := r.health.refusal(); err != nil {
 		return err
 	}
 	t := takeoverText{At: r.opts.Now(), Progress: progress}

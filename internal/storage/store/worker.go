@@ -27,7 +27,7 @@ func (c *committer) enter(batch *commitBatch) bool {
 	<-batch.before
 	err := c.entries.begin(batch)
 	if err == nil {
-		err = c.b.enter(batch)
+		err = c.applier.enter(batch)
 		if !c.entries.end(batch, err) {
 			return false
 		}
@@ -39,7 +39,7 @@ func (c *committer) enter(batch *commitBatch) bool {
 // finish answers the callers of an applied or failed batch and returns the batch to the
 // committer. The next batch proceeds only afterwards, so batches return in log order.
 func (c *committer) finish(batch *commitBatch, err error) {
-	c.b.settle(batch, err)
+	c.applier.settle(batch, err)
 	c.entries.remove(batch)
 	entered := batch.entered // copied because the batch may be reused once it is sent to c.back
 	c.back <- batch          // this send never blocks
@@ -49,10 +49,10 @@ func (c *committer) finish(batch *commitBatch, err error) {
 // watch answers callers on behalf of blocked workers. If the index fails, the worker that is
 // applying a batch may never return. If the index waits for disk space, all workers wait.
 func (c *committer) watch() {
-	x := c.b.index
+	x := c.reader.index
 	for {
 		select {
-		case <-c.b.ended:
+		case <-c.ended:
 			return
 		case <-x.Gone():
 			if batch := c.entries.fail(index.ErrGone); batch != nil {
@@ -83,8 +83,8 @@ func (c *committer) relieve() {
 	select {
 	case <-time.After(look):
 		c.refuseBehind(stuck)
-	case <-c.b.ended:
-	case <-c.b.index.Gone():
+	case <-c.ended:
+	case <-c.reader.index.Gone():
 	}
 }
 
@@ -93,18 +93,18 @@ func (c *committer) relieve() {
 // still be the oldest. It is 0 if all batches had been answered; records may have been queued since
 // then.
 func (c *committer) refuseBehind(stuck uint64) {
-	if now := c.entries.oldest(); now != stuck || !c.b.index.IsFull() || c.entries.none() {
+	if now := c.entries.oldest(); now != stuck || !c.reader.index.IsFull() || c.entries.none() {
 		return
 	}
-	why := c.b.noSpace(indexWaits)
-	if trouble := c.b.index.Trouble(); trouble != "" {
-		why = c.b.noSpace(trouble)
+	why := c.health.noSpace(indexWaits)
+	if trouble := c.reader.index.Trouble(); trouble != "" {
+		why = c.health.noSpace(trouble)
 	}
 	for _, it := range c.entries.claim(why) {
-		c.b.queue.finish(it)
+		c.queue.finish(it)
 		it.done(false, why)
 	}
-	c.b.refuse(c.b.queue.rest(), why)
+	c.queue.refuse(c.queue.rest(), why)
 }
 
 // entries tracks the batches that are in the log but not yet in the index.
